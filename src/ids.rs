@@ -180,6 +180,29 @@ pub(crate) enum Precondition {
     StableOffsets,
 }
 
+/// Something that decides whether a client gets a working connection to a broker. Events and histories hold these names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum AccessEvent {
+    /// The broker's name has a new address.
+    Moved,
+    /// The client has sent a request to the old address, which is silent.
+    SentToOldAddress,
+    /// That connection has ended.
+    OldConnectionClosed,
+    LookedUp,
+    LookupFailed,
+    DeadAddressFirst,
+    WrongPassword,
+    ExpiredToken,
+    /// The server could not check any credentials.
+    LoginFailed,
+    /// The client got a certificate from a new CA, and closed the connection before its first request.
+    UntrustedCertificate,
+    /// A connection has had its first response after the handshakes.
+    Served,
+}
+
 impl ClientPhase {
     pub(crate) const NAMES: [&str; 7] = ["shutdown", "start-up", "rebalance", "retry", "recovery", "transaction", "steady"];
     const ALL: [Self; 7] = [Self::Shutdown, Self::StartUp, Self::Rebalance, Self::Retry, Self::Recovery, Self::Transaction, Self::Steady];

@@ -45,6 +45,7 @@ mod outage;
 mod parts;
 mod peak;
 mod processes;
+mod replication;
 mod requesters;
 mod requests;
 pub mod series;
@@ -98,6 +99,7 @@ pub struct Analysis {
     parts: parts::RunParts,
     intervals: OutageIntervals,
     loads: load::Loads,
+    replication: replication::Replication,
     load_test: load_test::LoadTestFold,
     requests: requests::Requests,
     requesters: requesters::Requesters,
@@ -150,6 +152,7 @@ impl Analysis {
         self.steps.fold(timed);
         self.parts.fold(timed, &self.steps);
         self.load_test.fold(timed, &histograms, &self.parts);
+        self.replication.fold(timed, &histograms);
         self.loads.fold(timed, histograms, &self.parts);
         self.intervals.fold(timed);
         self.errors.fold(timed);

@@ -41,6 +41,10 @@ impl CommandArgs {
         self.security.as_ref().is_some_and(|protocol| protocol.to_uppercase().starts_with("SASL"))
     }
 
+    pub(super) fn has_own_certificate(&self) -> bool {
+        !self.certificate.is_empty()
+    }
+
     /// One key on each line. `session` limits the lifetime of SASL sessions.
     pub(super) fn keys(&self, session: Option<Duration>) -> String {
         let keys = [(self.job, "kind = \"job\"\n"), (self.irregular, "writes = \"irregular\"\n"), (self.restart, "restart = \"always\"\n")];

@@ -139,6 +139,10 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     found.rejection.map_or(Ok(()), Err)?;
     let clock = Clock::real();
     let plan = mask_plan(&base.plan.source.text);
+    let without_names = match arguments.app.has_own_certificate() {
+        true => Some("DNS faults, because --certificate may not cover the brokers' names".to_owned()),
+        false => crate::run::check_dns_faults().await.err().map(|error| format!("names, because {error}")),
+    };
     let (folder, mut search) = match &arguments.resume {
         Some(folder) => (folder.clone(), resumed(folder, &plan)?),
         None => {
@@ -149,6 +153,8 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
                 may_scale: arguments.app.listen.is_none(),
                 is_random: arguments.random_order,
                 has_sasl: arguments.app.has_sasl(),
+                has_generated_certificate: base.plan.access.values().any(|access| access.has_generated_certificate),
+                may_use_names: without_names.is_none(),
                 is_existing_cluster: existing.is_some(),
             };
             (folder.path().to_owned(), Search::new(settings))
@@ -162,6 +168,7 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
         let state = State { format: STATE_FORMAT, plan: plan.clone(), search };
         replace(&folder.join(STATE), &serde_json::to_string(&state)?)?;
         let mut summary = search.summary(is_interrupted);
+        summary.not_judged.extend(without_names.clone());
         if arguments.require_complete {
             summary.require_complete();
         }
@@ -283,7 +290,18 @@ mod tests {
         let long = std::mem::replace(&mut stored["unconfirmed"][0]["description"], short.as_str().into());
         let long = long.as_str().unwrap();
         assert_eq!(*short, format!("breaks the guarantee of a flow after {} faults in one trial", long.split("; ").count()));
+        // It also marked two pairs whose second fault had never fired.
+        let mut xml = released("hunt.xml").replace(long, short).replace(r#"errors="16" skipped="255""#, r#"errors="14" skipped="257""#);
+        for fault in stored["coverage"].as_array_mut().unwrap() {
+            let description = fault["description"].as_str().unwrap().to_owned();
+            if fault["result"] == "unconfirmed" && description.contains("with the same records") && !long.contains(&description) {
+                let case = |tag: &str, text: &str| format!("{description}\">\n      <{tag} message=\"{text}\">{text}</{tag}>");
+                xml = xml.replace(&case("error", "unconfirmed"), &case("skipped", "not tried"));
+                fault["result"] = "not_tried".into();
+            }
+        }
+        (stored["faults_tried"], stored["faults_not_tried"]) = ((38 - 2).into(), (255 + 2).into());
         assert_eq!(json, stored);
-        assert_eq!(report::junit(&summary), released("hunt.xml").replace(long, short));
+        assert_eq!(report::junit(&summary), xml);
     }
 }

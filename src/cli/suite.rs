@@ -55,7 +55,8 @@ pub(super) struct Arguments {
     /// Inject only these faults or sets of faults, separated by commas [default: all]
     ///
     /// The sets are all, cluster, app and coordinators. The faults are restart, kill, pause, election, black-hole, drop-ack, error,
-    /// addresses, app-restart, app-kill, app-scale, group-coord and txn-coord.
+    /// addresses, app-restart, app-kill, app-scale, group-coord and txn-coord. The sets dns, credentials and slow, and the fault
+    /// token-expiry, are not part of all.
     #[arg(long, value_name = "NAME", hide_possible_values = true, value_delimiter = ',', value_parser = PossibleValuesParser::new(crate::model::suite::words()))]
     faults: Vec<String>,
     #[command(flatten)]

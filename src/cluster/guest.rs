@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 use std::fmt;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::pin::Pin;
 use std::time::Duration;
@@ -36,6 +37,7 @@ pub struct GuestHost {
     run: RunId,
     /// Comes before the group in the name of a container.
     prefix: String,
+    name_server: Option<IpAddr>,
 }
 
 /// The definition of a guest container.
@@ -76,12 +78,17 @@ impl fmt::Debug for Guest {
 
 impl GuestHost {
     pub(crate) fn new(daemon: Daemon, run: RunId) -> Self {
-        Self { daemon, run, prefix: String::new() }
+        Self { daemon, run, prefix: String::new(), name_server: None }
     }
 
     /// For a run that shares its cluster with others.
     pub(crate) fn within(self, namespace: Option<&str>) -> Self {
         Self { prefix: namespace.unwrap_or_default().to_owned(), ..self }
+    }
+
+    /// Its guests use this name server in place of the engine's.
+    pub(crate) fn resolving_with(self, server: Option<SocketAddr>) -> Self {
+        Self { name_server: server.map(|server| server.ip()), ..self }
     }
 
     /// The container engine.
@@ -207,6 +214,7 @@ impl GuestHost {
             stdin_once: Some(true),
             host_config: Some(HostConfig {
                 network_mode: Some("host".to_owned()),
+                dns: self.name_server.map(|server| vec![server.to_string()]),
                 auto_remove: Some(true),
                 // All output is read here, so the engine need not store it.
                 log_config: Some(HostConfigLogConfig { typ: Some("none".to_owned()), config: Some(HashMap::new()) }),

@@ -58,7 +58,6 @@ pub use progress::{Progress, ProgressFn};
 pub(crate) use properties::ports_needed;
 pub use proxy::{LinkProxy as Relay, PROBE_CLIENT_SUFFIX as LOOKER};
 pub(crate) use proxy::{LinkProxy, PROBE_CLIENT_SUFFIX};
-pub(crate) use security::server_certificate;
 pub use security::{Access, AccessParts};
 
 use std::fmt::Debug;

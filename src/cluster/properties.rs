@@ -40,6 +40,8 @@ pub(crate) struct Wiring {
     pub(crate) joins_later: bool,
     /// The proxy's listener for this broker, if any. The broker then advertises it.
     pub(crate) proxy: Option<u16>,
+    /// What it advertises to the other brokers, if that is not its own listener.
+    pub(crate) replication_proxy: Option<std::net::SocketAddr>,
 }
 
 impl Wiring {
@@ -95,6 +97,7 @@ pub(crate) fn wire(spec: &ClusterConfig, ports: &[u16]) -> Vec<Wiring> {
                 internal: next_if(is_broker && spec.network == NetworkMode::Host),
                 joins_later,
                 proxy: next_if(is_broker && spec.links.clients),
+                replication_proxy: None,
             }
         })
         .collect()
@@ -230,7 +233,9 @@ fn listeners(network: NetworkMode, run: &RunId, node: &Wiring, side: ListenerKin
         let (internal, client) = match (network, side) {
             (NetworkMode::Host, _) => (on_host(node.internal.unwrap_or_default()), on_host(client)),
             (NetworkMode::Bridge, ListenerKind::Bound) => (format!(":{INTERNAL_PORT}"), format!(":{CLIENT_PORT}")),
-            (NetworkMode::Bridge, ListenerKind::Advertised) => (format!("{name}:{INTERNAL_PORT}"), on_host(client)),
+            (NetworkMode::Bridge, ListenerKind::Advertised) => {
+                (node.replication_proxy.map_or_else(|| format!("{name}:{INTERNAL_PORT}"), |proxy| proxy.to_string()), on_host(client))
+            }
         };
         entries.extend([format!("INTERNAL://{internal}"), format!("CLIENT://{client}")]);
     }

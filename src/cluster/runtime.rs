@@ -53,6 +53,12 @@ pub(crate) enum Capability {
     PowerLoss,
     #[error("change the quotas of all clients")]
     Quotas,
+    #[error("slow the links between brokers")]
+    SlowLinks,
+    #[error("slow the disks of nodes")]
+    SlowDisk,
+    #[error("change the replication throttle of all brokers")]
+    Throttle,
 }
 
 /// What a power loss has removed from a node's logs.
@@ -126,6 +132,21 @@ pub(crate) trait Deployment: Cluster {
     fn truncate_unflushed<'a>(&'a self, _: BrokerId, _flushed: &'a BTreeSet<TopicName>) -> Operation<'a, Truncation> {
         Box::pin(async { Err(ClusterError::Unsupported(Capability::PowerLoss.to_string())) })
     }
+    /// The proxy between the brokers; `None` without [`Capability::SlowLinks`].
+    fn replication_proxy(&self) -> Option<&super::LinkProxy> {
+        None
+    }
+
+    /// Limits a running node's reads and writes to this many bytes per second, or lifts the limit.
+    fn limit_disk(&self, _: BrokerId, _rate: Option<u64>) -> Operation<'_, ()> {
+        Box::pin(async { Err(ClusterError::Unsupported(Capability::SlowDisk.to_string())) })
+    }
+
+    /// Writes this many bytes to a node's disk, past the page cache, and removes them again.
+    fn write_to_disk(&self, _: BrokerId, _bytes: u64) -> Operation<'_, ()> {
+        Box::pin(async { Err(ClusterError::Unsupported(Capability::SlowDisk.to_string())) })
+    }
+
     /// Where client containers run; `None` without [`Capability::ClientContainers`].
     fn guests(&self) -> Option<GuestHost>;
     /// The id under which it outlives this process, if it does.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
+use super::native::NativeEngine;
 use super::traffic::{self, Wire};
 use super::workload::{SetupContext, Starting, Workload, Workloads};
 use super::{Engine, EngineContext, EngineError, GroupHandle, Stage, bootstrap, compressibility, registry};
@@ -32,7 +33,7 @@ pub(super) struct Producers<'a> {
     resolved: OnceLock<ProducerGroup>,
     engine: Arc<dyn Engine>,
     is_observed: bool,
-    wire: OnceLock<Wire>,
+    wire: OnceLock<(Wire, Access)>,
 }
 
 pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
@@ -82,20 +83,22 @@ impl Workload for Producers<'_> {
         if self.group.engine == EngineKind::Java { &[Capability::ClientContainers] } else { &[] }
     }
 
-    fn prepare<'a>(&'a self, SetupContext { cluster, clock, .. }: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
+    fn prepare<'a>(&'a self, context @ SetupContext { cluster, clock, .. }: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
             let mut bootstrap = load_bootstrap(cluster.nodes());
             let mut access = cluster.access();
             let seed = self.plan.seed;
             if self.is_observed {
                 let role = if self.group.engine == EngineKind::Native { Role::Complete } else { Role::ForeignProducers };
-                let wire = Wire::start(cluster, &self.group.name, role, seed, clock)?;
-                (bootstrap, access) = (self.wire.get_or_init(|| wire).bootstrap(None)?, access.behind_proxy());
+                let wire = Wire::of_group(self.plan, (&self.group.name, self.group.engine), role, context)?;
+                let (wire, of_proxy) = self.wire.get_or_init(|| wire);
+                (bootstrap, access) = (wire.bootstrap(None)?, of_proxy.clone());
             }
             let group = self.connect(cluster.nodes(), &access)?;
             // The public `Stage` requires a host for containers; `needs` has rejected the Java engine if there is none.
             let Some(guests) = cluster.guests() else { return Ok(()) };
-            let guests = guests.within(self.plan.namespace.as_deref());
+            let guests =
+                guests.within(self.plan.namespace.as_deref()).resolving_with(self.wire.get().and_then(|(wire, _)| wire.name_server()));
             let stage = Stage { clock: clock.clone(), bootstrap, access, seed, kafka: self.plan.cluster.kafka.clone(), guests };
             self.engine.prepare(group, &stage).await
         })
@@ -108,7 +111,7 @@ impl Workload for Producers<'_> {
     }
 
     fn register(&self, control: &mut Control) {
-        self.wire.get().into_iter().for_each(|wire| wire.register(control));
+        self.wire.get().into_iter().for_each(|(wire, _)| wire.register(control));
     }
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
@@ -116,10 +119,14 @@ impl Workload for Producers<'_> {
         if context.generator.share.divided(&group.name).is_some_and(|range| range.is_empty()) {
             return Box::pin(async { Ok(Box::new(RemoteGroup) as _) });
         }
-        let Some(wire) = self.wire.get() else { return self.engine.start(group, context) };
+        let Some((wire, access)) = self.wire.get() else { return self.engine.start(group, context) };
         Box::pin(async move {
-            let context = EngineContext { bootstrap: wire.bootstrap(None)?, security: context.security.split().1, ..context.clone() };
-            Ok(traffic::observed(self.engine.start(group, &context).await?, vec![wire.clone()], &context))
+            let context = EngineContext { bootstrap: wire.bootstrap(None)?, security: access.clients.clone(), ..context.clone() };
+            let starting = match group.engine {
+                EngineKind::Native => NativeEngine::start_with(wire.name_server(), group, &context),
+                _ => self.engine.start(group, &context),
+            };
+            Ok(traffic::observed(starting.await?, vec![wire.clone()], &context))
         })
     }
 }

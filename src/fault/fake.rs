@@ -64,7 +64,7 @@ impl FakeCluster {
         let target = |node: &Node| (Ipv4Addr::LOCALHOST, node.client_listener.as_ref().unwrap().port).into();
         let legs: Vec<ProxiedBroker> =
             self.nodes.iter().map(|node| ProxiedBroker { broker: node.id, port: 0, target: target(node) }).collect();
-        let (proxy, work) = LinkProxy::split(&legs, &Clock::real(), 7).unwrap();
+        let (proxy, work) = LinkProxy::split(None, &legs, &Clock::real(), 7).unwrap();
         self.nodes.iter_mut().for_each(|node| node.relay_listener = proxy.listener(node.id));
         self.proxy = Some(proxy);
         (Arc::new(self), work())

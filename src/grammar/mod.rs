@@ -165,6 +165,8 @@ pub(crate) const CONDITION_PATTERN: &str =
 pub(crate) const DURATION_PATTERN: &str = r"^[0-9][0-9.,: a-zµ]*$";
 /// Bytes per second.
 pub(crate) const BYTE_RATE_PATTERN: &str = r"^[0-9]+ *([kKMG]|[KMG]i)?B */ *s$";
+pub(crate) const BYTE_RATE_OR_NONE: Kind =
+    Kind::Text { what: "bytes per second in quotes, or \"none\"", pattern: r"^(none|[0-9]+ *([kKMG]|[KMG]i)?B */ *s)$" };
 /// The range of CPU limits that a step can set, in thousandths of a core.
 pub(crate) const CPU_THOUSANDTHS: std::ops::RangeInclusive<u64> = 10..=1_000_000;
 pub(crate) const SIZE_PATTERN: &str = r"^[0-9]+ *([kKMG]|[KMG]i)?B$";

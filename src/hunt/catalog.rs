@@ -12,7 +12,7 @@ use super::fault::{HuntFault, Injection, JOINING};
 use super::steps::StepFault;
 use crate::ids::{ClientPhase, Precondition};
 use crate::kafka::proxy::errors::{BrokerError, Effect, Origin, Reaction, errors_of};
-use crate::model::{RequestFault, RuleAction, STOP_GRACE};
+use crate::model::{RequestFault, RuleAction};
 use crate::record::apps::Point;
 
 /// The APIs whose requests change something, so that it matters whether a request or its response is lost.
@@ -31,7 +31,7 @@ const WRITING: [&str; 9] = [
 /// The APIs that a working application sends all the time, best first.
 const DATA: [&str; 3] = ["Produce", "Fetch", "ShareFetch"];
 
-const HEARTBEATS: [&str; 3] = ["Heartbeat", "ConsumerGroupHeartbeat", "ShareGroupHeartbeat"];
+pub(super) const HEARTBEATS: [&str; 3] = ["Heartbeat", "ConsumerGroupHeartbeat", "ShareGroupHeartbeat"];
 
 /// The APIs on whose responses a consumer's position depends.
 const POSITIONING: [&str; 3] = ["Fetch", "OffsetForLeaderEpoch", "OffsetFetch"];
@@ -47,16 +47,6 @@ const SILENCE_MS: u64 = 1_000;
 
 /// An election, or a coordinator that loads its state, outlasts several retries.
 const ERROR_MS: u64 = 1_000;
-
-/// Longer than the usual commit interval, so that a commit or a checkpoint can pass the writes that are pending.
-const BEFORE_KILL_MS: u64 = 6_000;
-const BEFORE_STOP_MS: u64 = 1_000;
-
-/// An outage goes on for this long after a stop or a kill, and for as long after the grace period that it outlasts.
-const AFTER_ACTION_MS: u64 = 3_000;
-
-/// A client that gives up its records does so after this many request timeouts. Java's defaults allow four.
-const TIMEOUTS_MAX: u64 = 3;
 
 /// Longer than two of the usual heartbeat intervals, at which members learn of the next rebalance.
 const SETTLED_MS: u64 = 8_000;
@@ -140,9 +130,14 @@ impl Profile {
     }
 
     /// The request at which the faults that need no particular request are injected.
-    fn anchor(&self) -> Option<&Point> {
-        let routine = |api: &str| self.points.iter().filter(|point| point.api == api && point.nth == 1).max_by_key(|point| point.phase);
-        DATA.into_iter().filter(|api| self.is_routine(api)).find_map(routine)
+    pub(super) fn anchor(&self) -> Option<&Point> {
+        DATA.into_iter().find_map(|api| self.routine(api))
+    }
+
+    /// The first request of an API while the application works.
+    pub(super) fn routine(&self, api: &str) -> Option<&Point> {
+        let points = self.points.iter().filter(|point| point.api == api && point.nth == 1 && point.phase >= ClientPhase::Transaction);
+        points.max_by_key(|point| point.phase)
     }
 
     /// The errors that a broker can return at a point. `seen` are the requests of its API and phase.
@@ -155,40 +150,23 @@ impl Profile {
         errors_of(&point.api).iter().filter(|error| error.precondition.is_none_or(is_met)).collect()
     }
 
-    fn errors_in_clean_run(&self, point: &Point) -> Vec<&'static BrokerError> {
+    pub(super) fn errors_in_clean_run(&self, point: &Point) -> Vec<&'static BrokerError> {
         self.errors_at(point, &Vec::from_iter(self.points.iter().filter(|one| one.api == point.api && one.phase == point.phase)))
-    }
-
-    /// A stop or a kill while the brokers reject every write. Only a flow shows what a kill loses.
-    fn actions_in_outages(&self) -> Vec<Ranked> {
-        let Some(point) = self.anchor().filter(|point| point.api == "Produce") else { return Vec::new() };
-        let errors = self.errors_in_clean_run(point);
-        let Some(error) = errors.iter().find(|error| error.origin == Origin::Injected) else { return Vec::new() };
-        let pair = |action, wait_ms, after_ms| {
-            let outage =
-                RequestFault { error: Some(error.name.to_owned()), for_ms: Some(wait_ms + after_ms), ..at(point, RuleAction::Error, None) };
-            let action = RequestFault { phase: Some(ClientPhase::Recovery), wait_ms: Some(wait_ms), ..at(point, action, None) };
-            HuntFault(vec![Injection::Request(outage), Injection::Request(action)])
-        };
-        // Only a client whose timeouts fit into the grace period has promised to stop without the brokers.
-        let grace_ms = STOP_GRACE.as_millis() as u64;
-        let outlasted_ms = if point.timeout_ms.is_some_and(|ms| TIMEOUTS_MAX * ms <= grace_ms) { grace_ms } else { 0 };
-        let kill = self.has_flow.then(|| (0, pair(RuleAction::Kill, BEFORE_KILL_MS, AFTER_ACTION_MS)));
-        kill.into_iter().chain([(1, pair(RuleAction::Restart, BEFORE_STOP_MS, outlasted_ms + AFTER_ACTION_MS))]).collect()
     }
 
     /// A flow would count the inputs that a step deletes as missing.
     fn steps(&self, may_scale: bool) -> impl Iterator<Item = StepFault> {
         let input = self.inputs.first().filter(|_| !self.has_flow).cloned();
         let quota = self.anchor().filter(|point| point.api != "ShareFetch").map(|_| StepFault::Quota);
+        let slow = self.anchor().map(|point| StepFault::SlowBroker(point.api.clone()));
         let join = (self.is_member && may_scale).then_some(StepFault::SlowJoin);
-        [input.clone().map(StepFault::RecreateTopic), join, Some(StepFault::RepeatedOutage), input.map(StepFault::Retention), quota]
+        [input.clone().map(StepFault::RecreateTopic), join, Some(StepFault::RepeatedOutage), input.map(StepFault::Retention), quota, slow]
             .into_iter()
             .flatten()
     }
 
     pub(super) fn singles(&self, may_scale: bool) -> Vec<Ranked> {
-        let mut faults = self.actions_in_outages();
+        let mut faults = self.overlaps(may_scale);
         if let Some(anchor) = self.anchor() {
             let events = [
                 (0, RuleAction::MoveLeaders, None, true),
@@ -277,7 +255,7 @@ pub(super) fn outwaits_trial(point: &Point) -> bool {
     point.timeout_ms.is_some_and(|ms| Duration::from_millis(ms) >= WAIT_MAX)
 }
 
-fn at(point: &Point, action: RuleAction, delay_ms: Option<u64>) -> RequestFault {
+pub(super) fn at(point: &Point, action: RuleAction, delay_ms: Option<u64>) -> RequestFault {
     RequestFault {
         api: point.api.clone(),
         phase: Some(point.phase),

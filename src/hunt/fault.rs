@@ -59,7 +59,7 @@ impl Injection {
 
     /// It can use up the retries of a correct client.
     pub(super) fn lasts(&self) -> bool {
-        matches!(self, Self::Steps { steps: StepFault::RepeatedOutage }) || self.request().is_some_and(|request| request.for_ms.is_some())
+        matches!(self, Self::Steps { steps } if steps.lasts()) || self.request().is_some_and(|request| request.for_ms.is_some())
     }
 
     /// Each firing then waits for the recovery from the one before, so more of them do not use up the client's retries.
@@ -115,11 +115,22 @@ impl HuntFault {
         self.is_step() || self.needs_timeout()
     }
 
-    /// Whether both end with the same action at the same API.
+    /// The failure that lasts while its second injection acts.
+    pub(super) fn outage(&self) -> Option<&RequestFault> {
+        match &self.0[..] {
+            [Injection::Request(outage), Injection::Request(action)] if action.wait_ms.is_some() => Some(outage),
+            _ => None,
+        }
+    }
+
+    /// Whether both end with the same action at the same API, in the same outage if any. A delay that prolongs a rebalance is a kind of its own.
     pub(super) fn is_like(&self, other: &Self) -> bool {
         let last = self.requests().next_back().zip(other.requests().next_back());
-        let kind = |request: &RequestFault| (request.action, request.wait_ms.is_some());
-        last.is_some_and(|(one, other)| one.api == other.api && kind(one) == kind(other)) && self.needs_timeout() == other.needs_timeout()
+        let kind =
+            |request: &RequestFault| (request.action, request.action == RuleAction::Delay && request.phase == Some(ClientPhase::Rebalance));
+        last.is_some_and(|(one, other)| one.api == other.api && kind(one) == kind(other))
+            && self.outage() == other.outage()
+            && self.needs_timeout() == other.needs_timeout()
     }
 
     /// A trial has only one first start.

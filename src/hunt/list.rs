@@ -24,7 +24,7 @@ const START_COST_MAX: Duration = Duration::from_secs(6);
 const OVERHEAD: Duration = Duration::from_secs(1);
 
 /// Added to the rank of a fault whose action has been listed for its API already.
-const VARIANT_RANKS: u32 = 20;
+pub(super) const VARIANT_RANKS: u32 = 20;
 /// No single fault has a higher rank, so that a long list of pairs does not hold it up.
 const SINGLE_RANK_MAX: u32 = 4;
 /// Added for a fault that takes a timeout to recover from.
@@ -62,7 +62,7 @@ impl Search {
             let mut random = ChaCha12Rng::seed_from_u64(self.settings.seed);
             random.set_stream(self.entries.len() as u64);
             // A step must not wait behind the pairs that keep joining its rank, and an action in an outage is the likeliest to lose records.
-            let is_ahead = fault.is_step() || fault.requests().any(|request| request.wait_ms.is_some());
+            let is_ahead = fault.is_step() || fault.outage().is_some();
             let order = match (self.settings.is_random, is_ahead) {
                 (true, _) => (0, random.next_u32()),
                 (false, true) => (rank, 0),
@@ -146,7 +146,7 @@ fn explains(suspect: &Suspect, fault: &HuntFault) -> bool {
     match (suspect.stage, &known.with_times(1).0[..]) {
         (SuspectStage::Isolating | SuspectStage::NotReproduced, _) => false,
         (SuspectStage::Confirming | SuspectStage::Reproduced | SuspectStage::Merged(_), [Injection::Request(lone)]) => has(lone),
-        (SuspectStage::Excused, [Injection::Request(lone)]) if lone.error.is_some() => has(lone),
+        (SuspectStage::Excused, [Injection::Request(lone)]) if lone.error.is_some() || lone.action.is_outside_proxy() => has(lone),
         (_, [lone]) => fault.with_times(1).0.contains(lone),
         _ => false,
     }

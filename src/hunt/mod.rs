@@ -13,6 +13,8 @@ mod fault;
 mod list;
 mod notes;
 mod outcome;
+mod overlaps;
+mod schedule;
 mod search;
 mod steps;
 mod summary;

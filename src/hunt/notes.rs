@@ -1,6 +1,7 @@
 //! The notes of a hunt: slow recoveries, and stops that can be by design. Faults with one cause share a note.
 
 use super::fault::Injection;
+use super::outcome::Nature;
 use super::search::Search;
 use super::suspect::{Suspect, SuspectStage};
 use crate::digits::counted;
@@ -11,15 +12,15 @@ const SAME_TIMEOUT: f64 = 1.3;
 enum Cause<'a> {
     /// In seconds.
     Timeout(u64),
-    /// The title of the symptom, and whether the client had used its retries.
-    Stop(&'a str, bool),
+    /// The title of the symptom, and why it is no finding.
+    Stop(&'a str, &'a str),
 }
 
 impl Cause<'_> {
     fn is_same(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Timeout(one), Self::Timeout(other)) => (*one.max(other) as f64) <= *one.min(other) as f64 * SAME_TIMEOUT,
-            (Self::Stop(title, is_late), Self::Stop(other, is_also_late)) => (title, is_late) == (other, is_also_late),
+            (Self::Stop(title, why), Self::Stop(other, why_too)) => (title, why) == (other, why_too),
             _ => false,
         }
     }
@@ -35,8 +36,14 @@ fn note(suspect: &Suspect) -> Option<(Cause<'_>, String)> {
         }
         SuspectStage::Excused => {
             let has_retried = !suspect.injections().any(Injection::is_fatal) && !suspect.only_scales();
-            let why = if has_retried { "so it may have used its retries" } else { "which can be by design" };
-            Some((Cause::Stop(&suspect.symptom.title, has_retried), format!("{}, {why}", suspect.describe())))
+            let why = if suspect.symptom.nature == Nature::InstanceIdRefused {
+                "because Kafka refuses a static member with UNRELEASED_INSTANCE_ID until its former session has expired"
+            } else if has_retried {
+                "so it may have used its retries"
+            } else {
+                "which can be by design"
+            };
+            Some((Cause::Stop(&suspect.symptom.title, why), format!("{}, {why}", suspect.describe())))
         }
         _ => None,
     }
@@ -50,7 +57,8 @@ impl Search {
             Some((Cause::Timeout(seconds), format!("needs about {seconds} s to recover after {}", entry.fault)))
         });
         let mut merged: Vec<(Cause<'_>, String, usize)> = Vec::new();
-        for (cause, text) in self.suspects.iter().filter_map(note).chain(slow) {
+        let own = self.suspects.iter().filter(|suspect| self.finding_of(suspect).is_none());
+        for (cause, text) in own.filter_map(note).chain(slow) {
             match merged.iter_mut().find(|(known, ..)| known.is_same(&cause)) {
                 Some((.., others)) => *others += 1,
                 None => merged.push((cause, text, 0)),

@@ -13,7 +13,7 @@ use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::verdict::{Class, Damage, classes};
 use crate::judge::bug::{Bug, BugKind};
-use crate::record::apps::{Point, StallKind};
+use crate::record::apps::{Exit, Point, StallKind};
 
 /// In the order in which one explains another. The names are an interface: `hunt.json` holds them in `symptom`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -57,6 +57,63 @@ pub(crate) struct Symptom {
     /// As the run reports it.
     pub(super) detail: String,
     pub(super) at_ms: Option<i64>,
+    #[serde(default)]
+    pub(super) nature: Nature,
+    /// Of a crash: the API of the last error before it.
+    #[serde(default)]
+    pub(super) failed_api: Option<String>,
+}
+
+/// What the trial shows of a symptom, whatever its faults were.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Nature {
+    #[default]
+    Unknown,
+    /// A crash that no program intends, such as a null pointer.
+    RuntimeError,
+    /// The coordinator still held the former member with its `group.instance.id`. Clients treat that as fatal.
+    InstanceIdRefused,
+    /// It only burdens the brokers, and many faults show it.
+    Load,
+}
+
+/// How Go, Java, Python and JavaScript report a programming error.
+const RUNTIME_ERRORS: [&str; 7] = [
+    "panic: runtime error",
+    "closed channel",
+    "fatal error: concurrent map",
+    "NullPointerException",
+    "AttributeError: ",
+    "KeyError: ",
+    "TypeError: ",
+];
+
+/// The exit code after SIGSEGV.
+const SEGMENTATION_FAULT: i64 = 139;
+
+impl Symptom {
+    pub(super) fn new(kind: SymptomKind, title: &str, detail: String, at_ms: Option<i64>) -> Self {
+        Self { kind, title: title.to_owned(), detail, at_ms, nature: Nature::Unknown, failed_api: None }
+    }
+
+    /// Whether the two have one cause, even if their faults differ.
+    pub(super) fn repeats(&self, other: &Self) -> bool {
+        (&self.title, self.nature, &self.failed_api) == (&other.title, other.nature, &other.failed_api)
+            && (self.nature == Nature::Load || self.failed_api.is_some())
+    }
+
+    fn with_exit(self, app: &App, exit: &Exit) -> Self {
+        let mut lines = exit.last_output.iter().chain(&exit.logged_error);
+        let is_unintended =
+            exit.code == Some(SEGMENTATION_FAULT) || lines.any(|line| RUNTIME_ERRORS.iter().any(|words| line.contains(words)));
+        let since_ms = app.trace.firings.iter().map(|firing| firing.at_ms).rfind(|ms| Some(*ms) <= self.at_ms).unwrap_or(i64::MAX);
+        let failed = app.trace.exchanges.iter().rfind(|one| {
+            one.what.error.is_some() && one.what.instance == exit.instance && since_ms <= one.at_ms && Some(one.at_ms) <= self.at_ms
+        });
+        let nature = if is_unintended { Nature::RuntimeError } else { self.nature };
+        Self { nature, failed_api: failed.map(|one| one.what.api.clone()), ..self }
+    }
 }
 
 /// The injections of one part that fired.
@@ -192,7 +249,7 @@ fn fired(trial: &Trial, app: &App, has_symptoms: bool) -> Vec<Fired> {
 }
 
 fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
-    let symptom = |kind, title: &str, detail: String, at_ms| Symptom { kind, title: title.to_owned(), detail, at_ms };
+    let symptom = Symptom::new;
     let mut all = Vec::new();
     for (class, text) in reasons {
         let (kind, title) = match class {
@@ -207,7 +264,8 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
             _ => continue,
         };
         let exit = if kind == SymptomKind::Crash { app.exits.iter().find(|exit| !exit.what.exit.is_planned) } else { None };
-        all.push(symptom(kind, title, text.clone(), exit.map(|exit| exit.at_ms)));
+        let found = symptom(kind, title, text.clone(), exit.map(|exit| exit.at_ms));
+        all.push(if let Some(exit) = exit { found.with_exit(app, &exit.what.exit) } else { found });
     }
     all.extend(
         app.stalls()
@@ -226,12 +284,18 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
             BugKind::WrongLeader | BugKind::NoRefresh | BugKind::NoRebootstrap => (SymptomKind::ClientBug, "does not follow the cluster"),
             BugKind::RebalanceLoop => (SymptomKind::ClientBug, "keeps its group rebalancing"),
             BugKind::NoExit => (SymptomKind::ClientBug, "does not exit after SIGTERM"),
+            BugKind::NoRetryBackoff => (SymptomKind::ClientBug, "uses up its retries without a backoff"),
             BugKind::Leak => (SymptomKind::ClientBug, "leaks"),
             BugKind::Spin => (SymptomKind::ClientBug, "keeps a CPU busy without progress"),
             BugKind::EvictionLoop => (SymptomKind::ClientBug, "keeps losing its place in the group"),
         };
         // These times are rounded down to a second.
-        all.push(symptom(kind, title, evidence.trim_end_matches('.').to_owned(), Some(at_ms + 999)));
+        let found = symptom(kind, title, evidence.trim_end_matches('.').to_owned(), Some(at_ms + 999));
+        let is_load = matches!(bug, BugKind::MetadataStorm | BugKind::EndlessRefresh | BugKind::NoReconnectBackoff);
+        all.push(if is_load { Symptom { nature: Nature::Load, ..found } } else { found });
+    }
+    if app.counts.errors.contains_key("ConsumerGroupHeartbeat UNRELEASED_INSTANCE_ID") {
+        all.iter_mut().filter(|one| one.kind <= SymptomKind::Hang).for_each(|one| one.nature = Nature::InstanceIdRefused);
     }
     all.sort_by_key(|symptom| symptom.kind);
     all
@@ -301,7 +365,7 @@ mod tests {
 
     /// The symptoms that remain of a trial with this reason, and whether the trial is inconclusive.
     fn judged(kinds: &[SymptomKind], code: &str, is_starved: bool) -> (Vec<SymptomKind>, bool) {
-        let symptom = |kind: &SymptomKind| Symptom { kind: *kind, title: String::new(), detail: String::new(), at_ms: None };
+        let symptom = |kind: &SymptomKind| Symptom::new(*kind, "", String::new(), None);
         let mut symptoms = kinds.iter().map(symptom).collect();
         let inconclusive = remove_unproven(&mut symptoms, &[(Class::of(code), code.to_owned())], code == "rule_failed", is_starved);
         (symptoms.iter().map(|symptom| symptom.kind).collect(), inconclusive.is_some())

@@ -8,21 +8,15 @@ use serde::{Deserialize, Serialize};
 use super::catalog::{Profile, STEP_RANK};
 use super::fault::{HuntFault, Injection, Purpose, Trial, TrialFault};
 use super::list::Pace;
-use super::outcome::{Fired, Outcome, Symptom, SymptomKind};
+use super::outcome::{Fired, Nature, Outcome, Symptom, SymptomKind};
 use super::steps::StepFault;
-use super::suspect::{REPEATS_MAX, REPEATS_MIN, Suspect, SuspectStage, is_excused};
+use super::suspect::{Suspect, SuspectStage, is_excused};
 
 /// A fault is abandoned after this many trials in which it did not fire, or which proved nothing.
 const MISSES_MAX: u32 = 2;
 
 /// A hunt is abandoned after this many trials in a row that proved nothing.
 const INCONCLUSIVE_MAX: u32 = 5;
-
-/// The time to keep for each suspect: the full wait, and two repeats.
-const CONFIRMATION: Duration = Duration::from_secs(80);
-
-/// This last share of the time is for confirming the last suspect, as long as the verdict depends on it.
-const RESERVE_SHARE: u32 = 8;
 
 /// A client learns that a killed broker is gone when the controller fences it.
 const FAILOVER: Duration = Duration::from_secs(15);
@@ -37,6 +31,12 @@ pub(crate) struct Settings {
     /// The application authenticates to the proxy, which can therefore limit its sessions.
     #[serde(default)]
     pub(crate) has_sasl: bool,
+    /// The proxy has generated its certificate, and can renew it.
+    #[serde(default)]
+    pub(crate) has_generated_certificate: bool,
+    /// The application can be given the brokers by name.
+    #[serde(default)]
+    pub(crate) may_use_names: bool,
     /// The cluster is the user's, so no fault may change it.
     #[serde(default)]
     pub(crate) is_existing_cluster: bool,
@@ -100,8 +100,8 @@ pub(crate) struct Search {
     /// Of all trials.
     #[serde(default)]
     pub(super) warnings: BTreeSet<String>,
-    searched_for: Duration,
-    confirmed_for: Duration,
+    pub(super) searched_for: Duration,
+    pub(super) confirmed_for: Duration,
     #[serde(skip)]
     pub(super) running: Vec<Trial>,
 }
@@ -155,44 +155,6 @@ impl Search {
         self.profile.as_ref().map(Profile::recovery_limit).unwrap_or_default() + failover
     }
 
-    /// One at a time, confirming gets no more time than searching, so that a few slow recoveries cannot use up the hunt.
-    fn choose(&self, Budget { total, remaining, parallel, uses_spare_time }: Budget) -> Option<(Purpose, Vec<TrialFault>, bool)> {
-        let is_idle = |purpose| self.running.iter().all(|trial| trial.purpose != purpose);
-        let in_stage = |stage| (0..self.suspects.len()).filter(move |at| self.suspects[*at].stage == stage);
-        let investigate = |at: usize| {
-            let (parts, is_full_wait) = self.suspects[at].next();
-            is_idle(Purpose::Suspect(at)).then_some((Purpose::Suspect(at), parts, is_full_wait))
-        };
-        let has_findings = in_stage(SuspectStage::Reproduced).next().is_some();
-        let controls = self.controls.len() + self.running.iter().filter(|trial| trial.purpose == Purpose::Control).count();
-        let control = |wanted: u32| (has_findings && controls < wanted as usize).then(|| (Purpose::Control, Vec::new(), false));
-        let confirm = || control(REPEATS_MIN).or_else(|| in_stage(SuspectStage::Confirming).find_map(investigate));
-        let for_verdict = if has_findings { Duration::ZERO } else { total / RESERVE_SHARE };
-        let reserved = CONFIRMATION * in_stage(SuspectStage::Confirming).count() as u32 + for_verdict;
-        let is_confirmation_due = parallel > 1 || self.confirmed_for <= self.searched_for || remaining <= reserved;
-        let search = || {
-            let parts = Some(self.next_faults(parallel)).filter(|parts| !parts.is_empty())?;
-            // A stall that does not recur can be judged only in the trial that has shown it. That wait must not hold up the search.
-            let may_wait = !uses_spare_time || (parallel > 1 && !parts.iter().any(|part| part.fault.kills_broker()));
-            let is_full_wait = may_wait || parts.iter().any(|part| self.entries[part.entry].needs_full_wait);
-            Some((Purpose::Search, parts, is_full_wait))
-        };
-        let repeat = || {
-            let mut open: Vec<usize> = in_stage(SuspectStage::Reproduced).filter(|at| self.suspects[*at].repeats < REPEATS_MAX).collect();
-            open.sort_by_key(|at| self.suspects[*at].repeats);
-            let fewest = open.first().map_or(REPEATS_MAX, |at| self.suspects[*at].repeats);
-            control(fewest).or_else(|| open.into_iter().find_map(investigate))
-        };
-        let recheck_recovery = || (0..self.suspects.len()).filter(|at| self.suspects[*at].may_hide_hang()).find_map(investigate);
-        in_stage(SuspectStage::Isolating)
-            .find_map(investigate)
-            .or_else(|| confirm().filter(|_| is_confirmation_due))
-            .or_else(|| search().filter(|_| remaining > reserved))
-            .or_else(confirm)
-            .or_else(recheck_recovery)
-            .or_else(|| repeat().filter(|_| uses_spare_time))
-    }
-
     /// Whether the clean run suggests that two copies of the application would not disturb each other.
     pub(crate) fn seems_stateless(&self) -> bool {
         self.settings.may_scale && self.profile.as_ref().is_some_and(|profile| profile.seems_stateless)
@@ -221,6 +183,9 @@ impl Search {
                 let expected: Duration = outcome.fired.iter().map(|fired| self.expected_time(&fired.part.fault)).sum();
                 (self.pace.took, self.pace.expected) = (self.pace.took + took, self.pace.expected + expected);
                 return self.record_search(trial, outcome);
+            }
+            // A repeat that ran beside it has settled the suspect, or has changed its faults.
+            Purpose::Suspect(at) if self.suspects[at].stage == SuspectStage::NotReproduced || self.suspects[at].next().0 != trial.parts => {
             }
             Purpose::Suspect(at) => {
                 let (before, limit) = (self.suspects[at].stage, self.recovery_limit(&trial.parts));
@@ -262,9 +227,14 @@ impl Search {
         }
         self.controls.push(Vec::new());
         let mut faults = outcome.profile.singles(self.settings.may_scale);
-        if self.settings.has_sasl {
-            faults.push((STEP_RANK, HuntFault(vec![Injection::Steps { steps: StepFault::SessionExpiry }])));
-        }
+        let Settings { has_sasl, has_generated_certificate, may_use_names, .. } = self.settings;
+        let of_access: [(bool, &[StepFault]); 3] = [
+            (has_sasl, &[StepFault::SessionExpiry, StepFault::AuthFailure]),
+            (has_generated_certificate, &[StepFault::NewCertificate]),
+            (may_use_names, &[StepFault::DnsMove, StepFault::DnsFailure, StepFault::DnsDeadFirst]),
+        ];
+        let applicable = of_access.into_iter().filter(|(applies, _)| *applies).flat_map(|(_, all)| all).cloned();
+        faults.extend(applicable.map(|steps| (STEP_RANK, HuntFault(vec![Injection::Steps { steps }]))));
         self.add(faults);
         self.profile = Some(outcome.profile.clone());
         Some(format!("the clean run is healthy; {} single faults to try", self.entries.len()))
@@ -295,13 +265,22 @@ impl Search {
             return None;
         };
         // A client may stop after a fatal error or when it has used its retries, but that excuses no loss.
-        let symptom = outcome.symptoms.iter().find(|one| !is_excused(one.kind, &[&last.part.fault])).unwrap_or(symptom);
+        let symptom = outcome.symptoms.iter().find(|one| !is_excused(one, &[&last.part.fault])).unwrap_or(symptom);
         let culprit = culprit(symptom, outcome).unwrap_or(last);
         let mut suspect = Suspect::new(symptom.clone(), outcome, culprit, (trial.number, self.elapsed));
         // The faults before the culprit have held, unless a symptom may have begun earlier. At the start, no recovery lies between them.
         let has_stopped = |one: &Symptom| outcome.is_interrupted && (one.kind <= SymptomKind::Hang || one.kind == SymptomKind::RequestLoop);
         let is_later = |one: &Symptom| has_stopped(one) || (one.kind != SymptomKind::Hang && one.at_ms >= Some(culprit.last_ms));
-        if outcome.symptoms.iter().all(is_later) && !culprit.part.fault.needs_first_start() {
+        let is_known = |one: &Symptom| self.suspects.iter().any(|known| known.is_open() && known.symptom.repeats(one));
+        // The parts of an overlap have trials of their own.
+        let needs_no_isolation = symptom.nature == Nature::InstanceIdRefused || culprit.part.fault.outage().is_some();
+        if is_known(symptom) || (needs_no_isolation && is_excused(symptom, &[&culprit.part.fault])) {
+            suspect.settle_on(&culprit.part);
+        }
+        if !outcome.is_interrupted && outcome.symptoms.iter().all(|one| one.nature == Nature::Load && is_known(one)) {
+            self.mark_held(trial, outcome, &outcome.fired);
+            suspect.entries = vec![culprit.part.entry];
+        } else if outcome.symptoms.iter().all(is_later) && !culprit.part.fault.needs_first_start() {
             let earlier = outcome.fired.iter().take_while(|fired| fired.part != culprit.part).count();
             self.mark_held(trial, outcome, &outcome.fired[..earlier]);
             suspect.entries.drain(..earlier);
@@ -344,9 +323,18 @@ impl Search {
             let suspect = &mut self.suspects[at];
             let cleared = std::mem::replace(&mut suspect.entries, suspect.best.iter().map(|part| part.entry).collect());
             cleared.into_iter().for_each(|entry| self.entries[entry].status = Status::Pending);
-            suspect.entries.iter().for_each(|entry| self.entries[*entry].status = Status::Suspect(at));
+            // A fault that only shared a trial with the symptom is tried again, but not for ever.
+            for entry in suspect.entries.clone() {
+                let CatalogEntry { fault, status, misses, .. } = &mut self.entries[entry];
+                if suspect.involves(entry, fault) || *misses >= MISSES_MAX {
+                    *status = Status::Suspect(at);
+                } else {
+                    *misses += 1;
+                    suspect.entries.retain(|own| *own != entry);
+                }
+            }
             self.merge(at);
-        } else if !matches!(self.suspects[at].stage, SuspectStage::Confirming | SuspectStage::Reproduced) {
+        } else if !self.suspects[at].is_open() {
             if self.suspects[at].stage == SuspectStage::NotReproduced {
                 for entry in self.suspects[at].entries.clone() {
                     self.entries[entry].misses += 1;
@@ -374,9 +362,8 @@ impl Search {
     }
 
     fn merge(&mut self, at: usize) {
-        let is_open = |suspect: &Suspect| matches!(suspect.stage, SuspectStage::Confirming | SuspectStage::Reproduced);
         let is_same =
-            |other: &usize| *other != at && is_open(&self.suspects[*other]) && self.suspects[*other].has_cause_of(&self.suspects[at]);
+            |other: &usize| *other != at && self.suspects[*other].is_open() && self.suspects[*other].has_cause_of(&self.suspects[at]);
         if let Some(other) = (0..self.suspects.len()).find(is_same).filter(|_| self.suspects[at].stage == SuspectStage::Confirming) {
             self.suspects[at].stage = SuspectStage::Merged(other);
         }

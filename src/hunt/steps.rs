@@ -21,6 +21,19 @@ pub(crate) enum StepFault {
     SlowJoin,
     #[display("every SASL session expires after 4s")]
     SessionExpiry,
+    #[display("every broker's name gets a new address")]
+    DnsMove,
+    #[display("the connections close and lookups fail for 4s")]
+    DnsFailure,
+    #[display("the connections close and each name has a dead address first for 4s")]
+    DnsDeadFirst,
+    #[display("the connections close and every login fails for 4s")]
+    AuthFailure,
+    #[display("the connections close and the certificate is renewed")]
+    NewCertificate,
+    /// With the API.
+    #[display("every {_0} response is 1s late, for 6s")]
+    SlowBroker(String),
 }
 
 /// The lifetime of SASL sessions in [`StepFault::SessionExpiry`].
@@ -35,7 +48,18 @@ impl StepFault {
             Self::Quota => "quota",
             Self::SlowJoin => "slow join",
             Self::SessionExpiry => "session expiry",
+            Self::DnsMove => "new address",
+            Self::DnsFailure => "DNS failure",
+            Self::DnsDeadFirst => "dead address first",
+            Self::AuthFailure => "login failure",
+            Self::NewCertificate => "new certificate",
+            Self::SlowBroker(_) => "slow broker",
         }
+    }
+
+    /// It can use up the retries of a correct client.
+    pub(super) fn lasts(&self) -> bool {
+        matches!(self, Self::RepeatedOutage | Self::DnsMove | Self::DnsFailure | Self::DnsDeadFirst | Self::AuthFailure)
     }
 
     /// The seconds before the steps, of the steps, and after them.
@@ -46,7 +70,9 @@ impl StepFault {
             Self::Retention(_) => [2, 4, 4],
             // The check for leaks compares with the time before the first outage.
             Self::RepeatedOutage => [6, 16, 6],
-            Self::Quota => [2, 4, 2],
+            Self::Quota | Self::DnsFailure | Self::DnsDeadFirst | Self::AuthFailure => [2, 4, 2],
+            Self::DnsMove | Self::NewCertificate => [2, 0, 3],
+            Self::SlowBroker(_) => [2, 6, 2],
             // Enough heartbeats to tell a loop of rebalances from a group that settles.
             Self::SlowJoin => [2, 24, 2],
             Self::SessionExpiry => [2, 0, 12],
@@ -54,6 +80,7 @@ impl StepFault {
     }
 
     pub(super) fn tables(&self) -> String {
+        let protocol = |fault: &str, keys: &str| vec![(0, format!(r#"protocol = {{ fault = "{fault}"{keys} }}"#))];
         let steps = match self {
             Self::RecreateTopic(topic) => vec![(0, format!("recreate-topic = {{ topic = {} }}", quoted(topic)))],
             Self::Retention(topic) => vec![
@@ -65,7 +92,13 @@ impl StepFault {
                 let outage = r#"protocol = { fault = "reset", for = "4s" }"#;
                 [0, 6, 12].map(|second| (second, outage.to_owned())).into()
             }
-            Self::Quota => vec![(0, r#"protocol = { fault = "throttle", delay = "1s", for = "4s" }"#.to_owned())],
+            Self::Quota => protocol("throttle", r#", delay = "1s", for = "4s""#),
+            Self::DnsMove => protocol("dns-move", ""),
+            Self::DnsFailure => protocol("dns-failure", r#", for = "4s""#),
+            Self::DnsDeadFirst => protocol("dns-dead-first", r#", for = "4s""#),
+            Self::AuthFailure => protocol("auth-failure", r#", for = "4s""#),
+            Self::NewCertificate => protocol("new-certificate", ""),
+            Self::SlowBroker(api) => protocol("delay", &format!(r#", api = "{api}", delay = "1s", for = "6s""#)),
             Self::SlowJoin => vec![
                 (0, r#"scale = { group = "app", to = 2 }"#.to_owned()),
                 (0, r#"protocol = { fault = "delay", api = "FindCoordinator", delay = "300ms" }"#.to_owned()),

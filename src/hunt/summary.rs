@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::evidence::Evidence;
 use super::fault::{Injection, Purpose, Trial};
 use super::outcome::SymptomKind;
-use super::search::{CatalogEntry, Search, Status};
+use super::search::{Search, Status};
 use super::suspect::{REPEATS_MIN, Suspect, SuspectStage};
 use crate::analyze::findings::Verdict;
 use crate::digits::joined;
@@ -42,6 +42,9 @@ pub(crate) struct Summary {
     pub(crate) warnings: Vec<String>,
     pub(crate) not_judged: Vec<String>,
     pub(crate) coverage: Vec<FaultCoverage>,
+    /// A run without any fault has shown a symptom.
+    #[serde(skip)]
+    pub(crate) fails_without_fault: bool,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -83,7 +86,7 @@ pub(crate) enum FaultResult {
     NotTried,
 }
 
-/// One fault. Of a pair, `api`, `phase` and `fault` are those of the second.
+/// One fault. Of a pair, `api`, `phase` and `fault` are those of the second, but an outage gives its `api`.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct FaultCoverage {
     pub(crate) api: String,
@@ -120,11 +123,15 @@ impl Summary {
 
 impl Search {
     pub(crate) fn faults_tried(&self) -> usize {
-        self.entries.iter().filter(|entry| self.result_of_entry(entry) <= FaultResult::Held).count()
+        (0..self.entries.len()).filter(|entry| self.result_of_entry(*entry) <= FaultResult::Held).count()
     }
 
     pub(crate) fn faults_left(&self) -> usize {
-        self.entries.iter().filter(|entry| self.is_left(entry)).count()
+        let awaits_isolation = |position: usize| {
+            matches!(self.entries[position].status, Status::Suspect(at) if self.suspects[at].stage == SuspectStage::Isolating)
+                && self.result_of_entry(position) == FaultResult::NotTried
+        };
+        (0..self.entries.len()).filter(|position| self.is_left(&self.entries[*position]) || awaits_isolation(*position)).count()
     }
 
     pub(crate) fn findings(&self) -> usize {
@@ -133,8 +140,7 @@ impl Search {
 
     /// The positions of the suspects with this result, except those that are merged with another.
     fn suspects_with(&self, result: FaultResult) -> impl Iterator<Item = usize> {
-        (0..self.suspects.len())
-            .filter(move |at| !matches!(self.suspects[*at].stage, SuspectStage::Merged(_)) && self.result_of(*at) == result)
+        (0..self.suspects.len()).filter(move |at| self.finding_of(&self.suspects[*at]).is_none() && self.result_of(*at) == result)
     }
 
     pub(crate) fn summary(&self, is_interrupted: bool) -> Summary {
@@ -143,7 +149,7 @@ impl Search {
         };
         let findings = listed("finding", FaultResult::Broke);
         let unconfirmed = listed("unconfirmed", FaultResult::Unconfirmed);
-        let coverage: Vec<FaultCoverage> = self.entries.iter().map(|entry| self.coverage_of(entry)).collect();
+        let coverage: Vec<FaultCoverage> = (0..self.entries.len()).map(|entry| self.coverage_of(entry)).collect();
         let faults_tried = self.faults_tried();
         let (mut reasons, is_failure) = self.obstacle.clone().unwrap_or_default();
         let failed_controls = self.controls.iter().filter(|symptoms| !symptoms.is_empty()).count();
@@ -181,6 +187,18 @@ impl Search {
             warnings: self.warnings.iter().cloned().collect(),
             not_judged: self.profile.iter().flat_map(|profile| profile.blind_spots.clone()).collect(),
             coverage,
+            fails_without_fault: is_failure || failed_controls > 0,
+        }
+    }
+
+    /// The suspect under which this one is reported. A stop is not by design if a finding has the same cause.
+    pub(super) fn finding_of(&self, suspect: &Suspect) -> Option<usize> {
+        match suspect.stage {
+            SuspectStage::Merged(other) => Some(other),
+            SuspectStage::Excused => {
+                self.suspects.iter().position(|other| other.stage == SuspectStage::Reproduced && other.has_cause_of(suspect))
+            }
+            _ => None,
         }
     }
 
@@ -190,7 +208,7 @@ impl Search {
 
     fn result_of(&self, at: usize) -> FaultResult {
         let suspect = &self.suspects[at];
-        match suspect.stage {
+        match self.finding_of(suspect).map_or(suspect.stage, SuspectStage::Merged) {
             SuspectStage::Reproduced if self.controls.len() >= REPEATS_MIN as usize && self.without_fault(suspect.symptom.kind) == 0 => {
                 FaultResult::Broke
             }
@@ -206,7 +224,7 @@ impl Search {
     fn finding(&self, at: usize, plan: String) -> Finding {
         let suspect = &self.suspects[at];
         let kind = suspect.symptom.kind;
-        let merged = self.suspects.iter().filter(|other| other.stage == SuspectStage::Merged(at)).map(Suspect::faults);
+        let merged = self.suspects.iter().filter(|other| self.finding_of(other) == Some(at)).map(Suspect::faults);
         Finding {
             verdict: if kind == SymptomKind::Hang { Verdict::Hang } else { Verdict::Fail },
             symptom: kind,
@@ -226,23 +244,26 @@ impl Search {
         }
     }
 
-    fn coverage_of(&self, entry: &CatalogEntry) -> FaultCoverage {
+    fn coverage_of(&self, position: usize) -> FaultCoverage {
+        let entry = &self.entries[position];
         let any = |label: &str| ("any".to_owned(), None, label.to_owned());
         let (api, phase, fault) = match &entry.fault.0[entry.fault.0.len() - 1] {
-            Injection::Request(last) => (last.api.clone(), last.phase.map(ClientPhase::name), last.label()),
+            Injection::Request(last) => (entry.fault.outage().unwrap_or(last).api.clone(), last.phase.map(ClientPhase::name), last.label()),
             Injection::Broker { .. } => any("broker kill"),
             Injection::Poison { .. } => any("poison record"),
             Injection::Steps { steps } => any(steps.label()),
         };
-        FaultCoverage { api, phase, fault, description: entry.fault.to_string(), result: self.result_of_entry(entry) }
+        FaultCoverage { api, phase, fault, description: entry.fault.to_string(), result: self.result_of_entry(position) }
     }
 
-    fn result_of_entry(&self, entry: &CatalogEntry) -> FaultResult {
+    fn result_of_entry(&self, position: usize) -> FaultResult {
+        let entry = &self.entries[position];
         match entry.status {
             Status::Pending => FaultResult::NotTried,
             Status::NeverFired => FaultResult::NeverFired,
             Status::Held if entry.waited.is_some() => FaultResult::Slow,
             Status::Held => FaultResult::Held,
+            Status::Suspect(at) if !self.suspects[at].involves(position, &entry.fault) => FaultResult::NotTried,
             Status::Suspect(at) => self.result_of(at),
         }
     }

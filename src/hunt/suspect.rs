@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::evidence::Evidence;
 use super::fault::{HuntFault, Injection, TrialFault};
-use super::outcome::{Fired, Outcome, Symptom, SymptomKind};
+use super::outcome::{Fired, Nature, Outcome, Symptom, SymptomKind};
 use super::steps::StepFault;
 use crate::ids::ClientPhase;
 use crate::model::{RequestFault, RuleAction};
@@ -101,6 +101,27 @@ impl Suspect {
         this.culprit = this.candidates.front().map(|likeliest| likeliest[0].fault.clone());
         this.add_candidates(culprit.times);
         this
+    }
+
+    /// It is a finding, or only needs its repeats to become one.
+    pub(super) fn is_open(&self) -> bool {
+        matches!(self.stage, SuspectStage::Confirming | SuspectStage::Reproduced)
+    }
+
+    /// Ends the isolation at once, because its trials would add nothing.
+    pub(super) fn settle_on(&mut self, culprit: &TrialFault) {
+        self.best = vec![culprit.clone()];
+        self.candidates.clear();
+        self.stage = if self.is_by_design() { SuspectStage::Excused } else { SuspectStage::Confirming };
+    }
+
+    /// Whether the fault of a catalog entry is known to have a part in the symptom, or is its likeliest cause. Any other has only shared
+    /// a trial with it.
+    pub(super) fn involves(&self, entry: usize, fault: &HuntFault) -> bool {
+        let is_minimal = self.best.len() == 1 || (self.best.len() <= FEW && self.has_recurred && self.stage != SuspectStage::Isolating);
+        let last = |fault: &HuntFault| fault.requests().next_back().map(|one| (one.api.clone(), one.action, one.error.clone()));
+        let mut own = self.best.iter().filter(|part| part.entry == entry && last(&part.fault) == last(fault));
+        own.any(|part| is_minimal || self.culprit.as_ref().is_none_or(|culprit| *culprit == part.fault))
     }
 
     /// Whether it refers only to a catalog of this size.
@@ -241,8 +262,8 @@ impl Suspect {
     fn is_by_design(&self) -> bool {
         // Without a second trial, nothing ties the symptom to the other faults.
         let only_culprit = self.culprit.as_ref().filter(|_| !self.has_recurred).map(|culprit| vec![culprit]);
-        is_excused(self.symptom.kind, &only_culprit.unwrap_or_else(|| self.best.iter().map(|part| &part.fault).collect()))
-            || (self.only_scales() && self.symptom.kind == SymptomKind::Crash)
+        is_excused(&self.symptom, &only_culprit.unwrap_or_else(|| self.best.iter().map(|part| &part.fault).collect()))
+            || (self.only_scales() && self.symptom.kind == SymptomKind::Crash && self.symptom.nature != Nature::RuntimeError)
     }
 
     pub(super) fn injections(&self) -> impl DoubleEndedIterator<Item = &Injection> {
@@ -259,15 +280,20 @@ impl Suspect {
             Injection::Steps { steps } => Some(steps.label().to_owned()),
             Injection::Broker { .. } => None,
         };
-        self.symptom.title == other.symptom.title && target(self) == target(other)
+        let is_alike = (&self.symptom.title, self.symptom.nature) == (&other.symptom.title, other.symptom.nature);
+        self.symptom.repeats(&other.symptom) || (is_alike && target(self) == target(other))
     }
 }
 
 /// A client may stop after a fatal error. It may also give up when failures in a row have used its retries, but it may not hang then.
-pub(super) fn is_excused(kind: SymptomKind, faults: &[&HuntFault]) -> bool {
+pub(super) fn is_excused(&Symptom { kind, nature, .. }: &Symptom, faults: &[&HuntFault]) -> bool {
     let injections = || faults.iter().flat_map(|fault| &fault.0);
     let is_repeated = injections().any(Injection::lasts) || faults.iter().filter(|fault| fault.needs_first_start()).count() > 1;
-    kind.is_stopping() && (injections().any(Injection::is_fatal) || (is_repeated && kind != SymptomKind::Hang))
+    match nature {
+        Nature::InstanceIdRefused => true,
+        Nature::RuntimeError | Nature::Load => false,
+        Nature::Unknown => kind.is_stopping() && (injections().any(Injection::is_fatal) || (is_repeated && kind != SymptomKind::Hang)),
+    }
 }
 
 /// A fault that needed several firings is a race, and keeps them.

@@ -1,6 +1,7 @@
 //! Whole hunts against a simulated consumer, which has a planted bug or none.
 
 mod list;
+mod words;
 
 use std::time::Duration;
 
@@ -55,7 +56,7 @@ fn recovery_points(first: &RequestFault) -> Vec<Point> {
 }
 
 fn symptom(kind: SymptomKind) -> Symptom {
-    Symptom { kind, title: format!("{kind:?}"), detail: "<b>detail</b>".to_owned(), at_ms: None }
+    Symptom::new(kind, &format!("{kind:?}"), "<b>detail</b>".to_owned(), None)
 }
 
 /// What a fault does to the application in a trial.
@@ -207,7 +208,7 @@ fn after_a_finding_the_search_goes_on_until_the_time_is_up() {
 
 #[test]
 fn faults_with_one_cause_are_one_finding() {
-    let summary = hunt(&on("one Heartbeat gets", SymptomKind::Crash));
+    let summary = hunt_with(10 * TEN_MINUTES, |trial| simulate(trial, &on("one Heartbeat gets", SymptomKind::Crash)));
     assert!(summary.findings.len() == 1 && !summary.findings[0].also.is_empty(), "{:?}", summary.findings);
 
     let never_times_out = |_: &Trial, fault: &HuntFault| {
@@ -409,7 +410,7 @@ fn the_seed_decides_the_trials_and_a_stored_state_continues_them() {
 
 #[test]
 fn every_fault_is_one_that_a_broker_can_cause_and_makes_a_valid_plan() {
-    let mut search = new_search(1);
+    let mut search = Search::new(Settings { may_use_names: true, ..new_search(1).settings });
     continue_hunt(&mut search, Duration::from_secs(100_000), |trial| simulate(trial, &|_, _| None));
     for request in search.entries.iter().flat_map(|entry| entry.fault.requests()) {
         let Some(error) = &request.error else { continue };

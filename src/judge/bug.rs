@@ -21,6 +21,7 @@ pub(crate) enum BugKind {
     NoExit,
     Leak,
     Spin,
+    NoRetryBackoff,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

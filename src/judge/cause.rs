@@ -41,6 +41,9 @@ pub(crate) enum Cause {
     StaleAddress,
     BatchTooLarge,
     Throttled,
+    DnsFailed,
+    Reassignment,
+    ReplicaCatchUp,
     #[default]
     None,
     Unknown,
@@ -85,6 +88,9 @@ impl Cause {
             Self::StaleAddress => "stale address",
             Self::BatchTooLarge => "batch too large",
             Self::Throttled => "throttled",
+            Self::DnsFailed => "DNS failed",
+            Self::Reassignment => "reassignment",
+            Self::ReplicaCatchUp => "replica catch-up",
             Self::None => "none",
             Self::Unknown => "unknown",
         }

@@ -27,6 +27,8 @@ pub(super) struct Connection {
     pub(super) generation: u32,
     opened_at: Moment,
     pub(super) is_established: bool,
+    /// It has had a response after its handshakes.
+    pub(super) is_served: bool,
     pub(super) has_produced: bool,
     pub(super) is_of_transactions: bool,
     client_id: String,
@@ -58,6 +60,7 @@ impl Tracker {
             OnWire::Response(id, ..) | OnWire::Unanswered(id) => {
                 call = connection.calls.iter().position(|call| call.correlation_id == *id).map(|at| connection.calls.remove(at));
             }
+            OnWire::Access(event) => self.report_access(at, connection.instance, connection.node, *event),
             _ => {}
         }
         if let Some(index) = connection.instance {
@@ -73,7 +76,7 @@ impl Tracker {
                 (OnWire::AddressChanged, _) => {
                     self.instance(index).lasting_problem = Some((at, connection.node, ConnectionProblem::NewAddress));
                 }
-                (OnWire::Response(..) | OnWire::Unanswered(_), None) => {}
+                (OnWire::Response(..) | OnWire::Unanswered(_), None) | (OnWire::Access(_), _) => {}
             }
         }
         if !matches!(observed, OnWire::Closed { .. }) {
@@ -95,6 +98,7 @@ impl Tracker {
             generation,
             opened_at: at,
             is_established: false,
+            is_served: false,
             has_produced: false,
             is_of_transactions: false,
             client_id: String::new(),

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
 
 use super::membership::Group;
@@ -12,7 +13,6 @@ use super::tracker::{Tracker, instance_of};
 use crate::clock::Moment;
 use crate::ids::{GroupProtocol, TopicName};
 use crate::kafka::proxy::{Body, Call, Commit, Content, Reply};
-use crate::kafka::wire::error::ErrorCode;
 use crate::model::Feature;
 use crate::record::apps::AppEvent;
 use crate::record::groups::{GroupEvent, ProcessState};
@@ -25,12 +25,12 @@ const UNACKNOWLEDGED_AT_COMMIT: Duration = RESOLUTION;
 const REBALANCE_IN_PROGRESS: i16 = 27;
 
 /// A client whose JoinGroup request gets one of these is not part of a rebalance.
-const NOT_ADMITTED: [&str; 5] = [
-    "INCONSISTENT_GROUP_PROTOCOL",
-    "INVALID_SESSION_TIMEOUT",
-    "GROUP_AUTHORIZATION_FAILED",
-    "GROUP_MAX_SIZE_REACHED",
-    "FENCED_INSTANCE_ID",
+const NOT_ADMITTED: [ResponseError; 5] = [
+    ResponseError::InconsistentGroupProtocol,
+    ResponseError::InvalidSessionTimeout,
+    ResponseError::GroupAuthorizationFailed,
+    ResponseError::GroupMaxSizeReached,
+    ResponseError::FencedInstanceId,
 ];
 
 impl Tracker {
@@ -82,7 +82,7 @@ impl Tracker {
         if errors.contains(&REBALANCE_IN_PROGRESS) || (matches!(reply.content, Content::Assigned(None)) && !is_repeated) {
             instance.rebalancing_until = at + REVOCATION_TIME;
         }
-        if errors.iter().any(|code| NOT_ADMITTED.contains(&ErrorCode(*code).name().as_str())) {
+        if NOT_ADMITTED.iter().any(|error| errors.contains(&error.code())) {
             instance.joining_since = None;
         }
         match (&call.body, &reply.content) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::clock::{Moment, as_micros};
-use crate::ids::{BrokerId, TopicId, TopicName, TopicPartition};
+use crate::ids::{AccessEvent, BrokerId, TopicId, TopicName, TopicPartition};
 use crate::kafka::admin::GroupView;
 use crate::kafka::proxy::{Call, ConnectionSource, ProxyEvent, Reply};
 use crate::model::RuleSpec;
@@ -27,6 +27,8 @@ pub(crate) enum Input {
     Opened(ConnectionSource),
     /// With the number of the connection.
     Wire(u64, OnWire),
+    /// A change or a lookup of a broker's name.
+    Name(BrokerId, AccessEvent),
     Leader(LeaderPoll),
     /// The lowest and the highest version of each API that a broker supports.
     Versions(BrokerId, Vec<(i16, i16, i16)>),
@@ -115,6 +117,7 @@ pub(crate) enum OnWire {
     Violation(String),
     TlsFailed(String),
     AddressChanged,
+    Access(AccessEvent),
 }
 
 /// One broker's view of the topics that the application reads.
@@ -145,6 +148,7 @@ impl Input {
             ProxyEvent::Fired { rule, .. } => OnWire::Fired(rule),
             ProxyEvent::Violation(detail) => OnWire::Violation(detail.to_owned()),
             ProxyEvent::TlsFailed(detail) => OnWire::TlsFailed(detail.to_owned()),
+            ProxyEvent::Access(event) => OnWire::Access(event),
             ProxyEvent::AddressChanged => OnWire::AddressChanged,
         };
         Self::Wire(source.connection, observed)

@@ -8,6 +8,7 @@
 //!
 //! A threshold is a private constant of the file that has its rule.
 
+mod access;
 mod backlog;
 pub(crate) mod bug;
 pub(crate) mod cause;

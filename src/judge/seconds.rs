@@ -185,6 +185,7 @@ impl Tracker {
                 instance.went_down(at, &mut self.outbox);
             }
         }
+        self.retries.exited(index, instance.stopping_at).into_iter().for_each(|(at, event)| self.outbox.event(at, event));
         if is_done && instance.pace.is_interrupted() && !instance.is_reading {
             self.outbox.event(at, AppEvent::GaveUp { instance: index });
         }

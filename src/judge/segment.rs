@@ -1,7 +1,7 @@
 //! A part of an outage, with the observed reason for it.
 
 use super::cause::Cause;
-use crate::ids::BrokerId;
+use crate::ids::{AccessEvent, BrokerId};
 use crate::record::course::InternalTopic;
 use crate::record::layer_events::Layer;
 
@@ -92,6 +92,8 @@ pub(crate) enum Why {
     /// With the error code.
     NotAuthenticated(i16),
     Reauthenticating,
+    /// The last event before the client had a working connection again.
+    Access(AccessEvent),
     OldAddress,
     OldCoordinatorAddress,
     /// The analysis of its consumer group gives the cause.

@@ -6,10 +6,12 @@ use std::time::Duration;
 use kafka_protocol::messages::ApiKey;
 use rustc_hash::FxHashMap;
 
+use super::access::Access;
 use super::checkers::crash_loop::Restarts;
 use super::checkers::fetch_after_commit::Refetches;
 use super::checkers::liveness::Liveness;
 use super::checkers::no_retry::Resends;
+use super::checkers::no_retry_backoff::Retries;
 use super::connection::Connection;
 use super::history::History;
 use super::in_flight::is_overdue;
@@ -41,6 +43,7 @@ pub(crate) struct Tracker {
     pub(crate) claims: Option<AppClaims>,
     pub(super) instances: BTreeMap<u32, Instance>,
     pub(super) connections: FxHashMap<u64, Connection>,
+    pub(super) access: Access,
     pub(super) reads: Reads,
     pub(super) groups: Groups,
     pub(super) transactions: Transactions,
@@ -58,6 +61,7 @@ pub(crate) struct Tracker {
     pub(super) liveness: Liveness,
     pub(super) rules: Rules,
     pub(super) resends: Resends,
+    pub(super) retries: Retries,
     pub(super) refetches: Refetches,
     pub(super) restarts: Restarts,
     pub(super) metrics: WireMetrics,
@@ -81,6 +85,7 @@ impl Tracker {
             claims: (role == Role::App).then(AppClaims::default),
             instances: BTreeMap::new(),
             connections: FxHashMap::default(),
+            access: Access::default(),
             reads: Reads::default(),
             groups: Groups::default(),
             transactions: Transactions::default(),
@@ -94,6 +99,7 @@ impl Tracker {
             liveness: Liveness::default(),
             rules: Rules::default(),
             resends: Resends::default(),
+            retries: Retries::default(),
             refetches: Refetches::default(),
             restarts: Restarts::default(),
             metrics: WireMetrics::default(),
@@ -132,6 +138,7 @@ impl Tracker {
             Input::LoadStarted { start, steady } => self.outbox.times = Some((*start, *steady)),
             Input::Opened(source) => self.opened(at, *source),
             Input::Wire(connection, observed) => self.observe(at, *connection, observed),
+            Input::Name(node, event) => self.report_access(at, None, *node, *event),
             Input::Leader(poll) => self.reads.observe_leader(at, poll, &mut self.outbox),
             Input::Committed { requested_at, group, offsets } => {
                 self.reads.observe_committed(*requested_at..at, group, offsets, &mut self.outbox);
@@ -181,6 +188,7 @@ impl Tracker {
         self.follow_authentication(index, connection, call);
         self.follow_coordinator(index, connection.node, call);
         self.resends.request(index, call);
+        self.retries.request(index, call);
         let is_rebalancing = self.instance(index).is_rebalancing(at);
         if let Some(event) = self.refetches.request(index, call, is_rebalancing) {
             self.emit_once(at, event);
@@ -243,6 +251,7 @@ impl Tracker {
 
     pub(super) fn response(&mut self, at: Moment, index: u32, connection: &mut Connection, (call, reply): (&Call, &Reply), bytes: usize) {
         connection.is_established = true;
+        self.follow_access(at, connection, call.api);
         let partitions = if let Content::Partitions(partitions) = &reply.content { partitions.as_slice() } else { &[] };
         let topics = if let Content::Metadata(topics) = &reply.content { topics.as_slice() } else { &[] };
         let errors =
@@ -263,6 +272,7 @@ impl Tracker {
             self.outbox.event(at, AppEvent::Throttled { api: call.api, node: connection.node, for_us: i64::from(ms) * 1_000 });
         }
         self.resends.response(at, index, call, reply);
+        self.retries.response(at, index, (call, reply), errors.first().copied());
         self.refetches.response(call, errors.is_empty());
         if is_for_transaction_coordinator(call) {
             connection.is_of_transactions = true;

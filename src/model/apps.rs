@@ -42,6 +42,20 @@ pub(crate) struct AppSecurity {
     pub(crate) session: Option<Duration>,
 }
 
+/// Which faults of names and credentials can apply to an application or an observed group, and which of them the plan has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ClientAccess {
+    /// It can be given a name server of its own.
+    pub(crate) can_resolve: bool,
+    pub(crate) has_sasl: bool,
+    pub(crate) may_use_tokens: bool,
+    pub(crate) has_generated_certificate: bool,
+    /// Its proxy advertises the brokers by name.
+    pub(crate) uses_names: bool,
+    pub(crate) changes_credentials: bool,
+    pub(crate) changes_password: bool,
+}
+
 impl AppSecurity {
     pub(crate) fn protocol(&self) -> &'static str {
         crate::ids::security_protocol(self.has_tls, self.has_sasl)

@@ -30,6 +30,8 @@ pub(crate) struct ClusterConfig {
     pub(crate) upgrades: Vec<Release>,
     /// Whether steps change the cluster irreversibly.
     pub(crate) is_single_use: bool,
+    /// The brokers reach each other through a proxy, which can slow their replication.
+    pub(crate) proxies_replication: bool,
 }
 
 /// Three combined nodes. The version and the memory have their defaults in the grammar.
@@ -51,6 +53,7 @@ impl Default for ClusterConfig {
             links: LinkNeeds::default(),
             upgrades: Vec::new(),
             is_single_use: false,
+            proxies_replication: false,
         }
     }
 }

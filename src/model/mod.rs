@@ -32,7 +32,7 @@ mod topic_change;
 pub mod units;
 mod window;
 
-pub(crate) use apps::{AppSecurity, AppSpec, ComposeService, Feature, Program, Usage};
+pub(crate) use apps::{AppSecurity, AppSpec, ClientAccess, ComposeService, Feature, Program, Usage};
 pub(crate) use bootstrap::BootstrapServer;
 pub use client_links::ClientLinks;
 pub(crate) use cluster::{ClusterConfig, Release, supports_zookeeper};
@@ -56,7 +56,7 @@ pub(crate) use metric::{BacklogMetric, FlowMetric, GroupMetric, MetricId, Metric
 pub use requesters::{RequesterGroup, TopicList};
 pub use reserved::RESERVED_PROPERTIES;
 pub(crate) use reserved::is_script_setting;
-pub(crate) use rules::{RequestFault, RuleAction, RuleSpec, STOP_GRACE};
+pub(crate) use rules::{ANY_API, RequestFault, RuleAction, RuleSpec, STOP_GRACE};
 pub(crate) use security::CLIENT_NAME;
 pub use security::{Login, NODE_USER, PasswordSource, SecuritySpec};
 pub(crate) use step::Condition;

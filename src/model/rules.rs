@@ -12,6 +12,9 @@ use crate::ids::ClientPhase;
 /// From SIGTERM to SIGKILL, when a rule stops a process.
 pub(crate) const STOP_GRACE: Duration = Duration::from_secs(10);
 
+/// The `api` of a rule that matches every request.
+pub(crate) const ANY_API: &str = "any";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum RuleAction {
@@ -71,7 +74,7 @@ pub(crate) struct RequestFault {
     pub(crate) action: RuleAction,
     pub(crate) error: Option<String>,
     pub(crate) delay_ms: Option<u64>,
-    /// How long an error lasts.
+    /// How long an error lasts, or how long a broker keeps resetting its connections.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) for_ms: Option<u64>,
     /// From the firing of the earlier rule until requests match.
@@ -125,6 +128,7 @@ impl RequestFault {
 impl fmt::Display for RequestFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { api, phase, nth, times, action, error, .. } = self;
+        let api = if api == ANY_API { "request" } else { api };
         let mut request = if *nth == 1 { format!("one {api}") } else { format!("{api} number {nth}") };
         request += match phase {
             Some(ClientPhase::StartUp) => " at start-up",
@@ -140,6 +144,7 @@ impl fmt::Display for RequestFault {
         match action {
             RuleAction::Error => write!(f, "{request} gets {error}"),
             RuleAction::ErrorAfter => write!(f, "{request} takes effect and gets {error}"),
+            RuleAction::Reset if self.for_ms.is_some() => write!(f, "the broker that gets {request} resets its connections"),
             RuleAction::Reset => write!(f, "the connection is reset at {request}"),
             RuleAction::LoseRequest if self.delay_ms > Some(0) => write!(f, "{request} is lost, and its connection is reset {delay} later"),
             RuleAction::LoseRequest => write!(f, "{request} is lost"),

@@ -7,8 +7,9 @@ use std::time::Duration;
 use crate::fault::operation::{Operation, Timed};
 use crate::ids::TopicName;
 use crate::model::{
-    AppSpec, AuditSpec, ClusterConfig, ConsumerGroup, ConsumerOptions, ContentSpec, ExistingSpec, Expectation, FlowsAndCommands, GroupSpec,
-    LoadProfile, NodeMap, Phases, PlanSource, ProducerSpec, RequesterGroup, RuleSpec, TopicSpec, TransactionSpec, WatchSpec,
+    AppSpec, AuditSpec, ClientAccess, ClusterConfig, ConsumerGroup, ConsumerOptions, ContentSpec, ExistingSpec, Expectation,
+    FlowsAndCommands, GroupSpec, LoadProfile, NodeMap, Phases, PlanSource, ProducerSpec, RequesterGroup, RuleSpec, TopicSpec,
+    TransactionSpec, WatchSpec,
 };
 
 /// The only form in which the crate works with a plan. Lists are in the order of the file.
@@ -39,6 +40,8 @@ pub(crate) struct Scenario {
     pub(crate) effects: FlowsAndCommands,
     /// The producer and consumer groups with `observe = "wire"`.
     pub(crate) observed: Vec<String>,
+    /// By the name of the application or the observed group.
+    pub(crate) access: BTreeMap<String, ClientAccess>,
     /// By the name of the producer group.
     pub(crate) transactions: BTreeMap<String, TransactionSpec>,
     pub(crate) phases: Phases,
@@ -81,6 +84,10 @@ impl Scenario {
 
     pub(crate) fn options_of(&self, consumer: &str) -> ConsumerOptions {
         self.consumer_options.get(consumer).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn access_of(&self, client: &str) -> ClientAccess {
+        self.access.get(client).copied().unwrap_or_default()
     }
 
     pub(crate) fn has_writers(&self) -> bool {

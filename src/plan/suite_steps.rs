@@ -23,10 +23,14 @@ fn wait(seconds: u32) -> String {
 /// The steps follow each other without fixed times. The application's own faults come first, so that no restart ends a later hang, and new
 /// addresses last, because a client that does not find them cannot be tested further.
 pub(super) fn steps(faults: &[&SuiteFault], targets: Targets<'_>) -> String {
-    let (of_cluster, others): (Vec<&SuiteFault>, Vec<&SuiteFault>) =
-        faults.iter().partition(|fault| FAULTS[..CLUSTER_FAULTS].contains(fault));
+    let mut faults = faults.to_vec();
+    faults.sort_by_key(|fault| match fault.name {
+        "addresses" => 3,
+        "auth-failure" | "token-expiry" | "dns-failure" | "dns-dead-first" | "dns-move" | "dns-silent" => 2,
+        _ => u8::from(FAULTS[..CLUSTER_FAULTS].contains(fault)),
+    });
     let mut text = String::new();
-    for SuiteFault { name, .. } in others.into_iter().chain(of_cluster) {
+    for SuiteFault { name, .. } in faults {
         text.extend(actions(name, targets).iter().map(|action| format!("\n[[step]]\nat = \"0s\"\nlabel = \"{name}\"\n{action}\n")));
     }
     text
@@ -44,7 +48,35 @@ fn actions(fault: &str, Targets { brokers: [first, second, third], topics, apps 
         actions.iter().filter(|_| !any_of.is_empty()).map(|action| format!("if = \"{usage}({names})\"\n{action}")).collect()
     };
     let started: Vec<&AppSpec> = apps.iter().filter(|app| app.count > 0).collect();
+    let protocol = |name: &str, keys: &str| format!(r#"protocol = {{ fault = "{name}"{keys} }}"#);
+    let settled = |actions: Vec<String>| [actions, vec![wait(6), RECOVERED.to_owned(), wait(4)]].concat();
+    // Naming each application makes the plan's check reject one to which the fault does not apply.
+    let for_each_app =
+        |keys: &str| Vec::from_iter(started.iter().map(|app| protocol(fault, &format!(r#", group = "{}"{keys}"#, app.name))));
+    let secured = || started.iter().filter_map(|app| app.security.as_ref());
+    let has_sasl = secured().any(|security| security.has_sasl);
+    let has_certificate = secured().any(|security| security.has_tls && security.certificate.is_empty());
     match fault {
+        "slow-link" => then(format!(r#"link = {{ from = {third}, to = "all", delay = "300ms", for = "15s" }}"#), 8),
+        "narrow-link" => then(format!(r#"link = {{ from = {third}, to = "all", rate = "2 kB/s", for = "15s" }}"#), 8),
+        "dns-failure" => settled(for_each_app(r#", for = "8s""#)),
+        // A JVM still has the address that it has looked up after the last fault.
+        "dns-dead-first" => settled([vec![wait(25)], for_each_app(r#", for = "10s""#)].concat()),
+        "dns-move" => settled(for_each_app("")),
+        "dns-silent" => settled(Vec::from_iter(
+            started.iter().map(|app| protocol("dns-move", &format!(r#", group = "{}", dead = "silent""#, app.name))),
+        )),
+        "new-certificate" | "new-ca" if has_sasl && !has_certificate => Vec::new(),
+        "new-password" | "auth-failure" if has_certificate && !has_sasl => Vec::new(),
+        "new-certificate" => settled(for_each_app("")),
+        "auth-failure" => settled(for_each_app(r#", for = "8s""#)),
+        "token-expiry" => settled([for_each_app(""), vec![wait(60)]].concat()),
+        "new-password" | "new-ca" => {
+            let members = Vec::from_iter(services().flat_map(|app| (0..app.count).map(|instance| format!("{}/{instance}", app.name))));
+            let restarts = members.iter().map(|member| format!(r#"restart = {{ member = "{member}", how = "stop", down = "0s" }}"#));
+            let overlap = 15 * members.len().max(1) as u32;
+            settled([for_each_app(&format!(r#", overlap = "{overlap}s""#)), restarts.collect(), vec![wait(overlap)]].concat())
+        }
         "restart" => restart(&first.to_string(), "stop", "5s"),
         "kill" => restart(&second.to_string(), "kill", "15s"),
         "pause" => {

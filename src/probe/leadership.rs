@@ -4,11 +4,14 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
+
 use super::CLIENT_ID;
 use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, ClusterView, End, PartitionView, Security, Traffic};
-use crate::record::broker_second::{LedPartitions, LogEnd};
+use crate::record::broker_second::{BrokerSecond, LedPartitions, LogEnd};
+use crate::record::course::FollowerSample;
 
 /// A topic whose partitions' leaders are watched.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +54,26 @@ impl BrokerProbe {
             end.log_end_offset = log_ends.get(partition).copied();
         }
         Some(led)
+    }
+
+    /// Which of these brokers lack the uncommitted records of a leader's sample. It sends no request if there are none.
+    pub(crate) async fn followers(&self, sample: &[BrokerSecond], brokers: &[(BrokerId, &HostPort)]) -> Vec<FollowerSample> {
+        let led = sample.iter().flat_map(|one| one.led.iter().flat_map(|led| &led.probed).map(|end| (one.node, end)));
+        let waiting = Vec::from_iter(led.filter(|(_, end)| end.high_watermark.is_some() && end.log_end_offset > end.high_watermark));
+        let requests = brokers.iter().map(|(broker, listener)| {
+            let followed = waiting.iter().filter(|(leader, end)| leader != broker && end.replicas > Some(1));
+            let requested = Vec::from_iter(followed.map(|(_, end)| (partition_of(end), end.leader_epoch)));
+            async move { (*broker, self.admin.ends_of(listener, End::LogEnd, &requested).await.unwrap_or_default()) }
+        });
+        let ends = join_all(requests).await;
+        let mut samples = Vec::new();
+        for (leader, end) in waiting {
+            let partition = partition_of(end);
+            let behind = ends.iter().filter(|(_, own)| own.get(&partition).is_some_and(|own| Some(*own) < end.log_end_offset));
+            let behind = Vec::from_iter(behind.map(|(broker, _)| *broker));
+            samples.extend((!behind.is_empty()).then_some(FollowerSample { partition, leader, behind }));
+        }
+        samples
     }
 
     /// The partitions that a broker leads in `view`, without offsets.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) use self::counts::{AppAudit, AppSecond, WireCounts};
 pub(crate) use self::progress::{Progress, Response, Stall, StallKind};
 use super::event::Event;
-use crate::ids::{BrokerId, ClientPhase, GroupProtocol, Precondition, TopicName, TopicPartition};
+use crate::ids::{AccessEvent, BrokerId, ClientPhase, GroupProtocol, Precondition, TopicName, TopicPartition};
 
 pub(crate) const APP_ENGINE: &str = "app";
 
@@ -239,6 +239,20 @@ pub(crate) enum AppEvent {
     Throttled {
         api: i16,
         node: BrokerId,
+        for_us: i64,
+    },
+    /// `instance` is `None` for a name, and before a group's client has identified itself.
+    Access {
+        instance: Option<u32>,
+        node: BrokerId,
+        what: AccessEvent,
+    },
+    /// An instance gave up a request after this many attempts in this time, each of which followed the last failure at once.
+    RetriedWithoutBackoff {
+        instance: u32,
+        api: String,
+        error: String,
+        attempts: u32,
         for_us: i64,
     },
     /// The run ended while work was pending and its allowance had not run out.

@@ -9,7 +9,7 @@ use super::effects::{CommandResult, FlowResult};
 use super::event::Event;
 use super::load_test::LoadEvent;
 use crate::compat::stored;
-use crate::ids::{BrokerId, StepNumber, TopicName};
+use crate::ids::{BrokerId, StepNumber, TopicName, TopicPartition};
 
 /// Typed details of the run, mostly of a later event. Read it through its serialised form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -68,6 +68,10 @@ pub(crate) enum RunEvent {
         step: StepNumber,
         percent: u32,
     },
+    /// In one second's sample, these partitions had a follower without all of the leader's records.
+    Followers {
+        samples: Vec<FollowerSample>,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -75,6 +79,14 @@ pub(crate) enum RunEvent {
 pub(crate) enum InternalTopic {
     Offsets,
     Transactions,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FollowerSample {
+    pub(crate) partition: TopicPartition,
+    pub(crate) leader: BrokerId,
+    /// Their logs ended before the leader's, which had been read earlier.
+    pub(crate) behind: Vec<BrokerId>,
 }
 
 impl InternalTopic {

@@ -1,4 +1,4 @@
-//! `limit`: caps a node's CPU or memory, or lifts the cap.
+//! `limit`: caps a node's CPU, memory or disk, or lifts the cap.
 
 use super::node::{self, BROKER, NODE, ONE_TARGET};
 use super::prelude::*;
@@ -7,7 +7,7 @@ use crate::cluster::Limits;
 static KEYS: Table = arguments(
     "`limit`",
     "limit",
-    "Limits a node's resources. Requires `cpus`, `memory` or both.",
+    "Limits a node's resources. Requires `cpus`, `memory` or both, or else `disk`.",
     &[
         BROKER,
         NODE,
@@ -19,14 +19,18 @@ static KEYS: Table = arguments(
             "memory = \"512 MiB\"",
             "Memory limit; \"none\" restores the [cluster] value. Default: unchanged.",
         ),
+        key("disk", BYTE_RATE_OR_NONE, Optional, "disk = \"1 MB/s\"", "Limit of its disk's reads and of its writes; \"none\" removes it."),
     ],
     ONE_TARGET,
 );
 
 pub(super) static KIND: Definition = define(&KEYS, Effect::Fault(NodeEffect::Unchanged), read, "limit = { broker = 2, cpus = 0.5 }")
-    .about("Sets or removes a node's CPU and memory limits.");
+    .about("Sets or removes a node's CPU, memory and disk limits.");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    if arguments.has("disk") {
+        return super::slow_disk::read(arguments, scene);
+    }
     let change = LimitChange { cpu_thousandths: arguments.cpus_or_none("cpus"), memory_bytes: arguments.size_or_none("memory") };
     if !arguments.has("cpus") && !arguments.has("memory") {
         let problem = Problem::error(arguments.span.clone(), "`limit` requires `cpus`, `memory` or both");

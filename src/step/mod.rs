@@ -34,7 +34,9 @@ pub(crate) mod rolling;
 mod scale;
 pub(crate) mod scene;
 pub(crate) mod sequence;
+mod slow_disk;
 mod text;
+mod throttle;
 mod upgrade;
 pub(crate) mod wait;
 

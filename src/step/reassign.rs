@@ -20,6 +20,7 @@ static KEYS: Table = arguments(
         ),
         key("brokers", Kind::Brokers, Optional, "brokers = [1, 2, 4]", "Brokers to assign round-robin, keeping the replication factor."),
         key("within", Kind::Duration, Default("60s"), "within = \"60s\"", "The step fails if the reassignment takes longer than this."),
+        key("throttle", BYTE_RATE_OR_NONE, Default("none"), "throttle = \"10 MB/s\"", "Replication throttle of each broker."),
     ],
     &[OneOf { keys: &["to", "brokers"], required: true }, OneOf { keys: &["partition", "brokers"], required: false }],
 );
@@ -32,10 +33,16 @@ const MOVE: Duration = Duration::from_secs(3);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let within = arguments.duration("within");
+    let throttle = arguments.byte_rate_or_none("throttle");
     let topic = arguments.text("topic")?;
     let partitions = scene.topic(&topic)?;
     let to = if arguments.has("to") { to_replicas(arguments, &topic, partitions, scene) } else { over_brokers(arguments, &topic, scene) };
-    Some(operation(topic.value.into(), to?, within?))
+    let (topic, to, within) = (TopicName::from(topic.value), to?, within?);
+    let unthrottled = operation(topic.clone(), to.clone(), within);
+    let Some(rate) = throttle? else { return Some(unthrottled) };
+    let limit = format!("at {}/s", crate::digits::bytes(rate));
+    let (summary, work) = (format!("{} {limit}", unthrottled.summary), Work::Call(Call::new(perform, (topic, to, within, Some(rate)))));
+    Some(Operation { summary, work, public: None, ..unthrottled }.details(limit).needs(Capability::Throttle))
 }
 
 fn to_replicas(arguments: &Fields<'_>, topic: &At<&str>, partitions: Option<u32>, scene: &Scene<'_>) -> Option<Reassignment> {
@@ -84,7 +91,7 @@ fn over_brokers(arguments: &Fields<'_>, topic: &At<&str>, scene: &Scene<'_>) -> 
 
 pub(crate) fn operation(topic: TopicName, to: Reassignment, within: Duration) -> Operation {
     let target = text::partitions(&topic, if let Reassignment::One(partition, _) = to { Some(partition) } else { None });
-    let call = Call::new(perform, (topic.clone(), to.clone(), within));
+    let call = Call::new(perform, (topic.clone(), to.clone(), within, None));
     let call = call.public(Primitive::Reassign { topic: topic.clone(), to: to.clone(), within });
     let operation = Operation::admin(KIND.kind(), target, format!(": {to} within {}", show_duration(within)), call);
     operation
@@ -94,10 +101,13 @@ pub(crate) fn operation(topic: TopicName, to: Reassignment, within: Duration) ->
         .public(Action::Reassign { topic, to, within })
 }
 
-async fn perform(mut step: Attempt, (topic, to, within): (TopicName, Reassignment, Duration)) -> Confirmed {
+async fn perform(mut step: Attempt, (topic, to, within, throttle): (TopicName, Reassignment, Duration, Option<u64>)) -> Confirmed {
     step.confirm_within = within;
-    let moving = step.inject(reassign(&step.injector, &topic, &to)).await?;
-    step.confirm(|| poll_reassignment(&step.poller, &topic, &moving)).await
+    let work = async {
+        let moving = step.inject(reassign(&step.injector, &topic, &to)).await?;
+        step.confirm(|| poll_reassignment(&step.poller, &topic, &moving)).await
+    };
+    if let Some(rate) = throttle { super::throttle::during(&step, &topic, rate, work).await } else { work.await }
 }
 
 async fn reassign(injector: &Injector, name: &TopicName, to: &Reassignment) -> Result<Vec<Replicas>, Outcome> {

@@ -75,6 +75,12 @@ fn mistakes_get_an_error_with_a_hint() {
         (step("fault = 'error', api = 'Produce', error = 'NOT_ENOUGH_REPLICA'"), "did you mean `NOT_ENOUGH_REPLICAS`"),
         (step("fault = 'error', api = 'DeleteTopics', error = 'NOT_CONTROLLER'"), "use one of Produce"),
         (step("fault = 'new-addresses', for = '1s'"), "does not apply"),
+        (step("fault = 'new-password'"), "it needs SASL"),
+        (step("fault = 'token-expiry'"), "has SASL"),
+        (step("fault = 'new-ca'"), "it needs TLS"),
+        (step("fault = 'dns-move', for = '1s'"), "does not apply"),
+        (step("fault = 'dns-failure', overlap = '1s'"), "does not apply"),
+        (format!("{APP}[[step]]\nat = '0s'\nlimit = {{ broker = 1, disk = '1 kB/s' }}\n"), "must be between"),
         (step("fault = 'drop-ack', share = 0"), "greater than 0"),
         (step("fault = 'drop-ack', group = 'b'"), "`b` is not an application"),
     ];

@@ -223,10 +223,9 @@ impl Apps {
 
     /// Whether one request without a response took most of the time that the incident's cause has. Runs of 0.1.0 did not record such waits.
     pub(super) fn may_need_lower_timeout(&self, app: &App, incident: &Incident) -> bool {
-        let cause_ms: i64 = incident.breakdown.iter().filter(|part| part.cause == incident.cause).map(|part| part.duration_ms).sum();
         let is_main_wait = |one: &Unanswered| {
             let [from_ms, until_ms] = [one.during.start, one.during.end].map(millis);
-            from_ms <= incident.end_ms.unwrap_or(i64::MAX) && incident.start_ms < until_ms && 2 * (until_ms - from_ms) > cause_ms
+            from_ms <= incident.end_ms.unwrap_or(i64::MAX) && incident.start_ms < until_ms && 2 * (until_ms - from_ms) > incident.cause_ms()
         };
         !app.tracks_progress || self.waits[&app.name].unanswered.iter().any(is_main_wait)
     }

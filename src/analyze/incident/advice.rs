@@ -155,11 +155,7 @@ pub(super) fn of(context: &AdviceContext<'_>) -> Vec<Advice> {
             "Followers send more requests to a leader that keeps failing.",
         ),
         (Cause::StaleClientMetadata, Why::NotRefreshed) => vec![context.refresh()],
-        (Cause::StaleBroker | Cause::StaleClientMetadata | Cause::UnreachableLeader, _) => one(
-            context.on_group(REQUEST_TIMEOUT, third),
-            "Lower it so that the producer reconnects and refreshes its metadata sooner.",
-            "Slow requests are retried, which duplicates records without idempotence. It does not help while the only leader is cut off.",
-        ),
+        (Cause::StaleBroker | Cause::StaleClientMetadata | Cause::UnreachableLeader, _) => vec![lower_request_timeout(context)],
         (Cause::SlowBroker, _) => one(
             context.more_cpu(),
             "Give the broker more CPU time if brokers.csv shows it at its limit.",
@@ -178,6 +174,14 @@ pub(super) fn of(context: &AdviceContext<'_>) -> Vec<Advice> {
         // The causes of consumer groups: see `group_advice`.
         _ => Vec::new(),
     }
+}
+
+pub(super) fn lower_request_timeout(context: &AdviceContext<'_>) -> Advice {
+    context.advice(
+        context.on_group(REQUEST_TIMEOUT, third),
+        "Lower it so that the producer reconnects and refreshes its metadata sooner.",
+        "Slow requests are retried, which duplicates records without idempotence. It does not help while the only leader is cut off.",
+    )
 }
 
 impl AdviceContext<'_> {
@@ -201,11 +205,11 @@ impl AdviceContext<'_> {
         lowered("cluster", property, self.settings.of_brokers(property), lower)
     }
 
-    fn on_group(&self, property: Property, lower: impl Fn(i64) -> i64) -> Trial {
+    pub(super) fn on_group(&self, property: Property, lower: impl Fn(i64) -> i64) -> Trial {
         lowered(&entry("producers", self.group()), property, self.settings.of_group(self.group(), property), lower)
     }
 
-    fn planned(&self, action: &str) -> Option<(usize, &toml::Value)> {
+    pub(super) fn planned(&self, action: &str) -> Option<(usize, &toml::Value)> {
         planned(self.settings, self.steps, StepNumber(*self.incident.steps.first()?), action)
     }
 

@@ -2,6 +2,7 @@
 
 use kafka_protocol::messages::ApiKey;
 
+use super::access_advice::{CACHE_TTL, SETUP_TIMEOUT};
 use super::model::Incident;
 use crate::analyze::apps::model::App;
 use crate::analyze::incident::parts::Advice;
@@ -45,6 +46,7 @@ const LIBRARIES: [Library; 7] = [
         marks: &["rdkafka", "confluent-kafka"],
         request_timeout: "socket.timeout.ms",
         metadata_age: "topic.metadata.refresh.interval.ms",
+        others: &[(CACHE_TTL.name, "broker.address.ttl"), (SETUP_TIMEOUT.name, SETUP_TIMEOUT.name)],
         ..JAVA
     },
     Library {
@@ -57,6 +59,7 @@ const LIBRARIES: [Library; 7] = [
             (ACKS, "acks"),
             (IDEMPOTENCE, "idempotent"),
             (IN_FLIGHT, "maxInFlightRequests"),
+            (SETUP_TIMEOUT.name, "connectionTimeout"),
             (RESET, "fromBeginning"),
             (BATCH, "the records per send()"),
             (IDLE, "TCP keep-alive (in socketFactory)"),
@@ -75,6 +78,7 @@ const LIBRARIES: [Library; 7] = [
             (RESET, "Consumer.Offsets.Initial"),
             (BATCH, "Producer.MaxMessageBytes"),
             (IDLE, "Net.KeepAlive"),
+            (SETUP_TIMEOUT.name, "Net.DialTimeout"),
         ],
     },
     Library {
@@ -90,6 +94,7 @@ const LIBRARIES: [Library; 7] = [
             (RESET, "ConsumeResetOffset"),
             (BATCH, "ProducerBatchMaxBytes"),
             (IDLE, "ConnIdleTimeout"),
+            (SETUP_TIMEOUT.name, "DialTimeout"),
         ],
     },
     Library {
@@ -137,6 +142,11 @@ pub(super) fn translated(app: &App, advice: Advice) -> Advice {
     Advice { setting, ..advice }
 }
 
+/// Whether it can have one of Java's settings of lookups and connection attempts. Many libraries leave those to the system.
+pub(super) fn may_have(app: &App, java: &str) -> bool {
+    library(app).is_none_or(|known| known.marks == JAVA.marks || known.others.iter().any(|(of, _)| *of == java))
+}
+
 /// Whether a setting of the cluster governs the cause, so that the advice is the same as for any client.
 pub(super) fn is_of_cluster(cause: Cause) -> bool {
     !matches!(cause, Cause::StaleBroker | Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::SequenceStuck)
@@ -150,8 +160,7 @@ pub(super) fn of(app: &App, incident: &Incident, why: Why) -> Vec<Advice> {
         let (setting, change, trade_off) = (setting.to_owned(), change.to_owned(), trade_off.to_owned());
         translated(app, Advice { setting, value: None, change, trade_off, command: None })
     };
-    let cause_ms = incident.breakdown.iter().filter(|part| part.cause == incident.cause).map(|part| part.duration_ms).sum();
-    let timer = timer(app, incident.cause, why, cause_ms);
+    let timer = timer(app, incident.cause, why, incident.cause_ms());
     match (incident.cause, why) {
         (Cause::BatchTooLarge, _) => vec![advice(
             BATCH,

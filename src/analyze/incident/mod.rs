@@ -7,6 +7,7 @@
 //!
 //! The per-step metrics (`outage`) and the waterfalls (`layers`) are derived from the same attribution.
 
+mod access_advice;
 pub(super) mod advice;
 mod app_advice;
 pub(super) mod attribution;
@@ -17,6 +18,7 @@ mod group_advice;
 mod groups;
 pub(crate) mod model;
 pub(crate) mod parts;
+mod slowdown;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -158,7 +160,7 @@ impl IncidentBuilder<'_> {
             Some(bottleneck) => incident.explanation += &format!(" {}.", capitalize(&bottleneck.in_words)),
             None => {}
         }
-        incident
+        self.with_slowdown(incident, &(episode.start_us()..until_us))
     }
 
     fn without_step(&self, shares: &[OutageShare]) -> Incident {
@@ -166,6 +168,13 @@ impl IncidentBuilder<'_> {
             shares.iter().fold((i64::MAX, i64::MIN), |(from, until), share| (share.from_us.min(from), share.until_us.max(until)));
         let mut incident = stepless(from_us, until_us);
         self.measure(&mut incident, shares, from_us, until_us);
+        self.with_slowdown(incident, &(from_us - BACKLOG_US..until_us))
+    }
+
+    fn with_slowdown(&self, mut incident: Incident, during: &Range<i64>) -> Incident {
+        let is_of_writes = |one: &&mut Incident| one.group.as_deref().and_then(app_of_reader).is_none();
+        incident.apps.values_mut().filter(is_of_writes).for_each(|own| slowdown::explain(self.analysis, own, during));
+        Some(&mut incident).into_iter().filter(is_of_writes).for_each(|whole| slowdown::explain(self.analysis, whole, during));
         incident
     }
 
@@ -268,7 +277,12 @@ impl IncidentBuilder<'_> {
         (incident.cause, (incident.layer, incident.node)) = (reason.cause, location(reason));
         let context = AdviceContext { settings: &self.analysis.settings, steps: &self.analysis.steps, incident, why: reason.why };
         let is_own_topic = reason.why == Why::NoLeader && !context.is_planned_topic();
-        incident.advice = match incident.group.as_deref().and_then(|group| self.analysis.apps.process(owner_of(group))) {
+        let app = incident.group.as_deref().and_then(|group| self.analysis.apps.process(owner_of(group)));
+        if let Why::Access(obstacle) = reason.why {
+            incident.advice = access_advice::of(&context, app, obstacle);
+            return;
+        }
+        incident.advice = match app {
             Some(app) if is_own_topic => vec![app_advice::more_replicas(app)],
             // No timeout helps against connections that are refused or reset, or if the retries time out too.
             Some(app) if reason.cause == Cause::UnreachableLeader && !self.analysis.apps.may_need_lower_timeout(app, incident) => {

@@ -116,6 +116,11 @@ impl Incident {
         of_app.or_else(|| (!self.is_of_group()).then(|| self.clone())).into_iter().chain(groups)
     }
 
+    /// The part of the longest outage that its cause has.
+    pub(crate) fn cause_ms(&self) -> i64 {
+        self.breakdown.iter().filter(|part| part.cause == self.cause).map(|part| part.duration_ms).sum()
+    }
+
     /// The breakdown summed by cause, in order of first appearance.
     pub(crate) fn by_cause(&self) -> Vec<(Cause, i64)> {
         let mut sums: Vec<(Cause, i64)> = Vec::new();

@@ -1,19 +1,26 @@
-//! What kept an application from being served although the cluster was ready: protocol faults, rebalances and processes that were down.
+//! What kept an application from being served although the cluster was ready: names, credentials, protocol faults, rebalances and
+//! processes that were down.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use super::access::{self, TimedAccess};
 use super::index::Quota;
+use super::path::behaviour::Periods;
 use crate::clock::SECOND_US;
-use crate::judge::segment::Why;
+use crate::ids::BrokerId;
+use crate::judge::cause::Cause;
+use crate::judge::segment::{Why, reason};
 use crate::record::apps::{AppEnvelope, AppEvent, ProcessState, app_of_reader, owner_of};
+use crate::record::layer_events::Layer;
 
 /// To retry after an injected error, or to fetch its offsets after an assignment.
 const RETRY_TIME: Duration = Duration::from_millis(1_300);
 
 #[derive(Clone, Debug, Default)]
 struct AppInterruptions {
+    access: Vec<TimedAccess>,
     injected: Vec<Range<i64>>,
     rebalances: Vec<Range<i64>>,
     went_down_us: Vec<i64>,
@@ -31,6 +38,9 @@ impl Interruptions {
         let app = self.apps.entry(app.clone()).or_default();
         match event {
             AppEvent::Acks { acks } => _ = app.acks.insert(*acks),
+            &AppEvent::Access { instance, node, what } if self.quota.take() => {
+                app.access.push(TimedAccess { at_us: time_us, instance, node, what })
+            }
             AppEvent::Injected { for_us } if self.quota.take() => {
                 let until_us = time_us + for_us + RETRY_TIME.as_micros() as i64;
                 match app.injected.last_mut().filter(|last| last.end >= time_us) {
@@ -55,13 +65,20 @@ impl Interruptions {
     }
 
     /// The interruptions of an outage, the most specific first. They can overlap.
-    pub(super) fn of(&self, group: &str, outage: &Range<i64>) -> Vec<(Range<i64>, Why)> {
+    pub(super) fn of(&self, (group, producer): (&str, u32), leader: Option<BrokerId>, outage: &Range<i64>) -> Periods {
         let Some(app) = self.apps.get(owner_of(group)) else { return Vec::new() };
-        let mut all: Vec<_> = app.injected.iter().map(|during| (during.clone(), Why::Injected)).collect();
+        let period = |during: &Range<i64>, cause, why| (during.clone(), reason(cause, Layer::Delivery, None, why));
+        let instance = app_of_reader(group).is_none().then_some(producer);
+        let mut all = leader.map(|leader| access::periods(&app.access, instance, leader, outage)).unwrap_or_default();
+        // What kept a process from the brokers does not explain the time after its end.
+        for (during, _) in &mut all {
+            during.end = app.went_down_us.iter().copied().filter(|down_us| *down_us > during.start).fold(during.end, i64::min);
+        }
+        all.extend(app.injected.iter().map(|during| period(during, Cause::ProtocolFault, Why::Injected)));
         if app_of_reader(group).is_some() {
-            all.extend(app.rebalances.iter().map(|during| (during.clone(), Why::Rebalancing)));
+            all.extend(app.rebalances.iter().map(|during| period(during, Cause::Rebalance, Why::Rebalancing)));
             let began_with_it = app.went_down_us.iter().any(|down_us| (down_us - outage.start).abs() < SECOND_US);
-            all.extend(began_with_it.then(|| (outage.clone(), Why::ProcessDown)));
+            all.extend(began_with_it.then(|| period(outage, Cause::MemberDown, Why::ProcessDown)));
         }
         all.retain(|(during, _)| during.start < outage.end && outage.start < during.end);
         all

@@ -11,6 +11,7 @@
 //! Steps supply only the time of the fault and which nodes are down; the stuck layer follows from observations. The waits that are
 //! explained come from `outage`.
 
+mod access;
 mod bottleneck;
 mod caches;
 mod clients;

@@ -27,20 +27,11 @@ use super::index::{PartitionKey, ProducerKey};
 use super::log::ChangeKind;
 use crate::analyze::outage::{OutageInterval, OutageIntervals};
 use crate::analyze::settings::Settings;
-use crate::ids::{PartitionIndex, TopicName};
+use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
 use crate::record::layer_events::Layer;
 use crate::record::step::StepLedger;
-
-fn interrupted(why: Why) -> Reason {
-    let cause = match why {
-        Why::Rebalancing => Cause::Rebalance,
-        Why::ProcessDown => Cause::MemberDown,
-        _ => Cause::ProtocolFault,
-    };
-    reason(cause, Layer::Delivery, None, why)
-}
 
 const UNOBSERVED: Reason = reason(Cause::Unknown, Layer::Delivery, None, Why::Unobserved);
 
@@ -157,11 +148,17 @@ impl<'a> OutageExplainer<'a> {
         self.settings.waits_for_followers(group) && !self.layers.interruptions.needs_only_leader(group)
     }
 
+    /// The broker that the client had to reach for its outage to end.
+    fn last_leader(&self, wait: Wait) -> Option<BrokerId> {
+        self.layers.log.state_at(wait.partition, wait.until_us.unwrap_or(self.end_us))?.leader
+    }
+
     fn walk(&self, wait: Wait, may_borrow: bool) -> Vec<OutageSegment> {
         let end_us = wait.until_us.unwrap_or(self.end_us);
         let group = self.layers.index.group_name(wait.producer_key.group);
         let needs_followers = self.needs_followers(group);
-        let interruptions = self.layers.interruptions.of(group, &(wait.from_us..end_us));
+        let interruptions =
+            self.layers.interruptions.of((group, wait.producer_key.producer), self.last_leader(wait), &(wait.from_us..end_us));
         let blocks = self.blocks(wait.partition, needs_followers);
         let mut walk = Walk {
             explainer: self,
@@ -184,8 +181,8 @@ impl<'a> OutageExplainer<'a> {
             }
             let later = interruptions.iter().map(|(during, _)| during.start).filter(|start_us| *start_us > walk.at_us);
             walk.limit_us = coming.first().map(|block| block.from_us).into_iter().chain(later).fold(end_us, i64::min);
-            if let Some((during, why)) = interruptions.iter().find(|(during, _)| during.contains(&walk.at_us)) {
-                walk.advance(interrupted(*why), Origin::at(None, during.start.max(walk.at_us)), during.end);
+            if let Some((during, reason)) = interruptions.iter().find(|(during, _)| during.contains(&walk.at_us)) {
+                walk.advance(*reason, Origin::at(None, during.start.max(walk.at_us)), during.end);
                 continue;
             }
             let changes = self.layers.log.changes_of(wait.partition).filter(|change| change.kind != ChangeKind::Other);

@@ -158,6 +158,7 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
         Why::Reauthenticating => {
             format!("`{group}` sent no Produce or Fetch request after it had begun to authenticate again with {broker}")
         }
+        Why::Access(obstacle) => super::access::because(obstacle, &broker, group),
         Why::OldAddress => format!("{broker} had a new address, and `{group}` did not connect to it"),
         Why::OldCoordinatorAddress => format!("its coordinator, {broker}, had a new address, and `{group}` sent no heartbeat there"),
         Why::InternalBelowMinIsr { topic, partition, isr, min_isr } => {

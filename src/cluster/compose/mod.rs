@@ -12,8 +12,11 @@ mod services;
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
+use std::sync::Arc;
 
-use bollard::models::{ContainerCreateBody, ContainerInspectResponse, EndpointSettings, HostConfig, NetworkingConfig};
+use bollard::models::{
+    ContainerCreateBody, ContainerInspectResponse, EndpointSettings, HostConfig, NetworkCreateRequest, NetworkingConfig,
+};
 use bollard::query_parameters::InspectNetworkOptions;
 
 pub(crate) use self::definition::{Definition, Unusable};
@@ -23,10 +26,15 @@ pub(crate) use self::services::ServiceAccess;
 use self::services::{inspect, until_ready};
 use super::daemon::{Daemon, engine_error};
 use super::guest::{Guest, GuestRequest, share};
+use super::owner::Owner;
+use super::proxy::name_server::{DNS_PORT, NameServer};
 use super::proxy::{AppSubnet, KafkaProxy};
 use super::remove::LastResort;
-use super::{ClusterError, GuestHost, RunId};
+use super::{ClusterError, GuestHost, RunId, labels};
 use crate::model::ComposeService;
+
+/// A dead address, the first one, and two to move to.
+const NAMED_ADDRESSES: usize = 4;
 
 /// Starts the proxy through which the other services reach Kafka, on the gateway of their network or on loopback.
 pub(crate) type StartProxy<'a> = &'a (dyn Fn(Option<AppSubnet>) -> std::io::Result<(KafkaProxy, Box<dyn ServiceAccess>)> + Sync);
@@ -50,6 +58,7 @@ pub(crate) struct Project {
     inline_files: Vec<InlineFile>,
     /// `None`: the service is on the host's network.
     pub(crate) subnet: Option<AppSubnet>,
+    pub(crate) names: Option<Arc<NameServer>>,
     run: RunId,
     /// The other services, except those that only run once.
     services: Vec<String>,
@@ -107,7 +116,26 @@ impl Project {
         let hosts = template.host_config.get_or_insert_default().extra_hosts.get_or_insert_default();
         hosts.extend(listens.then(|| format!("{}:{address}", spec.kafka_host)));
         let services = spec.with.iter().filter(|other| !file::is_one_off(&original, other)).cloned().collect();
-        Ok(Self { host, template, inline_files, subnet, run: run.clone(), services, _cleanup: cleanup, proxy })
+        Ok(Self { host, template, inline_files, subnet, names: None, run: run.clone(), services, _cleanup: cleanup, proxy })
+    }
+
+    /// Gives the service a name server. Its containers reach this machine only at gateways, so each address takes an empty network.
+    pub(crate) async fn serve_names(&mut self) -> Result<(), String> {
+        let server = if let Some(subnet) = self.subnet {
+            let (daemon, mut addresses) = (self.host.daemon(), Vec::new());
+            for name in (0..NAMED_ADDRESSES).map(|number| format!("{}-address-{number}", self.run.network_name())) {
+                let labels = Some(labels::of_run(&self.run, &Owner::current()));
+                let created = daemon.client().create_network(NetworkCreateRequest { name: name.clone(), labels, ..Default::default() });
+                created.await.map_err(|error| format!("cannot create the network {name}: {error}"))?;
+                addresses.push(subnet_of(daemon, &name).await?.gateway);
+            }
+            NameServer::bind(subnet.gateway, DNS_PORT, addresses)
+        } else {
+            NameServer::on_loopback(DNS_PORT)
+        };
+        let server = self.names.insert(Arc::new(server.map_err(|error| error.to_string())?));
+        self.template.host_config.get_or_insert_default().dns = Some(vec![server.address.ip().to_string()]);
+        Ok(())
     }
 
     /// Closes the proxy of the other services, and describes each one that has exited by now.

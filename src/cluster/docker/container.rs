@@ -146,8 +146,15 @@ mod tests {
 
     #[test]
     fn the_anchor_holds_name_and_ports_and_kafka_joins_it() {
-        let node =
-            Wiring { id: BrokerId(1), client: Some(20_001), controller: Some(20_002), internal: None, proxy: None, joins_later: false };
+        let node = Wiring {
+            id: BrokerId(1),
+            client: Some(20_001),
+            controller: Some(20_002),
+            internal: None,
+            proxy: None,
+            replication_proxy: None,
+            joins_later: false,
+        };
         let (anchor, kafka) = requests(NetworkMode::Bridge, &node);
         let host = anchor.host_config.unwrap();
         let bindings = host.port_bindings.unwrap();
@@ -184,8 +191,15 @@ mod tests {
 
     #[test]
     fn on_the_hosts_network_nothing_is_published() {
-        let node =
-            Wiring { id: BrokerId(1), client: Some(20_001), controller: None, internal: Some(20_003), proxy: None, joins_later: false };
+        let node = Wiring {
+            id: BrokerId(1),
+            client: Some(20_001),
+            controller: None,
+            internal: Some(20_003),
+            proxy: None,
+            replication_proxy: None,
+            joins_later: false,
+        };
         let (_, kafka) = requests(NetworkMode::Host, &node);
         let host = kafka.host_config.unwrap();
         assert_eq!((host.port_bindings, kafka.hostname, kafka.exposed_ports), (None, None, None));
@@ -195,7 +209,15 @@ mod tests {
 
     #[test]
     fn labels_contain_everything_that_a_later_process_needs() {
-        let node = Wiring { id: BrokerId(4), client: None, controller: Some(20_002), internal: None, proxy: None, joins_later: false };
+        let node = Wiring {
+            id: BrokerId(4),
+            client: None,
+            controller: Some(20_002),
+            internal: None,
+            proxy: None,
+            replication_proxy: None,
+            joins_later: false,
+        };
         let (anchor, kafka) = requests(NetworkMode::Bridge, &node);
         let labels = kafka.labels.unwrap();
         assert_eq!(labels[labels::RUN], "r1");

@@ -10,6 +10,7 @@
 
 mod attach;
 mod container;
+mod disk;
 mod handle;
 mod limit;
 mod links;

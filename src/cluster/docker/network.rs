@@ -9,9 +9,11 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 use bollard::models::{Ipam, IpamConfig, NetworkConnectRequest, NetworkCreateRequest, NetworkDisconnectRequest};
 use bollard::query_parameters::{InspectContainerOptions, InspectNetworkOptions};
 
-use super::{DockerCluster, action_result, container};
+use super::{DockerCluster, UpOptions, action_result, container};
 use crate::cluster::ClusterError;
 use crate::cluster::daemon::{engine_error, status_of};
+use crate::cluster::properties::{INTERNAL_PORT, Wiring};
+use crate::cluster::proxy::{AppSubnet, LinkProxy, ProxiedBroker};
 use crate::cluster::subnet::Subnet;
 use crate::ids::BrokerId;
 
@@ -24,6 +26,7 @@ const OVERLAP_ERROR: &str = "overlaps";
 #[derive(Debug, Default)]
 pub(super) struct RunNetwork {
     subnet: OnceLock<Subnet>,
+    pub(super) replication_proxy: OnceLock<LinkProxy>,
     /// Nodes that this process disconnected. Only these need to be inspected.
     disconnected: Mutex<BTreeSet<BrokerId>>,
 }
@@ -59,6 +62,22 @@ impl DockerCluster {
                 Err(error) => return Err(engine_error(format!("create the network {name}"))(error)),
             }
         }
+    }
+
+    /// Starts a proxy on the network's gateway, and makes the brokers advertise it to each other.
+    pub(super) fn proxy_replication(&self, subnet: Subnet, wirings: &mut [Wiring], options: &UpOptions) -> Result<(), ClusterError> {
+        let leg = |node: &Wiring| ProxiedBroker { broker: node.id, port: 0, target: (subnet.address_of(node.id), INTERNAL_PORT).into() };
+        let legs = Vec::from_iter(wirings.iter().filter(|node| node.client.is_some()).map(leg));
+        let started = LinkProxy::start_in(AppSubnet::parse(&subnet.to_string(), None), &legs, &options.clock, options.seed);
+        let proxy = started.map_err(|error| {
+            let hint = "slow links between brokers need a container engine that shares this machine's network";
+            ClusterError::Relay { source: std::io::Error::other(format!("{error}; {hint}")) }
+        })?;
+        for node in wirings {
+            node.replication_proxy = proxy.listener(node.id).map(|listener| (subnet.address_of(BrokerId(0)), listener.port).into());
+        }
+        self.network.replication_proxy.get_or_init(|| proxy);
+        Ok(())
     }
 
     async fn create_network(&self, labels: HashMap<String, String>, subnet: Option<Subnet>) -> Result<(), bollard::errors::Error> {

@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use super::{DockerCluster, SavedLogs, UpOptions};
 use crate::cluster::daemon::Daemon;
 use crate::cluster::runtime::{Capability, Deployment, Operation, Runtime, Truncation};
-use crate::cluster::{GuestHost, RunId};
+use crate::cluster::{GuestHost, LinkProxy, RunId};
 use crate::ids::{BrokerId, TopicName};
 use crate::model::{ClusterConfig, NetworkMode};
 
@@ -20,7 +20,8 @@ impl Runtime for DockerRuntime {
     fn supports(&self, spec: &ClusterConfig, capability: Capability) -> bool {
         match capability {
             Capability::Restart | Capability::Pause | Capability::Limit | Capability::ClientContainers => true,
-            Capability::Replace | Capability::PowerLoss | Capability::Quotas => true,
+            Capability::Replace | Capability::PowerLoss | Capability::Quotas | Capability::SlowDisk | Capability::Throttle => true,
+            Capability::SlowLinks => spec.network == NetworkMode::Bridge && spec.proxies_replication,
             Capability::Upgrade | Capability::Features => !spec.is_reusable(),
             Capability::NewAddress => !spec.is_reusable() && spec.network == NetworkMode::Bridge && spec.links.clients,
             Capability::Acls => spec.security.is_some(),
@@ -59,6 +60,18 @@ impl Deployment for DockerCluster {
 
     fn truncate_unflushed<'a>(&'a self, node: BrokerId, flushed: &'a BTreeSet<TopicName>) -> Operation<'a, Truncation> {
         Box::pin(self.truncate_logs(node, flushed))
+    }
+
+    fn replication_proxy(&self) -> Option<&LinkProxy> {
+        self.network.replication_proxy.get()
+    }
+
+    fn limit_disk(&self, node: BrokerId, rate: Option<u64>) -> Operation<'_, ()> {
+        Box::pin(self.throttle_disk(node, rate))
+    }
+
+    fn write_to_disk(&self, node: BrokerId, bytes: u64) -> Operation<'_, ()> {
+        Box::pin(self.write_directly(node, bytes))
     }
 
     fn guests(&self) -> Option<GuestHost> {

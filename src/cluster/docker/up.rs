@@ -76,6 +76,9 @@ impl DockerCluster {
         if options.keep && spec.security.is_some() {
             return Err(ClusterError::SecuredCannotStay);
         }
+        if options.keep && spec.proxies_replication {
+            return Err(ClusterError::Unsupported("keep a cluster whose brokers replicate through this process".to_owned()));
+        }
         let now = options.clock.unix_time_of(options.clock.now());
         let secrets = spec.security.as_ref().map(|security| Secrets::prepare(security, now)).transpose()?;
         let daemon = Daemon::connect().await?;
@@ -93,7 +96,7 @@ impl DockerCluster {
         let image = super::release::obtain_images(&daemon, spec, options).await?;
         let mut last = String::new();
         for attempt in 0..PORT_ATTEMPTS {
-            let wirings = assign_ports(&daemon, spec, &format!("{run} {attempt}")).await?;
+            let mut wirings = assign_ports(&daemon, spec, &format!("{run} {attempt}")).await?;
             let nodes: Vec<_> = wirings.iter().map(Wiring::node).collect();
             let proxy = match LinkProxy::before(&nodes, &options.clock, options.seed) {
                 Ok(proxy) => proxy,
@@ -117,7 +120,7 @@ impl DockerCluster {
                 access: secrets.as_ref().map(|secrets| secrets.access().clone()).unwrap_or_default(),
                 cleanup: CleanupGuard(LastResort::armed(daemon.address(), run)),
             };
-            match cluster.provision(spec, &wirings, secrets.as_ref(), options).await {
+            match cluster.provision(spec, &mut wirings, secrets.as_ref(), options).await {
                 Ok(()) => return Ok(cluster),
                 Err(error) => last = cluster.clean_up_failed_start(error, options).await?,
             }
@@ -130,7 +133,7 @@ impl DockerCluster {
     async fn provision(
         &self,
         spec: &ClusterConfig,
-        wirings: &[Wiring],
+        wirings: &mut [Wiring],
         secrets: Option<&Secrets>,
         options: &UpOptions,
     ) -> Result<(), ClusterError> {
@@ -145,7 +148,11 @@ impl DockerCluster {
         if spec.network == NetworkMode::Bridge {
             let subnet = self.set_up_network(common.labels.clone()).await?;
             self.create_anchors(&common, wirings, subnet).await?;
+            if spec.proxies_replication {
+                self.proxy_replication(subnet, wirings, options)?;
+            }
         }
+        let wirings = &*wirings;
         let nodes: Vec<String> = wirings.iter().map(|node| self.run.container_name(node.id)).collect();
         let mut warnings = BTreeSet::new();
         for (node, name) in wirings.iter().zip(&nodes) {

@@ -180,7 +180,7 @@ impl Session {
             reset(&client);
             return None;
         }
-        let accepted = handshakes::accept(client, self.connection.decoder.as_ref().map(Decoder::config)).await;
+        let accepted = handshakes::accept(client, self.connection.decoder.as_ref()).await;
         match (accepted, &mut self.connection.decoder) {
             (Ok(client), _) => return Some(client),
             (Err(Some(why)), Some(decoder)) => decoder.observe(ProxyEvent::Violation(&why)),

@@ -1,6 +1,7 @@
 //! Joins a connection to the protocol logic (`kafka::proxy`), on the client's side of any link fault: a request is observed when the client
 //! sends it, and a response when the client gets it.
 
+use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -10,11 +11,12 @@ use rand_chacha::ChaCha12Rng;
 use tokio_util::sync::CancellationToken;
 
 use super::flow::{Flow, Side};
-use super::kafka_proxy::{ProxyConfig, ProxyState, Trigger};
+use super::kafka_proxy::{PROBE_INSTANCE, ProxyConfig, ProxyState, Trigger};
 use super::listeners::Listener;
 use super::pipe::{Due, StreamEnd};
 use crate::clock::Moment;
-use crate::kafka::proxy::{CloseReason, ConnectionSource, Fault, Framer, Login, ProxyEvent, Tap, TapContext};
+use crate::ids::AccessEvent;
+use crate::kafka::proxy::{CloseReason, ConnectionSource, Fault, Framer, Login, ProxyEvent, Rules, Tap, TapContext};
 use crate::kafka::wire::frame::FRAME_BYTES_MAX;
 
 /// The default of the brokers' `socket.request.max.bytes`.
@@ -24,6 +26,10 @@ const REQUEST_BYTES_MAX: usize = 100 << 20;
 pub(super) struct Decoder {
     listener: Rc<Listener>,
     source: ConnectionSource,
+    /// The address that the client has connected to.
+    host: Ipv4Addr,
+    /// That address has fallen silent, and a request waits there.
+    is_silent: bool,
     requests: Framer,
     responses: Framer,
     tap: Tap,
@@ -43,6 +49,8 @@ impl Decoder {
         // A client's SASL requests must not reach a broker to which the proxy has authenticated.
         let login = login.clone().or_else(|| security.has_sasl().then(Default::default)).map(Login::new);
         let this = Self {
+            host: listener.host.get(),
+            is_silent: false,
             listener,
             source,
             requests,
@@ -69,6 +77,14 @@ impl Decoder {
         &self.shared().config
     }
 
+    pub(super) fn is_probe(&self) -> bool {
+        self.source.instance == PROBE_INSTANCE
+    }
+
+    pub(super) fn has_new_authority(&self) -> bool {
+        self.shared().faults.has_new_authority.load(Ordering::Relaxed)
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.tap.is_full()
     }
@@ -92,6 +108,11 @@ impl Decoder {
 
     /// The frames that these bytes complete and that are to be forwarded. `None`: the connection must be reset.
     pub(super) fn frames(&mut self, side: Side, bytes: Bytes, now: Moment, rng: &mut ChaCha12Rng) -> Option<Vec<Bytes>> {
+        if !self.is_silent && self.listener.names().is_some_and(|names| names.zone.borrow().is_silent(self.source.node, self.host)) {
+            self.is_silent = true;
+            self.tap.fall_silent(now);
+            self.observe(ProxyEvent::Access(AccessEvent::SentToOldAddress));
+        }
         let mut frames = Vec::new();
         let sender = if side == Side::Client { "client" } else { "broker" };
         let framed = self.framer(side).push(bytes, &mut frames).map_err(|why| CloseReason::Violation(format!("from the {sender}: {why}")));
@@ -131,6 +152,12 @@ impl Decoder {
     /// Records that the client's connection has closed. Only the first call counts.
     pub(super) fn closed(&mut self, by: Side) {
         self.tap.in_flight().for_each(|call| self.observe(ProxyEvent::Unanswered(call)));
+        if self.is_silent {
+            self.observe(ProxyEvent::Access(AccessEvent::OldConnectionClosed));
+        } else if by == Side::Client && self.has_new_authority() && !self.tap.has_begun() {
+            // Not every client sends an alert.
+            self.observe(ProxyEvent::Access(AccessEvent::UntrustedCertificate));
+        }
         self.observe(ProxyEvent::Closed { by_client: by == Side::Client });
         if !std::mem::replace(&mut self.is_closed, true) && by == Side::Broker {
             self.listener.sentinel.recheck();
@@ -138,7 +165,7 @@ impl Decoder {
     }
 
     pub(super) fn observe(&self, observation: ProxyEvent<'_>) {
-        if !self.is_closed {
+        if !self.is_closed && !self.is_probe() {
             self.shared().observer.observe(self.shared().thread.clock.now(), self.source, observation);
         }
     }
@@ -149,14 +176,17 @@ impl Decoder {
         rng: &mut ChaCha12Rng,
         work: impl FnOnce(&mut Tap, &mut TapContext<'_>) -> Result<T, CloseReason>,
     ) -> Option<T> {
-        let (owner, source, is_closed) = (&self.listener.owner, self.source, self.is_closed);
+        let (owner, source, is_probe) = (&self.listener.owner, self.source, self.is_probe());
+        let is_observed = !self.is_closed && !is_probe;
         let ProxyState { observer, faults, view, config, .. } = &*owner.shared;
         let mut listener = |node, address| owner.port_of(node, address);
         let mut observe = |observation: ProxyEvent<'_>| {
-            if matches!(observation, ProxyEvent::Injected(_)) {
-                faults.hits.fetch_add(1, Ordering::Relaxed);
+            match observation {
+                ProxyEvent::Injected(_) => _ = faults.hits.fetch_add(1, Ordering::Relaxed),
+                ProxyEvent::Access(event) if is_observed => faults.count(event),
+                _ => {}
             }
-            if !is_closed {
+            if is_observed {
                 observer.observe(now, source, observation);
             }
             if let (ProxyEvent::Fired { rule, fault: Fault::Action }, Some(triggers)) = (observation, &config.triggers) {
@@ -165,10 +195,13 @@ impl Decoder {
                 let _ = triggers.send(Trigger { rule, instance: source.instance.unwrap_or(0), request });
             }
         };
-        let rules = &mut faults.rules();
+        let rules = if is_probe { &mut Rules::default() } else { &mut *faults.rules() };
         let view = &mut view.borrow_mut();
         let phase = &|| observer.phase(now, source);
-        let outcome = work(&mut self.tap, &mut TapContext { now, view, rules, phase, rng, listener: &mut listener, observe: &mut observe });
+        let outcome = work(
+            &mut self.tap,
+            &mut TapContext { now, broker: source.node, view, rules, phase, rng, listener: &mut listener, observe: &mut observe },
+        );
         if let Err(CloseReason::Violation(why)) = &outcome {
             observe(ProxyEvent::Violation(why));
         }

@@ -7,7 +7,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 
-use super::ProxyConfig;
+use super::decoder::Decoder;
 use crate::clock::{Clock, Moment};
 use crate::ids::HostPort;
 use crate::kafka::net::security::{HandshakeError, Security, Session, Stream};
@@ -23,17 +23,20 @@ pub(super) fn socket_of(client: &ClientStream) -> &TcpStream {
 }
 
 /// The error says what to change. `None`: the client has closed the connection.
-pub(super) async fn accept(client: TcpStream, config: Option<&ProxyConfig>) -> Result<ClientStream, Option<String>> {
+pub(super) async fn accept(client: TcpStream, decoder: Option<&Decoder>) -> Result<ClientStream, Option<String>> {
     /// The first byte of a TLS handshake. A request that begins with it would exceed 300 MB.
     const HANDSHAKE: u8 = 22;
-    let Some(ProxyConfig { tls: Some(tls), allows_plaintext, .. }) = config else { return Ok(Either::Left(client)) };
+    let Some((decoder, tls)) = decoder.and_then(|decoder| Some((decoder, decoder.config().tls.as_ref()?))) else {
+        return Ok(Either::Left(client));
+    };
     let mut first = [0];
-    if *allows_plaintext && client.peek(&mut first).await.is_ok() && first != [HANDSHAKE] {
+    if (decoder.config().allows_plaintext || decoder.is_probe()) && client.peek(&mut first).await.is_ok() && first != [HANDSHAKE] {
         return Ok(Either::Left(client));
     }
     let advice = |error: io::Error| {
         let hint = match HandshakeError::of_tls(error) {
             HandshakeError::TlsClosed(_) => return None,
+            _ if decoder.has_new_authority() => return None,
             HandshakeError::NotTls => "it does not use TLS; make `security` match its security.protocol".to_owned(),
             HandshakeError::Alert(alert) => {
                 format!("it rejected the proxy's certificate ({alert}); give it the CA in `{{ca}}`, or set `certificate`")

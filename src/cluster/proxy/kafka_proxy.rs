@@ -6,7 +6,7 @@ use std::fmt::Debug;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::rc::Rc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
@@ -17,20 +17,26 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::connection::ThreadState;
 use super::listeners::Listeners;
 use super::sentinel::Sentinel;
-use super::{AppSubnet, LinkProxy, listen};
+use super::{AppSubnet, Issuer, LinkProxy, NameServer, listen};
 use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, Node};
-use crate::ids::{BrokerId, ClientPhase, HostPort};
+use crate::ids::{AccessEvent, BrokerId, ClientPhase, HostPort};
 use crate::kafka::net::security::{Security, ServerTls};
-use crate::kafka::proxy::{ConnectionSource, Fault, LoginPolicy, ProxyEvent, ProxyOwner, ProxyView, Rule, Rules};
+use crate::kafka::proxy::{ConnectionSource, Fault, LoginPolicy, ProxyEvent, ProxyHost, ProxyOwner, ProxyView, Rule, Rules};
 use crate::model::ClientLinks;
 
 /// Larger than any application's instance count.
 const COMMANDS_MAX: usize = 1_024;
 
+/// Its connections confirm steps. They are not observed, and no rule applies to them.
+pub(super) const PROBE_INSTANCE: Option<u32> = Some(u32::MAX);
+
 /// Called on the proxy's thread, so it must not block.
 pub(crate) trait Observer: Debug + Send + Sync {
     fn observe(&self, at: Moment, source: ConnectionSource, observation: ProxyEvent<'_>);
+
+    /// A change or a lookup of a broker's name.
+    fn observe_name(&self, _: Moment, _: BrokerId, _: AccessEvent) {}
 
     fn phase(&self, _: Moment, _: ConnectionSource) -> ClientPhase {
         ClientPhase::Steady
@@ -61,6 +67,10 @@ pub(crate) struct ProxyConfig {
     pub(crate) allows_plaintext: bool,
     /// `None`: its clients authenticate to the brokers, unless `security` does.
     pub(crate) login: Option<Arc<LoginPolicy>>,
+    /// The source of `tls` and `login`, unless its clients use the cluster's credentials.
+    pub(crate) issuer: Option<Arc<Issuer>>,
+    /// The brokers are advertised by the names that it serves.
+    pub(crate) names: Option<Arc<NameServer>>,
     pub(crate) links: Option<watch::Receiver<Arc<ClientLinks>>>,
     pub(crate) seed: u64,
     /// It listens on the gateway of this network, and serves only its containers. `None`: on loopback.
@@ -80,6 +90,15 @@ pub(crate) struct ProxyConfig {
 impl ProxyConfig {
     pub(crate) fn host(&self) -> Ipv4Addr {
         self.subnet.map_or(Ipv4Addr::LOCALHOST, |subnet| subnet.gateway)
+    }
+
+    /// Where a broker's listeners are now.
+    pub(super) fn address_of(&self, broker: BrokerId) -> Ipv4Addr {
+        self.names.as_ref().map_or(self.host(), |names| names.zone.borrow().address_of(broker))
+    }
+
+    fn advertised(&self) -> ProxyHost {
+        if self.names.is_some() { ProxyHost::Names } else { ProxyHost::Address(self.host()) }
     }
 
     pub(crate) fn of(cluster: &dyn Cluster, group: &str, seed: u64) -> Self {
@@ -132,9 +151,20 @@ pub(super) struct ProxyFaults {
     pub(super) hits: AtomicU64,
     /// The number of listeners that refuse connections.
     pub(super) closed_listeners: AtomicU64,
+    /// The lookups and logins that a temporary fault has affected.
+    pub(super) access_hits: AtomicU64,
+    pub(super) has_new_authority: AtomicBool,
+    /// Each entry closes the connections to these brokers, or to all, that are older than it.
+    pub(super) disconnects: watch::Sender<Vec<Option<Vec<BrokerId>>>>,
 }
 
 impl ProxyFaults {
+    pub(super) fn count(&self, event: AccessEvent) {
+        if matches!(event, AccessEvent::LookupFailed | AccessEvent::DeadAddressFirst | AccessEvent::LoginFailed) {
+            self.access_hits.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
     pub(super) fn rules(&self) -> MutexGuard<'_, Rules> {
         self.rules.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -162,12 +192,12 @@ enum Command {
 /// Dropping it ends all its connections.
 #[derive(Debug)]
 pub(crate) struct KafkaProxy {
-    /// The address and port of each bootstrap server. Port 0 is any.
-    servers: Vec<(Ipv4Addr, u16)>,
+    pub(super) config: ProxyConfig,
+    pub(super) observer: Arc<dyn Observer>,
+    pub(super) clock: Clock,
     bootstrap: Mutex<BTreeMap<Option<u32>, Vec<HostPort>>>,
     commands: mpsc::Sender<Command>,
-    faults: Arc<ProxyFaults>,
-    links: Option<watch::Receiver<Arc<ClientLinks>>>,
+    pub(super) faults: Arc<ProxyFaults>,
     refused: Arc<AtomicU64>,
     end: CancellationToken,
     thread: Option<JoinHandle<()>>,
@@ -177,14 +207,14 @@ impl KafkaProxy {
     pub(crate) fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
         let faults = Arc::new(ProxyFaults { rules: Mutex::new(Rules::new(&config.rules)), ..ProxyFaults::default() });
-        let ports = config.port.into_iter().chain(std::iter::repeat(0)).take(config.bootstrap.len());
-        let servers = ports.map(|port| (config.host(), port)).collect();
         let mut proxy = Self {
-            servers,
+            // The receiver of the triggers ends with the proxy's thread.
+            config: ProxyConfig { triggers: None, ..config.clone() },
+            observer: Arc::clone(&observer),
+            clock: clock.clone(),
             bootstrap: Mutex::default(),
             commands,
             faults,
-            links: config.links.clone(),
             refused: Arc::default(),
             end: CancellationToken::new(),
             thread: None,
@@ -199,7 +229,8 @@ impl KafkaProxy {
             let (_sender, no_faults) = watch::channel(Arc::default());
             let links = config.links.clone().unwrap_or(no_faults);
             let thread = Rc::new(ThreadState::new(clock, refused, watch::channel(BTreeSet::new()).1));
-            let view = RefCell::new(ProxyView::new(config.host(), config.namespace.clone(), config.owner.clone(), config.follows_rules));
+            let view =
+                RefCell::new(ProxyView::new(config.advertised(), config.namespace.clone(), config.owner.clone(), config.follows_rules));
             let shared =
                 ProxyState { config, links, observer, faults, thread, view, connections: Cell::default(), sentinels: RefCell::default() };
             LocalSet::new().block_on(&runtime, end.run_until_cancelled(handle_commands(Rc::new(shared), received)));
@@ -227,11 +258,24 @@ impl KafkaProxy {
         if let Some(servers) = known.get(&instance) {
             return Ok(servers.clone());
         }
-        let sockets: Vec<_> = self.servers.iter().map(|(host, port)| listen(*host, *port)).collect::<io::Result<_>>()?;
-        let servers: Vec<HostPort> = sockets.iter().map(|socket| socket.local_addr().map(HostPort::from)).collect::<io::Result<_>>()?;
+        let config = &self.config;
+        let mut fixed_port = if instance == PROBE_INSTANCE { None } else { config.port };
+        let (mut sockets, mut servers) = (Vec::new(), Vec::new());
+        for (broker, _) in &config.bootstrap {
+            let (socket, host) = match fixed_port.take() {
+                Some(port) => (listen(config.host(), port)?, ProxyHost::Address(config.host())),
+                None => (listen(config.address_of(*broker), 0)?, config.advertised()),
+            };
+            servers.push(HostPort::new(&host.of(*broker), socket.local_addr()?.port()));
+            sockets.push(socket);
+        }
         self.send(Command::Open(instance, sockets))?;
         known.insert(instance, servers.clone());
         Ok(servers)
+    }
+
+    pub(crate) fn name_server(&self) -> Option<std::net::SocketAddr> {
+        self.config.names.as_ref().map(|names| names.address)
     }
 
     /// Replaces the rule of the last `protocol` step. If there was one, returns how often it was applied.
@@ -247,7 +291,7 @@ impl KafkaProxy {
 
     /// Whether no protocol fault or link fault is active.
     pub(crate) fn is_undisturbed(&self) -> bool {
-        !self.faults.rules().has_step_rule() && self.links.as_ref().is_none_or(|links| links.borrow().is_whole())
+        !self.faults.rules().has_step_rule() && self.config.links.as_ref().is_none_or(|links| links.borrow().is_whole())
     }
 
     /// Whether a client can try to connect without the proxy seeing it.
@@ -279,6 +323,9 @@ impl Drop for KafkaProxy {
 }
 
 async fn handle_commands(shared: Rc<ProxyState>, mut commands: mpsc::Receiver<Command>) {
+    if let Some(names) = shared.config.names.clone() {
+        tokio::task::spawn_local(names.serve(Rc::clone(&shared)));
+    }
     let mut all = Vec::new();
     while let Some(command) = commands.recv().await {
         match command {

@@ -1,10 +1,12 @@
 //! The listeners of one instance: one for each bootstrap server, and one for each broker address that a response names.
 //!
-//! While a broker refuses connections, so does its listener.
+//! While a broker refuses connections, so does its listener. When its name moves, the listener keeps its port at the new address.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::future::pending;
 use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -20,7 +22,7 @@ use super::connection::Connection;
 use super::decoder::Decoder;
 use super::kafka_proxy::ProxyState;
 use super::sentinel::Sentinel;
-use super::{BACKLOG, RETRY_BACKOFF, bind, listen};
+use super::{BACKLOG, DeadAddress, LookupFault, NameServer, RETRY_BACKOFF, bind, listen, silent_port};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::proxy::ConnectionSource;
 
@@ -41,6 +43,7 @@ pub(super) struct Listener {
     pub(super) owner: Rc<Listeners>,
     node: BrokerId,
     target: HostPort,
+    pub(super) host: Cell<Ipv4Addr>,
     port: u16,
     is_bootstrap: bool,
     pub(super) sentinel: Rc<Sentinel>,
@@ -65,7 +68,7 @@ impl Listeners {
         if advertised.len() >= ADVERTISED_MAX {
             return Err(io::Error::other(format!("the cluster has named more than {ADVERTISED_MAX} addresses")));
         }
-        let socket = listen(self.shared.config.host(), 0).inspect_err(|error| self.shared.thread.count_fd_error(error))?;
+        let socket = listen(self.shared.config.address_of(node), 0).inspect_err(|error| self.shared.thread.count_fd_error(error))?;
         let port = self.serve(node, self.shared.config.direct.get(&node).unwrap_or(&key.1).clone(), socket, false)?;
         advertised.insert(key, port);
         Ok(port)
@@ -78,34 +81,83 @@ impl Listeners {
     }
 
     fn serve(self: &Rc<Self>, node: BrokerId, target: HostPort, socket: std::net::TcpListener, is_bootstrap: bool) -> io::Result<u16> {
-        let port = socket.local_addr()?.port();
+        let SocketAddr::V4(address) = socket.local_addr()? else { return Err(io::ErrorKind::Unsupported.into()) };
+        let (host, port) = (Cell::new(*address.ip()), address.port());
         let sentinel =
             Rc::clone(self.shared.sentinels.borrow_mut().entry(target.clone()).or_insert_with(|| Sentinel::spawn(target.clone())));
-        let listener = Rc::new(Listener { owner: Rc::clone(self), node, target, port, is_bootstrap, sentinel });
+        let listener = Rc::new(Listener { owner: Rc::clone(self), node, target, host, port, is_bootstrap, sentinel });
         let retired = if is_bootstrap { CancellationToken::new() } else { self.retired.borrow().clone() };
         let faults = Arc::clone(&self.shared.faults);
-        let host = self.shared.config.host();
         spawn_local(async move {
-            retired.run_until_cancelled(listener.accept_loop(socket)).await;
+            retired.run_until_cancelled(listener.follow_name(socket)).await;
             faults.closed_listeners.fetch_add(1, Ordering::Relaxed);
             // Clients keep trying the old port, so nothing else may get it.
-            let _held = bind(host, port);
-            std::future::pending::<()>().await;
+            let _held = bind(listener.host.get(), port);
+            pending::<()>().await;
         });
         Ok(port)
     }
 }
 
 impl Listener {
-    async fn accept_loop(self: Rc<Self>, socket: std::net::TcpListener) {
-        let mut listening = TcpListener::from_std(socket);
+    /// `None`: clients know it by its address.
+    pub(super) fn names(&self) -> Option<&NameServer> {
+        let config = &self.owner.shared.config;
+        if self.host.get() == config.host() { None } else { config.names.as_deref() }
+    }
+
+    async fn follow_name(self: &Rc<Self>, socket: std::net::TcpListener) {
+        let Some(names) = self.names() else { return self.accept_loop(Ok(socket)).await };
+        let follow = async {
+            let (mut socket, mut silent) = (Ok(socket), Vec::new());
+            loop {
+                let old = self.host.get();
+                tokio::select! {
+                    biased;
+                    () = names.until(|zone| zone.address_of(self.node) != old) => {}
+                    () = self.accept_loop(socket) => {}
+                }
+                self.owner.shared.faults.closed_listeners.fetch_add(1, Ordering::Relaxed);
+                let zone = names.zone.borrow();
+                silent.extend(zone.is_silent(self.node, old).then(|| silent_port(old, self.port)));
+                self.host.set(zone.address_of(self.node));
+                socket = listen(self.host.get(), self.port);
+            }
+        };
+        let silence_dead_address = async {
+            let silent = Some(LookupFault::DeadFirst(DeadAddress::Silent));
+            loop {
+                names.until(|zone| zone.fault_of(self.node) == silent).await;
+                let _held = silent_port(names.zone.borrow().dead, self.port);
+                names.until(|zone| zone.fault_of(self.node).is_some_and(|fault| Some(fault) != silent)).await;
+            }
+        };
+        tokio::select! { () = follow => {}, () = silence_dead_address => {} }
+    }
+
+    /// Returns when a step closes a connection that has just been accepted.
+    fn until_disconnected(self: Rc<Self>) -> impl Future<Output = ()> {
+        let (node, host) = (self.node, self.host.get());
+        let mut disconnects = self.owner.shared.faults.disconnects.subscribe();
+        let earlier = disconnects.borrow().len();
+        async move {
+            let closed = disconnects.wait_for(|all| all[earlier..].iter().any(|of| of.as_ref().is_none_or(|of| of.contains(&node))));
+            let Some(names) = self.names() else { return drop(closed.await) };
+            tokio::select! { _ = closed => {}, () = names.until(|zone| zone.address_of(node) != host) => {} }
+            // Nothing comes from a silent address, not even a reset.
+            names.until(|zone| !zone.is_silent(node, host)).await;
+        }
+    }
+
+    async fn accept_loop(self: &Rc<Self>, socket: io::Result<std::net::TcpListener>) {
+        let mut listening = socket.and_then(TcpListener::from_std);
         let mut accepted = 0;
         loop {
             match listening {
                 Ok(listener) => self.accept_until_refused(listener, &mut accepted).await,
                 Err(error) => self.owner.shared.thread.count_fd_error(&error),
             }
-            let held = bind(self.owner.shared.config.host(), self.port);
+            let held = bind(self.host.get(), self.port);
             let closed = &self.owner.shared.faults.closed_listeners;
             closed.fetch_add(1, Ordering::Relaxed);
             sleep(RETRY_BACKOFF).await;
@@ -116,10 +168,11 @@ impl Listener {
     }
 
     async fn accept_until_refused(self: &Rc<Self>, listener: TcpListener, accepted: &mut u64) {
+        let subnet = self.owner.shared.config.subnet;
         let accept = async {
             loop {
                 match listener.accept().await {
-                    Ok((_, peer)) if self.owner.shared.config.subnet.is_some_and(|subnet| !subnet.contains(peer.ip())) => {}
+                    Ok((_, peer)) if subnet.is_some_and(|subnet| !subnet.admits(peer.ip())) => {}
                     Ok((client, _)) => self.serve(client, std::mem::replace(accepted, *accepted + 1)),
                     Err(error) => {
                         self.owner.shared.thread.count_fd_error(&error);
@@ -143,6 +196,10 @@ impl Listener {
         let target = self.target.clone();
         let links = shared.links.clone();
         let connection = Connection { broker: node, target, links, thread: Rc::clone(&shared.thread), rng, decoder: Some(decoder) };
-        spawn_local(retired.borrow().clone().run_until_cancelled_owned(connection.serve(client)));
+        let disconnected = Rc::clone(self).until_disconnected();
+        let served = async {
+            tokio::select! { biased; () = disconnected => {}, () = connection.serve(client) => {} }
+        };
+        spawn_local(retired.borrow().clone().run_until_cancelled_owned(served));
     }
 }

@@ -12,13 +12,18 @@
 //!
 //! A `KafkaProxy` does the same for one application and also decodes the protocol: it has its own `listeners`, and a `decoder` per connection.
 
+mod access;
+#[cfg(test)]
+mod access_tests;
 mod connection;
 mod decoder;
 mod flow;
 mod handshakes;
 mod identify;
+pub(crate) mod issuer;
 mod kafka_proxy;
 mod listeners;
+pub(crate) mod name_server;
 mod pace;
 mod pipe;
 #[cfg(test)]
@@ -29,6 +34,7 @@ mod sentinel;
 mod subnet;
 #[cfg(test)]
 mod tests;
+mod zone;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -47,9 +53,13 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::{LocalSet, spawn_local};
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use access::AccessFault;
 use connection::{Connection, ThreadState};
+pub(crate) use issuer::Issuer;
 pub(crate) use kafka_proxy::{KafkaProxy, Observer, ProxyConfig, Trigger};
+pub(crate) use name_server::NameServer;
 pub(crate) use subnet::AppSubnet;
+pub(crate) use zone::{DeadAddress, LookupFault};
 
 use super::Node;
 use crate::clock::Clock;
@@ -92,18 +102,28 @@ impl LinkProxy {
     /// # Errors
     /// If a port is in use or the thread cannot be spawned.
     pub fn start(legs: &[ProxiedBroker], clock: &Clock, seed: u64) -> io::Result<Self> {
-        let (mut proxy, work) = Self::split(legs, clock, seed)?;
+        Self::start_in(None, legs, clock, seed)
+    }
+
+    /// With a subnet, it listens on that network's gateway, and serves only its containers.
+    pub(super) fn start_in(subnet: Option<AppSubnet>, legs: &[ProxiedBroker], clock: &Clock, seed: u64) -> io::Result<Self> {
+        let (mut proxy, work) = Self::split(subnet, legs, clock, seed)?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         proxy.thread = Some(std::thread::Builder::new().name("chaos-links".to_owned()).spawn(move || runtime.block_on(work()))?);
         Ok(proxy)
     }
 
     /// The handle, and the function that serves its listeners on the calling thread.
-    pub(crate) fn split(legs: &[ProxiedBroker], clock: &Clock, seed: u64) -> io::Result<(Self, impl AsyncFnOnce() + use<>)> {
+    pub(crate) fn split(
+        subnet: Option<AppSubnet>,
+        legs: &[ProxiedBroker],
+        clock: &Clock,
+        seed: u64,
+    ) -> io::Result<(Self, impl AsyncFnOnce() + use<>)> {
         let (mut listeners, mut moves) = (BTreeMap::new(), BTreeMap::new());
         let mut sockets = Vec::with_capacity(legs.len());
         for leg in legs {
-            let socket = listen(Ipv4Addr::LOCALHOST, leg.port)?;
+            let socket = listen(subnet.map_or(Ipv4Addr::LOCALHOST, |subnet| subnet.gateway), leg.port)?;
             listeners.insert(leg.broker, socket.local_addr()?);
             let (sender, next) = mpsc::channel(1);
             moves.insert(leg.broker, sender);
@@ -120,7 +140,7 @@ impl LinkProxy {
             let thread = Rc::new(ThreadState::new(clock, counter, names));
             let all = LocalSet::new();
             for (leg, socket) in sockets {
-                all.spawn_local(accept_loop(leg, socket, reader.clone(), Rc::clone(&thread), seed));
+                all.spawn_local(accept_loop(leg, subnet, socket, reader.clone(), Rc::clone(&thread), seed));
             }
             all.run_until(until.cancelled()).await;
         };
@@ -214,11 +234,21 @@ fn bind(host: Ipv4Addr, port: u16) -> io::Result<Socket> {
     Ok(socket)
 }
 
+/// Holds a port that drops connection attempts, because one connection fills its accept queue.
+fn silent_port(host: Ipv4Addr, port: u16) -> io::Result<[Socket; 2]> {
+    let (listener, filler) = (bind(host, port)?, bind(host, 0)?);
+    listener.listen(0)?;
+    // It does not block, and so reports that it is in progress.
+    let _ = filler.connect(&listener.local_addr()?);
+    Ok([listener, filler])
+}
+
 /// A broker's listening socket, and those that replace it.
 type Sockets = (std::net::TcpListener, mpsc::Receiver<std::net::TcpListener>);
 
 async fn accept_loop(
     leg: ProxiedBroker,
+    subnet: Option<AppSubnet>,
     (socket, mut next): Sockets,
     links: watch::Receiver<Arc<ClientLinks>>,
     thread: Rc<ThreadState>,
@@ -240,6 +270,7 @@ async fn accept_loop(
             }
         };
         match accepted {
+            Ok((_, peer)) if subnet.is_some_and(|subnet| !subnet.admits(peer.ip())) => {}
             Ok((client, _)) => {
                 let mut rng = ChaCha12Rng::seed_from_u64(seed);
                 rng.set_stream(stream);

@@ -21,7 +21,7 @@ use crate::kafka::wire::frame::{correlation_id_of, encode_request};
 const SESSION: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Default)]
-struct Handshakes(AtomicUsize);
+pub(super) struct Handshakes(AtomicUsize);
 
 impl Observer for Handshakes {
     fn observe(&self, _: Moment, _: ConnectionSource, event: ProxyEvent<'_>) {
@@ -32,7 +32,7 @@ impl Observer for Handshakes {
 }
 
 /// It closes the connection at a SASL request.
-async fn plaintext_broker() -> Listener {
+pub(super) async fn plaintext_broker() -> Listener {
     let ranges = [(ApiKey::ApiVersions, 0, 4), (ApiKey::SaslHandshake, 0, 1), (ApiKey::SaslAuthenticate, 0, 2)];
     let reply = move |call: Call| match call.api {
         ApiKey::ApiVersions => call.negotiate(&messages::api_versions(&ranges)),
@@ -42,7 +42,7 @@ async fn plaintext_broker() -> Listener {
     Listener::start(0, move || reply).await
 }
 
-fn proxy_to(broker: HostPort, config: ProxyConfig) -> (KafkaProxy, HostPort, Arc<Handshakes>) {
+pub(super) fn proxy_to(broker: HostPort, config: ProxyConfig) -> (KafkaProxy, HostPort, Arc<Handshakes>) {
     let handshakes = Arc::<Handshakes>::default();
     let config = ProxyConfig { bootstrap: vec![(BrokerId(1), broker)], ..config };
     let proxy = KafkaProxy::start(config, Arc::clone(&handshakes) as _, &Clock::real()).unwrap();
@@ -50,15 +50,15 @@ fn proxy_to(broker: HostPort, config: ProxyConfig) -> (KafkaProxy, HostPort, Arc
     (proxy, address, handshakes)
 }
 
-fn with_login(session: Option<Duration>) -> ProxyConfig {
+pub(super) fn with_login(session: Option<Duration>) -> ProxyConfig {
     ProxyConfig { login: Some(Arc::new(LoginPolicy::required("pencil", session))), ..ProxyConfig::default() }
 }
 
-fn user(tls: Option<&TlsSettings>, mechanism: Mechanism, password: &str) -> Security {
+pub(super) fn user(tls: Option<&TlsSettings>, mechanism: Mechanism, password: &str) -> Security {
     Security::new(tls, Some(Credentials { mechanism, user: "any".to_owned(), password: Secret::new(password) })).unwrap()
 }
 
-async fn connect(address: &HostPort, security: &Security) -> Result<Stream<TcpStream>, HandshakeError> {
+pub(super) async fn connect(address: &HostPort, security: &Security) -> Result<Stream<TcpStream>, HandshakeError> {
     let stream = TcpStream::connect((&*address.host, address.port)).await.unwrap();
     Ok(security.secure(stream, &address.host, &"any".into()).await?.stream)
 }
@@ -72,7 +72,7 @@ async fn exchange(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), request: &
     Some(frame.into())
 }
 
-async fn is_served(stream: &mut (impl AsyncRead + AsyncWrite + Unpin)) -> bool {
+pub(super) async fn is_served(stream: &mut (impl AsyncRead + AsyncWrite + Unpin)) -> bool {
     let request = encode_request(77, &"any".into(), 4, &HeartbeatRequest::default()).unwrap();
     exchange(stream, &request).await.is_some_and(|response| correlation_id_of(&response) == Some(77))
 }

@@ -1,6 +1,6 @@
 //! The network of an application's containers, on whose gateway its proxy listens.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AppSubnet {
@@ -20,16 +20,23 @@ impl AppSubnet {
     }
 
     /// Linux accepts packets for the gateway's address on any interface, so a peer's own address must be checked.
-    pub(super) fn contains(self, peer: IpAddr) -> bool {
+    pub(super) fn admits(self, peer: IpAddr) -> bool {
+        // The engine masquerades a probe as another address of this machine. Connecting a UDP socket only looks up the route.
+        let source = || UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).and_then(|socket| socket.connect((peer, 9)).and(socket.local_addr()));
+        self.contains(peer) || peer.is_loopback() || source().is_ok_and(|source| source.ip() == peer)
+    }
+
+    fn contains(self, peer: IpAddr) -> bool {
         matches!(peer, IpAddr::V4(peer) if (peer.to_bits() ^ self.gateway.to_bits()) & self.mask == 0)
     }
 }
 
 #[test]
-fn only_peers_in_the_subnet_are_served() {
+fn only_peers_in_the_subnet_or_on_this_machine_are_served() {
     let subnet = AppSubnet::parse("172.18.0.0/16", None).unwrap();
     assert_eq!(subnet.gateway, Ipv4Addr::new(172, 18, 0, 1));
     let peers = ["172.18.255.3", "172.19.0.2", "192.168.1.7", "::1"].map(|peer| subnet.contains(peer.parse().unwrap()));
     assert_eq!(peers, [true, false, false, false]);
+    assert_eq!(["127.0.0.2", "203.0.113.7"].map(|peer| subnet.admits(peer.parse().unwrap())), [true, false]);
     assert_eq!(AppSubnet::parse("fd00::/64", None), None);
 }

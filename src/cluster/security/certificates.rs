@@ -10,28 +10,30 @@ use crate::kafka::net::security::{ClientCertificate, Secret};
 /// A certificate authority whose key exists only in memory.
 #[derive(derive_more::Debug)]
 #[debug("Authority")]
-pub(super) struct Authority {
+pub(in crate::cluster) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
 }
 
 impl Authority {
-    pub(super) fn new() -> Result<Self, ClusterError> {
+    pub(in crate::cluster) fn new() -> Result<Self, ClusterError> {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        params.distinguished_name.push(DnType::CommonName, "chaos: the authority of one run");
         let key = KeyPair::generate().map_err(failed)?;
+        // A client that knows another CA of the same name would report a bad signature instead of an unknown issuer.
+        let id = crc32c::crc32c(key.public_key_raw());
+        params.distinguished_name.push(DnType::CommonName, format!("chaos: the authority of one run, {id:08x}"));
         let pem = params.self_signed(&key).map_err(failed)?.pem();
         Ok(Self { issuer: Issuer::new(params, key), pem })
     }
 
-    pub(super) fn pem(&self) -> String {
+    pub(in crate::cluster) fn pem(&self) -> String {
         self.pem.clone()
     }
 
     /// A node certificate for these names and addresses. It also allows client authentication, because nodes connect to each other.
-    pub(super) fn node(&self, names: &[String], valid_until: Option<Duration>) -> Result<ClientCertificate, ClusterError> {
+    pub(in crate::cluster) fn node(&self, names: &[String], valid_until: Option<Duration>) -> Result<ClientCertificate, ClusterError> {
         let mut params = CertificateParams::new(names).map_err(failed)?;
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         if let Some(until) = valid_until {
@@ -58,6 +60,7 @@ impl Authority {
 }
 
 /// A new CA as PEM, and a server certificate from it for these names and addresses.
+#[cfg(test)]
 pub(crate) fn server_certificate(names: &[String]) -> Result<(String, ClientCertificate), ClusterError> {
     let authority = Authority::new()?;
     Ok((authority.pem(), authority.node(names, None)?))

@@ -4,7 +4,7 @@
 //! Controllers cannot use SCRAM, whose credentials are stored in the metadata log, so with SASL they accept the same user and password by
 //! PLAIN.
 
-mod certificates;
+pub(super) mod certificates;
 mod server;
 mod tarball;
 
@@ -13,6 +13,7 @@ use std::time::Duration;
 pub(super) use tarball::tarball;
 
 use self::certificates::Authority;
+#[cfg(test)]
 pub(crate) use self::certificates::server_certificate;
 use super::{ClusterError, RunId};
 use crate::ids::BrokerId;

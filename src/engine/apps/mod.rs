@@ -7,6 +7,7 @@ mod app;
 pub(super) mod output;
 mod outside_state;
 pub(super) mod process;
+pub(super) mod resolver;
 mod resources;
 mod security;
 pub(super) mod settle;
@@ -25,6 +26,7 @@ use tokio::sync::mpsc;
 use self::actions::RuleExecutor;
 use self::app::App;
 use self::process::LaunchEnv;
+use self::resolver::{PrivateResolver, check_dns_faults};
 use self::security::ProgramAccess;
 use self::settle::SharedState;
 use super::dedicated::TaskThread;
@@ -37,12 +39,14 @@ use super::{EngineContext, EngineError, GroupHandle, program_proxy};
 use crate::clock::{Clock, Moment};
 use crate::cluster::compose::{Definition, Project, Unusable};
 use crate::cluster::daemon::Daemon;
+use crate::cluster::proxy::name_server::{DNS_PORT, NameServer};
 use crate::cluster::proxy::{KafkaProxy, ProxyConfig};
 use crate::cluster::runtime::Capability;
 use crate::cluster::{GuestHost, RunId, bootstrap};
 use crate::ids::{BrokerId, HostPort};
 use crate::judge::{Ending, Input, Settings};
 use crate::kafka::admin::Admin;
+use crate::kafka::proxy::DOMAIN;
 use crate::member::control::Control;
 use crate::model::AppSpec;
 use crate::plan::Scenario;
@@ -100,6 +104,21 @@ fn unusable(spec: &AppSpec, why: Unusable) -> EngineError {
     }
 }
 
+/// Starts the application's name server, and makes its processes or containers use it.
+async fn serve_names(spec: &AppSpec, env: &mut LaunchEnv) -> std::io::Result<Arc<NameServer>> {
+    if let Some(names) = env.project.as_ref().and_then(|project| project.names.clone()) {
+        return Ok(names);
+    }
+    let names = NameServer::on_loopback(DNS_PORT)?;
+    if let Some(guests) = env.guests.take() {
+        env.guests = Some(guests.resolving_with(Some(names.address)));
+    } else {
+        let directory = spec.program.directory.as_ref().map_or_else(|| ".".into(), |directory| env.directory.join(directory));
+        env.resolver = Some(PrivateResolver::start(names.address.ip(), &directory).await?);
+    }
+    Ok(Arc::new(names))
+}
+
 impl Apps<'_> {
     async fn create_project(&self, index: usize, context: SetupContext<'_>) -> Result<Option<Project>, EngineError> {
         let spec = &self.plan.apps[index];
@@ -118,14 +137,18 @@ impl Apps<'_> {
             if let Some(security) = &spec.security {
                 config.security = context.cluster.access().clients;
                 let own = |name: &str| password.clone().filter(|_| name == security::PASSWORD);
-                access =
-                    ProgramAccess::of_proxy((spec, security), &self.plan.directory(), &own, &mut config).map_err(std::io::Error::other)?;
+                access = ProgramAccess::of_proxy((spec, security), false, &self.plan.directory(), &own, &mut config)
+                    .map_err(std::io::Error::other)?;
             }
             Ok((KafkaProxy::unobserved(config, namespace.clone(), context.clock)?, Box::new(access) as _))
         };
         let host = GuestHost::new(host.daemon().clone(), run.clone());
         let project = Project::create(host, &run, (compose, definition), spec.listen.is_some(), &start_proxy).await;
-        project.map(Some).map_err(|reason| failed(spec, reason, false))
+        let mut project = project.map_err(|reason| failed(spec, reason, false))?;
+        if self.plan.access_of(&spec.name).uses_names {
+            project.serve_names().await.map_err(|reason| failed(spec, reason, false))?;
+        }
+        Ok(Some(project))
     }
 
     fn launched(&self) -> &[Arc<App>] {
@@ -154,6 +177,9 @@ impl Apps<'_> {
             ..program_proxy::config(context, format!("`{}`", spec.name), &spec.name, self.plan.seed)
         };
         let mut env = LaunchEnv { guests, project, ..LaunchEnv::of(self.plan, context) };
+        if self.plan.access_of(&spec.name).uses_names {
+            config.names = Some(serve_names(spec, &mut env).await.map_err(|error| failed(spec, error.to_string(), false))?);
+        }
         if let Some(security) = &spec.security {
             let inherited = |name: &str| match &env.project {
                 Some(project) => project.variable(name).map(str::to_owned),
@@ -162,7 +188,13 @@ impl Apps<'_> {
             };
             let own = |name: &str| spec.program.env.get(name).cloned().or_else(|| inherited(name));
             config.security = cluster.access().clients;
-            let access = ProgramAccess::of_proxy((spec, security), &env.directory, &own, &mut config);
+            let access = ProgramAccess::of_proxy(
+                (spec, security),
+                self.plan.access_of(&spec.name).changes_password,
+                &env.directory,
+                &own,
+                &mut config,
+            );
             env.access = access.map_err(|reason| failed(spec, reason, false))?;
         }
         let namespace = self.plan.namespace.as_deref().unwrap_or_default();
@@ -198,7 +230,9 @@ impl Workload for Apps<'_> {
         for spec in &self.plan.apps {
             let certificate = spec.security.as_ref().map_or(Ok(None), |security| security::own_certificate(security, &directory));
             let certificate = certificate.map_err(|reason| failed(spec, reason, true))?;
-            if certificate.is_some_and(|own| spec.compose.is_some() || !own.is_valid_for(Ipv4Addr::LOCALHOST)) {
+            if certificate.is_some() && self.plan.access_of(&spec.name).uses_names {
+                warnings.push(format!("`{}`: a client that verifies host names needs a `certificate` for *.{DOMAIN}", spec.name));
+            } else if certificate.is_some_and(|own| spec.compose.is_some() || !own.is_valid_for(Ipv4Addr::LOCALHOST)) {
                 let address = if spec.compose.is_some() { "the gateway of a new network" } else { "127.0.0.1" };
                 let name = &spec.name;
                 warnings.push(format!(
@@ -223,6 +257,10 @@ impl Workload for Apps<'_> {
         Box::pin(async move {
             let mut remarks = Remarks::default();
             for spec in &self.plan.apps {
+                if self.plan.access_of(&spec.name).uses_names {
+                    let allowed = if spec.is_container() { NameServer::on_loopback(DNS_PORT).map(drop) } else { check_dns_faults().await };
+                    allowed.map_err(|error| failed(spec, error.to_string(), false))?;
+                }
                 let Some(compose) = &spec.compose else { continue };
                 let (daemon, of_app) = (Daemon::connect().await, |text: String| format!("`{}`: {text}", spec.name));
                 remarks

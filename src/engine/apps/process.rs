@@ -18,6 +18,7 @@ use tokio::io::AsyncWrite;
 use tokio::process::{Child, Command};
 use tokio_util::io::ReaderStream;
 
+use super::resolver::PrivateResolver;
 use super::security::ProgramAccess;
 use crate::cluster::GuestHost;
 use crate::cluster::compose::Project;
@@ -56,6 +57,8 @@ pub(in crate::engine) struct LaunchEnv {
     /// The first Compose project of the run, so that commands can reach its services.
     pub(in crate::engine) project_name: Option<String>,
     pub(in crate::engine) access: ProgramAccess,
+    /// For a process with DNS faults.
+    pub(in crate::engine) resolver: Option<PrivateResolver>,
 }
 
 impl LaunchEnv {
@@ -75,8 +78,13 @@ impl LaunchEnv {
     }
 
     pub(in crate::engine) fn secrets(&self, program: &Program) -> Vec<String> {
-        let password = self.access.password().map(str::to_owned);
-        program.secrets.iter().cloned().chain(password).chain(self.project.iter().flat_map(|project| project.secrets())).collect()
+        program
+            .secrets
+            .iter()
+            .cloned()
+            .chain(self.access.passwords())
+            .chain(self.project.iter().flat_map(|project| project.secrets()))
+            .collect()
     }
 }
 
@@ -135,8 +143,9 @@ fn invocation(spec: &Program, env: &LaunchEnv, instance: u32, bootstrap: &[HostP
     own.extend((!bootstrap.is_empty()).then_some(("KAFKA_BOOTSTRAP_SERVERS", servers.as_str())));
     own.extend(env.project_name.as_deref().map(|name| ("COMPOSE_PROJECT_NAME", name)));
     own.extend([("CHAOS_PREFIX", env.prefix.as_str()), ("CHAOS_TOPICS", &env.topics)]);
+    let of_access = Vec::from_iter(env.access.variables());
     if !bootstrap.is_empty() {
-        own.extend(env.access.variables());
+        own.extend(of_access.iter().map(|(name, value)| (*name, value.as_str())));
     }
     let own = own.into_iter().filter(|(name, _)| !spec.env.contains_key(*name)).map(|(name, value)| (name.to_owned(), value.to_owned()));
     (
@@ -181,7 +190,7 @@ impl AppProcess {
             Command::new("/bin/sh").args(["-c", WATCHDOG]).process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
         let (group, ready) = pid_of(&watchdog).zip(watchdog.stdout.take()).ok_or(io::ErrorKind::BrokenPipe)?;
         ReaderStream::new(ready).next().await;
-        let mut command = Command::new(program);
+        let mut command = env.resolver.as_ref().map_or_else(|| Command::new(program), |resolver| resolver.command(program));
         command.args(arguments).envs(environment).process_group(group.as_raw_nonzero().get());
         if let Some(directory) = &spec.directory {
             command.current_dir(env.directory.join(directory));

@@ -6,10 +6,11 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 
+use crate::cluster::Access;
 use crate::cluster::compose::ServiceAccess;
 use crate::cluster::proxy::ProxyConfig;
-use crate::cluster::{Access, server_certificate};
-use crate::kafka::net::security::{Credentials, Secret, ServerTls, TRUSTSTORE_PASSWORD, Truststores, protocol};
+use crate::cluster::proxy::issuer::{CA_FILE, Issuer, PASSWORD_FILE, TRUSTSTORE_FILE};
+use crate::kafka::net::security::{Credentials, Secret, ServerTls, TRUSTSTORE_PASSWORD, protocol};
 use crate::kafka::proxy::LoginPolicy;
 use crate::load::content::PlanFiles;
 use crate::model::{AppSecurity, AppSpec};
@@ -22,15 +23,13 @@ pub(super) const PASSWORD: &str = "KAFKA_SASL_PASSWORD";
 /// Unlike `JAVA_TOOL_OPTIONS`, it overrides the command line, and images rarely set it.
 const JAVA_OPTIONS: &str = "_JAVA_OPTIONS";
 
-const CA_FILE: &str = "ca.pem";
-const TRUSTSTORE_FILE: &str = "truststore.jks";
-
 /// How a program is to connect.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct ProgramAccess {
     variables: Vec<(&'static str, Secret)>,
-    /// Holds a generated CA.
-    directory: Option<TempDir>,
+    /// The directory of a generated CA or a password file, and the temporary one that contains it.
+    directory: Option<(PathBuf, TempDir)>,
+    issuer: Option<Arc<Issuer>>,
 }
 
 impl ProgramAccess {
@@ -50,6 +49,7 @@ impl ProgramAccess {
     /// Makes the proxy offer the application's own protocol. `own` returns a variable that the application would have without chaos.
     pub(super) fn of_proxy(
         (spec, security): (&AppSpec, &AppSecurity),
+        has_password_file: bool,
         directory: &Path,
         own: &dyn Fn(&str) -> Option<String>,
         proxy: &mut ProxyConfig,
@@ -65,14 +65,29 @@ impl ProgramAccess {
             proxy.login = Some(Arc::new(if proxy.allows_plaintext { policy.optional() } else { policy }));
         }
         proxy.tls = own_certificate(security, directory)?;
-        if security.has_tls && proxy.tls.is_none() {
-            let host_name = spec.compose.as_ref().map_or("localhost", |compose| &compose.kafka_host);
-            let (authority, certificate) =
-                server_certificate(&[proxy.host().to_string(), host_name.to_owned()]).map_err(|error| error.to_string())?;
-            proxy.tls = Some(ServerTls::of_pem(&(certificate.chain + certificate.key.expose()))?);
-            this.trust(&Truststores::with(&authority)?, own).map_err(|error| format!("cannot write the proxy's CA: {error}"))?;
-        }
-        Ok(this)
+        let host_name = spec.compose.as_ref().map_or("localhost", |compose| &compose.kafka_host);
+        let needs_certificate = security.has_tls && proxy.tls.is_none();
+        let mut issue = || {
+            this.directory = (needs_certificate || has_password_file).then(|| create_directory(has_password_file)).transpose()?;
+            let (hosts, password) = (vec![proxy.host().to_string(), host_name.to_owned()], this.passwords().next().map(Secret::new));
+            let issuer = Issuer::new(hosts, this.directory().map(Path::to_owned), password)?;
+            if needs_certificate {
+                issuer.new_authority()?;
+                proxy.tls = Some(issuer.new_certificate()?);
+                this.trust(own);
+            }
+            if has_password_file {
+                issuer.write_password()?;
+                this.set([("KAFKA_SASL_PASSWORD_FILE", &this.path_of(PASSWORD_FILE))]);
+            }
+            Ok(Arc::new(issuer))
+        };
+        proxy.issuer = Some(issue().map_err(|error: std::io::Error| format!("cannot create the proxy's credentials: {error}"))?);
+        Ok(Self { issuer: proxy.issuer.clone(), ..this })
+    }
+
+    fn path_of(&self, file: &str) -> String {
+        self.directory().unwrap_or(Path::new("")).join(file).display().to_string()
     }
 
     fn set<const N: usize>(&mut self, variables: [(&'static str, &str); N]) {
@@ -80,35 +95,33 @@ impl ProgramAccess {
     }
 
     /// Names the CA in the variables of chaos, and in those from which Java, Go, OpenSSL and Node take their defaults.
-    fn trust(&mut self, stores: &Truststores, own: &dyn Fn(&str) -> Option<String>) -> std::io::Result<()> {
-        let directory = tempfile::Builder::new().prefix("chaos-ca-").tempdir()?;
-        let [ca, truststore] = [CA_FILE, TRUSTSTORE_FILE].map(|name| directory.path().join(name).display().to_string());
-        std::fs::write(&ca, &stores.pem)?;
-        std::fs::write(&truststore, &stores.jks)?;
-        // A container can run as any user.
-        for (path, mode) in [(directory.path(), 0o755), (ca.as_ref(), 0o644), (truststore.as_ref(), 0o644)] {
-            std::fs::set_permissions(path, PermissionsExt::from_mode(mode))?;
-        }
+    fn trust(&mut self, own: &dyn Fn(&str) -> Option<String>) {
+        let [ca, truststore] = [CA_FILE, TRUSTSTORE_FILE].map(|file| self.path_of(file));
         let java = [("", truststore.as_str()), ("Type", "JKS"), ("Password", TRUSTSTORE_PASSWORD)];
         let java = java.map(|(suffix, value)| format!("-Djavax.net.ssl.trustStore{suffix}={value}"));
         self.set([(JAVA_OPTIONS, &Vec::from_iter(own(JAVA_OPTIONS).into_iter().chain(java)).join(" "))]);
         self.set([("KAFKA_SSL_CA_LOCATION", &ca), ("SSL_CERT_FILE", &ca), ("NODE_EXTRA_CA_CERTS", &ca)]);
         self.set([("KAFKA_SSL_TRUSTSTORE_LOCATION", &truststore), ("KAFKA_SSL_TRUSTSTORE_PASSWORD", TRUSTSTORE_PASSWORD)]);
-        self.directory = Some(directory);
-        Ok(())
     }
 
-    pub(super) fn variables(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        self.variables.iter().map(|(name, value)| (*name, value.expose()))
+    /// For a process that starts now, with the current password.
+    pub(super) fn variables(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let password = self.issuer.as_ref().and_then(|issuer| issuer.password());
+        self.variables.iter().map(move |(name, value)| match &password {
+            Some(password) if *name == PASSWORD => (*name, password.expose().to_owned()),
+            _ => (*name, value.expose().to_owned()),
+        })
     }
 
-    pub(super) fn password(&self) -> Option<&str> {
-        self.variables().find(|(name, _)| *name == PASSWORD).map(|(_, value)| value)
+    /// The first password, and the secret part of all later ones.
+    pub(super) fn passwords(&self) -> impl Iterator<Item = String> {
+        let first = self.variables.iter().filter(|(name, _)| *name == PASSWORD).map(|(_, value)| value);
+        first.chain(self.issuer.as_ref().map(|issuer| &issuer.password_stem)).map(|secret| secret.expose().to_owned())
     }
 
     /// The directory that a container needs, at the same path.
     pub(super) fn directory(&self) -> Option<&Path> {
-        self.directory.as_ref().map(TempDir::path)
+        self.directory.as_ref().map(|(path, _)| path.as_path())
     }
 
     /// Replaces `{ca}` and `{truststore}`, if there is a generated CA.
@@ -119,13 +132,22 @@ impl ProgramAccess {
     }
 }
 
+/// A container's user can read it. For a password, it lies in a directory that the machine's other users cannot enter.
+fn create_directory(is_private: bool) -> std::io::Result<(PathBuf, TempDir)> {
+    let outer = tempfile::Builder::new().prefix("chaos-ca-").permissions(PermissionsExt::from_mode(0o700)).tempdir()?;
+    let path = if is_private { outer.path().join("credentials") } else { outer.path().to_owned() };
+    std::fs::create_dir_all(&path)?;
+    std::fs::set_permissions(&path, PermissionsExt::from_mode(0o755))?;
+    Ok((path, outer))
+}
+
 impl ServiceAccess for ProgramAccess {
     /// A service keeps its own protocol and credentials.
     fn environment(&self, own: &dyn Fn(&str) -> Option<String>) -> Vec<(&'static str, String)> {
-        let merged = |(name, value): (&'static str, &str)| match (name, own(name)) {
+        let merged = |(name, value): (&'static str, String)| match (name, own(name)) {
             (PROTOCOL | MECHANISM | USER | PASSWORD, Some(own)) => (name, own),
             (JAVA_OPTIONS, Some(own)) => (name, format!("{own} {value}")),
-            _ => (name, value.to_owned()),
+            _ => (name, value),
         };
         self.variables().map(merged).collect()
     }
@@ -167,9 +189,9 @@ mod tests {
                 .map(|(_, value)| value.to_owned())
         };
         let mut proxy = ProxyConfig::default();
-        let access = ProgramAccess::of_proxy((&AppSpec::default(), &security), Path::new(""), &own, &mut proxy).unwrap();
+        let access = ProgramAccess::of_proxy((&AppSpec::default(), &security), true, Path::new(""), &own, &mut proxy).unwrap();
         let variables = std::collections::BTreeMap::from_iter(access.variables());
-        assert_eq!([PROTOCOL, MECHANISM, USER, PASSWORD].map(|name| variables[name]), ["SASL_SSL", "SCRAM-SHA-512", "chaos", "pencil"]);
+        assert_eq!([PROTOCOL, MECHANISM, USER, PASSWORD].map(|name| &*variables[name]), ["SASL_SSL", "SCRAM-SHA-512", "chaos", "pencil"]);
         assert!(variables[JAVA_OPTIONS].starts_with("-Xmx1g -Djavax.net.ssl.trustStore=/"));
         assert!(proxy.tls.is_some() && proxy.login.is_some());
         let authorities = ["{ca}", "{truststore}\nssl.truststore.password=changeit"].map(|store| {
@@ -178,6 +200,8 @@ mod tests {
         });
         assert_eq!(authorities[0], authorities[1]);
         let directory = access.directory().unwrap().to_owned();
+        assert_eq!(std::fs::read_to_string(&variables["KAFKA_SASL_PASSWORD_FILE"]).unwrap(), "pencil");
+        assert_eq!(directory.parent().unwrap().metadata().unwrap().permissions().mode() & 0o777, 0o700);
         drop(access);
         assert!(!directory.exists());
     }

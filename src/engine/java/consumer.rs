@@ -46,7 +46,7 @@ impl JavaConsumer {
         let lines = own.map(|(name, value)| property_line(name, &value)).concat();
         let settings = settings::with_client(lines, &spec.topics, &options.config, &stage.bootstrap, &stage.access);
         let heap_bytes = (HEAP_BASE_BYTES + u64::from(options.clients()) * HEAP_PER_CLIENT_BYTES).min(HEAP_BYTES_MAX);
-        match launch(&spec.name, heap_bytes, &settings, stage).await {
+        match launch(&spec.name, heap_bytes, None, &settings, stage).await {
             Ok(driver) => Ok(Self { name: spec.name.clone(), driver }),
             Err(EngineError::Config { source, .. }) => Err(error(&spec.name, &source, true)),
             Err(EngineError::Process { source, .. }) => Err(error(&spec.name, &source, false)),

@@ -32,6 +32,7 @@ use crate::engine::recorder::supported::SupportedMetrics;
 use crate::engine::recorder::{GroupRecorder, lock};
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, Stage, schedule};
+use crate::kafka::net::resolver::cache_ttl;
 use crate::kafka::net::security::Secret;
 use crate::model::ProducerGroup;
 use crate::record::event::Event;
@@ -113,14 +114,15 @@ impl Engine for JavaEngine {
 async fn prepare(group: &ProducerGroup, transactions: Option<&TransactionConfig>, stage: &Stage) -> Result<JavaDriver, EngineError> {
     let bootstrap = group.bootstrap.as_ref().unwrap_or(&stage.bootstrap);
     let settings = settings::text(group, transactions, bootstrap, &stage.access, stage.seed);
-    launch(&group.name, heap_bytes(group), &settings, stage).await
+    launch(&group.name, heap_bytes(group), cache_ttl(&group.config), &settings, stage).await
 }
 
 /// Starts a driver in its container, and waits until it has accepted its settings.
-async fn launch(group: &str, heap_bytes: u64, settings: &Secret, stage: &Stage) -> Result<JavaDriver, EngineError> {
+async fn launch(group: &str, heap_bytes: u64, cache_ttl: Option<i64>, settings: &Secret, stage: &Stage) -> Result<JavaDriver, EngineError> {
     let of_engine = |source| EngineError::Container { group: group.to_owned(), source };
     let image = image(group, &stage.guests, &stage.kafka).await?;
-    let environment = vec![format!("CHAOS_JAVA_OPTIONS=-Xmx{}m", heap_bytes >> 20)];
+    let ttl = cache_ttl.map(|seconds| format!(" -Dsun.net.inetaddr.ttl={seconds}")).unwrap_or_default();
+    let environment = vec![format!("CHAOS_JAVA_OPTIONS=-Xmx{}m{ttl}", heap_bytes >> 20)];
     let request = GuestRequest { group: group.to_owned(), image, environment };
     let guest = stage.guests.start(&request).await.map_err(of_engine)?;
     let remover = guest.end.remover();

@@ -147,7 +147,7 @@ impl Groups<'_> {
 
     async fn form(&self, spec: &GroupSpec, context: SetupContext<'_>, thread: &TaskThread) -> Result<Arc<Group>, EngineError> {
         let SetupContext { cluster, clock, workers, .. } = context;
-        let (launcher, security): (_, fn(&Access) -> _) = if spec.engine == EngineKind::Java {
+        let (mut launcher, security): (_, fn(&Access) -> _) = if spec.engine == EngineKind::Java {
             let host = cluster.guests().ok_or_else(|| failed(spec, "this cluster cannot run client containers".to_owned()))?;
             let image = java::image(&spec.name, &host, &self.plan.cluster.kafka).await?;
             (Launcher::Container { host: Box::new(host), image }, Access::java_properties)
@@ -163,8 +163,11 @@ impl Groups<'_> {
             bootstrap = super::bootstrap::resolve(own, cluster.nodes()).map_err(|error| failed(spec, format!("`bootstrap`: {error}")))?;
         }
         if self.plan.observed.contains(&spec.name) {
-            let wire = Wire::start(cluster, &spec.name, Role::Complete, self.plan.seed, clock)?;
-            (bootstrap, access) = (wire.bootstrap(None)?, access.behind_proxy());
+            let (wire, of_proxy) = Wire::of_group(self.plan, (&spec.name, spec.engine), Role::Complete, context)?;
+            (bootstrap, access) = (wire.bootstrap(None)?, of_proxy);
+            if let Launcher::Container { host, .. } = &mut launcher {
+                **host = host.clone().resolving_with(wire.name_server());
+            }
             lock(&self.wires).push(wire);
         }
         let mut connection = security(&access);

@@ -13,6 +13,7 @@ use crate::kafka::core::open_batch::OpenBatch;
 use crate::kafka::event::Failure;
 use crate::kafka::metadata::ViewPool;
 use crate::kafka::net::producer::{Producer, Record, TrySendError};
+use crate::kafka::net::resolver::NameCache;
 use crate::kafka::net::security::Security;
 use crate::kafka::wire::headers::Extras;
 
@@ -53,6 +54,7 @@ pub(crate) struct ProducerFactory {
     pub(crate) security: Security,
     pub(crate) clock: Clock,
     pub(crate) views: ViewPool,
+    pub(crate) names: Arc<NameCache>,
 }
 
 impl ClientFactory for ProducerFactory {
@@ -60,7 +62,8 @@ impl ClientFactory for ProducerFactory {
     const SUPPORTED: SupportedMetrics = SupportedMetrics::ALL;
 
     fn create(&self, client_id: &str, seed: u64, recorder: Arc<ClientRecorder>) -> Producer {
-        Producer::start(self.config.clone(), self.bootstrap.clone(), self.security.named(client_id), self.clock.clone(), seed, recorder)
+        let (names, identity) = (Arc::clone(&self.names), self.security.named(client_id));
+        Producer::start_resolving(names, self.config.clone(), self.bootstrap.clone(), identity, self.clock.clone(), seed, recorder)
             .sharing(self.views.clone())
     }
 }

@@ -2,6 +2,9 @@
 
 mod client;
 
+use std::net::SocketAddr;
+use std::sync::Arc;
+
 use futures_util::FutureExt;
 use futures_util::future::ready;
 
@@ -11,6 +14,7 @@ use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle};
 use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::metadata::ViewPool;
+use crate::kafka::net::resolver::{NameCache, cache_ttl};
 use crate::model::ProducerGroup;
 
 /// The engine of this project's own producer.
@@ -21,6 +25,23 @@ impl NativeEngine {
     fn config(group: &ProducerGroup) -> Result<ProducerConfig, EngineError> {
         ProducerConfig::from_properties(&group.config)
             .map_err(|source| EngineError::Config { group: group.name.clone(), source: Box::new(source) })
+    }
+
+    /// `name_server` replaces the system's resolver.
+    pub(super) fn start_with<'a>(name_server: Option<SocketAddr>, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
+        let started = Self::config(group).map(|config| {
+            let bootstrap = group.bootstrap.clone().unwrap_or_else(|| context.bootstrap.clone());
+            let factory = ProducerFactory {
+                config,
+                bootstrap,
+                security: context.security.clone(),
+                clock: context.clock.clone(),
+                views: ViewPool::default(),
+                names: Arc::new(NameCache::new(cache_ttl(&group.config), name_server)),
+            };
+            Box::new(start_group(group, context, factory)) as Box<dyn GroupHandle>
+        });
+        ready(started).boxed()
     }
 }
 
@@ -35,17 +56,6 @@ impl Engine for NativeEngine {
     }
 
     fn start<'a>(&'a self, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
-        let started = Self::config(group).map(|config| {
-            let bootstrap = group.bootstrap.clone().unwrap_or_else(|| context.bootstrap.clone());
-            let factory = ProducerFactory {
-                config,
-                bootstrap,
-                security: context.security.clone(),
-                clock: context.clock.clone(),
-                views: ViewPool::default(),
-            };
-            Box::new(start_group(group, context, factory)) as Box<dyn GroupHandle>
-        });
-        ready(started).boxed()
+        Self::start_with(None, group, context)
     }
 }

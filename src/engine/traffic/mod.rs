@@ -2,11 +2,13 @@
 //!
 //! Applications are measured only like this. Producer and consumer groups opt in with `observe = "wire"`.
 
+mod access;
 mod handle;
 mod history;
 mod rules;
 
 use std::io;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -15,14 +17,17 @@ use self::history::HistoryWriter;
 pub(super) use self::rules::proxy_rules;
 use super::EngineError;
 use super::recorder::lock;
+use super::workload::SetupContext;
 use crate::clock::{Clock, Moment};
-use crate::cluster::Cluster;
+use crate::cluster::Access;
 use crate::cluster::proxy::{KafkaProxy, Observer, ProxyConfig};
-use crate::ids::{BrokerId, ClientPhase, HostPort};
+use crate::ids::{AccessEvent, BrokerId, ClientPhase, HostPort};
 use crate::judge::history::path_of;
 use crate::judge::{Input, Role, Settings, Tracker};
 use crate::kafka::proxy::{ConnectionSource, ProxyEvent};
 use crate::member::control::Control;
+use crate::model::EngineKind;
+use crate::plan::Scenario;
 
 /// The proxy of one application or group, and what it has seen.
 #[derive(Clone, Debug)]
@@ -40,14 +45,33 @@ impl Observer for Mutex<Tracker> {
         lock(self).apply(at, input);
     }
 
+    fn observe_name(&self, at: Moment, broker: BrokerId, event: AccessEvent) {
+        lock(self).apply(at, Input::Name(broker, event));
+    }
+
     fn phase(&self, at: Moment, source: ConnectionSource) -> ClientPhase {
         lock(self).phase(at, source.instance.unwrap_or(0))
     }
 }
 
 impl Wire {
-    pub(super) fn start(cluster: &dyn Cluster, name: &str, role: Role, seed: u64, clock: &Clock) -> Result<Self, EngineError> {
-        Self::with(ProxyConfig::of(cluster, name, seed), role, Settings::default(), None, clock).map_err(|error| no_proxy(name, &error))
+    /// The proxy of an observed group, and the settings with which its clients connect.
+    pub(super) fn of_group(
+        plan: &Scenario,
+        (name, engine): (&str, EngineKind),
+        role: Role,
+        SetupContext { cluster, clock, .. }: SetupContext<'_>,
+    ) -> Result<(Self, Access), EngineError> {
+        let start = || {
+            let mut config = ProxyConfig::of(cluster, name, plan.seed);
+            let access = access::set_up(&mut config, &cluster.access(), plan.access_of(name), engine)?;
+            Ok((Self::with(config, role, Settings::default(), None, clock)?, access))
+        };
+        start().map_err(|error| no_proxy(name, &error))
+    }
+
+    pub(super) fn name_server(&self) -> Option<SocketAddr> {
+        self.proxy.name_server()
     }
 
     /// Its history is written to the run's directory.

@@ -61,6 +61,11 @@ impl<'p> Fields<'p> {
         self.unit(key, units::byte_rate).map(|found| found.value)
     }
 
+    /// `Some(None)` for "none".
+    pub(crate) fn byte_rate_or_none(&self, key: &str) -> Option<Option<u64>> {
+        if self.text(key)?.value == "none" { Some(None) } else { self.byte_rate(key).map(|rate| Some(rate.get())) }
+    }
+
     /// A size within the grammar's bounds, or its default.
     pub(crate) fn size(&self, key: &str) -> Option<u64> {
         let At { value, span } = self.unit(key, units::size)?;

@@ -35,7 +35,7 @@ fn a_flow_first_gets_a_kill_late_in_an_outage_and_only_a_short_timeout_must_beat
     };
     let outage = |lasts, action, wait| {
         format!(
-            "one Produce gets NOT_ENOUGH_REPLICAS, which lasts {lasts}, and then the process is {action} at one Produce in the recovery, {wait} later"
+            "one Produce gets NOT_ENOUGH_REPLICAS, which lasts {lasts}, and then the process is {action} at one request in the recovery, {wait} later"
         )
     };
     assert_eq!(first_trial(true, 30_000)[0], outage("9s", "killed", "6s"));
@@ -159,4 +159,16 @@ fn a_symptom_that_needs_the_first_and_the_last_fault_of_a_trial_is_reduced_to_th
         simulate(trial, &|_, fault| (has_both && needed.last() == Some(fault)).then_some(SymptomKind::RequestLoop))
     });
     assert_eq!(descriptions(&summary.findings), [format!("RequestLoop after {}; {}", needed[0], needed[1])]);
+}
+
+#[test]
+fn failures_that_last_through_a_stop_or_a_rebalance_are_tried_early() {
+    let summary = hunt(&|_, _| None);
+    for failure in ["one OffsetCommit gets", "one Fetch gets", "gets one Fetch resets"] {
+        for action in ["is restarted at one request", "joins at one request"] {
+            let is_overlap = |description: &str| [failure, "which lasts", action].iter().all(|words| description.contains(words));
+            let overlap = summary.coverage.iter().find(|fault| is_overlap(&fault.description));
+            assert_eq!(overlap.map(|fault| fault.result), Some(FaultResult::Held), "{failure}, {action}");
+        }
+    }
 }

@@ -46,9 +46,11 @@ fn growth(resource: &Resource, before: &[Sample], after: &[Sample]) -> Option<(u
         return None;
     }
     let latest_first: Vec<u64> = after.rchunks_exact((after.len() / PERIODS).max(1)).filter_map(least).collect();
+    // A cache that has filled within the last period does not grow at the very end.
+    let grows_at_end = after.last().and_then(resource.of) > Some(to);
     let keeps_growing =
         latest_first.windows(2).all(|pair| pair[0].saturating_sub(pair[1]) as f64 >= GROWTH_PER_PERIOD * (to - from) as f64);
-    Some((from, to, keeps_growing || !resource.may_be_pooled))
+    Some((from, to, (keeps_growing && grows_at_end) || !resource.may_be_pooled))
 }
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {

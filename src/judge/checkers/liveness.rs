@@ -45,7 +45,7 @@ impl Tracker {
             let timeouts = self.connections_of(instance).filter_map(|connection| connection.in_flight.times_out_at(now));
             deadline = timeouts.chain([instance.timed_out_at + RETRY_BACKOFF]).fold(deadline, Moment::max);
         }
-        deadline + RESUME_TIME
+        deadline.max(self.access.may_be_stale_until) + RESUME_TIME
     }
 
     /// Until when the run waits for it.

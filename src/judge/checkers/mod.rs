@@ -14,6 +14,7 @@ mod no_rebootstrap;
 mod no_reconnect_backoff;
 mod no_refresh;
 pub(super) mod no_retry;
+pub(super) mod no_retry_backoff;
 pub(super) mod offset_jump;
 mod open_transaction;
 mod rebalance_loop;
@@ -71,6 +72,7 @@ const CHECKERS: &[Checker] = &[
     Checker::Requests(BugKind::CommitRewind, commit_rewind::evidence),
     Checker::Requests(BugKind::OffsetJump, offset_jump::evidence),
     Checker::Requests(BugKind::NoRetry, no_retry::evidence),
+    Checker::Requests(BugKind::NoRetryBackoff, no_retry_backoff::evidence),
     Checker::Requests(BugKind::FetchAfterCommit, fetch_after_commit::evidence),
 ];
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::{Instance, StallSegment};
 use crate::judge::cause::Cause;
+use crate::judge::segment::Why;
 use crate::judge::timing::FAILOVER_TIME;
 
 /// Until then, a client may wait for the brokers that it knows.
@@ -11,10 +12,12 @@ const DISCONNECTED_FOR: Duration = FAILOVER_TIME;
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
     let is_client_side = |stall: &&StallSegment| {
-        matches!(
-            stall.segment.reason.cause,
-            Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::ProtocolFault | Cause::StaleAddress | Cause::Unknown
-        )
+        // The proxy does not see an attempt that a name leads elsewhere.
+        !matches!(stall.segment.reason.why, Why::Access(_))
+            && matches!(
+                stall.segment.reason.cause,
+                Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::ProtocolFault | Cause::StaleAddress | Cause::Unknown
+            )
     };
     instance.stalls().filter(is_client_side).find_map(|stall| {
         let cut_off = instance.longest(stall, |one| one.established + one.counts.responses + one.counts.bootstrap_connections == 0);

@@ -3,6 +3,7 @@
 use crate::clock::Moment;
 use crate::ids::TopicPartition;
 use crate::judge::backlog::distance;
+use crate::judge::timing::RESOLUTION;
 use crate::judge::{Ending, Tracker};
 use crate::record::apps::AppEvent;
 
@@ -34,6 +35,9 @@ pub(super) fn conclude(tracker: &mut Tracker, now: Moment, ending: Ending) {
         let had_time = now >= ending.planned + tracker.settings.grace || since <= ending.steps_ended;
         if had_time && now.since(since) > tracker.reads.all[&partition].allowed(&tracker.reads.profile) {
             tracker.outbox.event(now, AppEvent::BehindTransaction { partition, offsets, for_us: now.micros_from(since) });
+        } else if had_time && now.since(since) > RESOLUTION {
+            // The grace period was too short to tell it from a transaction that is about to end.
+            tracker.emit_once(now, AppEvent::Undecided);
         }
     }
     tracker.report_open_transactions(now);

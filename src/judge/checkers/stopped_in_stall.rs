@@ -3,13 +3,19 @@
 use super::{BugEvidence, StallSegment};
 use crate::clock::SECOND_US;
 use crate::digits::seconds;
+use crate::ids::AccessEvent;
 use crate::judge::cause::Cause;
+use crate::judge::segment::Why;
 
 /// A correct client has resumed within this time once the cluster can serve it.
 const STALLED_FOR_US: i64 = 10_000_000;
 
 fn is_own(stall: &StallSegment) -> bool {
     use Cause::*;
+    // A restart is the usual way to get a new password.
+    if stall.segment.reason.why == Why::Access(AccessEvent::WrongPassword) {
+        return false;
+    }
     matches!(
         stall.segment.reason.cause,
         ApplicationStalled

@@ -166,7 +166,7 @@ const USUAL: Resources =
 #[test]
 fn a_leak_is_distinguished_from_a_pool_a_cache_and_a_backlog() {
     type Row = (&'static str, fn(u64) -> Resources, bool);
-    let rows: [Row; 9] = [
+    let rows: [Row; 10] = [
         ("files stay", |second| Resources { open_files: Some(if second > 15 { 300 } else { 40 }), ..USUAL }, true),
         (
             "files are closed again",
@@ -179,6 +179,7 @@ fn a_leak_is_distinguished_from_a_pool_a_cache_and_a_backlog() {
         ("a pool fills", |second| Resources { threads: 25 + 20 * second.saturating_sub(10).min(10), ..USUAL }, false),
         ("memory keeps growing", |second| Resources { rss_bytes: (200 + 20 * second.saturating_sub(10)) << 20, ..USUAL }, true),
         ("a cache fills", |second| Resources { rss_bytes: (200 + 50 * second.saturating_sub(10).min(20)) << 20, ..USUAL }, false),
+        ("a cache fills late", |second| Resources { rss_bytes: (100 + 30 * (second.clamp(10, 50) - 10)) << 20, ..USUAL }, false),
         ("a JVM warms up", |second| Resources { rss_bytes: (60 + 6 * second) << 20, ..USUAL }, false),
     ];
     for (name, used, is_leak) in rows {

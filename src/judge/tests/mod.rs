@@ -5,6 +5,7 @@ mod pending;
 mod properties;
 mod reading;
 mod restarts;
+mod retries;
 mod rules;
 mod writing;
 

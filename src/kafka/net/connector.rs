@@ -13,6 +13,7 @@ use tokio::net::{TcpSocket, TcpStream};
 
 use super::exhausted;
 use crate::ids::HostPort;
+use crate::kafka::net::resolver::{Resolver, look_up, unresolved};
 use crate::kafka::net::security::{Identity, Session, Stream};
 
 /// Opens streams to brokers.
@@ -39,8 +40,7 @@ impl TcpConnector {
         Self { send_buffer_bytes, receive_buffer_bytes }
     }
 
-    async fn open(self, address: HostPort, attempt: u32) -> io::Result<TcpStream> {
-        let target = resolve(&address, attempt).await?;
+    async fn open(self, target: SocketAddr) -> io::Result<TcpStream> {
         let socket = if target.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
         exhausted::check_reserve(&socket)?;
         // Set the buffers before connecting, because the handshake negotiates the window.
@@ -65,7 +65,8 @@ impl Connector for TcpConnector {
     type Stream = TcpStream;
 
     fn connect(&self, address: HostPort, attempt: u32) -> impl Future<Output = io::Result<TcpStream>> + Send + 'static {
-        self.open(address, attempt).inspect_err(exhausted::record)
+        let tcp = *self;
+        async move { tcp.open(resolve(&address, attempt).await?).await }.inspect_err(exhausted::record)
     }
 }
 
@@ -84,12 +85,15 @@ impl BrokerConnector {
     }
 
     /// Connects, and returns the SASL session if it will need re-authentication.
-    pub(super) async fn open(self, address: HostPort, attempt: u32) -> io::Result<(Stream<TcpStream>, Option<Session>)> {
-        let Self { tcp, identity } = self;
-        let host = Arc::clone(&address.host);
-        let stream = tcp.connect(address, attempt).await?;
-        let client_id = StrBytes::from_string(identity.client_id.to_string());
-        identity.security.open(stream, &host, &client_id).await.map_err(io::Error::other)
+    pub(super) async fn open(self, address: HostPort, resolver: Arc<Resolver>) -> io::Result<(Stream<TcpStream>, Option<Session>)> {
+        let stream = self.tcp.open(resolver.next(&address).await?).await.inspect_err(exhausted::record)?;
+        resolver.connected(&address);
+        self.secure(stream, &address.host).await
+    }
+
+    async fn secure(&self, stream: TcpStream, host: &str) -> io::Result<(Stream<TcpStream>, Option<Session>)> {
+        let client_id = StrBytes::from_string(self.identity.client_id.to_string());
+        self.identity.security.open(stream, host, &client_id).await.map_err(io::Error::other)
     }
 }
 
@@ -97,18 +101,15 @@ impl Connector for BrokerConnector {
     type Stream = Stream<TcpStream>;
 
     fn connect(&self, address: HostPort, attempt: u32) -> impl Future<Output = io::Result<Stream<TcpStream>>> + Send + 'static {
-        self.clone().open(address, attempt).map_ok(|(stream, _)| stream)
+        let this = self.clone();
+        async move { Ok(this.secure(this.tcp.connect(address.clone(), attempt).await?, &address.host).await?.0) }
     }
 }
 
 async fn resolve(address: &HostPort, attempt: u32) -> io::Result<SocketAddr> {
-    let addresses: Vec<SocketAddr> = tokio::net::lookup_host((&*address.host, address.port)).await?.collect();
-    let preferred_is_v4 = addresses.first().is_some_and(SocketAddr::is_ipv4);
-    let family: Vec<SocketAddr> = addresses.into_iter().filter(|address| address.is_ipv4() == preferred_is_v4).collect();
-    let position = (attempt as usize).checked_rem(family.len());
-    position
-        .map(|position| family[position])
-        .ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("{address} did not resolve to an IP address")))
+    let addresses = look_up(&address.host).await?;
+    let position = (attempt as usize).checked_rem(addresses.len()).ok_or_else(|| unresolved(address))?;
+    Ok(SocketAddr::new(addresses[position], address.port))
 }
 
 #[cfg(test)]

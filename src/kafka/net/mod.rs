@@ -12,6 +12,7 @@ mod link;
 #[cfg(test)]
 mod loom_tests;
 pub mod producer;
+pub(crate) mod resolver;
 pub mod rpc;
 pub mod security;
 mod shared;

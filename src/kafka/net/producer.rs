@@ -22,6 +22,7 @@ use crate::kafka::metadata::{Snapshot, TopicView, ViewPool};
 use crate::kafka::net::appender::Appender;
 use crate::kafka::net::connector::{BrokerConnector, Connector, TcpConnector};
 use crate::kafka::net::driver::{Connect, Driver};
+use crate::kafka::net::resolver::{NameCache, Resolver};
 use crate::kafka::net::security::Identity;
 use crate::kafka::net::shared::ProducerShared;
 use crate::kafka::wire::headers::Extras;
@@ -99,12 +100,24 @@ impl Producer {
         seed: u64,
         observer: Arc<dyn ClientObserver>,
     ) -> Self {
-        let identity = client.into();
+        Self::start_resolving(Arc::new(NameCache::new(None, None)), config, bootstrap, client.into(), clock, seed, observer)
+    }
+
+    pub(crate) fn start_resolving(
+        names: Arc<NameCache>,
+        config: ProducerConfig,
+        bootstrap: Vec<HostPort>,
+        identity: Identity,
+        clock: Clock,
+        seed: u64,
+        observer: Arc<dyn ClientObserver>,
+    ) -> Self {
+        let resolver = Arc::new(Resolver::new(names));
         let client_id = Arc::clone(&identity.client_id);
         let tcp = TcpConnector::new(config.send_buffer_bytes, config.receive_buffer_bytes);
         let connector = BrokerConnector::new(tcp, identity);
         let core = ProducerCore::new(config, bootstrap, &client_id, seed);
-        Self::spawn(Box::new(move |address, attempt| connector.clone().open(address, attempt).boxed()), core, clock, observer)
+        Self::spawn(Box::new(move |address, _| connector.clone().open(address, Arc::clone(&resolver)).boxed()), core, clock, observer)
     }
 
     /// Like `start`, but over any connector and without SASL re-authentication.

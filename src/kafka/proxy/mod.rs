@@ -46,9 +46,10 @@ pub fn fuzz(data: &[u8]) -> usize {
     let mut rng = ChaCha12Rng::seed_from_u64(0);
     let mut tap = Tap::default();
     let namespace = (*choice >= 128).then(|| "fuzz-".to_owned());
-    let mut view = ProxyView::new(std::net::Ipv4Addr::LOCALHOST, namespace, None, true);
+    let mut view = ProxyView::new(ProxyHost::default(), namespace, None, true);
     let mut rules = Rules::new(fault::samples().nth(usize::from(*choice % 64)).map(Rule::always).as_slice());
     let mut context = TapContext {
+        broker: crate::ids::BrokerId(1),
         now: Moment(1),
         view: &mut view,
         rules: &mut rules,

@@ -15,7 +15,7 @@ use uuid::Uuid;
 use super::fault::Fault;
 use super::namespace::Namespace;
 use crate::clock::{Moment, as_micros};
-use crate::ids::{BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, Precondition, TopicId, TopicName, TopicPartition};
+use crate::ids::{AccessEvent, BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, Precondition, TopicId, TopicName, TopicPartition};
 pub(crate) use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::error::ErrorCode;
 
@@ -66,6 +66,7 @@ pub(crate) enum ProxyEvent<'a> {
     Closed {
         by_client: bool,
     },
+    Access(AccessEvent),
     /// Why the proxy closes the connection.
     Violation(&'a str),
     /// The proxy's TLS handshake with the broker has failed for this reason.
@@ -295,8 +296,7 @@ pub(crate) struct ProxyView {
     pub(super) leaders: HashMap<TopicName, BTreeMap<PartitionIndex, PartitionLeader>>,
     /// As the brokers advertise themselves.
     pub(super) brokers: BTreeMap<i32, MetadataResponseBroker>,
-    /// The address of the proxy's listeners, or `None` for loopback.
-    pub(super) host: Option<Ipv4Addr>,
+    pub(super) host: ProxyHost,
     pub(super) namespace: Option<Namespace>,
     pub(super) owner: Option<Arc<dyn ProxyOwner>>,
     /// Requests get the hashes of their records, and their preconditions.
@@ -307,10 +307,35 @@ pub(crate) struct ProxyView {
     pub(super) rejected: FxHashSet<u64>,
 }
 
+/// `.test` is reserved, so no real host has such a name.
+pub(crate) const DOMAIN: &str = "chaos.test";
+
+/// How the proxy advertises its listeners.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ProxyHost {
+    Address(Ipv4Addr),
+    Names,
+}
+
+impl Default for ProxyHost {
+    fn default() -> Self {
+        Self::Address(Ipv4Addr::LOCALHOST)
+    }
+}
+
+impl ProxyHost {
+    pub(crate) fn of(self, broker: BrokerId) -> String {
+        match self {
+            Self::Address(address) => address.to_string(),
+            Self::Names => format!("broker-{broker}.{DOMAIN}"),
+        }
+    }
+}
+
 impl ProxyView {
-    pub(crate) fn new(host: Ipv4Addr, namespace: Option<String>, owner: Option<Arc<dyn ProxyOwner>>, follows_rules: bool) -> Self {
+    pub(crate) fn new(host: ProxyHost, namespace: Option<String>, owner: Option<Arc<dyn ProxyOwner>>, follows_rules: bool) -> Self {
         let namespace = namespace.map(|prefix| Namespace::new(prefix, owner.clone().unwrap_or_else(|| Arc::new(()))));
-        Self { host: Some(host), namespace, owner, follows_rules, ..Self::default() }
+        Self { host, namespace, owner, follows_rules, ..Self::default() }
     }
 
     /// A topic in a subscription or an assignment, which the namespace has not renamed.

@@ -8,7 +8,7 @@ use kafka_protocol::protocol::{Message, Request, StrBytes};
 
 use super::coordination;
 use super::fault::Fault;
-use super::model::{Call, Content, PartitionLeader, PartitionReply, Reply, TopicMetadata, partition};
+use super::model::{Body, Call, Content, PartitionLeader, PartitionReply, Reply, TopicMetadata, partition};
 use super::namespace::Namespace;
 use super::request::{decode, has_version};
 use super::tap::TapContext;
@@ -189,7 +189,7 @@ impl Rewrite<'_, '_> {
         let Some(advertised) = u16::try_from(*port).ok().filter(|_| node.0 >= 0) else { return Ok(()) };
         let listener = (self.context.listener)(ids::BrokerId(node.0), HostPort::new(host, advertised));
         *port = listener.map_err(|error| format!("the proxy cannot listen for broker {}: {error}", node.0))?.into();
-        *host = self.context.view.host.unwrap_or(std::net::Ipv4Addr::LOCALHOST).to_string().into();
+        *host = self.context.view.host.of(ids::BrokerId(node.0)).into();
         self.is_changed = true;
         Ok(())
     }
@@ -354,6 +354,12 @@ impl Rewrite<'_, '_> {
             *response = FetchResponse::default().with_error_code(code);
         } else if matches!(self.fault, Some(Fault::Error { .. })) && response.error_code == 0 {
             self.add_requested(response);
+        } else if matches!(self.fault, Some(Fault::Throttle(_))) {
+            // A broker sends no partitions, and creates no session for a full request. An existing session goes on.
+            response.responses.clear();
+            if !matches!(&self.call.body, Body::Fetch(fetch) if fetch.is_incremental) {
+                response.session_id = 0;
+            }
         }
         self.throttle(&mut response.throttle_time_ms);
         self.hide_endpoints(&mut response.node_endpoints);

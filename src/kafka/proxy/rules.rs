@@ -8,7 +8,7 @@ use rand_chacha::ChaCha12Rng;
 use super::fault::Fault;
 use super::model::{Body, Call};
 use crate::clock::Moment;
-use crate::ids::{ClientPhase, Precondition};
+use crate::ids::{BrokerId, ClientPhase, Precondition};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Rule {
@@ -19,7 +19,7 @@ pub(crate) struct Rule {
     pub(crate) api: Option<i16>,
     pub(crate) phase: Option<ClientPhase>,
     pub(crate) precondition: Option<Precondition>,
-    /// For this long after a firing, the fault hits every request that it applies to.
+    /// For this long after a firing, the fault hits every request that it applies to. A reset hits every request to that broker.
     pub(crate) lasts: Duration,
     /// Requests match only once the rule at this position has fired, and `after_for` has passed.
     pub(crate) after: Option<usize>,
@@ -62,13 +62,20 @@ struct CountedRule {
     matched: u64,
     fired: u64,
     fired_at: Option<Moment>,
+    broker: Option<BrokerId>,
     /// The hash of the first record of each batch at which it last fired, until a rule fires at their retry.
     records: Vec<u64>,
 }
 
 impl CountedRule {
     fn new(rule: Rule) -> Self {
-        Self { rule, matched: 0, fired: 0, fired_at: None, records: Vec::new() }
+        Self { rule, matched: 0, fired: 0, fired_at: None, broker: None, records: Vec::new() }
+    }
+
+    fn still_hits(&self, call: &Call, broker: BrokerId) -> bool {
+        let is_hit =
+            if matches!(self.rule.fault, Fault::LoseRequest(_)) { self.broker == Some(broker) } else { self.rule.applies_to(call) };
+        is_hit && self.fired_at.is_some_and(|at| call.sent_at < at + self.rule.lasts)
     }
 }
 
@@ -105,13 +112,13 @@ impl Rules {
     pub(super) fn choose(
         &mut self,
         call: &Call,
+        broker: BrokerId,
         phase: impl Fn() -> ClientPhase,
         rng: &mut ChaCha12Rng,
     ) -> Option<(Rule, Option<(usize, Fault)>)> {
-        let is_lasting =
-            |one: &&CountedRule| one.fired_at.is_some_and(|at| call.sent_at < at + one.rule.lasts) && one.rule.applies_to(call);
-        let lasting = self.all.iter().find(is_lasting).map(|one| one.rule);
+        let lasting = self.all.iter().find(|one| one.still_hits(call, broker)).map(|one| one.rule);
         let Some(at) = self.fire(call, lasting.is_some(), phase, rng) else { return lasting.map(|rule| (rule, None)) };
+        self.all[at].broker = Some(broker);
         let rule = self.all[at].rule;
         Some((lasting.unwrap_or(rule), (at < self.planned).then_some((at, rule.fault))))
     }
@@ -156,23 +163,32 @@ mod tests {
     use super::*;
     use crate::kafka::proxy::Produce;
 
+    fn call(api: i16, ms: u64, body: Body) -> Call {
+        let (sent_at, preconditions) = (Moment(ms * 1_000), Vec::new());
+        Call { api, version: 9, correlation_id: 0, client_id: None, bytes: 0, sent_at, expects_response: true, body, preconditions }
+    }
+
+    fn choose(rules: &mut Rules, call: &Call, broker: i32) -> Option<(Rule, Option<(usize, Fault)>)> {
+        rules.choose(call, BrokerId(broker), || ClientPhase::Recovery, &mut ChaCha12Rng::seed_from_u64(1))
+    }
+
+    #[test]
+    fn a_lasting_reset_hits_every_request_to_one_broker() {
+        let reset = Rule::always(Fault::LoseRequest(Duration::ZERO));
+        let mut rules = Rules::new(&[Rule { times: 1, api: Some(12), lasts: Duration::from_secs(1), ..reset }]);
+        for (api, ms, broker, is_hit) in [(3, 0, 2, false), (12, 10, 2, true), (3, 20, 2, true), (12, 30, 1, false), (12, 1_010, 2, false)]
+        {
+            assert_eq!(choose(&mut rules, &call(api, ms, Body::Other), broker).is_some(), is_hit, "{ms}");
+        }
+    }
+
     #[test]
     fn a_retry_is_the_next_request_with_the_records_of_the_earlier_firing() {
         let first = Rule { times: 1, ..Rule::always(Fault::LoseRequest(Duration::ZERO)) };
         let mut rules = Rules::new(&[first, Rule { after: Some(0), phase: Some(ClientPhase::Retry), times: 2, ..first }]);
         let mut choose = |records: &[u64]| {
-            let call = Call {
-                api: 0,
-                version: 9,
-                correlation_id: 0,
-                client_id: Default::default(),
-                bytes: 0,
-                sent_at: Moment::default(),
-                expects_response: true,
-                body: Body::Produce(Produce { records: vec![records.to_vec()], ..Produce::default() }),
-                preconditions: Vec::new(),
-            };
-            rules.choose(&call, || ClientPhase::Recovery, &mut ChaCha12Rng::seed_from_u64(1)).and_then(|(_, fired)| Some(fired?.0))
+            let call = call(0, 0, Body::Produce(Produce { records: vec![records.to_vec()], ..Produce::default() }));
+            choose(&mut rules, &call, 1).and_then(|(_, fired)| Some(fired?.0))
         };
         let requests: [&[u64]; 4] = [&[1, 2], &[3], &[4, 1, 2], &[1, 2]];
         assert_eq!(requests.map(&mut choose), [Some(0), None, Some(1), None]);

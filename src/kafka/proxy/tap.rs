@@ -30,8 +30,15 @@ const IN_FLIGHT_MAX: usize = 4_096;
 
 const REJECTED_MAX: usize = 100_000;
 
+/// The default of the brokers' `connection.failed.authentication.delay.ms`.
+const FAILED_LOGIN_DELAY: Duration = Duration::from_millis(100);
+
+/// After about this time, Linux gives up a connection whose data is not acknowledged.
+const RETRANSMISSION_TIME: Duration = Duration::from_secs(900);
+
 pub(crate) struct TapContext<'a> {
     pub(crate) now: Moment,
+    pub(crate) broker: BrokerId,
     pub(crate) view: &'a mut ProxyView,
     pub(crate) rules: &'a mut Rules,
     /// The phase of the client process, after the request has been observed.
@@ -80,6 +87,8 @@ pub(crate) struct Tap {
     held: Option<(Bytes, Duration)>,
     /// `None`: SASL requests go to the broker.
     login: Option<Login>,
+    /// The last Fetch response was throttled. The client is then within its quota again, and gets records.
+    was_throttled: bool,
 }
 
 impl Tap {
@@ -89,6 +98,23 @@ impl Tap {
 
     pub(crate) fn is_full(&self) -> bool {
         self.pending.len() >= IN_FLIGHT_MAX
+    }
+
+    pub(crate) fn has_begun(&self) -> bool {
+        self.has_begun
+    }
+
+    /// The broker's address is gone. Requests are still observed, but nothing passes in either direction.
+    pub(crate) fn fall_silent(&mut self, now: Moment) {
+        (self.is_cut, self.is_lost, self.not_before) = (true, true, now + RETRANSMISSION_TIME);
+    }
+
+    /// Returns whether the last SASL message was rejected because of a step.
+    fn report_rejection(&mut self, context: &mut TapContext<'_>) -> bool {
+        let Some(why) = self.login.as_mut().and_then(|login| login.rejection.take()) else { return false };
+        (context.observe)(ProxyEvent::Access(why));
+        self.not_before = self.not_before.max(context.now + FAILED_LOGIN_DELAY);
+        true
     }
 
     pub(crate) fn next_at(&self, now: Moment) -> Option<Moment> {
@@ -109,6 +135,11 @@ impl Tap {
             }
             self.tokens -= 1;
             let response = self.login.as_mut().map(|login| login.respond_to_token(&frame[4..], context.now));
+            // Without a response header, a broker can only close the connection.
+            if self.report_rejection(context) {
+                (self.is_cut, self.is_lost) = (true, true);
+                return Ok(None);
+            }
             let response = response.transpose().map_err(CloseReason::Violation)?;
             self.pending.push_back(PendingRequest { response, ..PendingRequest::default() });
             return Ok(self.login.is_none().then_some(frame));
@@ -147,8 +178,11 @@ impl Tap {
             self.is_cut = true;
             self.lose(Duration::ZERO, context);
         }
-        let sasl_response = self.login.as_mut().map_or(Ok(None), |login| login.respond(&call, &header));
-        let sasl_response = sasl_response.map_err(CloseReason::Violation)?;
+        let sasl_response = match &mut self.login {
+            Some(login) if !self.is_cut => login.respond(&call, &header).map_err(CloseReason::Violation)?,
+            _ => None,
+        };
+        self.report_rejection(context);
         let fault = self.choose(&call, &frame, context);
         let own = fault.and_then(|fault| fault.respond(&call, decoded, context.view)).transpose().map_err(CloseReason::Violation)?;
         let kept = (fault.is_some() || matches!(call.body, Body::Produce(_))).then(|| frame.slice(4..));
@@ -176,7 +210,7 @@ impl Tap {
         if self.is_lost {
             return None;
         }
-        let (Rule { fault, wait, .. }, fired) = context.rules.choose(call, context.phase, context.rng)?;
+        let (Rule { fault, wait, .. }, fired) = context.rules.choose(call, context.broker, context.phase, context.rng)?;
         if let Some((rule, fault)) = fired {
             (context.observe)(ProxyEvent::Fired { rule, fault });
         }
@@ -251,6 +285,10 @@ impl Tap {
         let bytes = frame.len();
         if let Some(namespace) = &mut context.view.namespace {
             frame = namespace.filter(frame, call, &first.placeholders).map_err(CloseReason::Violation)?;
+        }
+        if call.api == ApiKey::Fetch as i16 {
+            first.fault.take_if(|fault| matches!(fault, Fault::Throttle(_)) && self.was_throttled);
+            self.was_throttled = matches!(first.fault, Some(Fault::Throttle(_)));
         }
         let fault = first.fault;
         let mut rewrite = Rewrite { call, request: first.frame.as_ref(), context, fault, is_changed: false, is_injected: false };

@@ -1,11 +1,13 @@
 //! `[[apps]]`, and the groups with `observe = "wire"`.
 
+use std::collections::BTreeMap;
+
 use super::group_names::GroupNames;
 use super::security::reject_unless;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::grammar::words;
-use crate::model::{AppSecurity, AppSpec, ComposeService, Program, secret};
+use crate::model::{AppSecurity, AppSpec, ClientAccess, ComposeService, Program, secret};
 use crate::step::scene::Scene;
 
 /// The command under this key, with the table's `env` and `directory`.
@@ -120,4 +122,29 @@ pub(super) fn observed(producers: &[Fields<'_>], groups: &[Fields<'_>]) -> Vec<S
         fields.problems.push(problem.hint("remove one of them"));
     }
     observed.into_iter().filter_map(|fields| Some(fields.text("name")?.value.to_owned())).collect()
+}
+
+/// The faults of names and credentials that can apply to each client behind the proxy.
+pub(super) fn access<'a, 'p: 'a>(
+    apps: &[Fields<'p>],
+    groups: impl Iterator<Item = &'a Fields<'p>>,
+    scene: &Scene<'_>,
+) -> BTreeMap<String, ClientAccess> {
+    let mut all = BTreeMap::new();
+    let mut add = |fields: &Fields<'_>, access| all.extend(fields.text("name").map(|name| (name.value.to_owned(), access)));
+    for fields in apps {
+        let AppSecurity { has_tls, has_sasl, certificate, .. } =
+            fields.table("security").as_ref().and_then(app_security).unwrap_or_default();
+        let has_generated_certificate = has_tls && certificate.is_empty();
+        add(
+            fields,
+            ClientAccess { can_resolve: true, has_sasl, may_use_tokens: has_sasl, has_generated_certificate, ..Default::default() },
+        );
+    }
+    let (has_generated_certificate, has_sasl) = scene.security.as_ref().map(|of| (of.tls, of.login.is_some())).unwrap_or_default();
+    for fields in groups.filter(|fields| fields.choice("observe") == Some("wire")) {
+        let can_resolve = fields.choice("engine") != Some("librdkafka");
+        add(fields, ClientAccess { can_resolve, has_sasl, has_generated_certificate, ..Default::default() });
+    }
+    all
 }

@@ -50,6 +50,9 @@ pub(super) fn provide(need: Capability, spec: &mut ClusterConfig) {
     spec.links.nodes |= need == Capability::NodeLinks;
     spec.links.clients |= matches!(need, Capability::ClientLinks | Capability::NewAddress);
     spec.is_single_use |= matches!(need, Capability::Upgrade | Capability::Features | Capability::NewAddress);
+    // Neither the proxy nor the limit of a cgroup is part of what a reset restores.
+    spec.is_single_use |= matches!(need, Capability::SlowLinks | Capability::SlowDisk);
+    spec.proxies_replication |= need == Capability::SlowLinks;
     if need == Capability::Acls {
         security::enable_authorizer(spec);
     }

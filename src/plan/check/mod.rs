@@ -78,8 +78,10 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     scene.members = members::MemberStates::of(&group_fields, &producer_fields, &app_fields);
     let mut observed = apps::observed(&producer_fields, &group_fields);
     scene.proxied = app_fields.iter().filter_map(|fields| Some(fields.text("name")?.value.to_owned())).chain(observed.clone()).collect();
+    scene.access = apps::access(&app_fields, producer_fields.iter().chain(&group_fields), &scene);
     let step_fields = root.tables("step");
     let steps = sequence::read(&step_fields, &mut scene);
+    step::link::replication::check_steps(&steps, root.key_span("step"), &scene);
     operation::flatten(&steps).iter().filter_map(|step| step.operation.needs).for_each(|need| cluster::provide(need, &mut cluster.spec));
     cluster.spec.upgrades.extend(scene.releases.installed.clone());
     // An overflow has already been reported.
@@ -138,6 +140,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         contents,
         effects,
         observed,
+        access: scene.access.clone(),
         transactions,
         phases: phases(&phase_fields, &steps),
         steps,

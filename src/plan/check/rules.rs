@@ -7,7 +7,7 @@ use crate::ids::ClientPhase;
 use crate::kafka::proxy::errors::{Effect, broker_error};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
-use crate::model::{AppSpec, RequestFault, RuleAction, RuleSpec};
+use crate::model::{ANY_API, AppSpec, RequestFault, RuleAction, RuleSpec};
 use crate::step::protocol;
 use crate::step::scene::Scene;
 
@@ -74,9 +74,11 @@ fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Optio
     let is_error = matches!(action, RuleAction::Error | RuleAction::ErrorAfter);
     let needs_delay = matches!(action, RuleAction::Delay | RuleAction::Hold | RuleAction::Pause);
     let takes_delay = !matches!(action, RuleAction::Reset | RuleAction::MoveLeaders | RuleAction::Evict);
-    for (key, is_required, is_allowed, example) in
-        [("error", is_error, is_error, "NOT_COORDINATOR"), ("delay", needs_delay, takes_delay, "2s"), ("for", false, is_error, "1s")]
-    {
+    for (key, is_required, is_allowed, example) in [
+        ("error", is_error, is_error, "NOT_COORDINATOR"),
+        ("delay", needs_delay, takes_delay, "2s"),
+        ("for", false, is_error || action == RuleAction::Reset, "1s"),
+    ] {
         if is_required && !fields.has(key) {
             let problem = Problem::error(fields.span.clone(), format!("`{}` requires `{key}`", action.name()));
             scene.report(problem.hint(format!("for example `{key} = \"{example}\"`")).absent());
@@ -91,7 +93,11 @@ fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Optio
     }
     let fault = RequestFault {
         error: protocol::error(fields, scene).map(ErrorCode::name),
-        api: api_name(protocol::api(fields, is_error, scene)?),
+        api: if action.is_outside_proxy() && fields.text("api")?.value == ANY_API {
+            ANY_API.to_owned()
+        } else {
+            api_name(protocol::api(fields, is_error, scene)?)
+        },
         phase: fields.choice("phase").and_then(ClientPhase::named),
         nth: fields.integer("nth")?,
         times: fields.integer("times")?,

@@ -15,7 +15,13 @@ pub(super) static RULE: Table = arguments(
     &[
         key("name", NAME, Optional, "name = \"first\"", "Rule name. Default: `rule-1`, `rule-2` and so on."),
         key("app", NAME, Optional, "app = \"service\"", "The application. Required if the plan has several."),
-        key("api", KAFKA_NAME, Required, "api = \"OffsetCommit\"", "API of the request."),
+        key(
+            "api",
+            KAFKA_NAME,
+            Required,
+            "api = \"OffsetCommit\"",
+            "API of the request. An action on a process or on the cluster also takes \"any\".",
+        ),
         key("phase", Kind::Choice { words: &ClientPhase::NAMES }, Optional, "phase = \"steady\"", "Only requests in this phase match."),
         key("after", NAME, Optional, "after = \"first\"", "Requests match only once this earlier rule has fired."),
         key("wait", Kind::Duration, Optional, "wait = \"5s\"", "Requests match only this long after the last firing of `after`."),
@@ -31,7 +37,13 @@ pub(super) static RULE: Table = arguments(
             "Length of `delay`, `hold` and `pause`, the time before an error, the silence before the reset in `lose-request` and `lose-response` (default: 10m), \
              the downtime in `kill` and `restart`, or how long the group must be stable before the new instance of `add-instance` is stopped.",
         ),
-        key("for", Kind::Duration, Optional, "for = \"1s\"", "How long the error lasts. Until then, every request of this API gets it."),
+        key(
+            "for",
+            Kind::Duration,
+            Optional,
+            "for = \"1s\"",
+            "How long every request of this API gets the error, or how long the broker of a `reset` resets every connection.",
+        ),
         key("within", Kind::Duration, Default("15s"), "within = \"1m\"", "How long the run waits for it while no other rule fires."),
     ],
     &[],

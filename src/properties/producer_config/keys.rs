@@ -53,6 +53,8 @@ pub(super) const SETTINGS: &[Setting] = &[
     setting("metrics.num.samples", Whole { min: 1, max: INT_MAX }, NotYet { like: None }),
     setting("metrics.recording.level", Word { words: &["INFO", "DEBUG", "TRACE"], any_case: false }, NotYet { like: None }),
     setting("metrics.sample.window.ms", Whole { min: 0, max: LONG_MAX }, NotYet { like: None }),
+    // A security property of the JVM that runs the group.
+    setting("networkaddress.cache.ttl", Whole { min: -1, max: INT_MAX }, Honoured),
     setting("partitioner.adaptive.partitioning.enable", Truth, Honoured),
     setting("partitioner.availability.timeout.ms", Whole { min: 0, max: LONG_MAX }, Honoured),
     setting("partitioner.class", Text, NotYet { like: None }),

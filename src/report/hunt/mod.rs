@@ -9,7 +9,7 @@ use std::path::Path;
 pub(crate) use self::html::html;
 pub(crate) use self::junit::junit;
 use super::text::style::Style;
-use crate::digits::{counted, shell_quote};
+use crate::digits::{counted, listed, shell_quote};
 use crate::hunt::{FaultResult, Finding, Summary};
 
 pub(crate) fn trial_folder(number: u32) -> String {
@@ -23,7 +23,14 @@ fn time(ms: u64) -> String {
 
 /// `Found 1 problem in 8 trials (3 min), with 41 % of the faults tried; the rest would take about 6 min`.
 fn headline(summary: &Summary) -> String {
-    let found = if summary.findings.is_empty() { "no problem".to_owned() } else { counted(summary.findings.len(), "problem") };
+    let counts = [(summary.findings.len(), "problem"), (summary.unconfirmed.len(), "unconfirmed symptom")];
+    let mut seen = Vec::from_iter(counts.into_iter().filter(|(count, _)| *count > 0).map(|(count, noun)| counted(count, noun)));
+    seen.extend(summary.fails_without_fault.then(|| "a failure without any fault".to_owned()));
+    let found = match () {
+        () if !seen.is_empty() => listed(&seen),
+        () if summary.remarks.is_empty() => "no problem".to_owned(),
+        () => format!("only stops or delays that can be by design ({})", counted(summary.remarks.len(), "note")),
+    };
     // Without a healthy run, there is no list.
     let percent = (100 * summary.faults_tried).checked_div(summary.faults_tried + summary.faults_left);
     let tried = percent.map_or("before any fault was tried".to_owned(), |percent| format!("with {percent} % of the faults tried"));

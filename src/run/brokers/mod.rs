@@ -18,6 +18,7 @@ use crate::ids::BrokerId;
 use crate::probe::BrokerProbe;
 use crate::record::broker_second::{BrokerSecond, Usage};
 use crate::record::channel::EventSink;
+use crate::record::course::RunEvent;
 use crate::record::event::Event;
 use crate::record::second::{second_end, second_of};
 
@@ -50,8 +51,14 @@ impl BrokerPoller {
             let sample = join_all(nodes.map(|node| async move {
                 if is_late { empty_sample(node.id, second) } else { self.poll_node(node, second, deadline, events.origin()).await }
             }));
-            for node in sample.await {
-                events.emit(end, Event::Broker(Box::new(node)));
+            let sample = sample.await;
+            sample.iter().for_each(|node| events.emit(end, Event::Broker(Box::new(node.clone()))));
+            let responding = self.cluster.nodes().iter().zip(&sample).filter(|(_, sample)| sample.led.is_some());
+            let brokers = Vec::from_iter(responding.filter_map(|(node, _)| Some((node.id, node.client_listener.as_ref()?))));
+            if let Ok(samples) = timeout_at(self.clock.instant_of(end + LATE), self.probe.followers(&sample, &brokers)).await
+                && !samples.is_empty()
+            {
+                events.emit(end, RunEvent::Followers { samples }.into_event());
             }
             second += 1;
         }

@@ -78,7 +78,7 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
     Some(operation(&to, group, fault, lasts.filter(|_| fault != ClientFault::None)))
 }
 
-fn client_fault(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ClientFault> {
+pub(super) fn client_fault(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ClientFault> {
     let delay = arguments.duration("delay");
     let jitter = arguments.duration("jitter");
     let rate = arguments.byte_rate("rate");
@@ -196,6 +196,12 @@ impl Poller {
             Ok(route) => route,
             Err(error) => return PollResult::Never(format!("node {id} has no client proxy: {error}")),
         };
+        let client_id = group.map_or_else(|| PROBE_CLIENT_ID.to_owned(), |group| format!("{group}-{PROBE_CLIENT_SUFFIX}"));
+        self.poll_link(id, &listener, Admin::new(vec![], security.named(&client_id), self.clock.clone()), fault).await
+    }
+
+    /// Sends a request to a broker's listener in a proxy.
+    pub(super) async fn poll_link(&self, id: BrokerId, listener: &HostPort, client: Admin, fault: ClientFault) -> PollResult<String> {
         if !matches!(self.cluster.state(id).await, Ok(NodeState::Running)) {
             return PollResult::Met(format!("confirmed only by the proxy, because broker {id} is not running"));
         }
@@ -205,11 +211,9 @@ impl Poller {
             ClientFault::Slow(pace) => RESPONSE_TIMEOUT + (pace.delay + pace.jitter) * 2,
             _ => RESPONSE_TIMEOUT,
         };
-        let client_id = group.map_or_else(|| PROBE_CLIENT_ID.to_owned(), |group| format!("{group}-{PROBE_CLIENT_SUFFIX}"));
-        let client =
-            Admin::new(vec![], security.named(&client_id), self.clock.clone()).with_call_timeout(within).with_patience(Duration::ZERO);
+        let client = client.with_call_timeout(within).with_patience(Duration::ZERO);
         let sent_at = self.clock.now();
-        let response = client.api_versions(&listener).await.map(|_| self.clock.now().since(sent_at));
+        let response = client.api_versions(listener).await.map(|_| self.clock.now().since(sent_at));
         classify_response(id, fault, response)
     }
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod clients;
 pub(crate) mod nodes;
+pub(crate) mod replication;
 
 use super::prelude::*;
 use crate::grammar::raw::IdOrText;
@@ -36,14 +37,14 @@ const KEYS: &[Key] = &[
         "`black-hole` drops all traffic; `none` restores the link. \
          Client links only: `reset` resets connections; `half-open` silently drops their broker side.",
     ),
-    key("delay", Kind::Duration, Optional, "delay = \"50ms\"", "Latency added in each direction. Client links only."),
+    key("delay", Kind::Duration, Optional, "delay = \"50ms\"", "Latency added in each direction."),
     key("jitter", Kind::Duration, Optional, "jitter = \"10ms\"", "Maximum deviation above or below `delay`."),
     key(
         "rate",
         Kind::Text { what: "bytes per second in quotes", pattern: BYTE_RATE_PATTERN },
         Optional,
         "rate = \"64 KiB/s\"",
-        "Bandwidth limit in each direction, shared by all connections of the link. Client links only.",
+        "Bandwidth limit in each direction, shared by all connections of the link.",
     ),
     key("for", Kind::Duration, Optional, "for = \"12s\"", "Duration of the fault. Default: until a step removes it."),
 ];
@@ -61,6 +62,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     }
     if arguments.target("from").is_some_and(|from| from.value == IdOrText::Text("clients")) {
         return clients::read(fault, lasts, arguments, scene);
+    }
+    if arguments.has("delay") || arguments.has("rate") || (fault == Some("none") && scene.links.has_been_slow) {
+        return replication::read(fault, lasts, arguments, scene);
     }
     nodes::read(fault, lasts, arguments, scene)
 }

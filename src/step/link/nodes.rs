@@ -10,11 +10,13 @@ pub(crate) struct NodeLinkState {
     cut: BTreeMap<(BrokerId, BrokerId), usize>,
     /// Whether `cut` is complete.
     certain: bool,
+    /// An earlier step has slowed a link, so the plan cuts none.
+    pub(super) has_been_slow: bool,
 }
 
 impl NodeLinkState {
     pub(crate) fn new(layout: Option<Layout>) -> Self {
-        Self { nodes: layout.map(Layout::nodes).unwrap_or_default(), cut: BTreeMap::new(), certain: true }
+        Self { nodes: layout.map(Layout::nodes).unwrap_or_default(), cut: BTreeMap::new(), certain: true, has_been_slow: false }
     }
 
     /// Marks the state as unknown, because an invalid step may have changed anything.
@@ -80,9 +82,9 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
 /// Reads whether the link is cut or restored.
 fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<LinkAct> {
     let mut is_valid = true;
-    for key in ["group", "delay", "jitter", "rate"].into_iter().filter(|key| arguments.has(key)) {
+    for key in ["group", "jitter"].into_iter().filter(|key| arguments.has(key)) {
         let problem = Problem::error(arguments.key_span(key), format!("`{key}` requires `from = \"clients\"`"));
-        scene.report(problem.hint("the only fault supported between nodes is \"black-hole\""));
+        scene.report(problem.hint("between nodes, use \"black-hole\", `delay` or `rate`"));
         is_valid = false;
     }
     match fault {
@@ -90,7 +92,7 @@ fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> O
         Some("none") => Some(LinkAct::Mend),
         Some(word) => {
             let problem = Problem::error(arguments.span_of("fault"), format!("\"{word}\" requires `from = \"clients\"`"));
-            scene.report(problem.hint("the only fault supported between nodes is \"black-hole\""));
+            scene.report(problem.hint("between nodes, use \"black-hole\", `delay` or `rate`"));
             None
         }
         None => {
@@ -104,7 +106,7 @@ fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> O
 }
 
 /// Whether `from` and `to` are valid ends of a link.
-fn ends_are_valid(from: &Target, to: &Target, act: LinkAct, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
+pub(super) fn ends_are_valid(from: &Target, to: &Target, act: LinkAct, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
     let reject = |key: &str, message: String, hint: &str| {
         scene.report(Problem::error(arguments.span_of(key), message).hint(hint));
         false

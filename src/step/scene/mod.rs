@@ -15,7 +15,7 @@ use std::ops::Range;
 use crate::grammar::problem::{Collector, Problem};
 use crate::grammar::raw::At;
 use crate::ids::BrokerId;
-use crate::model::{ClusterConfig, Layout, NetworkMode, SecuritySpec, describe};
+use crate::model::{ClientAccess, ClusterConfig, Layout, NetworkMode, SecuritySpec, describe};
 use crate::step::Releases;
 use crate::step::link::{clients::ClientLinkState, nodes::NodeLinkState};
 
@@ -55,6 +55,8 @@ pub(crate) struct Scene<'p> {
     pub(crate) has_producers: bool,
     /// The applications and groups behind the protocol-aware proxy.
     pub(crate) proxied: Vec<String>,
+    /// Of each of those.
+    pub(crate) access: BTreeMap<String, ClientAccess>,
 }
 
 #[derive(Debug, Default)]
@@ -103,6 +105,7 @@ impl<'p> Scene<'p> {
             depth: 0,
             has_producers: false,
             proxied: Vec::new(),
+            access: BTreeMap::new(),
         }
     }
 

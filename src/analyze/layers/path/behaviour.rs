@@ -79,7 +79,9 @@ impl OutageExplainer<'_> {
         let overlaps = |during: &Range<i64>| during.start < outage.end && outage.start < during.end;
 
         let blocks = self.wait(interval).map(|wait| self.blocks(wait.partition, self.needs_followers(group))).unwrap_or_default();
-        let injected = self.layers.interruptions.of(group, &outage).into_iter().filter(|(_, why)| *why == Why::Injected);
+        let leader = self.wait(interval).and_then(|wait| self.last_leader(wait));
+        let interruptions = self.layers.interruptions.of((group, interval.pair.producer), leader, &outage);
+        let injected = interruptions.into_iter().filter(|(_, reason)| matches!(reason.why, Why::Injected | Why::Access(_)));
         let certain: Vec<Range<i64>> =
             blocks.iter().map(|block| block.from_us..block.until_us).filter(overlaps).chain(injected.map(|(during, _)| during)).collect();
         let partition = (self.intervals.topics.name(interval.pair.topic).to_owned(), interval.pair.partition);

@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::{Arc, LazyLock};
 
+use arc_swap::ArcSwap;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
@@ -17,11 +18,12 @@ use super::store::{KeyEntry, jks, pem};
 /// Java's default. It protects nothing, since a truststore is public.
 pub(crate) const TRUSTSTORE_PASSWORD: &str = "changeit";
 
-/// It asks for no client certificate.
+/// It asks for no client certificate. Clones share the certificate that they present.
 #[derive(Clone, derive_more::Debug)]
 #[debug("ServerTls")]
 pub(crate) struct ServerTls {
-    acceptor: TlsAcceptor,
+    config: Arc<ArcSwap<ServerConfig>>,
+    /// The first one.
     certificate: CertificateDer<'static>,
 }
 
@@ -34,7 +36,18 @@ impl ServerTls {
         let key = client_keys::load(KeyEntry { chain, key }, &provider).map_err(|error| error.to_string())?;
         let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let config = builder.map_err(|error| error.to_string())?.with_no_client_auth();
-        Ok(Self { acceptor: Arc::new(config.with_cert_resolver(Arc::new(SingleCertAndKey::from(key)))).into(), certificate })
+        let config = config.with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
+        Ok(Self { config: Arc::new(ArcSwap::from_pointee(config)), certificate })
+    }
+
+    /// Presents the other's certificate from now on, and resumes no earlier session.
+    pub(crate) fn replace(&self, other: &Self) {
+        self.config.store(other.config.load_full());
+    }
+
+    /// Whether a client's connection got this certificate.
+    pub(crate) fn is_peer_of(&self, stream: &super::Stream<TcpStream>) -> bool {
+        matches!(stream, super::Stream::Tls(tls) if tls.get_ref().1.peer_certificates().is_some_and(|chain| chain.contains(&self.certificate)))
     }
 
     pub(crate) fn is_valid_for(&self, host: std::net::Ipv4Addr) -> bool {
@@ -44,7 +57,7 @@ impl ServerTls {
 
     /// An error of the kind `InvalidData` is one of TLS. Any other means that the connection has ended.
     pub(crate) async fn accept(&self, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        self.acceptor.accept(stream).await
+        TlsAcceptor::from(self.config.load_full()).accept(stream).await
     }
 }
 

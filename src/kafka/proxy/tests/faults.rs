@@ -194,6 +194,16 @@ fn a_throttle_is_announced_and_mutes_the_connection() {
 }
 
 #[test]
+fn a_throttled_fetch_has_no_records_and_the_next_one_has() {
+    for version in versions::<FetchRequest>() {
+        let mut connection = Connection::with(Fault::Throttle(SECOND));
+        assert_eq!(connection.sample::<FetchRequest>(version).responses, []);
+        connection.now = connection.now + SECOND;
+        assert_eq!(connection.sample::<FetchRequest>(version), Connection::with(None).sample::<FetchRequest>(version));
+    }
+}
+
+#[test]
 fn stale_metadata_keeps_the_old_brokers_and_leaders_until_the_fault_ends() {
     for version in versions::<MetadataRequest>() {
         let mut moved = MetadataRequest::response(version);

@@ -103,8 +103,12 @@ impl Connection {
             ProxyEvent::Fired { rule, .. } => self.fired.push(rule),
             other => panic!("{other:?} is for the owner of the sockets to report"),
         };
+        let broker = BrokerId(1);
         let (now, view, rules, rng, phase) = (self.now, &mut self.view, &mut self.rules, &mut self.rng, self.phase);
-        work(&mut self.tap, &mut TapContext { now, view, rules, phase: &|| phase, rng, listener: &mut listener, observe: &mut observe })
+        work(
+            &mut self.tap,
+            &mut TapContext { now, broker, view, rules, phase: &|| phase, rng, listener: &mut listener, observe: &mut observe },
+        )
     }
 
     fn send(&mut self, frame: &Bytes) -> Result<Option<Bytes>, CloseReason> {

@@ -1,6 +1,5 @@
 //! What the broker and the client see of a namespace.
 
-use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -38,7 +37,7 @@ impl ProxyOwner for Owner {
 
 fn owned() -> (Connection, Arc<Owner>) {
     let owner = Arc::<Owner>::default();
-    let view = ProxyView::new(Ipv4Addr::LOCALHOST, Some(PREFIX.to_owned()), Some(Arc::clone(&owner) as _), true);
+    let view = ProxyView::new(Default::default(), Some(PREFIX.to_owned()), Some(Arc::clone(&owner) as _), true);
     (Connection { view, ..Connection::new() }, owner)
 }
 

@@ -2,27 +2,58 @@
 //!
 //! It needs no undo, because the proxies end with the load. Its repair fails the run if the fault never applied to a request.
 
+mod access;
+
+use super::node::BROKER;
 use super::prelude::*;
 use crate::kafka::proxy::errors::error_apis;
 use crate::kafka::proxy::{Fault, Rule};
 use crate::kafka::wire::names;
 
 const NAME_IN_QUOTES: Kind = Kind::Text { what: "a name in quotes", pattern: "^[A-Za-z_]+$" };
-const FAULTS: &[&str] =
-    &["error", "drop-ack", "delay", "throttle", "stale-metadata", "wrong-leader-hint", "corrupt-fetch", "new-addresses", "reset", "none"];
+const DEAD: Kind = Kind::Choice { words: &["refuses", "silent"] };
+const FAULTS: &[&str] = &[
+    "error",
+    "drop-ack",
+    "delay",
+    "throttle",
+    "stale-metadata",
+    "wrong-leader-hint",
+    "corrupt-fetch",
+    "new-addresses",
+    "reset",
+    "none",
+    "dns-move",
+    "dns-failure",
+    "dns-dead-first",
+    "auth-failure",
+    "token-expiry",
+    "new-password",
+    "new-certificate",
+    "new-ca",
+];
 
 static KEYS: Table = arguments(
     "`protocol`",
     "protocol",
-    "Injects or removes a protocol fault for applications and groups with `observe = \"wire\"`.",
+    "Injects or removes a fault of requests, names or credentials for applications and groups with `observe = \"wire\"`.",
     &[
-        key("fault", Kind::Choice { words: FAULTS }, Required, "fault = \"drop-ack\"", "The fault. It replaces an earlier one."),
+        key(
+            "fault",
+            Kind::Choice { words: FAULTS },
+            Required,
+            "fault = \"drop-ack\"",
+            "The fault. One that can have `for` replaces an earlier one.",
+        ),
         key("group", NAME, Optional, "group = \"app\"", "Affected application or group. Default: all behind the proxy."),
         key("api", NAME_IN_QUOTES, Optional, "api = \"Produce\"", "API of `error` or `delay`."),
         key("error", NAME_IN_QUOTES, Optional, "error = \"NOT_ENOUGH_REPLICAS\"", "Kafka error that `error` returns."),
         key("delay", Kind::Duration, Optional, "delay = \"2s\"", "Time by which `delay` holds a response, or the time of `throttle`."),
         key("share", Kind::Ratio, Optional, "share = 0.1", "Probability that a request is affected. Default: 1."),
         key("for", Kind::Duration, Optional, "for = \"10s\"", "Duration of the fault. Default: until a step removes it."),
+        Key { about: "The broker whose name a DNS fault affects. Default: all.", ..BROKER },
+        key("dead", DEAD, Default("refuses"), "dead = \"silent\"", "What the old or dead address of a DNS fault does with connections."),
+        key("overlap", Kind::Duration, Optional, "overlap = \"30s\"", "How long the old password or CA stays in use. Default: not at all."),
     ],
     &[],
 );
@@ -50,6 +81,16 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         }
     }
     (is_known && has_keys).then_some(())?;
+    let group = group.map(|group| group.value.to_owned());
+    let once = match access::fault_named(name, arguments) {
+        Some(fault) => access::read((name, fault), group.clone(), arguments, scene)?,
+        None => of_requests(name, group.clone(), arguments, scene)?,
+    };
+    Some(if let Some(lasts) = lasts { once.for_a_time(lasts, with_rule(group, None, "none")) } else { once })
+}
+
+fn of_requests(name: &str, group: Option<String>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Operation> {
+    let (share, delay) = (arguments.ratio("share"), arguments.duration("delay"));
     let (fault, what) = match name {
         "error" => {
             let api = api(arguments, true, scene);
@@ -72,26 +113,17 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     };
     let api = names::api_key("Produce").filter(|_| name == "drop-ack");
     let injection = fault.map(|fault| Rule { api, share: share.unwrap_or(1.0), ..Rule::always(fault) });
-    let group = group.map(|group| group.value.to_owned());
     let what = share.map_or_else(|| what.clone(), |share| format!("{what}, share {share}"));
-    let once = operation(group.clone(), injection, &what);
-    let Some(lasts) = lasts else { return Some(once) };
-    let summary = format!("{} for {}", once.summary, show_duration(lasts));
-    let work = Work::temporary(once.clone(), lasts, operation(group, None, "none"));
-    Some(
-        Operation { summary, work, ..once }
-            .details(format!("(for {})", text::duration(lasts)))
-            .takes(StepDuration::both(Estimate::exactly(lasts))),
-    )
+    Some(with_rule(group, injection, &what))
 }
 
-fn operation(group: Option<String>, injection: Option<Rule>, what: &str) -> Operation {
+fn with_rule(group: Option<String>, injection: Option<Rule>, what: &str) -> Operation {
+    operation(group.clone(), what, Work::Call(Call::new(perform, (group, injection)))).repairs_if(injection.is_none())
+}
+
+fn operation(group: Option<String>, what: &str, work: Work) -> Operation {
     let target = format!("{}:", group.as_deref().unwrap_or(ALL_CLIENTS));
-    Operation::new(KIND.kind(), format!("{target} {what}"), Work::Call(Call::new(perform, (group.clone(), injection))))
-        .about(Subject::Protocol { group })
-        .repairs_if(injection.is_none())
-        .on(target)
-        .details(what)
+    Operation::new(KIND.kind(), format!("{target} {what}"), work).about(Subject::Protocol { group }).on(target).details(what)
 }
 
 fn check_group(group: Option<&At<&str>>, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
@@ -112,11 +144,16 @@ fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
         "error" => (&["api", "error"], &["share", "for"]),
         "delay" => (&["api", "delay"], &["share", "for"]),
         "throttle" => (&["delay"], &["share", "for"]),
-        "new-addresses" | "none" => (&[], &[]),
+        "dns-move" => (&[], &["broker", "dead"]),
+        "dns-failure" => (&[], &["broker", "for"]),
+        "dns-dead-first" => (&[], &["broker", "dead", "for"]),
+        "auth-failure" => (&[], &["for"]),
+        "new-password" | "new-ca" => (&[], &["overlap"]),
+        "new-addresses" | "token-expiry" | "new-certificate" | "none" => (&[], &[]),
         _ => (&[], &["share", "for"]),
     };
     let mut is_valid = true;
-    for key in ["api", "error", "delay", "share", "for"] {
+    for key in ["api", "error", "delay", "share", "for", "broker", "dead", "overlap"] {
         if required.contains(&key) && !arguments.has(key) {
             let example = KEYS.key(key).map_or("", |key| key.example);
             scene.report(
@@ -163,12 +200,18 @@ pub(crate) fn error(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ErrorCo
 async fn perform(step: Attempt, (group, injection): (Option<String>, Option<Rule>)) -> Confirmed {
     let proxies = step.injector.members.proxies.iter().filter(|(name, _)| group.as_ref().is_none_or(|group| group == *name));
     step.request();
+    let replaces = injection.is_none_or(|rule| rule.fault != Fault::NewAddresses);
+    let of_access = proxies.clone().filter_map(|(_, proxy)| replaces.then(|| proxy.restore_access())?).reduce(|sum, hits| sum + hits);
     let former: Vec<_> =
         proxies.map(|(_, proxy)| proxy.inject(injection)).collect::<Result<_, _>>().map_err(|error| Outcome::Failed(error.to_string()))?;
     let detail = match (injection, former.iter().flatten().copied().reduce(|sum, hits| sum + hits)) {
         _ if former.is_empty() => return Err(Outcome::Failed("no client is behind the proxy".to_owned())),
         (Some(_), _) => "the proxy reports that the fault is in force".to_owned(),
-        (None, None) => return Err(Outcome::NoOp("no protocol fault was in force".to_owned())),
+        // A client whose cache outlasts a DNS fault has passed the test.
+        (None, None) => match of_access {
+            Some(hits) => format!("the fault applied to {hits} lookups or logins"),
+            None => return Err(Outcome::NoOp("no protocol fault was in force".to_owned())),
+        },
         (None, Some(0)) => return Err(Outcome::NoOp("the fault applied to no request".to_owned())),
         (None, Some(hits)) => format!("the proxy applied the fault to {hits} requests"),
     };

@@ -1,0 +1,153 @@
+//! Adds to an incident what replication cost the producers, even if no write stalled: a copy of replicas, or a slow replica in the ISR.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use super::advice::{Trial, change, planned};
+use super::model::Incident;
+use super::parts::Advice;
+use crate::analyze::Analysis;
+use crate::analyze::layers::text::span;
+use crate::analyze::load::quantiles;
+use crate::analyze::parts::RunPart;
+use crate::analyze::replication::{Copying, SlowReplica};
+use crate::digits::{bytes, counted, joined, listed};
+use crate::ids::{BrokerId, StepNumber};
+use crate::judge::cause::Cause;
+use crate::record::histogram::LatencyHistogram;
+use crate::record::layer_events::Layer;
+
+/// A p99 has risen if it is this many times that of the baseline, and higher by this much.
+const RISE_FACTOR: i64 = 3;
+const RISE_MIN_US: i64 = 50_000;
+
+/// A follower needs this long for an empty replica, with one backoff.
+const COPY_MIN_US: i64 = 2_000_000;
+
+/// The suggested throttle is this part of the observed rate.
+const THROTTLE_DIVISOR: u64 = 8;
+
+struct Latency<'a> {
+    group: &'a str,
+    p99_us: i64,
+    baseline_us: i64,
+}
+
+impl<'a> Latency<'a> {
+    /// Of the group whose p99 has risen most.
+    fn worst(analysis: &Analysis, all: impl Iterator<Item = (&'a str, Option<&'a LatencyHistogram>)>) -> Option<Self> {
+        let of = |(group, histogram)| {
+            let p99_us = quantiles(histogram)?.reliable_p99_us()?.cast_signed();
+            Some(Self { group, p99_us, baseline_us: analysis.loads.get(group)?.baseline_p99_us()? })
+        };
+        all.filter_map(of).max_by_key(|one| (one.has_risen(), one.p99_us - one.baseline_us))
+    }
+
+    fn has_risen(&self) -> bool {
+        self.p99_us >= (RISE_FACTOR * self.baseline_us).max(self.baseline_us + RISE_MIN_US)
+    }
+
+    fn describe(&self) -> String {
+        format!("the p99 latency of `{}` was {}, against {} in the baseline", self.group, span(self.p99_us), span(self.baseline_us))
+    }
+}
+
+/// `during` lasts until the next incident.
+pub(super) fn explain(analysis: &Analysis, incident: &mut Incident, during: &Range<i64>) {
+    let end_us = analysis.end_us();
+    let length_us = |copy: &Copying| copy.during.end.min(end_us) - copy.during.start;
+    let copies = analysis.replication.copies.iter().filter(|copy| during.contains(&copy.during.start) && length_us(copy) >= COPY_MIN_US);
+    if let Some(copy) = copies.max_by_key(|copy| length_us(copy)) {
+        with_copy(analysis, incident, copy, length_us(copy));
+    } else if matches!(incident.cause, Cause::None | Cause::Unknown | Cause::SlowBroker | Cause::FollowerLag) && incident.node.is_none() {
+        let in_force = during.start..incident.end_ms.map_or(end_us, |ms| ms * 1_000).min(during.end);
+        with_slow_replica(analysis, incident, &in_force);
+    }
+}
+
+/// A stall keeps a cause that is more specific than slowness. Returns whether the incident has the new one.
+fn attribute(incident: &mut Incident, cause: Cause, brokers: &[BrokerId], group: Option<&str>) -> bool {
+    let former = incident.cause;
+    if !matches!(former, Cause::None | Cause::Unknown | Cause::SlowBroker) {
+        return false;
+    }
+    (incident.cause, incident.layer) = (cause, Some(Layer::Delivery.name().to_owned()));
+    incident.node = if let [only] = brokers { Some(only.0) } else { None };
+    incident.group = incident.group.take().or(group.map(str::to_owned));
+    for part in incident.breakdown.iter_mut().filter(|part| part.cause == former) {
+        (part.cause, part.layer, part.node) = (cause, incident.layer.clone(), incident.node);
+    }
+    incident.explanation = match &incident.partition {
+        Some(partition) => format!("Writes to {partition} waited {}.", span(incident.cause_ms() * 1_000)),
+        None => "No write stalled.".to_owned(),
+    };
+    true
+}
+
+fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, length_us: i64) {
+    let Some(latency) = Latency::worst(analysis, copy.latencies.iter().map(|(group, of)| (group.as_str(), of.as_ref()))) else { return };
+    let brokers = Vec::from_iter(BTreeSet::from_iter(copy.replicas.iter().map(|(_, broker)| *broker)));
+    let (cause, noun) =
+        if copy.is_reassignment { (Cause::Reassignment, "new replica") } else { (Cause::ReplicaCatchUp, "lagging replica") };
+    let is_within = |ms: i64| (copy.during.start - COPY_MIN_US..copy.during.end).contains(&(ms * 1_000));
+    let is_own_stall = incident.breakdown.first().is_none_or(|first| is_within(first.start_ms));
+    if latency.has_risen() && is_own_stall && attribute(incident, cause, &brokers, Some(latency.group)) {
+        incident.advice = vec![lower_throttle(analysis, incident, copy, length_us)];
+    } else if !latency.has_risen() && !copy.is_reassignment {
+        return;
+    }
+    let rate = copy.rate().map(|rate| format!(", receiving {}/s", bytes(rate))).unwrap_or_default();
+    let throttle = copy.throttle.map(|rate| format!(" with a throttle of {}/s", bytes(rate))).unwrap_or_default();
+    incident.explanation += &format!(
+        " Broker {} copied {} for {}{throttle}{rate}. Meanwhile, {}.",
+        listed(&brokers),
+        counted(copy.replicas.len(), noun),
+        span(length_us),
+        latency.describe()
+    );
+}
+
+fn lower_throttle(analysis: &Analysis, incident: &Incident, copy: &Copying, length_us: i64) -> Advice {
+    let step = incident.steps.first().and_then(|step| planned(&analysis.settings, &analysis.steps, StepNumber(*step), "reassign"));
+    let mut trial =
+        Trial { setting: "replication throttle", value: copy.throttle.map(|rate| format!("{}/s", bytes(rate))), changes: Vec::new() };
+    if let (Some((at, arguments)), Some(rate), None) = (step, copy.throttle.or(copy.rate()), analysis.settings.existing()) {
+        let vary = |key, default: &str, to: String| {
+            change(&format!("step.{at}.reassign.{key}"), arguments.get(key).and_then(toml::Value::as_str).unwrap_or(default), to)
+        };
+        let within = 60 + 2 * THROTTLE_DIVISOR * length_us.unsigned_abs() / 1_000_000;
+        let lower = (rate / THROTTLE_DIVISOR).div_ceil(1_000_000).max(1);
+        trial.changes = vec![vary("throttle", "none", format!("{lower}MB/s")), vary("within", "60s", format!("{within}s"))];
+    }
+    let change = "Limit the copy with leader.replication.throttled.rate and follower.replication.throttled.rate.";
+    trial.advice(&analysis.settings, change, "It then takes longer, and never ends if the throttle is below the rate of new records.")
+}
+
+fn with_slow_replica(analysis: &Analysis, incident: &mut Incident, during: &Range<i64>) {
+    let part = incident.steps.first().map(|step| RunPart::Step(StepNumber(*step)));
+    let of_groups = analysis.loads.iter().filter_map(|(group, load)| {
+        let (_, load) = load.parts().find(|(of, _)| Some(*of) == part)?;
+        Some((group, load.response_ok.as_ref().or(load.service_ok.as_ref())))
+    });
+    let latency = Latency::worst(analysis, of_groups).filter(Latency::has_risen);
+    let slow = analysis.replication.slow_replicas(during);
+    // If more brokers are alike, the whole cluster is busy.
+    if !(1..=2).contains(&slow.len()) || (latency.is_none() && incident.stalled_pairs == 0) {
+        return;
+    }
+    let brokers = Vec::from_iter(slow.iter().map(|one| one.broker));
+    if attribute(incident, Cause::SlowBroker, &brokers, latency.as_ref().map(|latency| latency.group)) {
+        // Advice on CPU time applies only if the plan has limited it.
+        incident.advice.retain(|advice| advice.value.is_some());
+        let trial = Trial { setting: "replica placement", value: None, changes: Vec::new() };
+        let change = "Stop the slow broker, or move its replicas: writes with acks=all wait for the slowest replica in the ISR.";
+        incident.advice.push(trial.advice(&analysis.settings, change, "The partitions have one replica less until it is replaced."));
+    }
+    let role = |SlowReplica { broker, as_follower, as_leader }: &SlowReplica| match as_follower >= as_leader {
+        true => format!("follower {broker} was behind its leader in {}", counted(*as_follower, "sample")),
+        false => format!("all followers of leader {broker} were behind in {}", counted(*as_leader, "sample")),
+    };
+    incident.explanation +=
+        &format!(" Broker {} or its network was slow: {}.", joined(&brokers, " or "), joined(slow.iter().map(role), ", and "));
+    incident.explanation.extend(latency.map(|latency| format!(" Meanwhile, {}.", latency.describe())));
+}

@@ -1,0 +1,88 @@
+//! The password and the certificates that a proxy gives its clients, and the files in which an application finds the current ones.
+
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use crate::cluster::security::certificates::Authority;
+use crate::kafka::net::security::{Secret, ServerTls, Truststores};
+use crate::kafka::proxy::DOMAIN;
+
+pub(crate) const CA_FILE: &str = "ca.pem";
+pub(crate) const TRUSTSTORE_FILE: &str = "truststore.jks";
+pub(crate) const PASSWORD_FILE: &str = "password";
+
+#[derive(Debug)]
+pub(crate) struct Issuer {
+    /// The names and addresses in its certificates.
+    hosts: Vec<String>,
+    /// `None`: its clients are built in, and read no files.
+    directory: Option<PathBuf>,
+    /// Every new password contains it, so that a running process's output can be masked.
+    pub(crate) password_stem: Secret,
+    issued: Mutex<Issued>,
+}
+
+#[derive(Debug, Default)]
+struct Issued {
+    authorities: Vec<Authority>,
+    passwords: Vec<Secret>,
+}
+
+impl Issuer {
+    pub(crate) fn new(mut hosts: Vec<String>, directory: Option<PathBuf>, password: Option<Secret>) -> io::Result<Self> {
+        hosts.push(format!("*.{DOMAIN}"));
+        let password_stem = Secret::made_up().map_err(|error| io::Error::other(error.to_string()))?;
+        Ok(Self { hosts, directory, password_stem, issued: Issued { passwords: Vec::from_iter(password), ..Issued::default() }.into() })
+    }
+
+    fn issued(&self) -> MutexGuard<'_, Issued> {
+        self.issued.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn password(&self) -> Option<Secret> {
+        self.issued().passwords.last().cloned()
+    }
+
+    /// Generates the next password. `accept` gets it before any client can.
+    pub(super) fn new_password(&self, accept: impl FnOnce(&str)) -> io::Result<Secret> {
+        let password = Secret::new(format!("{}{}", self.password_stem.expose(), self.issued().passwords.len()));
+        accept(password.expose());
+        self.issued().passwords.push(password.clone());
+        self.write_password().map(|()| password)
+    }
+
+    pub(crate) fn write_password(&self) -> io::Result<()> {
+        self.password().map_or(Ok(()), |password| self.write(PASSWORD_FILE, password.expose().as_bytes()))
+    }
+
+    /// All its CAs so far, as PEM.
+    pub(crate) fn authorities(&self) -> String {
+        self.issued().authorities.iter().map(Authority::pem).collect()
+    }
+
+    /// Adds a CA to the truststores. It signs the certificates from now on.
+    pub(crate) fn new_authority(&self) -> io::Result<()> {
+        self.issued().authorities.push(Authority::new().map_err(io::Error::other)?);
+        let stores = Truststores::with(&self.authorities()).map_err(io::Error::other)?;
+        self.write(CA_FILE, stores.pem.as_bytes())?;
+        self.write(TRUSTSTORE_FILE, &stores.jks)
+    }
+
+    pub(crate) fn new_certificate(&self) -> io::Result<ServerTls> {
+        let issued = self.issued();
+        let authority = issued.authorities.last().ok_or_else(|| io::Error::other("the proxy has no CA"))?;
+        let certificate = authority.node(&self.hosts, None).map_err(io::Error::other)?;
+        ServerTls::of_pem(&(certificate.chain + certificate.key.expose())).map_err(io::Error::other)
+    }
+
+    /// A reader gets the former file or the new one. A container can run as any user.
+    fn write(&self, name: &str, content: &[u8]) -> io::Result<()> {
+        let Some(directory) = &self.directory else { return Ok(()) };
+        let partial = directory.join(format!(".{name}"));
+        std::fs::write(&partial, content)?;
+        std::fs::set_permissions(&partial, PermissionsExt::from_mode(0o644))?;
+        std::fs::rename(partial, directory.join(name))
+    }
+}

@@ -1,0 +1,58 @@
+//! A summary claims only what the trials have shown.
+
+use super::*;
+use crate::hunt::outcome::Nature;
+
+/// Every symptom has this nature, and follows an error of this API.
+fn hunt_of(bug: Bug<'_>, nature: Nature, api: Option<&str>) -> Summary {
+    hunt_with(10 * TEN_MINUTES, |trial| {
+        let (mut outcome, took) = simulate(trial, bug);
+        outcome.symptoms.iter_mut().for_each(|symptom| (symptom.nature, symptom.failed_api) = (nature, api.map(str::to_owned)));
+        (outcome, took)
+    })
+}
+
+#[test]
+fn whenever_a_hunt_ends_no_innocent_fault_is_marked() {
+    const WORDS: &str = "one OffsetCommit gets ILLEGAL_GENERATION";
+    let mut marked = 0;
+    for seconds in (30..600).step_by(10) {
+        let summary = hunt_with(Duration::from_secs(seconds), |trial| simulate(trial, &on(WORDS, SymptomKind::Crash)));
+        for fault in summary.coverage.iter().filter(|fault| matches!(fault.result, FaultResult::Broke | FaultResult::Unconfirmed)) {
+            assert!(fault.description.contains(WORDS), "{seconds} s: {fault:?}");
+            marked += 1;
+        }
+    }
+    assert!(marked > 0);
+}
+
+#[test]
+fn a_short_hunt_confirms_its_first_symptom() {
+    let summary = hunt_with(Duration::from_secs(240), |trial| simulate(trial, &on("at start-up gets", SymptomKind::Hang)));
+    assert_eq!(summary.verdict, Verdict::Hang);
+}
+
+#[test]
+fn crashes_after_one_failed_api_are_one_finding_and_no_note() {
+    let bug = |trial: &Trial, fault: &HuntFault| {
+        ["one OffsetCommit gets", "evicted", "another instance joins"].iter().find_map(|words| on(words, SymptomKind::Crash)(trial, fault))
+    };
+    let summary = hunt_of(&bug, Nature::Unknown, Some("OffsetCommit"));
+    assert_eq!((summary.findings.len(), summary.unconfirmed.len(), summary.remarks), (1, 0, Vec::new()));
+}
+
+#[test]
+fn a_refused_static_member_is_a_note_and_a_runtime_error_is_never_by_design() {
+    let refused = hunt_of(&on("is killed", SymptomKind::Crash), Nature::InstanceIdRefused, None);
+    assert_eq!((refused.verdict, refused.remarks.len()), (Verdict::Pass, 1));
+    assert!(refused.remarks[0].contains("UNRELEASED_INSTANCE_ID"), "{:?}", refused.remarks);
+    let fatal = on("one Fetch gets UNKNOWN_SERVER_ERROR", SymptomKind::Crash);
+    assert_eq!([Nature::Unknown, Nature::RuntimeError].map(|nature| hunt_of(&fatal, nature, None).verdict), [Verdict::Pass, Verdict::Fail]);
+}
+
+#[test]
+fn load_that_every_fault_causes_does_not_use_up_the_search() {
+    let (healthy, loading) = (hunt_of(&|_, _| None, Nature::Load, None), hunt_of(&|_, _| Some(SymptomKind::ClientBug), Nature::Load, None));
+    assert_eq!((loading.findings.len(), loading.faults_left), (1, 0));
+    assert!(loading.trials < healthy.trials + 30, "{} against {}", loading.trials, healthy.trials);
+}

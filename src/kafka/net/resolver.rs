@@ -1,0 +1,181 @@
+//! Resolves host names as the Java client does: the JVM caches each result, and the client tries a host's addresses in turn.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use simple_dns::rdata::RData;
+use simple_dns::{CLASS, Name, Packet, Question, TYPE};
+use tokio::net::UdpSocket;
+use tokio::time::Instant;
+
+use crate::ids::HostPort;
+
+/// A security property of the JVM, in seconds. A negative value means forever.
+const CACHE_TTL: &str = "networkaddress.cache.ttl";
+
+/// The JVM's defaults for a successful and for a failed lookup.
+const DEFAULT_TTL: Duration = Duration::from_secs(30);
+const NEGATIVE_TTL: Duration = Duration::from_secs(10);
+
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The plan check has accepted the value.
+pub(crate) fn cache_ttl(config: &BTreeMap<String, String>) -> Option<i64> {
+    config.get(CACHE_TTL)?.trim().parse().ok()
+}
+
+/// The time and the result of a host's last lookup. The lock makes concurrent clients share one lookup.
+type CacheEntry = Arc<tokio::sync::Mutex<Option<(Instant, Vec<IpAddr>)>>>;
+
+/// The producers of a group share one, like those of one JVM.
+#[derive(Debug)]
+pub(crate) struct NameCache {
+    ttl: Duration,
+    /// Replaces the system's resolver.
+    name_server: Option<SocketAddr>,
+    hosts: Mutex<BTreeMap<Arc<str>, CacheEntry>>,
+}
+
+impl NameCache {
+    pub(crate) fn new(ttl_seconds: Option<i64>, name_server: Option<SocketAddr>) -> Self {
+        let ttl = ttl_seconds.map_or(DEFAULT_TTL, |seconds| u64::try_from(seconds).map_or(Duration::MAX, Duration::from_secs));
+        Self { ttl, name_server, hosts: Mutex::default() }
+    }
+
+    /// The addresses of the preferred family. Empty if the lookup has failed.
+    async fn addresses(&self, host: &Arc<str>) -> Vec<IpAddr> {
+        let entry = Arc::clone(lock(&self.hosts).entry(Arc::clone(host)).or_default());
+        let mut entry = entry.lock().await;
+        if let Some((at, addresses)) = &*entry
+            && at.elapsed() < if addresses.is_empty() { NEGATIVE_TTL } else { self.ttl }
+        {
+            return addresses.clone();
+        }
+        let found = match self.name_server {
+            Some(server) => query(Ipv4Addr::LOCALHOST.into(), server, host).await,
+            None => look_up(host).await,
+        };
+        let addresses = found.inspect_err(super::exhausted::record).unwrap_or_default();
+        entry.insert((Instant::now(), addresses)).1.clone()
+    }
+}
+
+#[derive(Debug, Default)]
+struct Attempts {
+    untried: VecDeque<IpAddr>,
+    last: Option<IpAddr>,
+}
+
+/// Chooses the address of each connection attempt of one client.
+#[derive(Debug)]
+pub(super) struct Resolver {
+    cache: Arc<NameCache>,
+    brokers: Mutex<BTreeMap<HostPort, Attempts>>,
+}
+
+impl Resolver {
+    pub(super) fn new(cache: Arc<NameCache>) -> Self {
+        Self { cache, brokers: Mutex::default() }
+    }
+
+    pub(super) async fn next(&self, broker: &HostPort) -> io::Result<SocketAddr> {
+        if let Ok(address) = broker.host.parse() {
+            return Ok(SocketAddr::new(address, broker.port));
+        }
+        let mut attempts = lock(&self.brokers).remove(broker).unwrap_or_default();
+        if attempts.untried.is_empty() {
+            attempts.untried = self.cache.addresses(&broker.host).await.into();
+            if attempts.untried.len() > 1 && attempts.untried.front() == attempts.last.as_ref() {
+                attempts.untried.pop_front();
+            }
+        }
+        let address = attempts.untried.pop_front().ok_or_else(|| unresolved(broker))?;
+        lock(&self.brokers).insert(broker.clone(), Attempts { last: Some(address), ..attempts });
+        Ok(SocketAddr::new(address, broker.port))
+    }
+
+    /// The next attempt follows the loss of this connection, and resolves the name again.
+    pub(super) fn connected(&self, broker: &HostPort) {
+        lock(&self.brokers).get_mut(broker).into_iter().for_each(|attempts| attempts.untried.clear());
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub(super) fn unresolved(broker: &HostPort) -> io::Error {
+    io::Error::new(io::ErrorKind::NotFound, format!("{broker} did not resolve to an IP address"))
+}
+
+/// The system's addresses for a host, of the family of the first.
+pub(super) async fn look_up(host: &str) -> io::Result<Vec<IpAddr>> {
+    let mut addresses = Vec::from_iter(tokio::net::lookup_host((host, 0)).await?.map(|address| address.ip()));
+    let prefers_v4 = addresses.first().is_some_and(IpAddr::is_ipv4);
+    addresses.retain(|address| address.is_ipv4() == prefers_v4);
+    Ok(addresses)
+}
+
+/// Sends one DNS message over UDP, and returns the response.
+pub(crate) async fn exchange(source: IpAddr, server: SocketAddr, message: &[u8]) -> io::Result<Vec<u8>> {
+    let socket = UdpSocket::bind((source, 0)).await?;
+    socket.connect(server).await?;
+    socket.send(message).await?;
+    let mut response = Vec::with_capacity(u16::MAX.into());
+    tokio::time::timeout(QUERY_TIMEOUT, socket.recv_buf(&mut response)).await??;
+    Ok(response)
+}
+
+/// The A records of a host. Empty if the server returns an error.
+pub(crate) async fn query(source: IpAddr, server: SocketAddr, host: &str) -> io::Result<Vec<IpAddr>> {
+    let mut packet = Packet::new_query(0);
+    packet.questions.push(Question::new(Name::new(host).map_err(io::Error::other)?, TYPE::A.into(), CLASS::IN.into(), false));
+    let response = exchange(source, server, &packet.build_bytes_vec().map_err(io::Error::other)?).await?;
+    let records = Packet::parse(&response).map_err(io::Error::other)?.answers;
+    let address = |data: &RData<'_>| if let RData::A(a) = data { Some(Ipv4Addr::from_bits(a.address).into()) } else { None };
+    Ok(records.iter().filter_map(|record| address(&record.rdata)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A cache in which `localhost` had these last octets, this long ago.
+    fn cached(ttl_seconds: Option<i64>, octets: &[u8], age_seconds: u64) -> NameCache {
+        let addresses = octets.iter().map(|octet| IpAddr::from([10, 0, 0, *octet])).collect();
+        let entry = Some((Instant::now() - Duration::from_secs(age_seconds), addresses));
+        let cache = NameCache::new(ttl_seconds, None);
+        lock(&cache.hosts).insert("localhost".into(), Arc::new(entry.into()));
+        cache
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_result_is_kept_for_its_ttl_and_a_failure_for_ten_seconds() {
+        let rows: [(_, &[u8], _, _); 6] = [
+            (None, &[1], 29, true),
+            (None, &[1], 30, false),
+            (Some(0), &[1], 0, false),
+            (Some(-1), &[1], 31, true),
+            (Some(0), &[], 9, true),
+            (None, &[], 10, false),
+        ];
+        for (ttl, octets, age, is_kept) in rows {
+            let addresses = cached(ttl, octets, age).addresses(&"localhost".into()).await;
+            assert_eq!(!addresses.iter().any(IpAddr::is_loopback), is_kept, "{ttl:?} {octets:?} {age}");
+        }
+    }
+
+    #[tokio::test]
+    async fn addresses_are_tried_in_turn_and_a_lost_one_is_skipped() {
+        let (resolver, broker) = (Resolver::new(Arc::new(cached(Some(-1), &[1, 2, 3], 0))), HostPort::new("localhost", 9));
+        for (octet, connects) in [(1, false), (2, true), (1, true), (2, false), (3, false), (1, false)] {
+            assert_eq!(resolver.next(&broker).await.unwrap(), SocketAddr::from(([10, 0, 0, octet], 9)));
+            if connects {
+                resolver.connected(&broker);
+            }
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! `link` between brokers with `delay` or `rate`: a fault in the proxy through which followers fetch, in both directions.
+//!
+//! It is confirmed by a request with a follower's client ID.
+
+use super::{clients, nodes};
+use crate::cluster::{LinkProxy, PROBE_CLIENT_SUFFIX};
+use crate::fault::operation::flatten;
+use crate::fault::target::TargetError;
+use crate::step::prelude::*;
+
+pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    scene.links.has_been_slow = true;
+    if arguments.has("group") {
+        scene.report(Problem::error(arguments.key_span("group"), "`group` requires `from = \"clients\"`").hint("remove this key"));
+    }
+    let fault = clients::client_fault(fault, arguments, scene);
+    let [from, to] = ["from", "to"].map(|key| targets::broker_or_role(key, arguments, scene));
+    let (from, to, fault) = (from?, to?, fault?);
+    let act = if fault == ClientFault::None { LinkAct::Mend } else { LinkAct::Cut };
+    nodes::ends_are_valid(&from, &to, act, arguments, scene).then(|| operation(&from, &to, fault, lasts))
+}
+
+/// Traffic through the proxy would pass a cut link, and would not follow a broker to its new address.
+pub(crate) fn check_steps(steps: &[Timed], span: Range<usize>, scene: &Scene<'_>) {
+    let line_of = |needs: &[Capability]| {
+        flatten(steps).into_iter().find(|step| step.operation.needs.is_some_and(|need| needs.contains(&need))).map(|step| step.line)
+    };
+    if let Some((slow, other)) = line_of(&[Capability::SlowLinks]).zip(line_of(&[Capability::NodeLinks, Capability::NewAddress])) {
+        let problem = Problem::error(span, format!("the slow link on line {slow} cannot be combined with the step on line {other}"));
+        scene.report(problem.hint("put black holes between nodes, and new addresses, into another plan"));
+    }
+}
+
+fn operation(from: &Target, to: &Target, fault: ClientFault, lasts: Option<Duration>) -> Operation {
+    let then = Arc::new(move |nodes: Vec<BrokerId>| {
+        let (&from, to) = nodes.split_first().ok_or(TargetError::NobodyRuns)?;
+        if to.contains(&from) {
+            return Err(TargetError::NoLinkToItself(from));
+        }
+        let part = |fault| operation(&Target::Node(from), &to.first().copied().map_or(Target::All, Target::Node), fault, None);
+        let call = Work::Call(Call::new(perform, (from, to.to_vec(), fault)));
+        Ok(lasts.map_or(call, |lasts| Work::temporary(part(fault), lasts, part(ClientFault::None))))
+    });
+    let targets = if *to == Target::All { vec![from.clone()] } else { vec![from.clone(), to.clone()] };
+    let work = Work::Resolve { targets, is_fault: fault != ClientFault::None && lasts.is_none(), then };
+    super::operation(&format!("{from} to {to}"), &fault.to_string(), lasts, Capability::SlowLinks, work)
+        .on(format!("{} <-> {}", text::target(from), text::target(to)))
+        .about(Subject::NodeLinks)
+        .repairs_if(fault == ClientFault::None)
+}
+
+/// Kafka's client ID for a follower, without the number of the thread.
+fn fetchers_of(follower: BrokerId) -> String {
+    format!("broker-{follower}-fetcher")
+}
+
+/// Empty `to` means every other broker.
+async fn perform(step: Attempt, (from, mut to, fault): (BrokerId, Vec<BrokerId>, ClientFault)) -> Confirmed {
+    let no_proxy = || Outcome::Failed("the cluster was started without a proxy between its brokers".to_owned());
+    let deployment = step.injector.deployment.as_ref().ok_or_else(no_proxy)?;
+    let proxy = deployment.replication_proxy().ok_or_else(no_proxy)?;
+    if to.is_empty() {
+        to.extend(step.cluster().nodes().iter().filter(|node| node.is_broker && node.id != from).map(|node| node.id));
+    }
+    let mut links = Vec::new();
+    for (follower, leader) in to.iter().flat_map(|to| [(from, *to), (*to, from)]) {
+        let listener = proxy.listener(leader).ok_or_else(|| Outcome::Failed(format!("node {leader} is not a broker")))?;
+        links.push((fetchers_of(follower), leader, listener));
+    }
+    let is_set = || links.iter().all(|(group, leader, _)| proxy.is_so(&[*leader], Some(group), fault));
+    if is_set() {
+        return Err(Outcome::NoOp(format!("the links of broker {from} are already in this state")));
+    }
+    let owner = Arc::clone(deployment);
+    let undo = Undo::new(&"restore the links between brokers", move |_, _| {
+        owner.replication_proxy().into_iter().for_each(LinkProxy::heal);
+        async { Ok(()) }.boxed()
+    });
+    step.injector.guards.hold(undo.before_teardown());
+    step.request();
+    links.iter().for_each(|(group, leader, _)| proxy.set(&[*leader], Some(group), fault));
+    step.acknowledge(step.injector.clock.now()).await;
+    let (group, leader, listener) = &links[0];
+    let check = || async {
+        if !is_set() {
+            return PollResult::Met("the proxy reports that a later step has changed these links".to_owned());
+        }
+        let client = Admin::new(Vec::new(), format!("{group}-{PROBE_CLIENT_SUFFIX}").as_str(), step.injector.clock.clone());
+        step.poller.poll_link(*leader, listener, client, fault).await
+    };
+    step.confirm(check).await
+}
