@@ -1,5 +1,6 @@
 //! The long tests, which `make test-full` adds.
 
+mod access;
 mod avro;
 mod blind;
 mod compose;
