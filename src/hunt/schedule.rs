@@ -69,11 +69,13 @@ impl Search {
             Some((Purpose::Search, parts, is_full_wait))
         };
         let for_suspects = self.running.iter().filter(|trial| trial.purpose != Purpose::Search).count();
+        // Suspects that seldom recur must not stop the search.
+        let places = if findings.is_empty() { parallel - parallel / 4 } else { parallel.div_ceil(2) };
         let urgent = match () {
             () if findings.is_empty() && remaining <= FULL_WAITS => confirm().or_else(|| self.investigate(&isolating)),
             // One at a time, confirming gets no more time than searching, so that a few slow recoveries cannot use up the hunt.
             () if parallel == 1 && self.confirmed_for > self.searched_for => self.investigate(&isolating),
-            () if findings.is_empty() || 2 * for_suspects < parallel => self.investigate(&isolating).or_else(confirm),
+            () if for_suspects < places => self.investigate(&isolating).or_else(confirm),
             () => None,
         };
         let slow = Vec::from_iter((0..self.suspects.len()).filter(|at| self.suspects[*at].may_hide_hang()));

@@ -191,13 +191,11 @@ impl Search {
         }
     }
 
-    /// The suspect under which this one is reported. A stop is not by design if a finding has the same cause.
+    /// The suspect under which this one is reported. A stop is not by design if a finding, confirmed or not, has the same cause.
     pub(super) fn finding_of(&self, suspect: &Suspect) -> Option<usize> {
         match suspect.stage {
             SuspectStage::Merged(other) => Some(other),
-            SuspectStage::Excused => {
-                self.suspects.iter().position(|other| other.stage == SuspectStage::Reproduced && other.has_cause_of(suspect))
-            }
+            SuspectStage::Excused => self.suspects.iter().position(|other| other.is_open() && other.has_cause_of(suspect)),
             _ => None,
         }
     }
