@@ -12,6 +12,7 @@ use super::existing::ObservedArgs;
 use super::flows::FlowArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
+use crate::cluster::proxy::check_dns_faults;
 use crate::hunt::{Search, Settings, Summary, Trial};
 use crate::model::secret::mask_plan;
 use crate::model::units::{self, show_duration};
@@ -141,7 +142,7 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let plan = mask_plan(&base.plan.source.text);
     let without_names = match arguments.app.has_own_certificate() {
         true => Some("DNS faults, because --certificate may not cover the brokers' names".to_owned()),
-        false => crate::run::check_dns_faults().await.err().map(|error| format!("names, because {error}")),
+        false => check_dns_faults().await.err().map(|error| format!("names, because {error}")),
     };
     let (folder, mut search) = match &arguments.resume {
         Some(folder) => (folder.clone(), resumed(folder, &plan)?),

@@ -48,8 +48,6 @@ use crate::kafka::net::security::Security;
 use crate::model::ProducerGroup;
 use crate::record::channel::EventSink;
 
-pub(crate) use self::apps::resolver::check_dns_faults;
-
 /// Records sent per clock reading. Each takes at most a microsecond, so their timestamps stay accurate to a few microseconds.
 pub const RECORDS_PER_LOOK: usize = 16;
 

@@ -69,5 +69,3 @@ pub(crate) use load_test::MetricsEndpoints;
 pub(crate) use options::{Permissions, RunOptions, Site};
 pub(crate) use started::warnings;
 pub use stop::{Stop, StopCause};
-
-pub(crate) use crate::engine::check_dns_faults;

@@ -101,7 +101,8 @@ fn programs_that_stop_hang_with_their_cause_and_their_twins_pass() {
         ("kafka-python-epoch-stall-backlog", &["HANG request_loop [request_loop]", "PASS"]),
         ("aiokafka-dead-coordinator", &["HANG [application_stalled]", "PASS"]),
         ("java-init-producer-id", &["HANG [application_stalled]", "PASS"]),
-        ("cold-cluster", &["HANG [sequence_stuck]", "PASS", "HANG [sequence_stuck]", "HANG [sequence_stuck]"]),
+        // The twin logged four failed sends, because sarama 1.30 retries an idempotent batch without a backoff.
+        ("cold-cluster", &["HANG [sequence_stuck]", "PASS no_retry_backoff", "HANG [sequence_stuck]", "HANG [sequence_stuck]"]),
         ("dead-consumer", &["HANG [application_stalled]"]),
         ("streams-dies", &["HANG [application_stalled]"]),
         ("follower-stuck", &["HANG request_loop [request_loop]"]),

@@ -44,6 +44,12 @@ impl Analysis {
                     .push(format!("`{name}` sent {} records with acks=0, so its outages are unknown", grouped(counts.sent_without_acks)));
             }
             warnings.extend(rejections(app));
+            // The explanation of a stall has them already.
+            if let Some(failed) = counts.errors.get("SaslAuthenticate SASL_AUTHENTICATION_FAILED")
+                && self.apps.waits[name].stalls.is_empty()
+            {
+                warnings.push(format!("{} of `{name}` failed with SASL_AUTHENTICATION_FAILED", counted(*failed as usize, "login")));
+            }
             let protocol = app.work.as_ref().and_then(|work| work.group.as_ref()?.protocol);
             if counts.fetched > 0 && counts.commits + counts.failed_commits == 0 && protocol.is_some_and(|one| one != GroupProtocol::Share)
             {

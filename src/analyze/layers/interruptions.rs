@@ -39,7 +39,7 @@ impl Interruptions {
         match event {
             AppEvent::Acks { acks } => _ = app.acks.insert(*acks),
             &AppEvent::Access { instance, node, what } if self.quota.take() => {
-                app.access.push(TimedAccess { at_us: time_us, instance, node, what })
+                app.access.push(TimedAccess { at_us: time_us, instance, node, what });
             }
             AppEvent::Injected { for_us } if self.quota.take() => {
                 let until_us = time_us + for_us + RETRY_TIME.as_micros() as i64;

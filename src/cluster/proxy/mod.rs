@@ -26,6 +26,7 @@ mod listeners;
 pub(crate) mod name_server;
 mod pace;
 mod pipe;
+mod private_resolver;
 #[cfg(test)]
 mod proxy_tests;
 #[cfg(test)]
@@ -58,6 +59,7 @@ use connection::{Connection, ThreadState};
 pub(crate) use issuer::Issuer;
 pub(crate) use kafka_proxy::{KafkaProxy, Observer, ProxyConfig, Trigger};
 pub(crate) use name_server::NameServer;
+pub(crate) use private_resolver::{PrivateResolver, check_dns_faults};
 pub(crate) use subnet::AppSubnet;
 pub(crate) use zone::{DeadAddress, LookupFault};
 

@@ -18,11 +18,11 @@ use tokio::io::AsyncWrite;
 use tokio::process::{Child, Command};
 use tokio_util::io::ReaderStream;
 
-use super::resolver::PrivateResolver;
 use super::security::ProgramAccess;
 use crate::cluster::GuestHost;
 use crate::cluster::compose::Project;
 use crate::cluster::guest::{Guest, GuestEnd, GuestOutput, GuestRequest};
+use crate::cluster::proxy::PrivateResolver;
 use crate::digits::joined;
 use crate::engine::workload::SetupContext;
 use crate::ids::HostPort;

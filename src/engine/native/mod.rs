@@ -37,7 +37,7 @@ impl NativeEngine {
                 security: context.security.clone(),
                 clock: context.clock.clone(),
                 views: ViewPool::default(),
-                names: Arc::new(NameCache::new(cache_ttl(&group.config), name_server)),
+                names: Arc::new(NameCache::new(context.clock.clone(), cache_ttl(&group.config), name_server)),
             };
             Box::new(start_group(group, context, factory)) as Box<dyn GroupHandle>
         });

@@ -100,7 +100,7 @@ impl Producer {
         seed: u64,
         observer: Arc<dyn ClientObserver>,
     ) -> Self {
-        Self::start_resolving(Arc::new(NameCache::new(None, None)), config, bootstrap, client.into(), clock, seed, observer)
+        Self::start_resolving(Arc::new(NameCache::new(clock.clone(), None, None)), config, bootstrap, client.into(), clock, seed, observer)
     }
 
     pub(crate) fn start_resolving(

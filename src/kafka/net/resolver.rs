@@ -9,8 +9,8 @@ use std::time::Duration;
 use simple_dns::rdata::RData;
 use simple_dns::{CLASS, Name, Packet, Question, TYPE};
 use tokio::net::UdpSocket;
-use tokio::time::Instant;
 
+use crate::clock::{Clock, Moment};
 use crate::ids::HostPort;
 
 /// A security property of the JVM, in seconds. A negative value means forever.
@@ -28,11 +28,12 @@ pub(crate) fn cache_ttl(config: &BTreeMap<String, String>) -> Option<i64> {
 }
 
 /// The time and the result of a host's last lookup. The lock makes concurrent clients share one lookup.
-type CacheEntry = Arc<tokio::sync::Mutex<Option<(Instant, Vec<IpAddr>)>>>;
+type CacheEntry = Arc<tokio::sync::Mutex<Option<(Moment, Vec<IpAddr>)>>>;
 
 /// The producers of a group share one, like those of one JVM.
 #[derive(Debug)]
 pub(crate) struct NameCache {
+    clock: Clock,
     ttl: Duration,
     /// Replaces the system's resolver.
     name_server: Option<SocketAddr>,
@@ -40,9 +41,9 @@ pub(crate) struct NameCache {
 }
 
 impl NameCache {
-    pub(crate) fn new(ttl_seconds: Option<i64>, name_server: Option<SocketAddr>) -> Self {
+    pub(crate) fn new(clock: Clock, ttl_seconds: Option<i64>, name_server: Option<SocketAddr>) -> Self {
         let ttl = ttl_seconds.map_or(DEFAULT_TTL, |seconds| u64::try_from(seconds).map_or(Duration::MAX, Duration::from_secs));
-        Self { ttl, name_server, hosts: Mutex::default() }
+        Self { clock, ttl, name_server, hosts: Mutex::default() }
     }
 
     /// The addresses of the preferred family. Empty if the lookup has failed.
@@ -50,7 +51,7 @@ impl NameCache {
         let entry = Arc::clone(lock(&self.hosts).entry(Arc::clone(host)).or_default());
         let mut entry = entry.lock().await;
         if let Some((at, addresses)) = &*entry
-            && at.elapsed() < if addresses.is_empty() { NEGATIVE_TTL } else { self.ttl }
+            && self.clock.now().since(*at) < if addresses.is_empty() { NEGATIVE_TTL } else { self.ttl }
         {
             return addresses.clone();
         }
@@ -59,7 +60,7 @@ impl NameCache {
             None => look_up(host).await,
         };
         let addresses = found.inspect_err(super::exhausted::record).unwrap_or_default();
-        entry.insert((Instant::now(), addresses)).1.clone()
+        entry.insert((self.clock.now(), addresses)).1.clone()
     }
 }
 
@@ -146,13 +147,14 @@ mod tests {
     /// A cache in which `localhost` had these last octets, this long ago.
     fn cached(ttl_seconds: Option<i64>, octets: &[u8], age_seconds: u64) -> NameCache {
         let addresses = octets.iter().map(|octet| IpAddr::from([10, 0, 0, *octet])).collect();
-        let entry = Some((Instant::now() - Duration::from_secs(age_seconds), addresses));
-        let cache = NameCache::new(ttl_seconds, None);
+        let cache = NameCache::new(Clock::manual(), ttl_seconds, None);
+        let entry = Some((cache.clock.now(), addresses));
+        cache.clock.advance(Duration::from_secs(age_seconds));
         lock(&cache.hosts).insert("localhost".into(), Arc::new(entry.into()));
         cache
     }
 
-    #[tokio::test(start_paused = true)]
+    #[tokio::test]
     async fn a_result_is_kept_for_its_ttl_and_a_failure_for_ten_seconds() {
         let rows: [(_, &[u8], _, _); 6] = [
             (None, &[1], 29, true),

@@ -32,3 +32,39 @@ fn the_summary_has_the_errors_of_the_logs_and_no_advice_that_cannot_help() {
         assert!(summary.contains(expected) && !summary.contains(wrong), "{summary}");
     }
 }
+
+#[test]
+fn a_name_or_a_credential_is_the_cause_only_for_the_client_that_mishandles_it() {
+    check(&[
+        ("dns-java-stale-ip", &["HANG [stale_address]", "PASS [none]"]),
+        ("dns-java-first-ip", &["PASS [stale_address]", "PASS [none]"]),
+        ("password-rotation", &["PASS [sasl_failed]", "PASS"]),
+        ("expired-token", &["PASS [none]", "PASS [none]", "HANG spin [sasl_failed]"]),
+        ("auth-spring-outage", &["PASS [sasl_failed]", "PASS [sasl_failed]", "HANG [sasl_failed]"]),
+    ]);
+    for (name, expected) in [
+        ("dns-java-stale-ip", "`bad` did not look it up again. Advice networkaddress.cache.ttl"),
+        ("dns-java-first-ip", "`bad` did not use the second. Advice client.dns.lookup"),
+        ("password-rotation", "--vary step.0.protocol.overlap=0s,"),
+        ("expired-token", "`stale` presented a token that had expired"),
+        ("auth-confluent-idle-token", "logins of `bad` failed"),
+    ] {
+        let summary = summary(name, &[]);
+        assert!(summary.contains(expected) && !summary.contains("`fixed` failed"), "{summary}");
+    }
+}
+
+#[test]
+fn a_slow_follower_a_slow_leader_and_a_reassignment_are_named() {
+    // Broker 1 leads. The links of broker 3 were delayed, and then its own.
+    let (slow, moved) = (judged("slow-brokers"), judged("reassignment"));
+    for (incident, cause, node, words) in [
+        (&slow["incidents"][0], "slow_broker", 3, "follower 3 was behind"),
+        (&slow["incidents"][1], "slow_broker", 1, "all followers of leader 1"),
+        (&moved["incidents"][0], "reassignment", 3, "copied 2 new replicas"),
+    ] {
+        assert_eq!(json!([incident["cause"], incident["node"]]), json!([cause, node]));
+        assert!(incident["explanation"].as_str().unwrap().contains(words), "{incident}");
+    }
+    assert!(moved["incidents"][0]["advice"][0]["command"].as_str().unwrap().contains("--vary step.0.reassign.throttle=none,"));
+}

@@ -52,7 +52,7 @@ async fn an_existing_cluster_keeps_its_names_credentials_and_speed() {
 
     for action in ["reassign = { topic = 'orders', brokers = [0], throttle = '1 MB/s' }", "limit = { broker = 0, disk = '1 MB/s' }"] {
         project.write("p.toml", &plan(&step(action)));
-        project.assert_ends("run p.toml", 2, "existing cluster");
+        project.assert_ends("run p.toml", 2, "does not support");
         project.assert_whole_state(&before, action).await;
     }
 }

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};
 
-use crate::cluster::proxy::name_server::{DNS_PORT, NameServer, RESOLV_CONF};
+use super::name_server::{DNS_PORT, NameServer, RESOLV_CONF};
 
 /// systemd-resolved and nscd would answer from outside the namespace, so it bypasses them.
 const HOLDER: &str = r#"set -e
@@ -24,7 +24,7 @@ echo
 read -r _"#;
 
 #[derive(Debug)]
-pub(in crate::engine) struct PrivateResolver {
+pub(crate) struct PrivateResolver {
     pid: u32,
     _holder: Child,
     _files: TempDir,
@@ -42,7 +42,7 @@ fn unless_root(options: [&str; 2]) -> Vec<&str> {
 
 impl PrivateResolver {
     /// `directory` becomes the working directory of its processes.
-    pub(super) async fn start(server: IpAddr, directory: &Path) -> io::Result<Self> {
+    pub(crate) async fn start(server: IpAddr, directory: &Path) -> io::Result<Self> {
         let files = tempfile::Builder::new().prefix("chaos-dns-").tempdir()?;
         let changes =
             [(RESOLV_CONF, "nameserver", server.to_string()), ("/etc/nsswitch.conf", "hosts:", "files myhostname dns".to_owned())];
@@ -70,7 +70,7 @@ impl PrivateResolver {
     }
 
     /// The program replaces `nsenter`, so signals and exit codes are its own.
-    pub(super) fn command(&self, program: &str) -> Command {
+    pub(crate) fn command(&self, program: &str) -> Command {
         // The application's own PATH may lack it.
         let path = std::env::var_os("PATH").unwrap_or_default();
         let found = std::env::split_paths(&path).map(|directory| directory.join("nsenter")).find(|file| file.is_file());
