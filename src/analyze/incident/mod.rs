@@ -160,7 +160,7 @@ impl IncidentBuilder<'_> {
             Some(bottleneck) => incident.explanation += &format!(" {}.", capitalize(&bottleneck.in_words)),
             None => {}
         }
-        self.with_slowdown(incident, &(episode.start_us()..until_us))
+        self.with_slowdown(incident, Some(at), &(episode.start_us()..until_us))
     }
 
     fn without_step(&self, shares: &[OutageShare]) -> Incident {
@@ -168,13 +168,13 @@ impl IncidentBuilder<'_> {
             shares.iter().fold((i64::MAX, i64::MIN), |(from, until), share| (share.from_us.min(from), share.until_us.max(until)));
         let mut incident = stepless(from_us, until_us);
         self.measure(&mut incident, shares, from_us, until_us);
-        self.with_slowdown(incident, &(from_us - BACKLOG_US..until_us))
+        self.with_slowdown(incident, None, &(from_us - BACKLOG_US..until_us))
     }
 
-    fn with_slowdown(&self, mut incident: Incident, during: &Range<i64>) -> Incident {
+    fn with_slowdown(&self, mut incident: Incident, episode: Option<usize>, during: &Range<i64>) -> Incident {
         let is_of_writes = |one: &&mut Incident| one.group.as_deref().and_then(app_of_reader).is_none();
-        incident.apps.values_mut().filter(is_of_writes).for_each(|own| slowdown::explain(self.analysis, own, during));
-        Some(&mut incident).into_iter().filter(is_of_writes).for_each(|whole| slowdown::explain(self.analysis, whole, during));
+        incident.apps.values_mut().filter(is_of_writes).for_each(|own| slowdown::explain(self.analysis, own, episode, during));
+        Some(&mut incident).into_iter().filter(is_of_writes).for_each(|whole| slowdown::explain(self.analysis, whole, episode, during));
         incident
     }
 

@@ -11,6 +11,7 @@ use crate::analyze::layers::text::span;
 use crate::analyze::load::quantiles;
 use crate::analyze::parts::RunPart;
 use crate::analyze::replication::{Copying, SlowReplica};
+use crate::clock::SECOND_US;
 use crate::digits::{bytes, counted, joined, listed};
 use crate::ids::{BrokerId, StepNumber};
 use crate::judge::cause::Cause;
@@ -24,8 +25,9 @@ const RISE_MIN_US: i64 = 50_000;
 /// A follower needs this long for an empty replica, with one backoff.
 const COPY_MIN_US: i64 = 2_000_000;
 
-/// The suggested throttle is this part of the observed rate.
+/// The suggested throttle is this part of the observed rate, and at least this many bytes per second.
 const THROTTLE_DIVISOR: u64 = 8;
+const THROTTLE_MIN: u64 = 1_000_000;
 
 struct Latency<'a> {
     group: &'a str,
@@ -53,16 +55,23 @@ impl<'a> Latency<'a> {
 }
 
 /// `during` lasts until the next incident.
-pub(super) fn explain(analysis: &Analysis, incident: &mut Incident, during: &Range<i64>) {
+pub(super) fn explain(analysis: &Analysis, incident: &mut Incident, episode: Option<usize>, during: &Range<i64>) {
     let end_us = analysis.end_us();
     let length_us = |copy: &Copying| copy.during.end.min(end_us) - copy.during.start;
     let copies = analysis.replication.copies.iter().filter(|copy| during.contains(&copy.during.start) && length_us(copy) >= COPY_MIN_US);
-    if let Some(copy) = copies.max_by_key(|copy| length_us(copy)) {
+    if let Some(copy) = copies.filter(|copy| !overlaps_other_outage(analysis, copy, episode)).max_by_key(|copy| length_us(copy)) {
         with_copy(analysis, incident, copy, length_us(copy));
     } else if matches!(incident.cause, Cause::None | Cause::Unknown | Cause::SlowBroker | Cause::FollowerLag) && incident.node.is_none() {
         let in_force = during.start..incident.end_ms.map_or(end_us, |ms| ms * 1_000).min(during.end);
         with_slow_replica(analysis, incident, &in_force);
     }
+}
+
+/// The latency during a copy says nothing about it if writes were waiting for another incident, or had stalled before.
+fn overlaps_other_outage(analysis: &Analysis, copy: &Copying, episode: Option<usize>) -> bool {
+    let Range { start, end } = copy.during;
+    let mut overlapping = analysis.attribution().shares.iter().filter(|share| share.from_us < end && start < share.until_us + SECOND_US);
+    overlapping.any(|share| share.episode != episode || share.from_us < start - COPY_MIN_US)
 }
 
 /// A stall keeps a cause that is more specific than slowness. Returns whether the incident has the new one.
@@ -85,6 +94,10 @@ fn attribute(incident: &mut Incident, cause: Cause, brokers: &[BrokerId], group:
 }
 
 fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, length_us: i64) {
+    // A broker that has just started is slow anyway. No throttle would have changed so small a copy.
+    if !copy.is_reassignment && copy.rate() < Some(THROTTLE_MIN) {
+        return;
+    }
     let Some(latency) = Latency::worst(analysis, copy.latencies.iter().map(|(group, of)| (group.as_str(), of.as_ref()))) else { return };
     let brokers = Vec::from_iter(BTreeSet::from_iter(copy.replicas.iter().map(|(_, broker)| *broker)));
     let (cause, noun) =
@@ -116,8 +129,10 @@ fn lower_throttle(analysis: &Analysis, incident: &Incident, copy: &Copying, leng
             change(&format!("step.{at}.reassign.{key}"), arguments.get(key).and_then(toml::Value::as_str).unwrap_or(default), to)
         };
         let within = 60 + 2 * THROTTLE_DIVISOR * length_us.unsigned_abs() / 1_000_000;
-        let lower = (rate / THROTTLE_DIVISOR).div_ceil(1_000_000).max(1);
-        trial.changes = vec![vary("throttle", "none", format!("{lower}MB/s")), vary("within", "60s", format!("{within}s"))];
+        let lower = (rate / THROTTLE_DIVISOR).max(THROTTLE_MIN).div_ceil(1_000_000);
+        if rate > THROTTLE_MIN {
+            trial.changes = vec![vary("throttle", "none", format!("{lower}MB/s")), vary("within", "60s", format!("{within}s"))];
+        }
     }
     let change = "Limit the copy with leader.replication.throttled.rate and follower.replication.throttled.rate.";
     trial.advice(&analysis.settings, change, "It then takes longer, and never ends if the throttle is below the rate of new records.")
