@@ -295,7 +295,8 @@ mod tests {
         let mut xml = released("hunt.xml").replace(long, short).replace(r#"errors="16" skipped="255""#, r#"errors="14" skipped="257""#);
         for fault in stored["coverage"].as_array_mut().unwrap() {
             let description = fault["description"].as_str().unwrap().to_owned();
-            if fault["result"] == "unconfirmed" && description.contains("with the same records") && !long.contains(&description) {
+            if fault["result"] == "unconfirmed" && ["same records", "same records is 2s late"].iter().any(|end| description.ends_with(end))
+            {
                 let case = |tag: &str, text: &str| format!("{description}\">\n      <{tag} message=\"{text}\">{text}</{tag}>");
                 xml = xml.replace(&case("error", "unconfirmed"), &case("skipped", "not tried"));
                 fault["result"] = "not_tried".into();

@@ -274,7 +274,8 @@ impl Search {
         let is_known = |one: &Symptom| self.suspects.iter().any(|known| known.is_open() && known.symptom.repeats(one));
         // The parts of an overlap have trials of their own.
         let needs_no_isolation = symptom.nature == Nature::InstanceIdRefused || culprit.part.fault.outage().is_some();
-        if is_known(symptom) || (needs_no_isolation && is_excused(symptom, &[&culprit.part.fault])) {
+        let has_shared_start = culprit.part.fault.needs_first_start() && outcome.fired.len() > 1;
+        if (is_known(symptom) && !has_shared_start) || (needs_no_isolation && is_excused(symptom, &[&culprit.part.fault])) {
             suspect.settle_on(&culprit.part);
         }
         if !outcome.is_interrupted && outcome.symptoms.iter().all(|one| one.nature == Nature::Load && is_known(one)) {

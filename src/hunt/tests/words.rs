@@ -56,3 +56,19 @@ fn load_that_every_fault_causes_does_not_use_up_the_search() {
     assert_eq!((loading.findings.len(), loading.faults_left), (1, 0));
     assert!(loading.trials < healthy.trials + 30, "{} against {}", loading.trials, healthy.trials);
 }
+
+#[test]
+fn a_known_crash_at_the_start_is_not_blamed_on_the_last_of_its_faults() {
+    const WORDS: &str = "at start-up gets COORDINATOR_NOT_AVAILABLE";
+    let summary = hunt_with(10 * TEN_MINUTES, |trial| {
+        let (mut outcome, took) = simulate(trial, &|_, _| None);
+        if trial.parts.iter().any(|part| part.fault.needs_first_start() && part.fault.to_string().contains(WORDS)) {
+            outcome.fired.retain(|fired| fired.part.fault.needs_first_start());
+            outcome.symptoms.push(Symptom { failed_api: Some("JoinGroup".to_owned()), ..symptom(SymptomKind::Crash) });
+            outcome.is_interrupted = true;
+        }
+        (outcome, took)
+    });
+    let broke = Vec::from_iter(summary.coverage.iter().filter(|fault| fault.result == FaultResult::Broke));
+    assert!(broke.len() > 1 && broke.iter().all(|fault| fault.description.contains(WORDS)), "{broke:?}");
+}
