@@ -9,7 +9,7 @@ use crate::grammar::{CPU_THOUSANDTHS, Key, Kind, OneOf, Presence, Table};
 use crate::model::units::show_size;
 use crate::model::{EngineKind, MetricId, Unit};
 use crate::properties::Scope;
-use crate::properties::producer_config::{Support, Value, reason, settings};
+use crate::properties::producer_config::{Support, Value, group_settings, reason};
 use crate::step::STEP;
 
 const HEAD: &str = "\
@@ -82,7 +82,7 @@ fn metrics(page: &mut String) {
 fn properties(page: &mut String) {
     page.push_str(PROPERTIES);
     let mut rows: Vec<(Vec<&str>, [String; 2])> = Vec::new();
-    for setting in settings() {
+    for setting in group_settings() {
         let (name, values) = match (setting.support, setting.name.split('.').next()) {
             (Support::NotYet { .. }, Some("sasl")) => ("sasl.*", "as in Java".to_owned()),
             (Support::NotYet { .. }, Some("ssl")) => ("ssl.*", "as in Java".to_owned()),
@@ -280,7 +280,7 @@ mod tests {
         for info in MetricId::all() {
             assert!(has(info.name), "{}", info.name);
         }
-        for setting in settings() {
+        for setting in group_settings() {
             let wildcard = format!("{}.*", setting.name.split('.').next().unwrap());
             assert!(has(setting.name) || matches!(setting.support, Support::NotYet { .. }) && has(&wildcard), "{}", setting.name);
         }

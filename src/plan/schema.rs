@@ -130,7 +130,7 @@ fn reference(grammar: &Table, definitions: &mut Map<String, Value>) -> Value {
 
 fn producer_properties() -> Value {
     let mut properties = Map::new();
-    for setting in producer_config::settings() {
+    for setting in producer_config::group_settings() {
         let mut schema = property_value();
         match setting.support {
             Support::Honoured => {}

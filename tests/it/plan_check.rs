@@ -326,7 +326,7 @@ fn links_from_clients() {
         then("to = 2, fault = \"reset\"", "to = 2, fault = \"reset\", group = \"steady\""),
         then("to = 2, fault = \"reset\"", "to = 2, fault = \"none\", for = \"1s\""),
         "link = { from = 2, to = 3, fault = \"reset\" }".to_owned(),
-        "link = { from = 2, to = 3, delay = \"50ms\" }".to_owned(),
+        "link = { from = 2, to = 2, delay = \"50ms\" }".to_owned(),
         "link = { from = 2, to = 3, fault = \"black-hole\", group = \"steady\" }".to_owned(),
     ];
     let cases: Vec<(&str, &str)> = cases.iter().map(|case| (ROLLING, case.as_str())).collect();

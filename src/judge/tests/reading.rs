@@ -301,3 +301,24 @@ fn a_stall_of_commits_begins_with_the_disturbance_and_not_with_the_last_commit()
     });
     assert_eq!(outcome.gaps, [(53_000, Some(70_000))]);
 }
+
+#[test]
+fn a_grace_period_that_is_too_short_to_judge_an_open_transaction_gives_no_pass() {
+    // The planned end is at 25 s, so the block is shorter than the commit interval.
+    for (blocked_from_ms, is_undecided) in [(24_000, true), (u64::MAX, false)] {
+        let outcome = Script::of(Role::App, &Settings { grace: Duration::from_secs(1), ..service() }).run(20_000, |script, ms| {
+            let [from, stable] = [ms - 250, ms].map(|ms| input(ms.min(blocked_from_ms)));
+            let offsets = vec![(partition(), LogOffsets { start: Some(0), last_stable: stable, high_watermark: input(ms) })];
+            script.apply(ms, Input::Leader(LeaderPoll { topics: vec![("orders".into(), None, 1)], offsets }));
+            let fetch = Fetch { max_wait: MAX_WAIT, reads_committed: true, offsets: vec![(partition(), Some(from))], ..Fetch::default() };
+            let call = script.request(1, call(ms, ApiKey::Fetch as i16, Body::Fetch(fetch)));
+            let end = (from < stable).then_some(stable);
+            let reply = PartitionReply { offset: end, data_end: end, records: stable.abs_diff(from), ..of_partition(partition(), None) };
+            script.respond(ms, 1, &call, &Reply { error: None, throttle_ms: None, content: Content::Partitions(vec![reply]) });
+            if ms % 5_000 == 0 {
+                script.exchange(ms, ApiKey::OffsetCommit, commit(stable), None);
+            }
+        });
+        assert_eq!(outcome.events.contains(&AppEvent::Undecided), is_undecided, "{:?}", outcome.events);
+    }
+}

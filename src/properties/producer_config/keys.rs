@@ -6,6 +6,9 @@ use super::Setting;
 use super::Support::{Honoured, NotYet, Refused};
 use super::Value::{Number, Text, Truth, Whole, WholeOr, Word};
 
+/// A security property of the JVM that runs the group.
+pub(super) const CACHE_TTL: &str = "networkaddress.cache.ttl";
+
 /// The support level of properties that hold a secret.
 pub(super) const SECRET: super::Support = Refused("secrets are not allowed in plans; use `[cluster.security]`");
 
@@ -53,8 +56,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     setting("metrics.num.samples", Whole { min: 1, max: INT_MAX }, NotYet { like: None }),
     setting("metrics.recording.level", Word { words: &["INFO", "DEBUG", "TRACE"], any_case: false }, NotYet { like: None }),
     setting("metrics.sample.window.ms", Whole { min: 0, max: LONG_MAX }, NotYet { like: None }),
-    // A security property of the JVM that runs the group.
-    setting("networkaddress.cache.ttl", Whole { min: -1, max: INT_MAX }, Honoured),
+    setting(CACHE_TTL, Whole { min: -1, max: INT_MAX }, Honoured),
     setting("partitioner.adaptive.partitioning.enable", Truth, Honoured),
     setting("partitioner.availability.timeout.ms", Whole { min: 0, max: LONG_MAX }, Honoured),
     setting("partitioner.class", Text, NotYet { like: None }),

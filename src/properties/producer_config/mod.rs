@@ -8,6 +8,7 @@ pub(crate) mod librdkafka_names;
 mod reasons;
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 pub use reasons::reason;
 
@@ -91,9 +92,16 @@ pub struct Finding {
     pub hint: String,
 }
 
-/// All properties, sorted by name.
+/// All properties of a producer, sorted by name.
 #[must_use]
 pub fn settings() -> &'static [Setting] {
+    static OF_PRODUCER: LazyLock<Vec<Setting>> =
+        LazyLock::new(|| keys::SETTINGS.iter().filter(|setting| setting.name != keys::CACHE_TTL).copied().collect());
+    &OF_PRODUCER
+}
+
+/// The same, and the one that a group's producers share.
+pub(crate) fn group_settings() -> &'static [Setting] {
     keys::SETTINGS
 }
 
