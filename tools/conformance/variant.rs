@@ -190,10 +190,14 @@ mod tests {
             let variant = derive(&text, &CLIENTS, &|_| None).unwrap();
             let original = plan::parse("original", &text).unwrap().plan;
             let derived = plan::parse("derived", &variant.text).unwrap().plan;
-            let (left_out, clients) =
-                if original.name == "exactly-once" { (original.producers.len(), CLIENTS.len() - 1) } else { (0, CLIENTS.len()) };
+            let reason = match original.name.as_str() {
+                "exactly-once" => Some("the native engine has no transactions"),
+                "dns-move" => Some("librdkafka cannot run"),
+                _ => None,
+            };
+            let (left_out, clients) = if reason.is_some() { (original.producers.len(), CLIENTS.len() - 1) } else { (0, CLIENTS.len()) };
             assert_eq!(variant.left_out.len(), left_out, "{}: {:?}", variant.plan, variant.left_out);
-            assert!(variant.left_out.iter().all(|why| why.ends_with("the native engine has no transactions")), "{:?}", variant.left_out);
+            assert!(variant.left_out.iter().all(|why| reason.is_some_and(|reason| why.contains(reason))), "{:?}", variant.left_out);
             assert_eq!(derived.producers.len(), original.producers.len() * clients);
             assert_eq!((&derived.cluster, &derived.topics, derived.phases), (&original.cluster, &original.topics, original.phases));
             assert_eq!(tables(&variant.text.parse().unwrap(), "step"), tables(&text.parse().unwrap(), "step"));
