@@ -272,16 +272,16 @@ impl Search {
         let has_stopped = |one: &Symptom| outcome.is_interrupted && (one.kind <= SymptomKind::Hang || one.kind == SymptomKind::RequestLoop);
         let is_later = |one: &Symptom| has_stopped(one) || (one.kind != SymptomKind::Hang && one.at_ms >= Some(culprit.last_ms));
         let is_known = |one: &Symptom| self.suspects.iter().any(|known| known.is_open() && known.symptom.repeats(one));
-        // The parts of an overlap have trials of their own.
-        let needs_no_isolation = symptom.nature == Nature::InstanceIdRefused || culprit.part.fault.outage().is_some();
+        // The parts of an overlap have trials of their own. The faults before it are tried again, because they may be the real cause.
+        let is_excused_overlap = culprit.part.fault.outage().is_some() && is_excused(symptom, &[&culprit.part.fault]);
         let has_shared_start = culprit.part.fault.needs_first_start() && outcome.fired.len() > 1;
-        if (is_known(symptom) && !has_shared_start) || (needs_no_isolation && is_excused(symptom, &[&culprit.part.fault])) {
+        if (is_known(symptom) && !has_shared_start) || is_excused_overlap || symptom.nature == Nature::InstanceIdRefused {
             suspect.settle_on(&culprit.part);
         }
         if !outcome.is_interrupted && outcome.symptoms.iter().all(|one| one.nature == Nature::Load && is_known(one)) {
             self.mark_held(trial, outcome, &outcome.fired);
             suspect.entries = vec![culprit.part.entry];
-        } else if outcome.symptoms.iter().all(is_later) && !culprit.part.fault.needs_first_start() {
+        } else if outcome.symptoms.iter().all(is_later) && !culprit.part.fault.needs_first_start() && !is_excused_overlap {
             let earlier = outcome.fired.iter().take_while(|fired| fired.part != culprit.part).count();
             self.mark_held(trial, outcome, &outcome.fired[..earlier]);
             suspect.entries.drain(..earlier);

@@ -72,3 +72,21 @@ fn a_known_crash_at_the_start_is_not_blamed_on_the_last_of_its_faults() {
     let broke = Vec::from_iter(summary.coverage.iter().filter(|fault| fault.result == FaultResult::Broke));
     assert!(broke.len() > 1 && broke.iter().all(|fault| fault.description.contains(WORDS)), "{broke:?}");
 }
+
+#[test]
+fn an_excused_crash_in_an_overlap_clears_no_other_fault() {
+    let (mut survived, mut shared) = (Vec::new(), 0);
+    let summary = hunt_with(10 * TEN_MINUTES, |trial| {
+        let (outcome, took) = simulate(trial, &|_, fault| fault.outage().and(Some(SymptomKind::Crash)));
+        if outcome.symptoms.is_empty() {
+            survived.extend(outcome.fired.iter().map(|fired| fired.part.fault.to_string()));
+        } else {
+            shared += outcome.fired.len() - 1;
+        }
+        (outcome, took)
+    });
+    assert!(shared > 0, "no overlap has followed another fault");
+    for fault in summary.coverage.iter().filter(|fault| fault.result == FaultResult::Held) {
+        assert!(survived.contains(&fault.description), "{fault:?}");
+    }
+}
