@@ -9,6 +9,10 @@ use serde::{Deserialize, Serialize};
 /// The values of `security.protocol`.
 pub(crate) const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 
+/// How long a JVM caches a name's addresses, in seconds, and its default. A negative value means forever.
+pub(crate) const DNS_CACHE_TTL: &str = "networkaddress.cache.ttl";
+pub(crate) const DNS_CACHE_SECONDS: u64 = 30;
+
 pub(crate) fn security_protocol(has_tls: bool, has_sasl: bool) -> &'static str {
     SECURITY_PROTOCOLS[2 * usize::from(has_sasl) + usize::from(has_tls)]
 }

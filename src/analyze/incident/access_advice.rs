@@ -5,11 +5,11 @@ use super::app_advice;
 use crate::analyze::apps::model::App;
 use crate::analyze::incident::parts::Advice;
 use crate::analyze::settings::{Property, property};
-use crate::ids::AccessEvent;
+use crate::ids::{AccessEvent, DNS_CACHE_SECONDS, DNS_CACHE_TTL};
 use crate::judge::cause::Cause;
 use crate::model::units::duration;
 
-pub(super) const CACHE_TTL: Property = property("networkaddress.cache.ttl", 30);
+pub(super) const CACHE_TTL: Property = property(DNS_CACHE_TTL, DNS_CACHE_SECONDS.cast_signed());
 pub(super) const SETUP_TIMEOUT: Property = property("socket.connection.setup.timeout.ms", 10_000);
 const NEGATIVE_TTL: &str = "networkaddress.cache.negative.ttl";
 const ALL_ADDRESSES: &str = "client.dns.lookup";

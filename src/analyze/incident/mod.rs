@@ -172,9 +172,13 @@ impl IncidentBuilder<'_> {
     }
 
     fn with_slowdown(&self, mut incident: Incident, episode: Option<usize>, during: &Range<i64>) -> Incident {
-        let is_of_writes = |one: &&mut Incident| one.group.as_deref().and_then(app_of_reader).is_none();
-        incident.apps.values_mut().filter(is_of_writes).for_each(|own| slowdown::explain(self.analysis, own, episode, during));
-        Some(&mut incident).into_iter().filter(is_of_writes).for_each(|whole| slowdown::explain(self.analysis, whole, episode, during));
+        let explain = |one: &mut Incident| {
+            if one.group.as_deref().and_then(app_of_reader).is_none() {
+                slowdown::explain(self.analysis, one, episode, during);
+            }
+        };
+        incident.apps.values_mut().for_each(explain);
+        explain(&mut incident);
         incident
     }
 

@@ -59,6 +59,8 @@ pub(super) fn explain(analysis: &Analysis, incident: &mut Incident, episode: Opt
     let end_us = analysis.end_us();
     let length_us = |copy: &Copying| copy.during.end.min(end_us) - copy.during.start;
     let copies = analysis.replication.copies.iter().filter(|copy| during.contains(&copy.during.start) && length_us(copy) >= COPY_MIN_US);
+    // A broker that has just started is slow anyway. No throttle would have changed a small catch-up.
+    let copies = copies.filter(|copy| copy.is_reassignment || copy.rate() >= Some(THROTTLE_MIN));
     if let Some(copy) = copies.filter(|copy| !overlaps_other_outage(analysis, copy, episode)).max_by_key(|copy| length_us(copy)) {
         with_copy(analysis, incident, copy, length_us(copy));
     } else if matches!(incident.cause, Cause::None | Cause::Unknown | Cause::SlowBroker | Cause::FollowerLag) && incident.node.is_none() {
@@ -94,10 +96,6 @@ fn attribute(incident: &mut Incident, cause: Cause, brokers: &[BrokerId], group:
 }
 
 fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, length_us: i64) {
-    // A broker that has just started is slow anyway. No throttle would have changed so small a copy.
-    if !copy.is_reassignment && copy.rate() < Some(THROTTLE_MIN) {
-        return;
-    }
     let Some(latency) = Latency::worst(analysis, copy.latencies.iter().map(|(group, of)| (group.as_str(), of.as_ref()))) else { return };
     let brokers = Vec::from_iter(BTreeSet::from_iter(copy.replicas.iter().map(|(_, broker)| *broker)));
     let (cause, noun) =
@@ -164,5 +162,7 @@ fn with_slow_replica(analysis: &Analysis, incident: &mut Incident, during: &Rang
     };
     incident.explanation +=
         &format!(" Broker {} or its network was slow: {}.", joined(&brokers, " or "), joined(slow.iter().map(role), ", and "));
-    incident.explanation.extend(latency.map(|latency| format!(" Meanwhile, {}.", latency.describe())));
+    if let Some((latency, step)) = latency.zip(incident.steps.first()) {
+        incident.explanation += &format!(" In the window of step {step}, {}.", latency.describe());
+    }
 }

@@ -11,20 +11,17 @@ use simple_dns::{CLASS, Name, Packet, Question, TYPE};
 use tokio::net::UdpSocket;
 
 use crate::clock::{Clock, Moment};
-use crate::ids::HostPort;
-
-/// A security property of the JVM, in seconds. A negative value means forever.
-const CACHE_TTL: &str = "networkaddress.cache.ttl";
+use crate::ids::{DNS_CACHE_SECONDS, DNS_CACHE_TTL, HostPort};
 
 /// The JVM's defaults for a successful and for a failed lookup.
-const DEFAULT_TTL: Duration = Duration::from_secs(30);
+const DEFAULT_TTL: Duration = Duration::from_secs(DNS_CACHE_SECONDS);
 const NEGATIVE_TTL: Duration = Duration::from_secs(10);
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The plan check has accepted the value.
 pub(crate) fn cache_ttl(config: &BTreeMap<String, String>) -> Option<i64> {
-    config.get(CACHE_TTL)?.trim().parse().ok()
+    config.get(DNS_CACHE_TTL)?.trim().parse().ok()
 }
 
 /// The time and the result of a host's last lookup. The lock makes concurrent clients share one lookup.

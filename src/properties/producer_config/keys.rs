@@ -5,9 +5,7 @@
 use super::Setting;
 use super::Support::{Honoured, NotYet, Refused};
 use super::Value::{Number, Text, Truth, Whole, WholeOr, Word};
-
-/// A security property of the JVM that runs the group.
-pub(super) const CACHE_TTL: &str = "networkaddress.cache.ttl";
+use crate::ids::DNS_CACHE_TTL;
 
 /// The support level of properties that hold a secret.
 pub(super) const SECRET: super::Support = Refused("secrets are not allowed in plans; use `[cluster.security]`");
@@ -56,7 +54,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     setting("metrics.num.samples", Whole { min: 1, max: INT_MAX }, NotYet { like: None }),
     setting("metrics.recording.level", Word { words: &["INFO", "DEBUG", "TRACE"], any_case: false }, NotYet { like: None }),
     setting("metrics.sample.window.ms", Whole { min: 0, max: LONG_MAX }, NotYet { like: None }),
-    setting(CACHE_TTL, Whole { min: -1, max: INT_MAX }, Honoured),
+    setting(DNS_CACHE_TTL, Whole { min: -1, max: INT_MAX }, Honoured),
     setting("partitioner.adaptive.partitioning.enable", Truth, Honoured),
     setting("partitioner.availability.timeout.ms", Whole { min: 0, max: LONG_MAX }, Honoured),
     setting("partitioner.class", Text, NotYet { like: None }),

@@ -96,7 +96,7 @@ pub struct Finding {
 #[must_use]
 pub fn settings() -> &'static [Setting] {
     static OF_PRODUCER: LazyLock<Vec<Setting>> =
-        LazyLock::new(|| keys::SETTINGS.iter().filter(|setting| setting.name != keys::CACHE_TTL).copied().collect());
+        LazyLock::new(|| keys::SETTINGS.iter().filter(|setting| setting.name != crate::ids::DNS_CACHE_TTL).copied().collect());
     &OF_PRODUCER
 }
 

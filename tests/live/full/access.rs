@@ -50,7 +50,11 @@ async fn an_existing_cluster_keeps_its_names_credentials_and_speed() {
     assert!(results.run["steps"].as_array().unwrap().iter().all(|step| step["outcome"] == "done"), "{}", results.stdout);
     project.assert_whole_state(&before, "faults in the proxy").await;
 
-    for action in ["reassign = { topic = 'orders', brokers = [0], throttle = '1 MB/s' }", "limit = { broker = 0, disk = '1 MB/s' }"] {
+    for action in [
+        "reassign = { topic = 'orders', brokers = [0], throttle = '1 MB/s' }",
+        "limit = { broker = 0, disk = '1 MB/s' }",
+        "link = { from = 0, to = 'all', delay = '200ms' }",
+    ] {
         project.write("p.toml", &plan(&step(action)));
         project.assert_ends("run p.toml", 2, "does not support");
         project.assert_whole_state(&before, action).await;
