@@ -1,22 +1,18 @@
 //! `chaos capacity`: runs a plan at rising loads until it no longer passes.
 
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use super::plan_args::{PlanArgs, Prepared};
+use super::plan_args::PlanArgs;
 use super::{Exit, Globals, Output, UsageError};
-use crate::analyze::capacity::{Axis, Outcome, Search, SearchRun};
-use crate::analyze::findings::Verdict;
+use crate::analyze::capacity::{Axis, Outcome, Search};
 use crate::clock::Clock;
 use crate::plan::Scenario;
 use crate::plan::scaling::Scaling;
 use crate::report::capacity as report;
 use crate::report::text::style::Style as TextStyle;
 use crate::run::compare::RUNS;
-use crate::run::{self, DiskBudget, DryRun, Stop, results_folder, run_at};
-use crate::ui::Screen;
-use crate::ui::colour::Tone;
-use crate::worker::Workers;
+use crate::run::{self, DryRun, Prepared, Series, results_folder};
 
 /// Without `--to`, the load is doubled at most ten times.
 const GROWTH_MAX: u64 = 1_024;
@@ -104,13 +100,10 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     permissions.check_programs(&checked.plan)?;
     run::check_cluster(existing.as_ref(), permissions, &checked.plan)?;
     let clock = Clock::real();
-    let stop = Stop::default();
-    let screen = globals.screen(arguments.quiet, &clock);
-    stop.listen_to_signals()?;
+    let series = Series::with_signals(globals.screen(arguments.quiet, &clock), &clock)?;
     let folder = results_folder(arguments.out.as_deref(), &format!("capacity-{}", search.plan), &clock)?.path().to_owned();
-    let runs = SearchRunner { plan: &arguments.plan, scaling, workers, folder: &folder, screen: &screen, clock: &clock, stop: &stop };
-    let outcome = runs.until_found(&mut search).await;
-    screen.clear();
+    let prepare = async |load| arguments.plan.load(&scaling.assignments(load)).await;
+    let outcome = run::find_capacity(&series, prepare, workers.as_ref(), &folder, &mut search).await;
     if search.runs.is_empty() {
         // `remove_dir` removes only empty directories.
         let _ = [folder.join(RUNS), folder].map(std::fs::remove_dir);
@@ -122,7 +115,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     outcome?;
     let (passed, limit) = search.bounds();
     Ok(match limit.map(|limit| limit.outcome) {
-        _ if stop.cause().is_some_and(|cause| cause.signal().is_some()) => Exit::Interrupted,
+        _ if series.is_interrupted() => Exit::Interrupted,
         Some(Outcome::GeneratorLimit | Outcome::Unknown) => Exit::Unknown,
         _ if passed.is_none() => Exit::Failed,
         _ => Exit::Success,
@@ -149,41 +142,4 @@ async fn dry_run(arguments: &Arguments, search: &Search, scaling: &Scaling, glob
         arguments.json,
         globals,
     )
-}
-
-struct SearchRunner<'a> {
-    plan: &'a PlanArgs,
-    scaling: Scaling,
-    workers: Option<Workers>,
-    folder: &'a Path,
-    screen: &'a Screen,
-    clock: &'a Clock,
-    stop: &'a Stop,
-}
-
-impl SearchRunner<'_> {
-    /// The files are rewritten after every run. A signal or an `[[abort-if]]` ends the search.
-    async fn until_found(&self, search: &mut Search) -> anyhow::Result<()> {
-        let disk_budget = DiskBudget::default();
-        while let Some(load) = search.next().filter(|_| self.stop.cause().is_none()) {
-            let number = search.runs.len() + 1;
-            let head = format!("run {number} ({})", search.raised.describe(load));
-            let name = format!("{RUNS}/{number:02}-{load}");
-            self.screen.note(Tone::Plain, &format!("{head}: starting"));
-            let mut prepared = self.plan.load(&self.scaling.assignments(load)).await?;
-            prepared.existing.iter_mut().for_each(|existing| existing.disk_budget = disk_budget.clone());
-            let options = prepared.options(self.workers.as_ref(), Some(self.folder.join(&name)));
-            let ended = run_at(&options, &self.screen.of_a_part(), self.clock, self.stop).await?;
-            if ended.taken.findings.verdict != Verdict::Interrupted {
-                let point = SearchRun::of(name, load, &ended.taken.findings, ended.taken.diagnosis());
-                let (tone, reason) =
-                    point.reason.as_ref().map_or((Tone::Good, String::new()), |reason| (Tone::Warning, format!(": {reason}")));
-                self.screen.note(tone, &format!("{head}: {}{reason}", report::label(point.outcome)));
-                search.runs.push(point);
-                report::write(search, self.folder)?;
-            }
-            ended.left_behind.map_or(Ok(()), Err)?;
-        }
-        Ok(())
-    }
 }

@@ -19,7 +19,7 @@ use crate::model::units::{self, show_duration};
 use crate::plan::suite::{Options, TrialPlan, build};
 use crate::plan::{Parsed, PlanError};
 use crate::report::hunt as report;
-use crate::run::{DryRun, Existing, Hunt, Permissions, Stop, results_folder};
+use crate::run::{DryRun, Existing, Hunt, Permissions, Series, results_folder};
 use crate::ui::colour::Tone;
 
 const NAME: &str = "hunt";
@@ -161,10 +161,9 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
             (folder.path().to_owned(), Search::new(settings))
         }
     };
-    let stop = Stop::default();
     let screen = globals.screen(arguments.quiet, &clock);
     found.warnings.iter().for_each(|warning| screen.note(Tone::Warning, warning));
-    stop.listen_to_signals()?;
+    let series = Series::with_signals(screen, &clock)?;
     let save = |search: &Search, is_interrupted| {
         let state = State { format: STATE_FORMAT, plan: plan.clone(), search };
         replace(&folder.join(STATE), &serde_json::to_string(&state)?)?;
@@ -185,16 +184,14 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
         time: Some(arguments.time).filter(|_| !arguments.until_complete),
         parallel: arguments.parallel.into(),
         reset: arguments.reset.as_deref(),
-        screen: &screen,
-        clock: &clock,
-        stop: &stop,
+        series: &series,
     };
     if let Err(error) = hunt.run(&mut search).await {
         // Only an empty directory is removed, so that the same --out works on the next attempt.
         let _ = std::fs::remove_dir(&folder);
         return Err(error);
     }
-    let summary = save(&search, stop.cause().is_some_and(|cause| cause.signal().is_some()))?;
+    let summary = save(&search, series.is_interrupted())?;
     let mut out = Output::stdout();
     if arguments.json {
         writeln!(out, "{}", serde_json::to_string_pretty(&summary)?)?;

@@ -6,8 +6,8 @@ use super::UsageError;
 use super::apps::{AppArgs, planned_brokers};
 use super::existing::ExistingArgs;
 use super::kubernetes::WorkerArgs;
-use crate::plan::{self, Parsed, PlanError, config_files, vary};
-use crate::run::{Existing, Permissions, RunOptions, Site};
+use crate::plan::{self, PlanError, config_files, vary};
+use crate::run::Prepared;
 use crate::worker::Workers;
 
 #[derive(Debug, clap::Args)]
@@ -35,19 +35,6 @@ pub(super) struct PlanArgs {
     pub(super) cluster: ExistingArgs,
     #[command(flatten)]
     workers: WorkerArgs,
-}
-
-/// A plan, with the cluster and the permissions that the command line gives it.
-pub(super) struct Prepared {
-    pub(super) checked: Parsed,
-    pub(super) existing: Option<Existing>,
-    pub(super) permissions: Permissions,
-}
-
-impl Prepared {
-    pub(super) fn options<'a>(&'a self, workers: Option<&'a Workers>, out: Option<PathBuf>) -> RunOptions<'a> {
-        RunOptions::new(&self.checked, Site { existing: self.existing.as_ref(), workers }, self.permissions, out)
-    }
 }
 
 /// The plan's text with the values of `--set`, and the paths that they set.

@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Component, Path, PathBuf};
 
 pub(super) use self::dry_run::sample_lines;
-use super::plan_args::{PlanArgs, Prepared};
+use super::plan_args::PlanArgs;
 use super::view::ViewArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
@@ -16,7 +16,7 @@ use crate::cluster::existing::Topology;
 use crate::cluster::kubernetes::KubeTarget;
 use crate::plan::Parsed;
 use crate::report::junit::{document, unfinished};
-use crate::run::{DryRun, Ended, RunOptions, Stop, run_at};
+use crate::run::{DryRun, Ended, Prepared, RunOptions, Stop, run_at};
 use crate::ui::colour::Tone;
 use crate::worker::Workers;
 

@@ -14,12 +14,11 @@ use super::gate::{Baseline, GateArgs};
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
 use crate::model::secret::mask_plan;
+use crate::plan::PlanError;
 use crate::plan::suite::{AppsFile, Options, build};
-use crate::plan::{Parsed, PlanError};
 use crate::report::scorecard::gate::{GATED_METRICS, subjects};
 use crate::report::scorecard::{Run, Scorecard};
-use crate::run::{DryRun, Existing, Permissions, RunError, RunOptions, Site, Stop, results_folder, run_at};
-use crate::ui::colour::Tone;
+use crate::run::{DryRun, Permissions, RunError, RunOptions, Series, Site, results_folder, run_suite};
 
 const NAME: &str = "suite";
 const PLAN: &str = "suite.toml";
@@ -162,50 +161,21 @@ async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Gl
     write_file(&path, &text)?;
     let checked = build(&path.display().to_string(), options).map_err(PlanError::from)?;
     let mut runs = Vec::new();
-    let outcome = run_all(&checked, existing.as_ref(), folder, &mut runs, arguments, globals, &clock).await;
+    let series = Series::with_signals(globals.screen(arguments.quiet, &clock), &clock)?;
+    // The command was typed by the user, or `--apps` has already required `--allow-exec`.
+    let permissions = Permissions { programs: true, ..arguments.cluster.permissions(arguments.allow_exec) };
+    let first = RunOptions::new(&checked, Site { existing: existing.as_ref(), workers: None }, permissions, None);
+    let outcome = run_suite(&series, &first, arguments.repeat, folder, &mut runs).await;
     if runs.is_empty() && outcome.is_err() {
         // Nothing was measured, so the same --out should work on the next attempt. A directory with other files stays.
         let _ = fs::remove_file(&path).and_then(|()| fs::remove_dir(folder));
-        return outcome.map(|_| Exit::Environment);
+        return outcome.map(|()| Exit::Environment);
     }
     let missing = (1..=arguments.repeat).skip(runs.len());
     runs.extend(missing.map(Run::missing));
     let exit = publish(folder, &runs, arguments, baseline, globals)?;
-    Ok(if outcome? { Exit::Interrupted } else { exit })
-}
-
-/// Adds each run to `runs` as it ends. Returns whether a signal stopped the suite.
-async fn run_all(
-    checked: &Parsed,
-    existing: Option<&Existing>,
-    folder: &Path,
-    runs: &mut Vec<Run>,
-    arguments: &Arguments,
-    globals: Globals,
-    clock: &Clock,
-) -> anyhow::Result<bool> {
-    let stop = Stop::default();
-    stop.listen_to_signals()?;
-    // The command was typed by the user, or `--apps` has already required `--allow-exec`.
-    let permissions = Permissions { programs: true, ..arguments.cluster.permissions(arguments.allow_exec) };
-    for number in 1..=arguments.repeat {
-        if stop.cause().is_some() {
-            break;
-        }
-        let screen = globals.screen(arguments.quiet, clock);
-        screen.note(Tone::Plain, &format!("run {number} of {}", arguments.repeat));
-        let mut options = RunOptions::new(checked, Site { existing, workers: None }, permissions, Some(folder.join(Run::folder(number))));
-        options.plan.seed += u64::from(number - 1);
-        let ended = run_at(&options, &screen, clock, &stop).await?;
-        runs.push(match ended.interrupted {
-            Some(_) => Run::missing(number),
-            None => Run::parse(number, &ended.taken.json()?)?,
-        });
-        if let Some(error) = ended.left_behind {
-            return Err(error.into());
-        }
-    }
-    Ok(stop.cause().is_some_and(|cause| cause.signal().is_some()))
+    outcome?;
+    Ok(if series.is_interrupted() { Exit::Interrupted } else { exit })
 }
 
 fn read_apps(arguments: &Arguments) -> Result<Option<(String, String)>, UsageError> {

@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use super::existing::ObservedArgs;
-use super::plan_args::Prepared;
 use super::run::{OutputArgs, execute, print_dry_run};
 use super::{Exit, Globals, UsageError};
 use crate::cluster::kubernetes::KubeTarget;
 use crate::model::units;
 use crate::plan::{self, PlanError, canary};
-use crate::run::{DryRun, Permissions};
+use crate::run::{DryRun, Permissions, Prepared};
 
 const NAME: &str = "chaos watch";
 

@@ -144,9 +144,7 @@ impl Series<'_> {
             repeat_unusable: again,
             site: Site::default(),
             permissions: Permissions::default(),
-            screen,
-            clock,
-            stop,
+            series: &crate::run::Series::new(screen.clone(), clock, stop.clone()),
         }
         .execute()
         .await

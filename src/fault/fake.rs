@@ -29,6 +29,7 @@ pub(crate) struct FakeCluster {
     proxy: Option<LinkProxy>,
     /// Cut links, as (sender, receiver).
     cut: Mutex<BTreeSet<(BrokerId, BrokerId)>>,
+    pub(crate) teardown_error: Option<&'static str>,
     pub(crate) calls: Mutex<Vec<String>>,
 }
 

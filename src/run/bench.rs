@@ -10,21 +10,16 @@ use futures_util::stream::FuturesUnordered;
 use tokio_util::sync::CancellationToken;
 
 use super::compare::RUNS;
-use super::conductor::up_options;
 use super::disk::DiskUse;
 use super::handover::Handover;
-use super::logs::LOGS;
-use super::{Ended, MetricsEndpoints, Permissions, RunError, RunOptions, Site, Stop, capabilities, check_cluster, run_at, topics};
+use super::{Ended, MetricsEndpoints, Permissions, RunError, RunOptions, Series, Site, capabilities, check_cluster};
 use crate::analyze::bench::{Bench, BenchRun, Purpose, Variation};
 use crate::analyze::findings::Verdict;
-use crate::clock::{Clock, Moment, millis};
-use crate::cluster::runtime::{self, Deployment};
-use crate::cluster::{self, RunId};
+use crate::clock::{Moment, millis};
+use crate::cluster::runtime;
 use crate::digits::grouped;
-use crate::kafka::admin::Admin;
 use crate::plan::{Parsed, Scenario};
 use crate::record::run::RunStarted;
-use crate::ui::Screen;
 use crate::ui::colour::Tone;
 
 /// A run may fill this share of the space above the reserve. The brokers delete the topics of the one before it with a delay.
@@ -61,9 +56,7 @@ pub(crate) struct BenchRunner<'a> {
     pub(crate) permissions: Permissions,
     pub(crate) metrics: &'a MetricsEndpoints,
     pub(crate) folder: &'a Path,
-    pub(crate) screen: &'a Screen,
-    pub(crate) clock: &'a Clock,
-    pub(crate) stop: &'a Stop,
+    pub(crate) series: &'a Series<'a>,
 }
 
 impl BenchRunner<'_> {
@@ -85,41 +78,29 @@ impl BenchRunner<'_> {
 
     /// Returns when the benchmark is complete, or a signal has come. The cluster is removed in any case.
     pub(crate) async fn run(&self, bench: &mut Bench) -> anyhow::Result<()> {
-        let spec = (self.plan)(&Variation::PLAN, None)?.plan.cluster;
-        // Each run on an existing cluster restores it. Some clusters cannot be reset.
-        if self.site.existing.is_some() || !spec.is_reusable() {
-            return self.runs(None, bench).await;
-        }
-        self.stop.catch_panics();
-        let mut options = up_options(self.screen, self.clock);
-        options.logs_on_failure = Some(self.folder.join(LOGS));
-        let id = RunId::fresh(self.clock);
-        let cluster = tokio::select! {
-            biased;
-            () = self.stop.requested() => return Ok(()),
-            cluster = runtime::DEFAULT.start(&spec, &id, &options) => cluster.map_err(RunError::from)?,
-        };
-        let outcome = self.runs(Some(&cluster), bench).await;
-        self.screen.stage("removing the cluster");
-        let removed = cluster.teardown().await;
-        outcome.and(removed.map_err(|error| RunError::from(error).into()))
+        self.series.execute(self.runs(bench)).await
     }
 
     /// After an error, it waits for the runs that have started, so that they remove their topics.
-    async fn runs(&self, cluster: Option<&Arc<dyn Deployment>>, bench: &mut Bench) -> anyhow::Result<()> {
-        let (began, mut running) = (self.clock.now(), FuturesUnordered::new());
+    async fn runs(&self, bench: &mut Bench) -> anyhow::Result<()> {
+        let plan = (self.plan)(&Variation::PLAN, None)?.plan;
+        // Each run on an existing cluster restores it. Some clusters cannot be reset.
+        if self.site.existing.is_none() && plan.cluster.is_reusable() {
+            self.series.start_cluster(&plan, self.folder).await?;
+        }
+        let (began, mut running) = (self.series.clock.now(), FuturesUnordered::new());
         let (mut first, mut outcome) = (None, Ok(()));
         let mut current: Option<Current> = None;
         // Ends the load that is waiting for the next run.
         let mut previous: Option<CancellationToken> = None;
         loop {
             if current.is_none() && running.len() < RUNS_AT_ONCE {
-                match bench.results().next.filter(|_| outcome.is_ok() && self.stop.cause().is_none()) {
+                match bench.results().next.filter(|_| outcome.is_ok() && self.series.may_continue()) {
                     Some(next) if running.is_empty() || (can_overlap(bench, &next) && next.pause.is_zero()) => {
                         let (index, is_shared) = (bench.runs.len(), can_overlap(bench, &next));
                         let started = current.insert(self.begin(bench, next.clone(), previous.clone()));
                         let handover = Arc::clone(&started.handover);
-                        running.push(async move { (index, Box::pin(self.run_one(cluster, index, &next, is_shared, handover)).await) });
+                        running.push(async move { (index, Box::pin(self.run_one(index, &next, is_shared, handover)).await) });
                     }
                     _ => previous.iter().for_each(CancellationToken::cancel),
                 }
@@ -151,7 +132,7 @@ impl BenchRunner<'_> {
 
     fn begin(&self, bench: &Bench, variation: Variation, previous: Option<CancellationToken>) -> Current {
         let Variation { measurement, names_limit, .. } = variation;
-        self.screen.note(Tone::Plain, &format!("run {}, {}: starting", bench.runs.len() + 1, variation.describe()));
+        self.series.screen.note(Tone::Plain, &format!("run {}, {}: starting", bench.runs.len() + 1, variation.describe()));
         let metrics = if names_limit { self.metrics.clone() } else { MetricsEndpoints::default() };
         Current {
             handover: Arc::new(Handover { measurement, names_limit, metrics, previous, ..Handover::default() }),
@@ -160,24 +141,18 @@ impl BenchRunner<'_> {
         }
     }
 
-    async fn run_one(
-        &self,
-        cluster: Option<&Arc<dyn Deployment>>,
-        index: usize,
-        variation: &Variation,
-        is_shared: bool,
-        handover: Arc<Handover>,
-    ) -> anyhow::Result<Ended> {
-        let _ = tokio::time::timeout(variation.pause, self.stop.requested()).await;
+    async fn run_one(&self, index: usize, variation: &Variation, is_shared: bool, handover: Arc<Handover>) -> anyhow::Result<Ended> {
+        let _ = tokio::time::timeout(variation.pause, self.series.stop.requested()).await;
         // On an existing cluster, every run has a prefix.
-        let namespace = cluster.filter(|_| is_shared).map(|_| format!("run{}-", index + 1));
+        let namespace = (is_shared && self.series.cluster().is_some()).then(|| format!("run{}-", index + 1));
         let plan = (self.plan)(variation, namespace.as_deref())?;
         let mut options = RunOptions::new(&plan, self.site, self.permissions, Some(self.folder.join(directory(index))));
-        (options.lent, options.handover) = (cluster.cloned(), Some(handover));
-        let ended = run_at(&options, &self.screen.of_a_part(), self.clock, self.stop).await?;
-        if let Some((cluster, namespace)) = cluster.zip(namespace).filter(|_| self.stop.cause().is_none()) {
-            let admin = Admin::new(cluster::bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-admin"), self.clock.clone());
-            topics::delete_all(&admin, cluster.nodes(), &namespace).await?;
+        (options.lent, options.handover) = (self.series.cluster(), Some(handover));
+        let ended = self.series.run(&options, &self.series.screen.of_a_part()).await?;
+        if let Some(namespace) = namespace
+            && self.series.may_continue()
+        {
+            self.series.delete_topics(&namespace).await?;
         }
         Ok(ended)
     }
@@ -203,14 +178,14 @@ impl BenchRunner<'_> {
                 .for_each(|run| run.complete(&ended.taken.findings, ended.taken.diagnosis()));
             new.into_iter().for_each(|run| self.add(bench, run));
         }
-        Ok(ended.left_behind.map_or(Ok(()), Err)?)
+        Ok(())
     }
 
     fn add(&self, bench: &mut Bench, run: BenchRun) {
         let shortfall = run.problem.as_ref().or(run.load_test.as_ref().and_then(|test| test.shortfall.as_ref()));
         let rate = run.records_per_second().map_or_else(|| "unknown".to_owned(), |rate| grouped(rate.round() as u64));
         let (tone, why) = shortfall.map_or((Tone::Good, String::new()), |why| (Tone::Warning, format!("; {why}")));
-        self.screen.note(tone, &format!("run {}: {rate} records/s{why}", bench.runs.len() + 1));
+        self.series.screen.note(tone, &format!("run {}: {rate} records/s{why}", bench.runs.len() + 1));
         bench.runs.push(run);
     }
 }

@@ -9,7 +9,7 @@
 mod guarding;
 mod loading;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -225,7 +225,9 @@ impl Run<'_> {
         }
         let down = cluster.teardown().await.err();
         // Only one error can be returned.
-        left_workers.iter().filter(|_| down.is_some()).for_each(|error| self.screen.note(Tone::Bad, &error.to_string()));
+        if let (Some(error), Some(_)) = (&left_workers, &down) {
+            self.screen.error(&error.to_string());
+        }
         self.ended(measured, down.or(left_workers))
     }
 
@@ -248,7 +250,7 @@ impl Run<'_> {
             Err(error) => {
                 // Only one error can be returned, so the other is printed.
                 if let Some(left_behind) = left_behind {
-                    self.screen.note(Tone::Bad, &left_behind.to_string());
+                    self.screen.error(&left_behind.to_string());
                 }
                 Err(error)
             }

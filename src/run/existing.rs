@@ -33,9 +33,20 @@ pub(crate) struct Existing {
 
 /// Runs a plan on the existing cluster, or else on one that it starts.
 pub(crate) async fn run_at(options: &RunOptions<'_>, screen: &Screen, clock: &Clock, stop: &Stop) -> Result<Ended, RunError> {
+    run_with(runtime::DEFAULT, options, screen, clock, stop).await
+}
+
+/// `runtime` starts the cluster, unless the options name one.
+pub(super) async fn run_with(
+    runtime: &dyn runtime::Runtime,
+    options: &RunOptions<'_>,
+    screen: &Screen,
+    clock: &Clock,
+    stop: &Stop,
+) -> Result<Ended, RunError> {
     check(options.site.existing, options.permissions, &options.plan)?;
     let Some(existing) = options.site.existing else {
-        let source = options.lent.clone().map_or(ClusterSource::Runtime(runtime::DEFAULT), ClusterSource::Lent);
+        let source = options.lent.clone().map_or(ClusterSource::Runtime(runtime), ClusterSource::Lent);
         return run_on(source, RunId::fresh(clock), options, screen, clock, stop).await;
     };
     run_on_existing(existing, existing.run_id()?, options, screen, clock, stop).await

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 use std::process::Stdio;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -10,15 +9,12 @@ use futures_util::stream::FuturesUnordered;
 
 use super::conductor::up_options;
 use super::existing::{self, Existing, run_on_existing};
-use super::logs::LOGS;
-use super::{Permissions, RunError, RunOptions, Site, Stop, StopCause, run_at, topics};
-use crate::clock::{Clock, Moment};
-use crate::cluster::runtime::{self, Deployment};
-use crate::cluster::{self, RunId};
+use super::{Permissions, RunError, RunOptions, Series, Site, Stop, StopCause, run_at};
+use crate::clock::Moment;
+use crate::cluster;
 use crate::engine::EngineError;
 use crate::hunt::{Budget, Outcome, Search, Trial};
 use crate::ids::TopicName;
-use crate::kafka::admin::Admin;
 use crate::plan::Parsed;
 use crate::record::course::EndCause;
 use crate::report::hunt::trial_folder;
@@ -49,90 +45,66 @@ pub(crate) struct Hunt<'a> {
     pub(crate) parallel: usize,
     /// A shell command that precedes each trial.
     pub(crate) reset: Option<&'a str>,
-    pub(crate) screen: &'a Screen,
-    pub(crate) clock: &'a Clock,
-    pub(crate) stop: &'a Stop,
-}
-
-#[derive(Clone, Copy)]
-enum TrialCluster<'a> {
-    Own(&'a Arc<dyn Deployment>),
-    /// Each trial is a run with a prefix and a journal of its own, and removes what it has created.
-    Existing(&'a Existing),
+    pub(crate) series: &'a Series<'a>,
 }
 
 impl Hunt<'_> {
     /// Returns when the time is up, nothing is left to try, or a signal has come. The cluster is removed in any case.
     pub(crate) async fn run(&self, search: &mut Search) -> anyhow::Result<()> {
-        let began = self.clock.now();
+        let began = self.series.clock.now();
         let workloads = super::started::workloads(&self.base.plan, &mut Vec::new())?;
         workloads.iter().try_for_each(|workload| workload.check_ports()).map_err(RunError::from)?;
-        self.stop.catch_panics();
-        if let Some(existing) = self.existing {
-            let outcome = self.trials(TrialCluster::Existing(existing), search, began).await;
-            return self.ended(outcome);
-        }
-        let mut options = up_options(self.screen, self.clock);
-        options.logs_on_failure = Some(self.folder.join(LOGS));
-        let id = RunId::fresh(self.clock);
-        let cluster = tokio::select! {
-            biased;
-            () = self.stop.requested() => return Ok(()),
-            cluster = runtime::DEFAULT.start(&self.base.plan.cluster, &id, &options) => cluster.map_err(RunError::from)?,
-        };
-        let outcome = self.trials(TrialCluster::Own(&cluster), search, began).await;
-        self.screen.stage("removing the cluster");
-        let removed = cluster.teardown().await;
-        self.ended(outcome.and(removed.map_err(|error| RunError::from(error).into())))
-    }
-
-    fn ended(&self, outcome: anyhow::Result<()>) -> anyhow::Result<()> {
-        self.screen.clear();
-        if let Some(StopCause::Panic(text)) = self.stop.cause() {
+        let outcome = self.series.execute(self.trials(search, began)).await;
+        if let Some(StopCause::Panic(text)) = self.series.stop.cause() {
             return Err(RunError::Panicked(text.clone()).into());
         }
         outcome
     }
 
     /// After an error, the running trials are stopped in order, so that their processes end.
-    async fn trials(&self, cluster: TrialCluster<'_>, search: &mut Search, began: Moment) -> anyhow::Result<()> {
+    async fn trials(&self, search: &mut Search, began: Moment) -> anyhow::Result<()> {
+        if self.existing.is_none() {
+            self.series.start_cluster(&self.base.plan, self.folder).await?;
+        }
         let earlier = search.elapsed;
         let total = self.time.unwrap_or(UNLIMITED);
         let deadline = began + total;
         let mut running = FuturesUnordered::new();
         let mut failure = None;
         loop {
-            while running.len() < self.parallel && self.stop.cause().is_none() && self.clock.now() < deadline {
-                let remaining = deadline.since(self.clock.now());
+            while running.len() < self.parallel && self.series.may_continue() && self.series.clock.now() < deadline {
+                let remaining = deadline.since(self.series.clock.now());
                 let budget = Budget { total, remaining, parallel: self.parallel, uses_spare_time: self.time.is_some() };
                 let Some(trial) = search.start(budget) else { break };
                 let left = if self.time.is_some() { format!("{} s", remaining.as_secs()) } else { search.faults_left().to_string() };
                 let counts = format!("{} tried, {} found, {left} left", search.faults_tried(), search.findings());
-                self.screen.stage(&format!("trial {} ({counts}): {}", trial.number, trial.describe()));
+                self.series.screen.stage(&format!("trial {} ({counts}): {}", trial.number, trial.describe()));
                 running.push(async move {
-                    let began = self.clock.now();
-                    let outcome = self.trial(cluster, &trial, deadline).await;
-                    (trial, outcome, self.clock.now().since(began))
+                    let began = self.series.clock.now();
+                    let outcome = self.trial(&trial, deadline).await;
+                    (trial, outcome, self.series.clock.now().since(began))
                 });
             }
             let Some((trial, outcome, took)) = running.next().await else { return failure.map_or(Ok(()), Err) };
-            search.elapsed = earlier + self.clock.now().since(began);
+            search.elapsed = earlier + self.series.clock.now().since(began);
             match &outcome {
-                Ok(Some(outcome)) => search.record(&trial, outcome, took).iter().for_each(|line| self.screen.note(Tone::Plain, line)),
+                Ok(Some(outcome)) => {
+                    search.record(&trial, outcome, took).iter().for_each(|line| self.series.screen.note(Tone::Plain, line))
+                }
                 _ => search.cancel(&trial),
             }
             if trial.is_clean_run() && search.seems_stateless() && self.parallel == 1 && self.reset.is_none() {
-                self.screen.note(Tone::Plain, PARALLEL_HINT);
+                self.series.screen.note(Tone::Plain, PARALLEL_HINT);
             }
             if let Err(error) = outcome.and_then(|_| (self.save)(search)) {
-                self.stop.abort(EndCause::Error, error.to_string());
+                self.series.stop.abort(EndCause::Error, error.to_string());
                 failure.get_or_insert(error);
             }
         }
     }
 
     /// `None`: it was cut short.
-    async fn trial(&self, cluster: TrialCluster<'_>, trial: &Trial, deadline: Moment) -> anyhow::Result<Option<Outcome>> {
+    async fn trial(&self, trial: &Trial, deadline: Moment) -> anyhow::Result<Option<Outcome>> {
         let mut namespace = format!("trial-{}-", trial.number);
         let folder = self.folder.join(trial_folder(trial.number));
         // A hunt that was killed may have begun a trial with this number.
@@ -140,12 +112,11 @@ impl Hunt<'_> {
         let permissions = Permissions { programs: true, ..Permissions::default() };
         let site = Site { existing: self.existing, workers: None };
         let mut options = RunOptions::new(&(self.plan)(trial, &namespace)?, site, permissions, Some(folder.clone()));
-        let on_existing = match cluster {
-            TrialCluster::Own(cluster) => {
-                options.lent = Some(Arc::clone(cluster));
-                None
-            }
-            TrialCluster::Existing(cluster) => {
+        options.lent = self.series.cluster();
+        let on_existing = match self.existing {
+            None => None,
+            // Each trial is a run with a prefix and a journal of its own, and removes what it has created.
+            Some(cluster) => {
                 let id =
                     existing::check(Some(cluster), permissions, &options.plan).and_then(|()| cluster.run_id()).map_err(RunError::from)?;
                 namespace = cluster::existing::prefix_of(id.as_str());
@@ -153,33 +124,30 @@ impl Hunt<'_> {
             }
         };
         let stop = Stop::without_panic_hook();
-        let screen = Screen::new(Style::Quiet, false, self.clock.clone());
+        let screen = Screen::new(Style::Quiet, false, self.series.clock.clone());
         let cut_short = || async {
-            let _ = tokio::time::timeout_at(self.clock.instant_of(deadline), self.stop.requested()).await;
+            let _ = tokio::time::timeout_at(self.series.clock.instant_of(deadline), self.series.stop.requested()).await;
         };
         tokio::select! {
             () = cut_short() => return Ok(None),
             reset = self.reset_state() => reset?,
         }
-        let mut run = std::pin::pin!(async {
-            let mut ended = match on_existing {
-                Some((cluster, id)) => Box::pin(run_on_existing(cluster, id, &options, &screen, self.clock, &stop)).await?,
-                None => Box::pin(run_at(&options, &screen, self.clock, &stop)).await?,
-            };
-            Ok::<_, RunError>((ended.left_behind.take(), ended))
-        });
-        let (left_behind, ended) = tokio::select! {
+        let mut run = std::pin::pin!(self.series.track(async {
+            match on_existing {
+                Some((cluster, id)) => Box::pin(run_on_existing(cluster, id, &options, &screen, &self.series.clock, &stop)).await,
+                None => Box::pin(run_at(&options, &screen, &self.series.clock, &stop)).await,
+            }
+        }));
+        let ended = tokio::select! {
             ended = &mut run => ended?,
             () = cut_short() => {
                 stop.abort(EndCause::Error, "the hunt has ended".to_owned());
-                let left_behind = run.await.ok().and_then(|(left_behind, _)| left_behind);
+                // Its result proves nothing.
+                let _ = run.await;
                 let _ = std::fs::remove_dir_all(&folder);
-                return left_behind.map_or(Ok(None), |error| Err(RunError::from(error).into()));
+                return Ok(None);
             }
         };
-        if let Some(error) = left_behind {
-            return Err(RunError::from(error).into());
-        }
         // A process that printed nothing has an empty file, and one that did not start has none.
         let log = String::from_utf8_lossy(&std::fs::read(folder.join("apps/app-0.log")).unwrap_or_default()).into_owned();
         let fed = Vec::from_iter(self.base.plan.producers.iter().flat_map(|group| &group.topics).map(TopicName::as_str));
@@ -189,18 +157,20 @@ impl Hunt<'_> {
         }
         tokio::select! {
             () = cut_short() => {}
-            cleaned = self.clean_up(cluster, trial, &namespace) => cleaned?,
+            cleaned = self.clean_up(trial, &namespace) => cleaned?,
         }
         Ok(Some(outcome))
     }
 
-    async fn clean_up(&self, cluster: TrialCluster<'_>, trial: &Trial, namespace: &str) -> anyhow::Result<()> {
-        let TrialCluster::Own(cluster) = cluster else { return Ok(()) };
+    async fn clean_up(&self, trial: &Trial, namespace: &str) -> anyhow::Result<()> {
+        let Some(cluster) = self.series.cluster() else { return Ok(()) };
         if trial.kills_broker() {
-            cluster.reset(&self.base.plan.cluster, &up_options(&self.screen.of_a_part(), self.clock)).await.map_err(RunError::from)?;
+            cluster
+                .reset(&self.base.plan.cluster, &up_options(&self.series.screen.of_a_part(), &self.series.clock))
+                .await
+                .map_err(RunError::from)?;
         }
-        let admin = Admin::new(cluster::bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-admin"), self.clock.clone());
-        Ok(topics::delete_all(&admin, cluster.nodes(), namespace).await?)
+        Ok(self.series.delete_topics(namespace).await?)
     }
 
     async fn reset_state(&self) -> anyhow::Result<()> {

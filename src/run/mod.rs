@@ -10,9 +10,9 @@
 //!            |-> intake (a thread): files, analysis, screen (narrate)
 //!            \-> metrics (a thread): serves the Prometheus page that intake sets
 //! cli -> existing -> conductor                          with a prefix, on an existing cluster
-//! cli -> compare -> conductor, once per run             variants of one plan, in sequence
-//! cli -> bench -> conductor, once per load              overlapping runs of one plan (handover)
-//! cli -> hunt -> conductor, once per trial              generated plans that share one cluster
+//! cli -> compare, suite, capacity -> series -> conductor one run after another
+//! cli -> bench -> series -> conductor                   overlapping runs of one plan (handover)
+//! cli -> hunt -> series -> conductor                    generated plans that share one cluster
 //! ```
 //!
 //! Steps are executed in `fault`, records are produced in `engine`, and events are interpreted in `analyze`.
@@ -22,6 +22,7 @@ mod bench;
 mod broker_config;
 mod brokers;
 mod capabilities;
+mod capacity;
 pub mod compare;
 mod conductor;
 mod contents;
@@ -45,9 +46,11 @@ mod phases;
 mod registry;
 mod requests;
 mod scope;
+mod series;
 mod started;
 mod steps;
 mod stop;
+mod suite;
 mod supervisor;
 #[cfg(test)]
 mod tests;
@@ -56,6 +59,7 @@ mod workers;
 
 pub use crate::compat::run::{Request, remarks, run};
 pub(crate) use bench::BenchRunner;
+pub(crate) use capacity::find_capacity;
 pub use conductor::Ended;
 pub(crate) use conductor::results_folder;
 pub(crate) use contents::{Sample, Samples, is_template_file, samples, validate_records};
@@ -66,6 +70,8 @@ pub(crate) use existing::{Existing, check as check_cluster, run_at};
 pub(crate) use hunt::Hunt;
 pub use intake::RunResults as Taken;
 pub(crate) use load_test::MetricsEndpoints;
-pub(crate) use options::{Permissions, RunOptions, Site};
+pub(crate) use options::{Permissions, Prepared, RunOptions, Site};
+pub(crate) use series::Series;
 pub(crate) use started::warnings;
 pub use stop::{Stop, StopCause};
+pub(crate) use suite::run_suite;

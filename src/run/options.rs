@@ -53,6 +53,19 @@ impl<'a> RunOptions<'a> {
     }
 }
 
+/// A plan, with the cluster and the permissions that the command line gives it.
+pub(crate) struct Prepared {
+    pub(crate) checked: Parsed,
+    pub(crate) existing: Option<Existing>,
+    pub(crate) permissions: Permissions,
+}
+
+impl Prepared {
+    pub(crate) fn options<'a>(&'a self, workers: Option<&'a Workers>, out: Option<PathBuf>) -> RunOptions<'a> {
+        RunOptions::new(&self.checked, Site { existing: self.existing.as_ref(), workers }, self.permissions, out)
+    }
+}
+
 /// Where a run happens. By default, this process starts a cluster and runs all clients.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Site<'a> {

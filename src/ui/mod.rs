@@ -10,6 +10,7 @@ mod plain;
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
+use std::io::Write;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -47,6 +48,9 @@ trait Draw: Debug + Send {
     fn phase(&mut self, name: &'static str, length: Option<Duration>);
     /// Prints a permanent line.
     fn note(&mut self, tone: Tone, text: &str);
+    fn error(&mut self, text: &str) {
+        self.note(Tone::Bad, text);
+    }
     fn groups(&mut self, groups: &[LiveGroup]);
     /// Removes everything except the permanent lines.
     fn clear(&mut self);
@@ -105,6 +109,11 @@ impl Screen {
         }
     }
 
+    /// Prints an error that cannot be returned, also in the quiet style.
+    pub(crate) fn error(&self, text: &str) {
+        self.draw().error(text);
+    }
+
     /// Updates the groups' live metrics.
     pub fn groups(&self, groups: &[LiveGroup]) {
         if self.shows_progress() {
@@ -151,12 +160,16 @@ impl Draw for NullDraw {
     fn stage(&mut self, _: &str) {}
     fn phase(&mut self, _: &'static str, _: Option<Duration>) {}
     fn note(&mut self, _: Tone, _: &str) {}
+    fn error(&mut self, text: &str) {
+        // There is no other place to report it.
+        let _ = writeln!(std::io::stderr(), "error: {text}");
+    }
     fn groups(&mut self, _: &[LiveGroup]) {}
     fn clear(&mut self) {}
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
 
     #[derive(Clone, Debug, Default)]
@@ -172,17 +185,24 @@ mod tests {
         fn note(&mut self, _: Tone, text: &str) {
             self.0.lock().unwrap().push(format!("note {text}"));
         }
+        fn error(&mut self, text: &str) {
+            self.0.lock().unwrap().push(format!("error {text}"));
+        }
         fn groups(&mut self, _: &[LiveGroup]) {
             self.0.lock().unwrap().push("groups".to_owned());
         }
         fn clear(&mut self) {}
     }
 
+    pub(crate) fn recorded(style: Style) -> (Screen, Arc<Mutex<Vec<String>>>) {
+        let recorder = Recorder::default();
+        let lines = Arc::clone(&recorder.0);
+        (Screen { drawn: Arc::new(Mutex::new(Box::new(recorder))), style, is_part: false, shown_warnings: Arc::default() }, lines)
+    }
+
     /// The output of two parts and their parent screen in this style.
     fn drawn(style: Style) -> Vec<String> {
-        let recorder = Recorder::default();
-        let parent =
-            Screen { drawn: Arc::new(Mutex::new(Box::new(recorder.clone()))), style, is_part: false, shown_warnings: Arc::default() };
+        let (parent, lines) = recorded(style);
         for part in [parent.of_a_part(), parent.of_a_part()] {
             part.stage("creating topics");
             part.phase("steady", None);
@@ -192,7 +212,7 @@ mod tests {
             part.note(Tone::Bad, "failed");
             parent.note(Tone::Plain, "a run is over");
         }
-        recorder.0.lock().unwrap().clone()
+        lines.lock().unwrap().clone()
     }
 
     #[test]

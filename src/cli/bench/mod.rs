@@ -26,7 +26,7 @@ use crate::plan::bench::record_limit;
 use crate::report::bench as report;
 use crate::report::text::style::Style;
 use crate::run::compare::RUNS;
-use crate::run::{BenchRunner, DryRun, Existing, MetricsEndpoints, Permissions, Site, Stop, results_folder};
+use crate::run::{BenchRunner, DryRun, Existing, MetricsEndpoints, Permissions, Series, Site, results_folder};
 use crate::ui::colour::Tone;
 
 const PLAN: &str = "plan.toml";
@@ -132,8 +132,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         write!(Output::stdout(), "{printed}")?;
         return found.rejection.map_or(Ok(Exit::Success), |error| Err(error.into()));
     }
-    let stop = Stop::default();
-    stop.listen_to_signals()?;
+    let series = Series::with_signals(screen, &clock)?;
     let folder = results_folder(arguments.out.as_deref(), &workload.name, &clock)?.path().to_owned();
     plans.path = folder.join(PLAN).display().to_string();
     std::fs::write(folder.join(PLAN), plans.text()?).with_context(|| format!("cannot write {}", plans.path))?;
@@ -166,24 +165,13 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         Ok(report.write(&folder)?)
     };
     let plan = |variation: &Variation, namespace: Option<&str>| plans.parsed(variation, namespace);
-    let runner = BenchRunner {
-        plan: &plan,
-        save: &save,
-        site,
-        permissions,
-        metrics: &metrics,
-        folder: &folder,
-        screen: &screen,
-        clock: &clock,
-        stop: &stop,
-    };
+    let runner = BenchRunner { plan: &plan, save: &save, site, permissions, metrics: &metrics, folder: &folder, series: &series };
     let outcome = runner.run(&mut bench).await;
-    screen.clear();
     // `remove_dir` removes only an empty directory.
     let _ = std::fs::remove_dir(folder.join(RUNS));
     write!(Output::stdout(), "{}", output.borrow())?;
     outcome?;
-    Ok(if stop.cause().is_some_and(|cause| cause.signal().is_some()) { Exit::Interrupted } else { exit_of(&bench) })
+    Ok(if series.is_interrupted() { Exit::Interrupted } else { exit_of(&bench) })
 }
 
 async fn metrics_endpoints(arguments: &[String], existing: Option<&Existing>) -> anyhow::Result<MetricsEndpoints> {

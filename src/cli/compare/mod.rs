@@ -27,7 +27,7 @@ use crate::clock::Clock;
 use crate::plan::vary::{self, Change, Variant};
 use crate::plan::{self, PlanError, config_files};
 use crate::run::compare::{self, CellOfFolders, CompareError, ComparisonRunner, Manifest, Opened, State};
-use crate::run::{Existing, Permissions, Site, Stop};
+use crate::run::{Existing, Permissions, Series, Site};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 use crate::worker::Workers;
@@ -253,8 +253,7 @@ async fn execute(
 ) -> anyhow::Result<Finished> {
     let stderr = std::io::stderr();
     let screen = globals.screen(arguments.quiet, clock);
-    let stop = Stop::default();
-    stop.listen_to_signals()?;
+    let series = Series::with_signals(screen.clone(), clock)?;
     announce(&opened, arguments.again, &screen)?;
     if !opened.is_resumed {
         dry_run::warnings(variants).iter().for_each(|warning| screen.note(Tone::Warning, warning));
@@ -262,17 +261,7 @@ async fn execute(
     let Opened { path, manifest, .. } = &opened;
     let workers = arguments.workers()?;
     let site = Site { existing: existing.as_ref(), workers: workers.as_ref() };
-    let runs = ComparisonRunner {
-        folder: path,
-        manifest,
-        variants,
-        repeat_unusable: arguments.again,
-        site,
-        permissions,
-        screen: &screen,
-        clock,
-        stop: &stop,
-    };
+    let runs = ComparisonRunner { folder: path, manifest, variants, repeat_unusable: arguments.again, site, permissions, series: &series };
     if let Err(error) = runs.execute().await {
         // The error message says whether any results remain.
         let _ = opened.remove_if_empty();
@@ -286,7 +275,7 @@ async fn execute(
     } else {
         Exit::Unknown
     };
-    if stop.cause().is_none() {
+    if series.stop.cause().is_none() {
         if let Some(text) = advice(&opened.path, &opened.manifest)? {
             writeln!(std::io::stderr(), "{}", globals.painter_for(&stderr).paint(Tone::Warning, &text))?;
         }
@@ -298,7 +287,7 @@ async fn execute(
     // Ignore write errors: the exit code also reports the stop.
     let _ = writeln!(std::io::stderr(), "{}", globals.painter_for(&stderr).paint(Tone::Warning, &text));
     // Without a signal, an `[[abort-if]]` has stopped it.
-    Ok((if stop.cause().is_some_and(|cause| cause.signal().is_some()) { Exit::Interrupted } else { Exit::Failed }, None))
+    Ok((if series.is_interrupted() { Exit::Interrupted } else { Exit::Failed }, None))
 }
 
 /// Prints the comparison's directory and, when resuming, its progress.

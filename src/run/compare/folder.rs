@@ -6,9 +6,10 @@ use std::time::SystemTime;
 
 use super::CompareError;
 use super::lock::Lock;
-use super::manifest::{LOGS, MANIFEST, Manifest, RUNS};
+use super::manifest::{MANIFEST, Manifest, RUNS};
 use super::state::{State, states};
 use crate::record::folder::RunFolder;
+use crate::run::logs::LOGS;
 
 /// A comparison's directory, locked until this value is dropped.
 #[derive(Debug)]

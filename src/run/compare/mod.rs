@@ -1,7 +1,7 @@
 //! Runs a comparison: several variants of one plan, each repeated, in an order that spreads machine drift evenly over them.
 //!
 //! ```text
-//! plan::vary (variants) -> manifest (order) -> folder (new or resumed) -> series -> run_at, once per run
+//! plan::vary (variants) -> manifest (order) -> folder (new or resumed) -> runner -> series, once per run
 //!                                                                            \-> state: finished and unusable runs
 //! folders of runs -> load -> analyze::compare::runs
 //! ```
@@ -20,9 +20,9 @@ mod manifest;
 mod metrics;
 mod order;
 mod pace;
+mod runner;
 mod schedules;
 mod seconds;
-mod series;
 mod state;
 
 pub use crate::compat::run::{Design, Series, load_of};
@@ -34,6 +34,6 @@ pub(crate) use load_tests::load_tests;
 pub use manifest::{CellEntry, MANIFEST, Manifest, RUNS, RunEntry};
 pub use order::Role;
 pub use pace::{Pace, words as time_words};
+pub(crate) use runner::ComparisonRunner;
 pub(crate) use schedules::schedules;
-pub(crate) use series::ComparisonRunner;
 pub use state::{State, count_set_aside, states};

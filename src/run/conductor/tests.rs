@@ -7,7 +7,10 @@ use crate::fault::fake::FakeCluster;
 use crate::model::ClusterConfig;
 use crate::ui::Style;
 
-struct FakeRuntime<'a>(Arc<FakeCluster>, &'a (dyn Fn() + Sync));
+pub(crate) const PLAN: &str = "name = 'p'\nabout = 'x'\n[cluster]\nnodes = 1\n[[topic]]\nname = 't'\npartitions = 1\nreplication = 1\n\
+                               [[producers]]\nname = 'g'\ntopics = ['t']\nrate = '1/s'\n";
+
+pub(crate) struct FakeRuntime<'a>(pub(crate) Arc<FakeCluster>, pub(crate) &'a (dyn Fn() + Sync));
 
 fn record<T: Send + 'static>(cluster: &FakeCluster, call: &str, value: T) -> Operation<'static, T> {
     cluster.calls.lock().unwrap().push(call.to_owned());
@@ -50,14 +53,15 @@ impl Deployment for FakeCluster {
         record(self, "logs", SavedLogs::default())
     }
     fn teardown(&self) -> Operation<'_, ()> {
-        record(self, "teardown", ())
+        Box::pin(async {
+            record(self, "teardown", ()).await?;
+            self.teardown_error.map_or(Ok(()), |reason| Err(ClusterError::unusable(reason.to_owned())))
+        })
     }
 }
 
 #[tokio::test]
 async fn a_run_starts_only_what_is_supported_and_tears_down_only_what_it_started() {
-    const PLAN: &str = "name = 'p'\nabout = 'x'\n[cluster]\nnodes = 1\n[[topic]]\nname = 't'\npartitions = 1\nreplication = 1\n\
-                        [[producers]]\nname = 'g'\ntopics = ['t']\nrate = '1/s'\n";
     const PAUSE: &str = "[[step]]\nat = '0s'\npause = { broker = 1 }";
     let (signal, panic) = (|| StopCause::Signal("SIGINT"), || StopCause::Panic("a bug".into()));
     // The cluster has no brokers, so a run that is not stopped fails to create its topics.

@@ -21,8 +21,6 @@ use crate::record::format::{FORMAT, Versioned, unversioned};
 pub const MANIFEST: &str = "comparison.json";
 /// The folder of the runs, in the comparison's folder.
 pub const RUNS: &str = "runs";
-/// The folder of the logs of a shared cluster that did not start, in the comparison's folder.
-pub(super) const LOGS: &str = "logs";
 /// Maximum length of the variant's name within a directory name.
 const SLUG_CHARACTERS_MAX: usize = 40;
 
