@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use super::plan_args::PlanArgs;
-use super::{Exit, Globals, Output, UsageError};
+use super::{Exit, Globals, Output, UsageError, count};
 use crate::analyze::capacity::{Axis, Outcome, Search};
 use crate::clock::Clock;
 use crate::plan::Scenario;
@@ -43,10 +43,10 @@ pub(super) struct Arguments {
     #[arg(long = "group", value_name = "NAME")]
     groups: Vec<String>,
     /// The first load [default: the plan's]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = count::between(1, u64::MAX))]
     from: Option<u64>,
     /// The highest load [default: 1,024 times the first]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = count::between(1, u64::MAX))]
     to: Option<u64>,
     /// Stop when the limit is known to this many percent
     #[arg(long, value_name = "PERCENT", default_value = "15", value_parser = clap::value_parser!(u64).range(1..=100))]

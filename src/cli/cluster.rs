@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use super::Exit;
+use super::{Exit, count};
 use crate::clock::Clock;
 use crate::cluster::daemon::Daemon;
 use crate::cluster::inventory::{self, Container, RunObjects};
@@ -70,13 +70,13 @@ struct UpArgs {
     #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
     kafka: Option<String>,
     /// Number of combined broker and controller nodes [default: 3]
-    #[arg(long, value_name = "N", conflicts_with_all = ["plan", "brokers", "controllers"])]
+    #[arg(long, value_name = "N", conflicts_with_all = ["plan", "brokers", "controllers"], value_parser = count::between(0, u16::MAX))]
     nodes: Option<u16>,
     /// Number of dedicated brokers
-    #[arg(long, value_name = "N", conflicts_with = "plan", requires = "controllers")]
+    #[arg(long, value_name = "N", conflicts_with = "plan", requires = "controllers", value_parser = count::between(0, u16::MAX))]
     brokers: Option<u16>,
     /// Number of dedicated controllers
-    #[arg(long, value_name = "N", conflicts_with = "plan", requires = "brokers")]
+    #[arg(long, value_name = "N", conflicts_with = "plan", requires = "brokers", value_parser = count::between(0, u16::MAX))]
     controllers: Option<u16>,
     /// Container network mode
     #[arg(long, value_enum, default_value = "bridge", conflicts_with = "plan")]

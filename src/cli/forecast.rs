@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-use super::{Exit, UsageError};
+use super::{Exit, UsageError, count};
 use crate::analyze::forecast::{Measurement, Projection};
 use crate::model::units;
 use crate::report::forecast as report;
@@ -25,7 +25,7 @@ pub(super) struct Arguments {
     #[arg(value_name = "DIR", required = true)]
     folders: Vec<PathBuf>,
     /// The size of the fleet
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", value_parser = count::between(1, u32::MAX))]
     clients: u32,
     /// The fleet's metadata.max.age.ms, such as 5m or 300000 [default: that of the runs]
     #[arg(long, value_name = "DURATION", value_parser = max_age)]

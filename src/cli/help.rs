@@ -41,7 +41,7 @@ const USUAL: [(&str, &str); 7] = [
 const SHORT_EXAMPLES: usize = 2;
 const MORE: &str = "--help shows all options and examples.";
 
-fn name_of(option: &Arg) -> Option<String> {
+pub(super) fn name_of(option: &Arg) -> Option<String> {
     option.get_long().map(str::to_owned).or_else(|| option.get_short().map(String::from))
 }
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::command::CommandArgs;
 use super::existing::ObservedArgs;
 use super::flows::FlowArgs;
-use super::{Exit, Globals, Output, UsageError, junit};
+use super::{Exit, Globals, Output, UsageError, count, junit};
 use crate::clock::Clock;
 use crate::cluster::proxy::check_dns_faults;
 use crate::hunt::{Search, Settings, Summary, Trial};
@@ -27,7 +27,7 @@ const NAME: &str = "hunt";
 const NAMESPACE: &str = "app-";
 const STATE: &str = "state.json";
 const STATE_FORMAT: u32 = 1;
-const PARALLEL_MAX: i64 = 32;
+const PARALLEL_MAX: u8 = 32;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -58,7 +58,7 @@ pub(super) struct Arguments {
     #[arg(long)]
     require_complete: bool,
     /// Run this many trials at once, if the application keeps no state outside Kafka
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=PARALLEL_MAX))]
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = count::between(1, PARALLEL_MAX))]
     parallel: u8,
     /// A shell command that resets the application's outside state before each trial
     #[arg(long, value_name = "COMMAND")]

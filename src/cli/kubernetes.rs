@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::UsageError;
+use super::{UsageError, count};
 use crate::cluster::kubernetes::KubeTarget;
 use crate::model::{check_kubernetes_name, units};
 use crate::worker::{JobSettings, Toleration, Workers};
 
-const WORKERS_MAX: i64 = 1_000;
+const WORKERS_MAX: u32 = 1_000;
 
 /// The image that was published with this binary. The release workflow sets it through `make dist`.
 const RELEASED_WORKER_IMAGE: Option<&str> = option_env!("CHAOS_DEFAULT_WORKER_IMAGE");
@@ -41,7 +41,7 @@ enum WorkerLocation {
 #[derive(Debug, clap::Args)]
 pub(super) struct WorkerArgs {
     /// Divide the producers, requesters and group members among N worker processes
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=WORKERS_MAX))]
+    #[arg(long, value_name = "N", value_parser = count::between(1, WORKERS_MAX))]
     workers: Option<u32>,
     /// Where the workers run [default: local]
     #[arg(long, value_name = "PLACE", value_enum, requires = "workers")]

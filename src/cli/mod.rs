@@ -11,6 +11,7 @@ mod command;
 mod command_config;
 mod compare;
 mod completions;
+mod count;
 mod doctor;
 mod existing;
 mod exit;
@@ -30,6 +31,7 @@ mod plan_args;
 mod report;
 mod run;
 mod setup;
+mod suggest;
 mod suite;
 mod trace;
 mod view;
@@ -75,9 +77,7 @@ pub fn main() -> ExitCode {
     {
         return worker(&location.to_string_lossy());
     }
-    // clap prints its own errors (exit code 2) and help (exit code 0).
-    let arguments =
-        Arguments::from_arg_matches(&command_line().get_matches()).unwrap_or_else(|error| error.format(&mut command_line()).exit());
+    let arguments = parse_arguments();
     let globals = arguments.globals;
     globals.start_tracing();
     open_files::raise();
@@ -91,6 +91,15 @@ pub fn main() -> ExitCode {
         }
     };
     exit.into()
+}
+
+fn parse_arguments() -> Arguments {
+    // clap prints its own errors (exit code 2) and help (exit code 0).
+    let mut program = command_line();
+    let matches = program
+        .try_get_matches_from_mut(std::env::args_os())
+        .unwrap_or_else(|error| suggest::improve(error, &program, &Vec::from_iter(std::env::args_os().skip(1))).exit());
+    Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut program).exit())
 }
 
 fn command_line() -> clap::Command {

@@ -11,7 +11,7 @@ use super::command::CommandArgs;
 use super::existing::ExistingArgs;
 use super::flows::FlowArgs;
 use super::gate::{Baseline, GateArgs};
-use super::{Exit, Globals, Output, UsageError, junit};
+use super::{Exit, Globals, Output, UsageError, count, junit};
 use crate::clock::Clock;
 use crate::model::secret::mask_plan;
 use crate::plan::PlanError;
@@ -64,7 +64,7 @@ pub(super) struct Arguments {
     #[arg(long, conflicts_with = "bootstrap")]
     auto_create_topics: bool,
     /// Number of runs
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=i64::from(RUNS_MAX)))]
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = count::between(1, RUNS_MAX))]
     repeat: u32,
     /// Kafka version
     #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]

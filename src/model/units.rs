@@ -105,6 +105,17 @@ pub fn rate(text: &str) -> Result<Rate, UnitError> {
     if per_second > 0.0 && per_second <= RATE_MAX { Ok(Rate::PerSecond(per_second)) } else { Err(UnitError::RateOutOfRange) }
 }
 
+/// Reads `"500"`, `"50k"`, `"1.5M"`. `None` unless it is a whole number.
+pub(crate) fn count(text: &str) -> Option<u64> {
+    let scaled = |suffixes: &[char], zeros: usize| Some((text.strip_suffix(suffixes)?, zeros));
+    let (number, zeros) = scaled(&['k', 'K'], 3).or_else(|| scaled(&['M'], 6)).unwrap_or((text, 0));
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    if !whole.ends_with(|last: char| last.is_ascii_digit()) || fraction.len() > zeros {
+        return None;
+    }
+    format!("{whole}{fraction:0<zeros$}").parse().ok()
+}
+
 /// Reads `"100 B"`, `"16 KiB"`, `"1MB"` into bytes.
 ///
 /// # Errors

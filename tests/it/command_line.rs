@@ -219,3 +219,46 @@ recovery = "5s"
 at = "0s"
 kill = { broker = 9 }
 "#;
+
+#[test]
+fn a_missing_separator_and_the_options_of_other_tools_get_the_right_suggestion() {
+    for (line, tip) in [
+        ("hunt python app.py", Some("-- python ...")),
+        ("-v suite --repeat 2 java -jar app.jar", Some("-- java ...")),
+        ("run broker-kill ./app", Some("-- ./app ...")),
+        ("bench --bootstrap-server localhost:1", Some("use --bootstrap HOST:PORT")),
+        ("bench --brokers=localhost:1", Some("use --bootstrap HOST:PORT")),
+        ("run broker-kill -b localhost:1", Some("use --bootstrap HOST:PORT")),
+        ("bench --record-size 100", Some("use --size SIZE")),
+        ("bench --replication 3", Some("use --set 'topic.*.replication=3'")),
+        ("bench --sise 100", Some("'--size'")),
+        ("suite --replication 3", None),
+        ("bench python", None),
+    ] {
+        let output = chaos(&Vec::from_iter(line.split(' '))).output().unwrap();
+        let printed = text(&output);
+        let tips = Vec::from_iter(printed.lines().filter(|line| line.contains("tip:")));
+        assert_eq!((output.status.code(), tips.len()), (Some(2), tip.iter().count()), "{printed}");
+        assert!(tip.is_none_or(|tip| tips[0].ends_with(tip)), "{printed}");
+    }
+}
+
+#[test]
+fn every_suggested_assignment_is_valid() {
+    for option in ["--record-size", "--replication", "--partitions", "--throughput", "-X", "--acks"] {
+        let error = text(&chaos(&["run", "broker-kill", option, "1"]).output().unwrap());
+        let assignment = error.split("use --set '").nth(1).and_then(|rest| rest.split('\'').next()).expect(&error);
+        let output = chaos(&["run", "broker-kill", "--dry-run", "--set", assignment]).output().unwrap();
+        assert!(output.status.success(), "{}", text(&output));
+    }
+}
+
+#[test]
+fn a_count_with_a_suffix_gives_the_same_plan() {
+    let plan = |records, partitions| {
+        let output = chaos(&["bench", "--dry-run", "--records", records, "--set", partitions]).output().unwrap();
+        assert!(output.status.success(), "{}", text(&output));
+        output.stdout
+    };
+    assert_eq!(plan("1M", "topic.*.partitions=0.2k"), plan("1000000", "topic.*.partitions=200"));
+}

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 
 use crate::bounded::{self, Failure, Task};
-use crate::cli::UsageError;
+use crate::cli::{UsageError, count};
 use crate::model::{EngineKind, units};
 use crate::plan::bench::{TotalRate, Workload};
 use crate::plan::{omb, read_text};
@@ -27,22 +27,22 @@ pub(super) struct WorkloadArgs {
     #[arg(long = "for", alias = "duration", value_parser = duration)]
     duration: Option<Duration>,
     /// Send this many records, without a warm-up
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=i64::MAX as u64))]
+    #[arg(long, value_name = "N", value_parser = count::between(1, i64::MAX.unsigned_abs()))]
     records: Option<u64>,
     /// Let a backlog of this size build up, such as 10GiB, and measure its drain
     #[arg(long, value_name = "SIZE", value_parser = size)]
     backlog: Option<u64>,
     /// The partitions of each topic [default: 2 for each broker]
-    #[arg(long, value_name = "N", conflicts_with = "topic")]
+    #[arg(long, value_name = "N", conflicts_with = "topic", value_parser = count::between(0, u32::MAX))]
     partitions: Option<u32>,
     /// The producers of each topic; 0 only reads --topic [default: 1]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = count::between(0, u32::MAX))]
     producers: Option<u32>,
     /// The consumers that divide a topic's partitions; 0 only writes [default: 1]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = count::between(0, u32::MAX))]
     consumers: Option<u32>,
     /// The independent sets of those consumers, each of which reads every record [default: 1]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = count::between(0, u32::MAX))]
     groups: Option<u32>,
     /// The client library; `java` also reads with the Java consumer
     #[arg(long, default_value = "native", value_parser = ["native", "librdkafka", "java"])]

@@ -20,7 +20,7 @@ use super::existing::ExistingArgs;
 use super::gate::{Baseline, GateArgs};
 use super::kubernetes::WorkerArgs;
 use super::plan_args::with_assignments;
-use super::{Exit, Globals, Output, UsageError};
+use super::{Exit, Globals, Output, UsageError, count};
 use crate::analyze::compare::gate::GateSubject;
 use crate::analyze::compare::runs::VariantRuns;
 use crate::clock::Clock;
@@ -56,7 +56,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
     /// Runs per variant, excluding control runs [default: 6]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=REPEATS_MAX))]
+    #[arg(long, value_name = "N", value_parser = count::between(1, REPEATS_MAX))]
     repeat: Option<u32>,
     /// Seed for the run order [default: the plan's seed]
     #[arg(long, value_name = "N")]
@@ -108,7 +108,7 @@ impl Arguments {
 
 /// Default runs per variant.
 const REPEATS: u32 = 6;
-const REPEATS_MAX: i64 = 1_000;
+const REPEATS_MAX: u32 = 1_000;
 
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let first_variant_folder = || arguments.cells.first().and_then(|variant| variant.folders.first());

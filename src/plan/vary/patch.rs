@@ -6,7 +6,7 @@ use super::path::{KeyPath, PathSegment};
 use super::value::KeyValue;
 use crate::grammar::problem::nearest;
 use crate::grammar::{Kind, Table};
-use crate::model::EngineKind;
+use crate::model::{EngineKind, units};
 use crate::plan::sections::PLAN;
 use crate::properties::Scope;
 
@@ -72,6 +72,12 @@ fn set_in(
         Kind::Table(inner) if !rest.is_empty() || !value.is_table() => set_in(inner, nested_table(table, key.name)?, rest, value, aliases),
         Kind::Tables(inner) if !rest.is_empty() || !value.plain().is_array() => {
             set_in_list(inner, key.name, table.get_mut(key.name), rest, value, aliases)
+        }
+        Kind::Integer { .. } if rest.is_empty() => {
+            let plain = value.plain();
+            let count = plain.as_str().and_then(units::count).and_then(|count| i64::try_from(count).ok());
+            put(table, key.name, count.map_or(plain, Value::from));
+            Ok(())
         }
         _ if rest.is_empty() => {
             put(table, key.name, if matches!(key.kind, Kind::Text { .. }) { value.string() } else { value.plain() });
