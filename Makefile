@@ -9,8 +9,6 @@ PLAN ?= plans/rolling-restart.toml
 CARGO_TEST_FLAGS ?=
 # Selects live tests by name, e.g. make test-live ONLY=security.
 ONLY ?=
-# The release that "make bench" compares with.
-RELEASED := d360d67
 # The browser that the tests of report.html drive: 1 finds one, 0 leaves them out, else the program.
 CHAOS_TEST_BROWSER ?= 1
 # Where "make bench" writes, and what its paired runs and its many producers get beside their defaults, e.g. --rounds 1.
@@ -172,12 +170,10 @@ bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka 
 	scripts/setup examples
 	examples/build franz-go-bench
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
-	mkdir -p $(TARGET)/released && git archive $(RELEASED) | tar -x -C $(TARGET)/released
-	cargo build --release --locked --bin chaos --manifest-path $(TARGET)/released/Cargo.toml --target-dir $(TARGET)/released/target
 	$(BENCH) about --command 'make bench' --out $(BENCH_OUT)
 	$(BENCH) paired --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_PAIRED_FLAGS)
 	$(BENCH) sink --kafka $(KAFKA) --out $(BENCH_OUT)
-	$(BENCH) many --kafka $(KAFKA) --out $(BENCH_OUT) --released $(TARGET)/released/target/release/chaos $(BENCH_MANY_FLAGS)
+	$(BENCH) many --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_MANY_FLAGS)
 	$(BENCH) scale --kafka $(KAFKA) --out $(BENCH_OUT)
 	rm -rf $(TARGET)/criterion
 	cargo bench $(LOCKED) --all-features --bench snapshot_swap -- --out $(abspath $(BENCH_OUT))
@@ -222,7 +218,7 @@ scorecard: setup build ## run "chaos suite" three times on the example clients; 
 	rm -rf $(TARGET)/scorecard
 # Exit code 1 is a result: a client has failed.
 	$(CHAOS) suite --apps examples/apps.toml --faults cluster --allow-exec --kafka $(KAFKA) --repeat 3 --out $(TARGET)/scorecard || [ $$? = 1 ]
-	cp $(TARGET)/scorecard/scorecard.md results/clients/README.md
+	{ cat examples/scorecard-introduction.md; sed 1d $(TARGET)/scorecard/scorecard.md; } >results/clients/README.md
 	cp $(TARGET)/scorecard/scorecard.json results/clients/
 
 .PHONY: conformance

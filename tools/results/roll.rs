@@ -53,7 +53,6 @@ struct Wait {
 /// The parts of `compare.json` that are used.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Comparison {
-    pub(crate) summary: Vec<String>,
     pub(crate) figures: Vec<ComparedMetric>,
 }
 

@@ -2,17 +2,12 @@
 
 use std::path::Path;
 
-use crate::about::Environment;
 use crate::many::{FILE, Row};
-use crate::page::targets::{Limit, Target};
 use crate::page::{Section, rows, table, three_digits};
 
-const PRODUCERS: u32 = 4_000;
-/// The number of threads allowed in addition to one per core.
-const EXTRA_THREADS: f64 = 4.0;
 const KIB: f64 = 1_024.0;
 
-pub(super) fn section(folder: &Path, about: &Environment) -> anyhow::Result<Section> {
+pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     let measured = rows::<Row>(folder, FILE)?.unwrap_or_default();
     let mut text = String::from("## Many producers in one process, one record per second each\n\n");
     if measured.is_empty() {
@@ -35,21 +30,7 @@ pub(super) fn section(folder: &Path, about: &Environment) -> anyhow::Result<Sect
              (of the same engine if measured, otherwise native).\n\n",
         );
     }
-    let of_native =
-        |metric: fn(&Row) -> Option<f64>| measured.iter().find(|row| row.engine == "native" && row.producers == PRODUCERS).and_then(metric);
-    let target = |what: &str, limit, unit, measured| Target {
-        what: format!("4,000 producers: {what}"),
-        limit: Limit::AtMost(limit),
-        unit,
-        measured,
-    };
-    let targets = vec![
-        target("memory each", 60.0, " KiB", of_native(|row| row.memory_bytes_per_producer.map(|bytes| bytes / KIB))),
-        target("threads", about.cores as f64 + EXTRA_THREADS, "", of_native(|row| row.threads_max.map(|threads| threads as f64))),
-        target("p99 lateness", 20.0, " ms", of_native(|row| row.lateness_p99_us.map(|us| us as f64 / 1e3))),
-        target("CPU relative to release d360d67", 0.6, "x", of_native(|row| Some(row.cpu_percent? / row.released_cpu_percent?))),
-    ];
-    Ok(Section { text, targets })
+    Ok(Section { text, ratios: Vec::new() })
 }
 
 fn cells(row: &Row) -> Vec<String> {

@@ -13,7 +13,7 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
             text.push_str(&table(&["benchmark", "median", "95% confidence interval", "per"], &rows.iter().map(cells).collect::<Vec<_>>()));
         }
     }
-    Ok(Section { text, targets: Vec::new() })
+    Ok(Section { text, ratios: Vec::new() })
 }
 
 fn cells(row: &Row) -> Vec<String> {

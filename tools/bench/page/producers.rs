@@ -6,7 +6,7 @@ use std::path::Path;
 use kafka_chaos::digits::grouped;
 
 use crate::bars;
-use crate::page::targets::{Limit, Target};
+use crate::page::ratios::Ratio;
 use crate::page::{Section, ranged, rows, table, three_digits};
 use crate::paired::{FILE, Row, ratios};
 use crate::stats::Spread;
@@ -30,7 +30,7 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     let mut text = String::from("## Single-producer throughput\n\n");
     if measured.is_empty() {
         text.push_str("Not measured.\n\n");
-        return Ok(Section { text, targets: targets(&measured) });
+        return Ok(Section { text, ratios: main_ratios(&measured) });
     }
     fs::write(folder.join(CHART), chart(&measured))?;
     let records = grouped(measured[0].records);
@@ -46,7 +46,7 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     for setting in Setting::ALL {
         text.push_str(&of_setting(&measured, setting));
     }
-    Ok(Section { text, targets: targets(&measured) })
+    Ok(Section { text, ratios: main_ratios(&measured) })
 }
 
 fn of_setting(measured: &[Row], setting: Setting) -> String {
@@ -94,21 +94,21 @@ fn spread(measured: &[Row], setting: Setting, subject: Subject, metric: Metric) 
     Spread::of(measured.iter().filter(|row| row.setting == setting.name() && row.subject == subject.name()).filter_map(metric))
 }
 
-fn targets(measured: &[Row]) -> Vec<Target> {
+fn main_ratios(measured: &[Row]) -> Vec<Ratio> {
     let ratio = |other, metric: Metric| ratios(measured, Setting::Same, other, metric).map(|spread| spread.median);
-    let target = |what: &str, limit, measured| Target { what: what.to_owned(), limit, unit: "x", measured };
+    let named = |what: &str, measured| Ratio { what: what.to_owned(), measured };
     let to_best = |setting, metric: Metric, worst: fn(f64, f64) -> f64| {
         let medians: Option<Vec<f64>> = PEERS.iter().map(|other| Some(ratios(measured, setting, *other, metric)?.median)).collect();
         medians?.into_iter().reduce(worst)
     };
     vec![
-        target("CPU per record relative to librdkafka", Limit::AtMost(0.33), ratio(Subject::Librdkafka, CPU)),
-        target("CPU per record relative to franz-go", Limit::AtMost(1.0), ratio(Subject::FranzGo, CPU)),
-        target("records/s relative to the fastest peer, 1 MB batches", Limit::AtLeast(1.2), to_best(Setting::Same, RATE, f64::min)),
-        target("records/s relative to the fastest peer, 16 KiB batches", Limit::AtLeast(1.2), to_best(Setting::Small, RATE, f64::min)),
-        target("p99 latency relative to the best peer, at a fixed rate", Limit::AtMost(1.0), to_best(Setting::Paced, P99, f64::max)),
-        target("CPU per record relative to Java", Limit::AtMost(0.1), ratio(Subject::Java, CPU)),
-        target("marginal CPU per record relative to Java", Limit::AtMost(0.1), ratio(Subject::Java, MARGINAL_CPU)),
+        named("CPU per record relative to librdkafka", ratio(Subject::Librdkafka, CPU)),
+        named("CPU per record relative to franz-go", ratio(Subject::FranzGo, CPU)),
+        named("records/s relative to the fastest peer, 1 MB batches", to_best(Setting::Same, RATE, f64::min)),
+        named("records/s relative to the fastest peer, 16 KiB batches", to_best(Setting::Small, RATE, f64::min)),
+        named("p99 latency relative to the best peer, at a fixed rate", to_best(Setting::Paced, P99, f64::max)),
+        named("CPU per record relative to Java", ratio(Subject::Java, CPU)),
+        named("marginal CPU per record relative to Java", ratio(Subject::Java, MARGINAL_CPU)),
     ]
 }
 

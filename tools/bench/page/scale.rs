@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::page::targets::{Limit, Target};
+use crate::page::ratios::Ratio;
 use crate::page::{Section, rows, table, three_digits};
 use crate::scale::{Case, FILE, Row};
 
@@ -30,28 +30,20 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
         [&[title(row.case).to_owned()][..], &metrics].concat()
     };
     let columns = ["", "records", "CPU s", "peak memory MB", "events MB (gzip)"];
-    let body =
+    let mut body =
         if measured.is_empty() { "Not measured.\n\n".to_owned() } else { table(&columns, &measured.iter().map(cells).collect::<Vec<_>>()) };
 
     let of = |case, metric: fn(&Row) -> Option<f64>| measured.iter().find(|row| row.case == case).and_then(metric);
-    let target = |case, what, limit, unit, measured| Target {
-        what: format!("{}: {what}", title(case)),
-        limit: Limit::AtMost(limit),
-        unit,
-        measured,
-    };
-    let growth = |case, what, metric, limit| {
-        target(case, what, limit, "x", of(case, metric).zip(of(Case::Base, metric)).map(|(of, base)| of / base))
-    };
-    let mut targets = Vec::new();
-    for (case, memory_max) in [(Case::Producers, 11.0), (Case::Partitions, 11.0), (Case::Duration, 1.1)] {
-        targets.extend([growth(case, "CPU", CPU, 11.0), growth(case, "memory", MEMORY, memory_max)]);
+    if let Some(delay) = of(Case::Replay, DELAY) {
+        body += &format!("The coordinator read each worker's events with a delay of at most {} s.\n\n", three_digits(delay));
     }
-    targets.extend([
-        target(Case::Kill, "events", 10.0, " MB", of(Case::Kill, EVENTS)),
-        target(Case::Kill, "memory", 100.0, " MB", of(Case::Kill, MEMORY)),
-        target(Case::Replay, "memory", 2_000.0, " MB", of(Case::Replay, MEMORY)),
-        target(Case::Replay, "longest delay of a stream", 5.0, " s", of(Case::Replay, DELAY)),
-    ]);
-    Ok(Section { text: format!("## Scaling of `chaos run`\n\n{body}"), targets })
+    let growth = |case, what, metric| Ratio {
+        what: format!("{}: {what}", title(case)),
+        measured: of(case, metric).zip(of(Case::Base, metric)).map(|(of, base)| of / base),
+    };
+    let mut ratios = Vec::new();
+    for case in [Case::Producers, Case::Partitions, Case::Duration] {
+        ratios.extend([growth(case, "CPU", CPU), growth(case, "memory", MEMORY)]);
+    }
+    Ok(Section { text: format!("## Scaling of `chaos run`\n\n{body}"), ratios })
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use clap::ValueEnum;
 
-use crate::page::targets::{Limit, Target};
+use crate::page::ratios::Ratio;
 use crate::page::{Section, ranged, rows, table, three_digits};
 use crate::sink::{Case, Client, FILE, Row, name, overhead, speedup};
 use crate::stats::Spread;
@@ -28,23 +28,20 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
         Some(vec![label.trim_end().to_owned(), ranged(rate, three_digits), ranged(cpu, three_digits)])
     };
     let mut lines = Vec::new();
-    let mut targets = Vec::new();
+    let mut ratios = Vec::new();
     for &case in Case::value_variants() {
         lines.extend(Client::value_variants().iter().filter_map(|client| cells(case, *client)));
-        let target = |what: &str, limit, ratio: Option<Spread>| Target {
+        let named = |what: &str, ratio: Option<Spread>| Ratio {
             what: format!("sink, {}: {what}", title(case)),
-            limit,
-            unit: "x",
             measured: ratio.map(|ratio| ratio.median),
         };
         if case != Case::Many {
-            let least = if case == Case::Large { 3.0 } else { 2.0 };
-            targets.push(target("records/s relative to the fastest peer", Limit::AtLeast(least), speedup(&measured, case)));
+            ratios.push(named("records/s relative to the fastest peer", speedup(&measured, case)));
         }
         if case != Case::Read {
-            targets.push(target("CPU per record relative to the floor", Limit::AtMost(1.5), overhead(&measured, case)));
+            ratios.push(named("CPU per record relative to the floor", overhead(&measured, case)));
         }
     }
     let body = if lines.is_empty() { "Not measured.\n\n".to_owned() } else { table(&["", "records/s", "CPU ns per record"], &lines) };
-    Ok(Section { text: format!("## One core against a sink\n\n{body}"), targets })
+    Ok(Section { text: format!("## One core against a sink\n\n{body}"), ratios })
 }

@@ -55,14 +55,7 @@ pub(crate) fn write(rows: &[RollRow], comparison: &Comparison, about: &str, out:
             counts(&rows)
         );
     }
-    let _ = write!(
-        text,
-        "\nThe table uses each producer-partition pair's longest outage per round.\n\
-         `outage.median` below covers all outages.\n\n## Differences\n\n"
-    );
-    for sentence in &comparison.summary {
-        let _ = writeln!(text, "- {sentence}");
-    }
+    text.push_str("\nThe table uses each producer-partition pair's longest outage per round.\n");
     let _ = write!(text, "\n## Time by layer\n\n{}", layer_table(rows));
     let _ = write!(text, "\n## Checks on every run\n\n{}\n{about}.\n\n{CONTROLS}\n", claims_table(&claims));
     table::write_text(&out.join(PAGE), &text)?;
@@ -175,7 +168,7 @@ mod tests {
 
     fn comparison(is: &str) -> Comparison {
         let compared = |metric: &str| format!(r#"{{"name":{{"metric":"{metric}"}},"differences":[{{"judgement":{{"is":"{is}"}}}}]}}"#);
-        let text = format!(r#"{{"summary":["No difference."],"figures":[{},{}]}}"#, compared("outage.max"), compared("records.ok"));
+        let text = format!(r#"{{"figures":[{},{}]}}"#, compared("outage.max"), compared("records.ok"));
         serde_json::from_str(&text).unwrap()
     }
 
@@ -186,7 +179,6 @@ mod tests {
         let page = std::fs::read_to_string(folder.path().join(PAGE)).unwrap();
         for line in [
             "| 600 s | 1 | 8.8 s (8.8 s to 8.8 s) | 12.4 s (12.4 s to 12.4 s) | 0 | 900 (900 to 900) |",
-            "- No difference.",
             "| 5 s | 3 | 10.0 s | 91 % | 36 ms |",
             "[compare.html](compare.html)",
             "are excluded from these results",
@@ -198,7 +190,7 @@ mod tests {
 
     #[test]
     fn an_outage_metric_is_found_by_its_alias() {
-        let text = r#"{"summary":[],"figures":[{"name":{"metric":"outage.max"},"also":[{"metric":"outage.median"}],"differences":[{"judgement":{"is":"difference"}}]}]}"#;
+        let text = r#"{"figures":[{"name":{"metric":"outage.max"},"also":[{"metric":"outage.median"}],"differences":[{"judgement":{"is":"difference"}}]}]}"#;
         let comparison = serde_json::from_str(text).unwrap();
         let claims = claims(&[row(5_000, 12_600, 0)], &comparison);
         assert_eq!((claims[1].holds, claims[1].of), (0, 2));
