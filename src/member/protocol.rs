@@ -1,4 +1,4 @@
-//! A member's settings and the events that it reports. `docs/member-protocol.md` specifies the events.
+//! A member's settings and the events that it reports. `src/member/PROTOCOL.md` specifies the events.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

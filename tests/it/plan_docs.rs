@@ -60,7 +60,7 @@ fn the_actions_are_valid() {
 
 #[test]
 fn the_clients_page_has_the_librdkafka_table() {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/clients.md")).unwrap();
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/clients.md")).unwrap();
     let lines: Vec<&str> = page.lines().collect();
     let rows_after = |head: &str| -> Vec<&str> {
         let start = lines.iter().position(|line| *line == head).unwrap_or_else(|| panic!("no table {head}"));

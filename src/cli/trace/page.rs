@@ -431,9 +431,9 @@ mod tests {
         let mut names = std::collections::BTreeSet::new();
         keys(&snapshot, &mut names);
         assert!(names.len() > 50, "{names:?}");
-        let page = include_str!("../../../docs/trace.md");
+        let page = include_str!("../../../docs/reference/trace.md");
         let missing: Vec<_> = names.iter().filter(|name| !page.contains(&format!("`{name}`"))).collect();
-        assert!(missing.is_empty(), "docs/trace.md does not mention {missing:?}");
+        assert!(missing.is_empty(), "docs/reference/trace.md does not mention {missing:?}");
     }
 
     fn with_every_row_kind() -> Observation {

@@ -1,6 +1,6 @@
 //! The librdkafka engine: one `rd_kafka_t` per producer, or per `share` producers. Requires the cargo feature `librdkafka`.
 //!
-//! It reports less than the native producer; `docs/clients.md` lists the unknown metrics.
+//! It reports less than the native producer; `docs/reference/clients.md` lists the unknown metrics.
 
 mod client;
 mod context;

@@ -93,7 +93,7 @@ pub(in super::super) static PLAN: Table = Table {
         key("apps", Kind::Tables(&APPS), Optional, "[[apps]]", "Unmodified applications."),
         key("flow", Kind::Tables(&FLOW), Optional, "[[flow]]", "Inputs that must have an output."),
         key("check", Kind::Tables(&CHECK), Optional, "[[check]]", "Commands that verify the results."),
-        key("helper", Kind::Tables(&HELPER), Optional, "[[helper]]", "Processes that do not use Kafka."),
+        key("helper", Kind::Tables(&HELPER), Optional, "[[helper]]", "Processes that run beside the applications, and are not measured."),
         key("requesters", Kind::Tables(&REQUESTERS), Optional, "[[requesters]]", "Groups of clients that send only Metadata requests."),
         key("consumers", Kind::Tables(&CONSUMERS), Optional, "[[consumers]]", "Consumers that measure end-to-end latency."),
         key("consumer-groups", Kind::Tables(&GROUPS), Optional, "[[consumer-groups]]", "Consumer groups of real clients."),

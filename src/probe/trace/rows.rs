@@ -1,4 +1,4 @@
-//! The row types of a [`ClusterSnapshot`](super::ClusterSnapshot). The field names are a public interface (docs/trace.md).
+//! The row types of a [`ClusterSnapshot`](super::ClusterSnapshot). The field names are a public interface (docs/reference/trace.md).
 
 use serde::Serialize;
 

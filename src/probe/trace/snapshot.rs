@@ -1,6 +1,6 @@
 //! An observation and its diagnosis as rows, for output as a table or as JSON.
 //!
-//! The field names are a public interface (docs/trace.md).
+//! The field names are a public interface (docs/reference/trace.md).
 
 use std::collections::BTreeMap;
 

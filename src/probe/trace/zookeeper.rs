@@ -87,7 +87,7 @@ pub(crate) struct TraceReport {
     pub(crate) zookeeper: Option<ZooKeeperRow>,
 }
 
-/// The field names are an interface (docs/trace.md).
+/// The field names are an interface (docs/reference/trace.md).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct ZooKeeperRow {
     pub(crate) address: String,

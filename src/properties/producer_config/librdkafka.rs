@@ -1,7 +1,7 @@
 //! Maps the Java producer's properties to librdkafka's names and units. Pure.
 //!
 //! Bounds are those of librdkafka 2.12.1's `CONFIGURATION.md`. The table is compiled in even without librdkafka, so that every build checks
-//! a plan the same way. A test keeps it equal to the one in `docs/clients.md`.
+//! a plan the same way. A test keeps it equal to the one in `docs/reference/clients.md`.
 
 use std::collections::BTreeMap;
 
@@ -181,14 +181,14 @@ pub fn table() -> Vec<[String; 4]> {
 pub(super) fn validate(key: &str, value: &str) -> Option<Finding> {
     let Some(row) = find(key) else { return unavailable(key) };
     let Err(accepted) = convert(row, value) else { return None };
-    let hint = if row.note.is_empty() { "docs/clients.md lists the supported values".to_owned() } else { row.note.to_owned() };
+    let hint = if row.note.is_empty() { "docs/reference/clients.md lists the supported values".to_owned() } else { row.note.to_owned() };
     let message = format!("librdkafka does not support `{key}` = \"{}\"; it accepts {accepted}", value.trim());
     Some(Finding { key: key.to_owned(), about_value: true, severity: Severity::Error, message, hint })
 }
 
 /// The finding for a Java property without a counterpart.
 pub(super) fn unavailable(key: &str) -> Option<Finding> {
-    let hint = "remove it; docs/clients.md lists the properties that this engine supports".to_owned();
+    let hint = "remove it; docs/reference/clients.md lists the properties that this engine supports".to_owned();
     find(key).is_none().then(|| about_key(key, Severity::Error, format!("librdkafka has no equivalent of `{key}`"), hint))
 }
 

@@ -252,7 +252,7 @@ fn every_cause_is_documented() {
         OutOfSync,
         BootstrapSilent,
     ];
-    let page = include_str!("../../../../docs/trace.md");
+    let page = include_str!("../../../../docs/reference/trace.md");
     for cause in all {
         let row = page.lines().find(|line| line.starts_with('|') && line.contains(&format!("`{}`", cause.name())));
         let layer = cause.layer().map_or_else(|| "| |".to_owned(), |layer| format!("| `{}` |", layer.name()));

@@ -13,7 +13,7 @@ import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.header.Header;
 
-/** The events of a group member, as docs/member-protocol.md specifies them. */
+/** The events of a group member, as src/member/PROTOCOL.md specifies them. */
 final class MemberEvents {
     private static final Output OUTPUT = new Output();
     private static final Pattern JOINED = Pattern.compile("Successfully joined group with generation Generation\\{generationId=(\\d+)");
