@@ -44,6 +44,7 @@ pub mod kafka;
 pub mod load;
 mod member;
 mod model;
+mod ordering;
 pub mod plan;
 pub mod probe;
 mod properties;

@@ -9,6 +9,7 @@ use super::findings::{ExpectationFinding, Findings, Quantiles, Verdict};
 use super::verdict::Class;
 use crate::analyze::diagnosis::Diagnosis;
 use crate::digits::grouped;
+use crate::ordering::CollectTree;
 use crate::record::apps::APP_ENGINE;
 
 /// The search goes down to this fraction of its first load.
@@ -109,7 +110,7 @@ pub(crate) struct Search {
 impl Search {
     /// The last run at each load.
     pub(crate) fn last_runs(&self) -> Vec<&SearchRun> {
-        let by_load: std::collections::BTreeMap<u64, &SearchRun> = self.runs.iter().map(|point| (point.load, point)).collect();
+        let by_load: std::collections::BTreeMap<u64, &SearchRun> = self.runs.iter().map(|point| (point.load, point)).collect_tree();
         by_load.into_values().collect()
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::parts::RunPart;
+use crate::ordering::Order;
 
 /// A part's seconds are consecutive, so one range describes them, however many groups and workers report them.
 #[derive(Clone, Debug, Default)]
@@ -23,7 +24,7 @@ impl Coverage {
 /// The time that lies in at least one of the ranges.
 pub(crate) fn length_us(ranges_us: impl Iterator<Item = Range<i64>>) -> i64 {
     let mut ranges_us = Vec::from_iter(ranges_us);
-    ranges_us.sort_by_key(|range| range.start);
+    ranges_us.order_by_key(|range| range.start);
     let (mut sum_us, mut counted_until_us) = (0, i64::MIN);
     for Range { start, end } in ranges_us {
         sum_us += (end - start.max(counted_until_us)).max(0);

@@ -17,6 +17,7 @@ use super::verdict::class::ReasonCode;
 use super::workers::Worker;
 use crate::ids::TopicName;
 use crate::judge::cause::Cause;
+use crate::ordering::Order;
 use crate::record::groups::TransactionCounts;
 
 /// Results beyond the public [`Findings`](crate::analyze::findings::Findings), which cannot gain fields.
@@ -73,7 +74,7 @@ impl Diagnosis {
     /// The incidents that affected clients, the worst first.
     pub(crate) fn by_severity(&self) -> Vec<&Incident> {
         let mut incidents: Vec<&Incident> = self.incidents.iter().filter(|incident| incident.cause != Cause::None).collect();
-        incidents.sort_by_key(|incident| (!incident.has_skips(), incident.never_recovered == 0, -incident.longest_outage_ms));
+        incidents.order_by_key(|incident| (!incident.has_skips(), incident.never_recovered == 0, -incident.longest_outage_ms));
         incidents
     }
 }

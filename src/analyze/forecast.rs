@@ -12,6 +12,7 @@ use super::Analysis;
 use super::findings::Verdict;
 use super::parts::RunPart;
 use super::settings::MAX_AGE;
+use crate::ordering::{CollectTree, Order, Tree};
 
 /// Steady requests that differ by more than this factor from one per client and max.age have another cause.
 const EXPLAINED_WITHIN: f64 = 1.25;
@@ -60,7 +61,7 @@ impl Measurement {
         }
         let per_second = |sum: u64| sum as f64 / seconds as f64;
         let requests = baseline.requests.ok_or_else(|| format!("`{group}` does not count its Metadata requests"))?;
-        let parts = BTreeSet::from_iter(analysis.storm.clients.parts()).into_iter();
+        let parts = BTreeSet::of(analysis.storm.clients.parts()).into_iter();
         let parts = parts.filter(|part| matches!(part, RunPart::Step(_) | RunPart::MoreSteps));
         let steps = parts.flat_map(|part| analysis.storm.clients.findings(part));
         let steps: Vec<_> = steps.filter(|of| of.group == group && !of.is_requesters).collect();
@@ -114,8 +115,8 @@ pub(crate) struct Projection {
 impl Projection {
     /// Without `max_age_ms`, that of the runs is used.
     pub(crate) fn of(mut runs: Vec<Measurement>, clients: u32, max_age_ms: Option<i64>) -> Result<Self, String> {
-        runs.sort_by_key(|run| run.clients);
-        let (Some(first), 2..) = (runs.first(), runs.iter().map(|run| run.clients).collect::<BTreeSet<_>>().len()) else {
+        runs.order_by_key(|run| run.clients);
+        let (Some(first), 2..) = (runs.first(), runs.iter().map(|run| run.clients).collect_tree::<BTreeSet<_>>().len()) else {
             let command = "chaos compare PLAN --vary 'producers.*.count=100,300,1000' --repeat 2";
             return Err(format!("a projection needs usable runs at two or more client counts; record them with:\n  {command}"));
         };

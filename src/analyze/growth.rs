@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::analyze::findings::GrowthFinding;
 use crate::analyze::spread::Spread;
 use crate::ids::ProducerIndex;
+use crate::ordering::CollectTree;
 use crate::record::course::{Subject, TopicChange};
 use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
@@ -151,7 +152,7 @@ pub(crate) fn non_periodic_reasons(finding: &GrowthFinding) -> BTreeSet<(String,
         .iter()
         .filter(|(reason, _)| *reason != "age" && *reason != crate::record::event::UNKNOWN_REASON)
         .map(|(reason, count)| (reason.clone(), *count))
-        .collect()
+        .collect_tree()
 }
 
 #[cfg(test)]

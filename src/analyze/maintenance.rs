@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::clock::SECOND_US;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, StepNumber, TopicName};
+use crate::ordering::{CollectTree, Order};
 use crate::record::course::{RunEvent, Subject};
 use crate::record::detected::Detected;
 use crate::record::event::{Event, Phase, StepOutcome, TimedEvent};
@@ -117,7 +118,7 @@ impl Detector {
                 (silence.since_us, *node, silence.kind, silence.why.clone())
             })
             .collect();
-        due.sort_by_key(|(since_us, ..)| *since_us);
+        due.order_by_key(|(since_us, ..)| *since_us);
         for (since_us, node, kind, why) in due {
             let own = self.moves.extract_if(.., |moved| moved.from == node && moved.time_us >= since_us - SHUTDOWN_US);
             let began_us = own.map(|moved| moved.time_us).fold(since_us, i64::min);
@@ -130,7 +131,7 @@ impl Detector {
     fn report_moves(&mut self, before_us: i64) {
         while let Some(began_us) = self.moves.first().map(|first| first.time_us).filter(|began_us| *began_us < before_us) {
             let simultaneous: Vec<Move> = self.moves.extract_if(.., |moved| moved.time_us <= began_us + SIMULTANEOUS_US).collect();
-            let nodes: Vec<BrokerId> = simultaneous.iter().map(|moved| moved.to).collect::<BTreeSet<_>>().into_iter().collect();
+            let nodes: Vec<BrokerId> = simultaneous.iter().map(|moved| moved.to).collect_tree::<BTreeSet<_>>().into_iter().collect();
             let ids: Vec<String> = nodes.iter().map(ToString::to_string).collect();
             let target = format!("to broker{} {}", if ids.len() > 1 { "s" } else { "" }, ids.join(", "));
             let moves: Vec<String> =

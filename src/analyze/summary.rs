@@ -9,6 +9,7 @@ use crate::analyze::{audit, storm};
 pub(super) use crate::digits::capitalize;
 use crate::digits::{grouped, joined, seconds};
 use crate::ids::TopicName;
+use crate::ordering::Order;
 use crate::record::apps::APP_ENGINE;
 use crate::record::event::Totals;
 
@@ -53,7 +54,7 @@ fn incident(incident: &Incident) -> String {
 /// The outages that span several incidents, the longest first.
 pub(crate) fn overlaps(diagnosis: &Diagnosis) -> Vec<String> {
     let mut overlaps: Vec<&Overlap> = diagnosis.incidents.iter().filter_map(|incident| incident.overlap.as_ref()).collect();
-    overlaps.sort_by_key(|overlap| -overlap.outage_ms);
+    overlaps.order_by_key(|overlap| -overlap.outage_ms);
     overlaps.dedup();
     let sentence = |overlap: &Overlap| {
         let (last, others) = overlap.incidents.split_last()?;

@@ -15,6 +15,7 @@ use super::groups::model::{ConsumerGroup, TimedFailure};
 use super::metrics::MetricSource;
 use super::outage::{ABOVE_BASELINE_US, OutageReport};
 use super::workers::Worker;
+use crate::ordering::Order;
 use crate::record::course::EndCause;
 use crate::record::files::millis;
 use crate::record::step::StepRecord;
@@ -174,7 +175,7 @@ struct VerdictReason {
 /// Sorts the reasons by precedence, keeping the order within a rank, and returns the verdict of the first.
 fn apply_precedence(reasons: &mut [VerdictReason]) -> Verdict {
     let all: Vec<Class> = reasons.iter().map(|reason| reason.code.class).collect();
-    reasons.sort_by_key(|reason| reason.code.class.rank(&all));
+    reasons.order_by_key(|reason| reason.code.class.rank(&all));
     reasons.first().map_or(Verdict::Pass, |reason| reason.code.class.verdict())
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::clock::SECOND_US;
 use crate::ids::StepNumber;
+use crate::ordering::CollectTree;
 use crate::record::course::Effect;
 use crate::record::step::{DeclaredStep, StepLedger};
 
@@ -50,7 +51,7 @@ impl StepWindow {
 }
 
 pub(crate) fn step_windows(steps: &StepLedger) -> Vec<StepWindow> {
-    let parents: BTreeSet<StepNumber> = steps.declared().filter_map(|step| step.parent).collect();
+    let parents: BTreeSet<StepNumber> = steps.declared().filter_map(|step| step.parent).collect_tree();
     steps
         .declared()
         .filter(|step| disturbs(step) && !parents.contains(&step.step))

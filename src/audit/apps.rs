@@ -14,6 +14,7 @@ use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::log::LogBatch;
+use crate::ordering::CollectTree;
 use crate::record::apps::{AppAudit, AppEvent};
 use crate::record::event::Event;
 
@@ -265,7 +266,7 @@ impl AppAuditor {
     }
 
     pub(crate) fn topics(&self) -> BTreeSet<TopicName> {
-        self.claims.values().flat_map(|claims| claims.partitions.keys()).map(|partition| partition.topic.clone()).collect()
+        self.claims.values().flat_map(|claims| claims.partitions.keys()).map(|partition| partition.topic.clone()).collect_tree()
     }
 
     /// `unread` has the reason for each partition that could not be read. A partition that is neither read nor in `unread` no longer

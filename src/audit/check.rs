@@ -14,6 +14,7 @@ use super::sequences::Sequences;
 use crate::ids::{LeaderEpoch, TopicId, TopicPartition};
 use crate::kafka::wire::log::{LogBatch, RecordEntry};
 use crate::load::payload;
+use crate::ordering::Order;
 use crate::record::audit::{AuditCounts, AuditPair, AuditPartition, EpochStart, LostPlace, LostRecords};
 
 /// Maximum leader epochs stored per log. Later epochs count as the last stored one.
@@ -220,7 +221,7 @@ impl PartitionCheck {
             pairs.push(self.pair(position, &Outcomes::default(), &found, 0, index));
         }
         pairs.shrink_to_fit();
-        pairs.sort_by(|left, right| (&left.group, left.producer).cmp(&(&right.group, right.producer)));
+        pairs.order_by(|left, right| (&left.group, left.producer).cmp(&(&right.group, right.producer)));
         PartitionFindings { partition: self.summary, pairs, lost, lost_untold: lost_unlisted }
     }
 

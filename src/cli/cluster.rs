@@ -17,6 +17,7 @@ use crate::cluster::inventory::{self, Container, RunObjects};
 use crate::cluster::janitor::{self, Fate};
 use crate::cluster::{Cluster, DockerCluster, Progress, RunId, UpOptions, labels, remove};
 use crate::model::{ClusterConfig, Layout, NetworkMode};
+use crate::ordering::CollectTree;
 use crate::plan::{self, PlanError};
 use crate::run::Permissions;
 use crate::ui::colour::{Painter, Tone};
@@ -185,7 +186,7 @@ fn spec_of(args: &UpArgs) -> Result<ClusterConfig, PlanError> {
         },
         ..ClusterConfig::default()
     };
-    crate::compat::cluster::decode(args.config.iter().cloned().collect(), &mut spec);
+    crate::compat::cluster::decode(args.config.iter().cloned().collect_tree(), &mut spec);
     Ok(spec)
 }
 

@@ -15,6 +15,7 @@ use crate::cluster::daemon::Daemon;
 use crate::cluster::inventory::RunObjects;
 use crate::cluster::java_image::JavaImage;
 use crate::cluster::{ClusterError, image, inventory, janitor, ports};
+use crate::ordering::CollectTree;
 use crate::ui::colour::{Painter, Tone};
 
 /// The API version of Docker 20.10, the oldest tested.
@@ -112,7 +113,7 @@ async fn run_checks(kafka: &str) -> Vec<Check> {
         }
     }
     let range = ports::usable_range();
-    let taken = runs.iter().flat_map(RunObjects::ports).collect();
+    let taken = runs.iter().flat_map(RunObjects::ports).collect_tree();
     checks.push(match ports::choose(PORTS_WANTED, &range, &taken, "doctor", ports::is_free) {
         Ok(_) => Check::good("ports", format!("at least {PORTS_WANTED} free between {} and {}", range.start(), range.end())),
         Err(error) => Check::bad("ports", first_line(&error), "chaos clean"),

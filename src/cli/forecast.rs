@@ -10,6 +10,7 @@ use anyhow::Context;
 use super::{Exit, UsageError, count};
 use crate::analyze::forecast::{Measurement, Projection};
 use crate::model::units;
+use crate::ordering::CollectTree;
 use crate::report::forecast as report;
 use crate::report::replay::Replay;
 use crate::report::text::style::Style;
@@ -58,7 +59,7 @@ fn runs_in(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
 pub(super) fn run(arguments: &Arguments, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
     let folders: Vec<Vec<PathBuf>> = arguments.folders.iter().map(|folder| runs_in(folder)).collect::<Result<_, _>>()?;
     let (mut runs, mut excluded) = (Vec::new(), Vec::new());
-    for folder in folders.into_iter().flatten().collect::<BTreeSet<_>>() {
+    for folder in folders.into_iter().flatten().collect_tree::<BTreeSet<_>>() {
         let name = folder.display().to_string();
         let replay = Replay::read(&folder).map_err(|error| UsageError(error.to_string()))?;
         match Measurement::of(name.clone(), replay.analysis(), arguments.group.as_deref()) {

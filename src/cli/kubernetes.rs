@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::{UsageError, count};
 use crate::cluster::kubernetes::KubeTarget;
 use crate::model::{check_kubernetes_name, units};
+use crate::ordering::CollectTree;
 use crate::worker::{JobSettings, Toleration, Workers};
 
 const WORKERS_MAX: u32 = 1_000;
@@ -103,9 +104,9 @@ impl WorkerArgs {
             pull_secrets: self.image_pull_secret.clone(),
             cpu: self.worker_cpu.clone().unwrap_or_else(|| "1".to_owned()),
             memory: self.worker_memory.clone().unwrap_or_else(|| "1Gi".to_owned()),
-            node_selector: self.node_selector.iter().cloned().collect(),
+            node_selector: self.node_selector.iter().cloned().collect_tree(),
             tolerations: self.toleration.clone(),
-            annotations: self.worker_annotation.iter().cloned().collect(),
+            annotations: self.worker_annotation.iter().cloned().collect_tree(),
             schedule_within: self.schedule_within.unwrap_or(Duration::from_secs(10)),
         };
         Ok(self.workers.map(|count| Workers { count, job: Some(job) }))

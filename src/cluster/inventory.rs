@@ -8,6 +8,7 @@ use bollard::query_parameters::{ListContainersOptionsBuilder, ListNetworksOption
 use super::daemon::{Daemon, engine_error};
 use super::owner::Owner;
 use super::{ClusterError, labels};
+use crate::ordering::Order;
 
 /// A container with our label.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -136,7 +137,7 @@ async fn list(daemon: &Daemon, label: String) -> Result<BTreeMap<String, RunObje
         }
     }
     for run in runs.values_mut() {
-        run.containers.sort_by_key(|container| (node_of(container), container.name.clone()));
+        run.containers.order_by_key(|container| (node_of(container), container.name.clone()));
     }
     Ok(runs)
 }

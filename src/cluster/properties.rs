@@ -12,6 +12,7 @@ use super::{ClusterError, Node, RunId};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::properties::property_line;
 use crate::model::{ClusterConfig, NetworkMode, RESERVED_PROPERTIES, SecuritySpec, is_script_setting};
+use crate::ordering::CollectTree;
 
 /// Port of the listener between brokers, inside the cluster's own network.
 pub(crate) const INTERNAL_PORT: u16 = 9092;
@@ -145,7 +146,7 @@ const ROOT_LEVEL: &str = "KAFKA_LOG4J_ROOT_LOGLEVEL";
 
 pub(super) fn script_environment(spec: &ClusterConfig, request_log: bool) -> BTreeMap<String, String> {
     let settings = spec.config.iter().filter(|(name, _)| is_script_setting(name));
-    let mut environment: BTreeMap<String, String> = settings.map(|(name, value)| (variable_of(name), value.clone())).collect();
+    let mut environment: BTreeMap<String, String> = settings.map(|(name, value)| (variable_of(name), value.clone())).collect_tree();
     environment.remove(ROOT_LEVEL);
     let heap_mib = spec.heap_bytes >> 20;
     // Use the serial collector: with several nodes on few cores, parallel collectors compete for CPU and need extra memory.

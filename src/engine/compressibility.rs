@@ -12,6 +12,7 @@ use crate::load::keys::Keys;
 use crate::load::payload::Payload;
 use crate::load::seed::{Purpose, producer_seed_u64};
 use crate::model::{LoadProfile, ProducerGroup};
+use crate::ordering::Tree;
 
 /// Larger samples give the same ratio, and take longer.
 const SAMPLE_BYTES_MAX: usize = 128 << 10;
@@ -50,9 +51,9 @@ pub(super) fn warning(group: &ProducerGroup, profile: &LoadProfile) -> Option<St
 /// The group's codec and `batch.size`. Without a codec, the ratio is that of lz4.
 fn settings(group: &ProducerGroup) -> (Codec, usize) {
     let is_relevant = |name: &str| name.starts_with("compression.") || name == "batch.size";
-    let relevant = BTreeMap::from_iter(group.config.clone().into_iter().filter(|(name, _)| is_relevant(name)));
+    let relevant = BTreeMap::of(group.config.clone().into_iter().filter(|(name, _)| is_relevant(name)));
     // The engines accept a few levels that the native producer lacks. The level hardly changes the ratio of these values.
-    let without_level = || BTreeMap::from_iter(relevant.clone().into_iter().filter(|(name, _)| !name.ends_with(".level")));
+    let without_level = || BTreeMap::of(relevant.clone().into_iter().filter(|(name, _)| !name.ends_with(".level")));
     let config = ProducerConfig::from_properties(&relevant).or_else(|_| ProducerConfig::from_properties(&without_level()));
     let config = config.unwrap_or_default();
     (config.compression.unwrap_or(Codec::Lz4), config.batch_bytes)

@@ -9,6 +9,7 @@ use crate::clock::Clock;
 use crate::cluster::Cluster;
 use crate::ids::{BrokerId, HostPort, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, End, InEpoch, KeyType};
+use crate::ordering::CollectTree;
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -32,7 +33,7 @@ pub(super) struct Witness {
 impl Witness {
     pub(super) fn new(cluster: &dyn Cluster, clock: &Clock) -> Self {
         let admin = Admin::new(Vec::new(), cluster.access().clients.named("chaos-groups"), clock.clone()).with_call_timeout(STALE_AFTER);
-        let brokers = cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect();
+        let brokers = cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect_tree();
         Self { admin, brokers, clock: clock.clone() }
     }
 
@@ -69,6 +70,6 @@ impl Witness {
         let high = self.admin.ends_of(listener, End::HighWatermark, &led).await?;
         let stable = if has_transactions && !led.is_empty() { self.admin.stable_ends_of(listener, &led).await? } else { high.clone() };
         let ends = |(name, high_watermark)| Some((Ends { high_watermark, last_stable: *stable.get(&name)? }, name));
-        Ok(high.into_iter().filter_map(ends).map(|(ends, name)| (name, ends)).collect())
+        Ok(high.into_iter().filter_map(ends).map(|(ends, name)| (name, ends)).collect_tree())
     }
 }

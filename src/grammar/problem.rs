@@ -2,6 +2,8 @@
 //!
 //! `raw` and `check` collect all problems instead of stopping at the first; `diagnostic` renders them.
 
+use crate::ordering::Order;
+
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -155,7 +157,7 @@ impl Collector {
             let hint = problem.origin.as_ref().and_then(|origin| origin.hint).filter(|_| problem.severity == Severity::Error);
             problem.hints.extend(hint.map(str::to_owned));
         }
-        problems.sort_by_key(|problem| (problem.span.start, problem.span.end));
+        problems.order_by_key(|problem| (problem.span.start, problem.span.end));
         problems
     }
 }

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::analyze::apps::model::App;
+use crate::ordering::Order;
 
 /// Of a longer sequence or log, the middle is left out.
 const FIRST: usize = 18;
@@ -60,7 +61,7 @@ fn sequence(app: &App) -> Vec<Message> {
         let (instance, broker, api) = (one.instance, one.node.0, one.api.clone());
         timed.push((at_ms, Message::Exchange { at_ms, instance, broker, api, response, is_success, count: 1 }));
     }
-    timed.sort_by_key(|(at_ms, _)| *at_ms);
+    timed.order_by_key(|(at_ms, _)| *at_ms);
     let mut all: Vec<Message> = timed.into_iter().map(|(_, message)| message).collect();
     all.dedup_by(|next, first| match (next, first) {
         (Message::Exchange { instance, api, response, .. }, Message::Exchange { instance: by, api: of, response: got, count, .. }) => {

@@ -12,6 +12,7 @@ use super::fault::{HuntFault, Injection, Purpose, TrialFault};
 use super::search::{CatalogEntry, Search, Status};
 use super::suspect::{Suspect, SuspectStage};
 use crate::model::RequestFault;
+use crate::ordering::Order;
 
 /// One process gets faults one after another, each after its recovery from the last, for about this long.
 const TRIAL_COST_MAX: Duration = Duration::from_secs(24);
@@ -46,7 +47,7 @@ impl Search {
         if self.settings.is_existing_cluster {
             faults.retain(|(_, fault)| !fault.changes_cluster());
         }
-        faults.sort_by_key(|(rank, _)| *rank);
+        faults.order_by_key(|(rank, _)| *rank);
         for (rank, fault) in faults {
             let is_variant = self.entries.iter().any(|entry| entry.fault.is_like(&fault));
             // The same timeout would end each variant.
@@ -93,7 +94,7 @@ impl Search {
         let Some(profile) = &self.profile else { return Vec::new() };
         let is_free = |at: &usize| self.running.iter().flat_map(|trial| &trial.parts).all(|part| part.entry != *at);
         let mut left = Vec::from_iter((0..self.entries.len()).filter(|at| self.is_left(&self.entries[*at])).filter(is_free));
-        left.sort_by_key(|at| {
+        left.order_by_key(|at| {
             let CatalogEntry { fault, order: (rank, tiebreak), .. } = &self.entries[*at];
             (rank + if parallel > 1 && fault.kills_broker() && !self.settings.is_random { EXCLUSIVE_RANKS } else { 0 }, *tiebreak)
         });
@@ -122,7 +123,7 @@ impl Search {
         };
         let mut parts = [within(&mut { at_start }, START_COST_MAX), within(&mut { later }, TRIAL_COST_MAX)].concat();
         // A fault that may stop the application goes last.
-        parts.sort_by_key(|part| part.fault.0.iter().any(Injection::is_fatal));
+        parts.order_by_key(|part| part.fault.0.iter().any(Injection::is_fatal));
         parts
     }
 

@@ -13,6 +13,7 @@ use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::verdict::{Class, Damage, classes};
 use crate::judge::bug::{Bug, BugKind};
+use crate::ordering::{CollectTree, Order, Tree};
 use crate::record::apps::{Exit, Point, StallKind};
 
 /// In the order in which one explains another. The names are an interface: `hunt.json` holds them in `symptom`.
@@ -244,7 +245,7 @@ fn fired(trial: &Trial, app: &App, has_symptoms: bool) -> Vec<Fired> {
             });
         }
     }
-    all.sort_by_key(|fired| fired.last_ms);
+    all.order_by_key(|fired| fired.last_ms);
     all
 }
 
@@ -297,7 +298,7 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
     if app.counts.errors.contains_key("ConsumerGroupHeartbeat UNRELEASED_INSTANCE_ID") {
         all.iter_mut().filter(|one| one.kind <= SymptomKind::Hang).for_each(|one| one.nature = Nature::InstanceIdRefused);
     }
-    all.sort_by_key(|symptom| symptom.kind);
+    all.order_by_key(|symptom| symptom.kind);
     all
 }
 
@@ -322,7 +323,7 @@ fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str, fed: &[&str]) -> P
         let usual = gaps.iter().skip(usize::from(gaps.len() > 1)).max().copied();
         (api.clone(), usual.or(seconds.first().map(|only| only.abs_diff(first))).unwrap_or(0).max(1))
     };
-    let intervals = app.counts.requests.keys().map(interval).collect();
+    let intervals = app.counts.requests.keys().map(interval).collect_tree();
     let group = app.work.as_ref().and_then(|work| work.group.as_ref());
     let inputs = app.inputs.iter().filter_map(|topic| topic.as_str().strip_prefix(namespace)).filter(|topic| fed.contains(topic));
     let has_flow = !diagnosis.flows.is_empty() || !diagnosis.commands.is_empty();
@@ -353,7 +354,7 @@ fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str, fed: &[&str]) -> P
             .into_iter()
             .filter(|(applies, _)| *applies)
             .map(|(_, text)| text.to_owned())
-            .chain(BTreeSet::from_iter(not_lost))
+            .chain(BTreeSet::of(not_lost))
             .collect(),
     }
 }

@@ -8,6 +8,7 @@ use super::fault::{Purpose, TrialFault};
 use super::outcome::Nature;
 use super::search::{Budget, Search};
 use super::suspect::{REPEATS_MAX, REPEATS_MIN, SuspectStage};
+use crate::ordering::Order;
 
 /// The time to keep for each suspect: the full wait, and two repeats.
 const CONFIRMATION: Duration = Duration::from_secs(80);
@@ -26,7 +27,7 @@ impl Search {
     /// In the order in which they were found, but mere load on the brokers last.
     fn in_stage(&self, stage: SuspectStage) -> Vec<usize> {
         let mut all = Vec::from_iter((0..self.suspects.len()).filter(|at| self.suspects[*at].stage == stage));
-        all.sort_by_key(|at| self.suspects[*at].symptom.nature == Nature::Load);
+        all.order_by_key(|at| self.suspects[*at].symptom.nature == Nature::Load);
         all
     }
 
@@ -48,7 +49,7 @@ impl Search {
 
     /// Spare time raises the counts of the findings.
     fn repeat(&self, mut findings: Vec<usize>) -> Option<Choice> {
-        findings.sort_by_key(|at| self.suspects[*at].repeats);
+        findings.order_by_key(|at| self.suspects[*at].repeats);
         let fewest = self.suspects[*findings.first()?].repeats.min(REPEATS_MAX);
         findings.retain(|at| self.suspects[*at].repeats < REPEATS_MAX);
         self.control(fewest).or_else(|| self.investigate(&findings))

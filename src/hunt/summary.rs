@@ -12,6 +12,7 @@ use super::suspect::{REPEATS_MIN, Suspect, SuspectStage};
 use crate::analyze::findings::Verdict;
 use crate::digits::joined;
 use crate::ids::ClientPhase;
+use crate::ordering::CollectTree;
 
 const FORMAT: u32 = 1;
 
@@ -236,7 +237,7 @@ impl Search {
             repeats_without_fault: self.controls.len(),
             found_after_ms: suspect.found_after.as_millis() as u64,
             trial: suspect.trial,
-            also: Vec::from_iter(merged.filter(|faults| *faults != suspect.faults()).collect::<BTreeSet<_>>()),
+            also: Vec::from_iter(merged.filter(|faults| *faults != suspect.faults()).collect_tree::<BTreeSet<_>>()),
             evidence: suspect.evidence.clone(),
             reproduction: self.trial(Purpose::Suspect(at), suspect.best.clone(), true),
         }

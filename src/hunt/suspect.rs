@@ -11,6 +11,7 @@ use super::outcome::{Fired, Nature, Outcome, Symptom, SymptomKind};
 use super::steps::StepFault;
 use crate::ids::ClientPhase;
 use crate::model::{RequestFault, RuleAction};
+use crate::ordering::Order;
 
 /// Reproductions, and runs without the fault, that a finding needs.
 pub(super) const REPEATS_MIN: u32 = 3;
@@ -92,7 +93,7 @@ impl Suspect {
                     .iter()
                     .filter_map(|part| Some((part.fault.risk_to_records(this.symptom.kind == SymptomKind::Loss)?, part.clone()))),
             );
-            likely.sort_by_key(|(rank, part)| (*rank, part.fault.0.len()));
+            likely.order_by_key(|(rank, part)| (*rank, part.fault.0.len()));
             this.candidates.extend(likely.into_iter().take(FEW).map(|(_, part)| vec![part]));
         } else if this.best.len() > 1 {
             let stronger = TrialFault { fault: culprit.part.fault.stronger(), ..culprit.part.clone() };

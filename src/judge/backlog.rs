@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::clock::Moment;
+use crate::ordering::CollectTree;
 
 /// A polled log end offset is current for this long, which allows several missed polls.
 const END_KNOWN_FOR: Duration = Duration::from_secs(2);
@@ -179,7 +180,7 @@ impl Backlog {
         let has_followed = self.end.is_some_and(|(_, polled_at)| self.went_back_at >= polled_at);
         let commits = std::mem::take(&mut self.commits).into_iter().map(|(group, old)| (group, Committed { offset: None, ..old }));
         let position = if has_followed { self.position } else { None };
-        *self = Self { is_new: true, start: Some(0), position, commits: commits.collect(), ..Self::default() };
+        *self = Self { is_new: true, start: Some(0), position, commits: commits.collect_tree(), ..Self::default() };
         has_followed
     }
 

@@ -15,6 +15,7 @@ use crate::ids::BrokerId;
 use crate::kafka::proxy::{Body, Call};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
+use crate::ordering::Order;
 use crate::record::apps::{AppEvent, ConnectionProblem, ProcessState, Response, Stall};
 
 /// Errors from this long before a stall are shown with it.
@@ -40,7 +41,7 @@ impl Tracker {
         let instances = self.instances.values().filter(|instance| stall.instance.is_none_or(|index| index == instance.index));
         let mut responses: Vec<_> = instances.flat_map(|instance| &instance.responses).map(|(key, at)| (*at, *key)).collect();
         responses.retain(|(at, (api, error))| *api != ApiKey::ApiVersions as i16 && (error.is_none() || *at >= from));
-        responses.sort_by_key(|(at, (_, error))| (error.is_none(), Reverse(*at)));
+        responses.order_by_key(|(at, (_, error))| (error.is_none(), Reverse(*at)));
         responses.truncate(RESPONSES_MAX);
         responses.sort_unstable();
         let response = |(at, (api, error)): (Moment, (i16, Option<i16>))| Response {

@@ -12,6 +12,7 @@ use crate::clock::Moment;
 use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, TopicId, TopicName, TopicPartition, UpdateVersion};
 use crate::kafka::proxy::{BatchHeader, PartitionLeader, TopicMetadata};
 use crate::kafka::wire::error::ErrorCode;
+use crate::ordering::Order;
 use crate::record::apps::{AppEvent, ConnectionProblem, ProcessState, WireCounts};
 use crate::record::event::{Event, GAP_MIN};
 
@@ -402,7 +403,7 @@ impl Instance {
         let silent_since = self.silent_since(at);
         let mut stalls: Vec<_> = self.stalls(at).map(|(name, from, is_waiting)| (name.clone(), from, is_waiting)).collect();
         stalls.retain(|(_, from, _)| at.since(*from) >= OPEN_STALL_MIN);
-        stalls.sort_by_key(|(_, from, _)| *from);
+        stalls.order_by_key(|(_, from, _)| *from);
         match stalls.first_mut() {
             Some((_, from, _)) => *from = silent_since.map_or(*from, |since| self.pace.expected_at(since).min(*from)),
             None => stalls.extend(self.pace.partition.clone().zip(silent_since).map(|(name, from)| (name, from, false))),

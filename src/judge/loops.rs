@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::timing::FAILOVER_TIME;
 use crate::clock::SECOND_US;
+use crate::ordering::{Order, Tree};
 use crate::record::apps::AppSecond;
 
 /// FindCoordinator requests are no loop for this long after a lost connection.
@@ -64,7 +65,7 @@ pub(crate) fn by_instance<'a>(seconds: impl IntoIterator<Item = &'a AppSecond>) 
 pub(crate) fn loops(seconds: &[AppSecond]) -> Vec<RequestLoop> {
     let mut all = Vec::new();
     for (instance, seconds) in by_instance(seconds) {
-        for api in BTreeSet::from_iter(seconds.iter().flat_map(|one| one.counts.requests.keys())) {
+        for api in BTreeSet::of(seconds.iter().flat_map(|one| one.counts.requests.keys())) {
             let requests = |one: &AppSecond| one.counts.requests.get(api).copied().unwrap_or(0);
             let is_working = |one: &AppSecond| {
                 DATA_APIS.contains(&api.as_str()) && one.counts.acknowledged + one.counts.fetched + one.counts.commits > 0
@@ -100,7 +101,7 @@ pub(crate) fn loops(seconds: &[AppSecond]) -> Vec<RequestLoop> {
         }
     }
     // A client refreshes its metadata after each failure of another request.
-    all.sort_by_key(|one| one.api == "Metadata");
+    all.order_by_key(|one| one.api == "Metadata");
     all
 }
 

@@ -11,6 +11,7 @@ use crate::clock::Moment;
 use crate::ids::{BrokerId, GroupProtocol, TopicPartition};
 use crate::kafka::admin::GroupView;
 use crate::kafka::proxy::Membership;
+use crate::ordering::{CollectTree, Order, Tree};
 use crate::record::apps::GroupUse;
 use crate::record::groups::{CoordinatorView, GroupEvent};
 
@@ -57,7 +58,7 @@ impl Groups {
             None if self.all.len() < GROUPS_MAX => self.all.push(Group { id: id.to_owned(), protocol }),
             _ => return,
         }
-        self.all.sort_by_key(|group| group.protocol.is_none());
+        self.all.order_by_key(|group| group.protocol.is_none());
     }
 
     pub(super) fn protocol_of(&self, id: &str) -> Option<GroupProtocol> {
@@ -138,7 +139,7 @@ impl Groups {
 
     /// The member now owns exactly these partitions. Returns whether it has given up any.
     pub(super) fn assign(&mut self, at: Moment, process: usize, member: &str, owned: &[TopicPartition], outbox: &mut Outbox) -> bool {
-        let owned: BTreeSet<&TopicPartition> = owned.iter().collect();
+        let owned: BTreeSet<&TopicPartition> = owned.iter().collect_tree();
         // A member that was expelled returns under another ID, without having given up anything.
         let is_lost = |name, (owner, id): &(usize, String)| *owner == process && (id == member) != owned.contains(name);
         let revoked: Vec<TopicPartition> =
@@ -195,7 +196,7 @@ impl Groups {
                 self.has_other_members = known.len() < members.len();
                 self.has_own_members = !known.is_empty();
             }
-            CoordinatorView { node, state, epoch, processes: BTreeSet::from_iter(known).into_iter().collect() }
+            CoordinatorView { node, state, epoch, processes: BTreeSet::of(known).into_iter().collect() }
         });
         let for_us = at.micros_from(self.polled_at.replace(requested_at).unwrap_or(requested_at));
         if view != self.view {
@@ -206,6 +207,6 @@ impl Groups {
 
     fn view_from_wire(&self, now: Moment) -> GroupView {
         let listed = self.members.iter().filter(|(_, member)| member.seen_at.is_some_and(|at| now.since(at) < SESSION_TIMEOUT));
-        GroupView { state: "Stable".to_owned(), epoch: None, members: listed.map(|(id, _)| (id.clone(), String::new())).collect() }
+        GroupView { state: "Stable".to_owned(), epoch: None, members: listed.map(|(id, _)| (id.clone(), String::new())).collect_tree() }
     }
 }

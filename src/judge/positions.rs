@@ -8,6 +8,7 @@ use super::tracker::Tracker;
 use crate::audit::flow::ReadPosition;
 use crate::clock::Moment;
 use crate::ids::{TopicName, TopicPartition};
+use crate::ordering::CollectTree;
 use crate::record::apps::ProcessState;
 
 impl Tracker {
@@ -30,11 +31,11 @@ impl Tracker {
 
     /// The topics in which records wait that were readable this long ago.
     pub(crate) fn behind(&self, now: Moment, age: Duration) -> BTreeSet<TopicName> {
-        self.inputs().filter(|(_, read)| read.backlog.is_behind(now, age)).map(|(name, _)| name.topic.clone()).collect()
+        self.inputs().filter(|(_, read)| read.backlog.is_behind(now, age)).map(|(name, _)| name.topic.clone()).collect_tree()
     }
 
     pub(crate) fn ends(&self, now: Moment) -> BTreeMap<TopicPartition, i64> {
-        self.inputs().filter_map(|(name, read)| Some((name.clone(), read.backlog.end(now)?))).collect()
+        self.inputs().filter_map(|(name, read)| Some((name.clone(), read.backlog.end(now)?))).collect_tree()
     }
 
     /// For a partition that existed when the application started, only records from its first fetch offset on are expected.
@@ -44,6 +45,6 @@ impl Tracker {
             committed: if backlog.is_decided_by_commits() { Some(backlog.progress()) } else { backlog.committed },
             fetched: backlog.reached(),
         };
-        self.inputs().map(|(name, read)| (name.clone(), position(read))).collect()
+        self.inputs().map(|(name, read)| (name.clone(), position(read))).collect_tree()
     }
 }

@@ -14,6 +14,7 @@ use crate::clock::Moment;
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::proxy::{Commit, PartitionReply};
 use crate::kafka::wire::error::ErrorCode;
+use crate::ordering::CollectTree;
 use crate::record::apps::{AppEvent, Resumed};
 use crate::record::event::Event;
 use crate::record::groups::{GroupEvent, Sample};
@@ -97,7 +98,7 @@ impl Reads {
 
     /// The topics whose leaders are polled.
     pub(super) fn topics(&self) -> Vec<TopicName> {
-        let all: BTreeSet<&TopicName> = self.subscribed.keys().chain(self.all.keys().map(|name| &name.topic)).collect();
+        let all: BTreeSet<&TopicName> = self.subscribed.keys().chain(self.all.keys().map(|name| &name.topic)).collect_tree();
         all.into_iter().cloned().collect()
     }
 
@@ -406,7 +407,7 @@ impl Reads {
                 }
             }
         }
-        let ends: BTreeMap<_, _> = poll.offsets.iter().map(|(name, offsets)| (name, *offsets)).collect();
+        let ends: BTreeMap<_, _> = poll.offsets.iter().map(|(name, offsets)| (name, *offsets)).collect_tree();
         for (name, read) in self.all.iter_mut().filter(|(name, _)| !outdated.contains(&name.topic)) {
             let Some(&LogOffsets { start, high_watermark, last_stable }) = ends.get(name) else {
                 // A broker that does not know a partition yet does not overrule its leader.

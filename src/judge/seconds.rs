@@ -11,6 +11,7 @@ use crate::audit::service::GroupService;
 use crate::clock::Moment;
 use crate::ids::{PartitionIndex, TopicName};
 use crate::kafka::wire::names::api_name;
+use crate::ordering::CollectTree;
 use crate::record::apps::{AppEvent, AppSecond, Exit, GroupUse, ProcessState};
 use crate::record::event::{Event, GroupSecond, Totals, UNKNOWN_REASON};
 use crate::record::groups::{self, GroupEvent};
@@ -319,7 +320,7 @@ impl Tracker {
             second,
             counts,
             in_flight: metrics.in_flight,
-            metadata_requests: Some((requests > 0).then(|| (UNKNOWN_REASON.to_owned(), requests)).into_iter().collect()),
+            metadata_requests: Some((requests > 0).then(|| (UNKNOWN_REASON.to_owned(), requests)).into_iter().collect_tree()),
             metadata_request_bytes: Some(request_bytes),
             metadata_response_bytes: Some(response_bytes),
             partitions_used_max: std::mem::take(&mut metrics.partitions_used),

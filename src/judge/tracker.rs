@@ -30,6 +30,7 @@ use crate::ids::{BrokerId, ProducerIndex, TopicPartition};
 use crate::kafka::proxy::{Body, Call, Content, Fetch, PartitionReply, Produce, Reply, TopicMetadata};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
+use crate::ordering::CollectTree;
 use crate::record::apps::{AppEvent, Capped, ConnectionProblem};
 use crate::record::event::{Event, UNKNOWN_REASON};
 
@@ -256,7 +257,7 @@ impl Tracker {
         let topics = if let Content::Metadata(topics) = &reply.content { topics.as_slice() } else { &[] };
         let errors =
             reply.error.into_iter().chain(partitions.iter().filter_map(|one| one.error)).chain(topics.iter().filter_map(|one| one.error));
-        let errors: BTreeSet<i16> = errors.map(|code| code.0).collect();
+        let errors: BTreeSet<i16> = errors.map(|code| code.0).collect_tree();
         self.note_response(at, index, call.api, &errors);
         if let Some(request) = connection.in_flight.ended(at, call) {
             self.report_unanswered(at, index, connection.node, request, true);
@@ -442,7 +443,7 @@ impl Tracker {
             instance.pace.received(at);
         }
         let is_share = call.api == ApiKey::ShareFetch as i16;
-        let replies: BTreeMap<_, _> = replies.iter().map(|reply| (&reply.partition, reply)).collect();
+        let replies: BTreeMap<_, _> = replies.iter().map(|reply| (&reply.partition, reply)).collect_tree();
         // A later request can have changed the session, and a session can outlive its connection.
         let others = replies.keys().copied().filter(|partition| !connection.session.contains(partition));
         for partition in connection.session.iter().chain(others) {

@@ -2,6 +2,8 @@
 //!
 //! Secrets are recognized by key name, and by content for PEM private keys and passwords in URLs. Called wherever a plan is printed or stored.
 
+use crate::ordering::{CollectTree, Order};
+
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -86,7 +88,7 @@ pub(crate) fn of_invocation(command: &[String], env: &BTreeMap<String, String>) 
 
 /// Properties as they may be printed.
 pub(crate) fn mask_properties(config: &BTreeMap<String, String>) -> BTreeMap<&str, String> {
-    config.iter().map(|(name, value)| (name.as_str(), if is_secret(name) { MASK.to_owned() } else { mask_text(value) })).collect()
+    config.iter().map(|(name, value)| (name.as_str(), if is_secret(name) { MASK.to_owned() } else { mask_text(value) })).collect_tree()
 }
 
 /// Plan text as it may be printed or stored. Byte offsets and line breaks are preserved, and valid TOML stays valid.
@@ -105,7 +107,7 @@ fn mask_toml(text: &str, with_values: bool) -> Option<String> {
     for (key, value) in DeTable::parse(text).ok()?.get_ref() {
         collect_scalars(key.get_ref(), value, &mut scalars);
     }
-    scalars.sort_by_key(|(span, _)| span.start);
+    scalars.order_by_key(|(span, _)| span.start);
     let mut masked = String::new();
     for (span, is_secret) in scalars {
         masked += &mask_between_values(&text[masked.len()..span.start]);

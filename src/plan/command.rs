@@ -1,5 +1,7 @@
 //! Adds the application after `--` and `--create-topic` options to a plan. They are appended as text, so the stored plan is complete.
 
+use crate::ordering::CollectTree;
+
 use std::collections::BTreeSet;
 
 /// The plan, ready for more `[[key]]` tables. TOML cannot add them to an inline list, so such a list moves to the end as tables.
@@ -48,7 +50,7 @@ pub(super) fn topic_table(name: &str, brokers: usize, more: &str) -> String {
 
 pub(crate) fn declared_topics(written: &toml::Table) -> BTreeSet<&str> {
     let topics = written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
-    topics.filter_map(|topic| topic.get("name")?.as_str()).collect()
+    topics.filter_map(|topic| topic.get("name")?.as_str()).collect_tree()
 }
 
 /// Whether the key that starts at this byte is written as `[[key]]`.

@@ -44,6 +44,7 @@ use crate::grammar::raw::Fields;
 use crate::grammar::words;
 use crate::ids::HostPort;
 use crate::model::{PlanSource, secret};
+use crate::ordering::Order;
 use crate::step::scene::release;
 
 pub use crate::compat::plan::{Checked, load, parse};
@@ -147,7 +148,7 @@ pub(crate) fn read(path: &str, text: &str) -> Result<Parsed, Problems> {
     if !syntax.problems.is_empty() {
         found.retain(|problem| !syntax::is_consequence(problem, &syntax.problems, text));
         found.extend(syntax.problems);
-        found.sort_by_key(|problem| problem.span.start);
+        found.order_by_key(|problem| problem.span.start);
     }
     if found.iter().any(|problem| problem.severity == Severity::Error) {
         return invalid(found);

@@ -9,6 +9,7 @@ use serde_json::{Map, Value, json};
 use super::sections::PLAN;
 use crate::grammar::{CPU_THOUSANDTHS, DURATION_PATTERN, Key, Kind, NAME_PATTERN, PARTITION_MAX, Presence, SIZE_PATTERN, Table};
 use crate::model::{MetricId, Window};
+use crate::ordering::CollectTree;
 use crate::properties::SET_FOR_CLIENTS;
 use crate::properties::producer_config::{self, Support, librdkafka_names};
 use crate::record::course::Effect;
@@ -140,10 +141,10 @@ fn producer_properties() -> Value {
         properties.insert(setting.name.to_owned(), schema);
     }
     let others = librdkafka_names::all().chain(SET_FOR_CLIENTS.iter().flat_map(|(names, _)| names.iter().copied()));
-    let others: BTreeSet<&str> = others.collect();
+    let others: BTreeSet<&str> = others.collect_tree();
     let heads = properties.keys().map(String::as_str).chain(others.iter().copied()).filter_map(|name| Some(name.split_once('.')?.0));
     let alternatives = |names: &BTreeSet<&str>| format!("^({})$", Vec::from_iter(names.iter().copied()).join("|").replace('.', "\\."));
-    let heads = alternatives(&heads.filter(|head| !others.contains(head)).collect());
+    let heads = alternatives(&heads.filter(|head| !others.contains(head)).collect_tree());
     let others = alternatives(&others);
     let patterns = json!({ heads: { "type": "object" }, others: property_value(), "^[A-Z0-9_]+$": property_value() });
     json!({ "type": "object", "properties": properties, "patternProperties": patterns, "additionalProperties": false })

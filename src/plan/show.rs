@@ -17,6 +17,7 @@ use crate::model::{
     Active, Arrivals, BootstrapServer, ConsumerGroup, ContentSpec, Estimate, Load, NetworkMode, ProducerSpec, Replication, RequesterGroup,
     SecuritySpec, TopicList, TopicSpec, ValueSpec,
 };
+use crate::ordering::CollectTree;
 
 pub use crate::compat::plan::{json, text};
 
@@ -231,7 +232,8 @@ fn rounds(step: &Timed, depth: usize) -> Vec<String> {
 /// The plan as JSON. Times are milliseconds from the start of the load, and sizes are bytes.
 pub(crate) fn to_json(plan: &Scenario) -> Value {
     let timeline = plan.timeline();
-    let transactions: BTreeMap<_, _> = plan.transactions.iter().map(|(name, spec)| (name, show_groups::transaction_json(spec))).collect();
+    let transactions: BTreeMap<_, _> =
+        plan.transactions.iter().map(|(name, spec)| (name, show_groups::transaction_json(spec))).collect_tree();
     let cluster = &plan.cluster;
     let nodes = |ids: Vec<crate::ids::BrokerId>| ids.into_iter().map(|id| id.0).collect::<Vec<_>>();
     let mut value = json!({

@@ -13,6 +13,7 @@ use super::{Parsed, Problems, syntax};
 use crate::grammar::problem::{Problem, Severity};
 use crate::model::secret;
 use crate::model::suite::selected;
+use crate::ordering::Order;
 
 const DEFAULT_TOPIC: &str = "orders";
 const REFERENCE_TOPIC: &str = "chaos-reference";
@@ -151,7 +152,7 @@ fn misplaced(root: &DeTable<'_>, text: &str, option: &str, allowed: &[&str]) -> 
     if problems.is_empty() && !root.contains_key(allowed[0]) {
         problems.push(Problem::error(0..0, format!("the file has no {} table", tables[0])).hint("add at least one"));
     }
-    problems.sort_by_key(|problem| problem.span.start);
+    problems.order_by_key(|problem| problem.span.start);
     problems
 }
 

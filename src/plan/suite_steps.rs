@@ -2,6 +2,7 @@
 
 use crate::model::AppSpec;
 use crate::model::suite::{CLUSTER_FAULTS, FAULTS, SuiteFault};
+use crate::ordering::Order;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Targets<'a> {
@@ -24,7 +25,7 @@ fn wait(seconds: u32) -> String {
 /// addresses last, because a client that does not find them cannot be tested further.
 pub(super) fn steps(faults: &[&SuiteFault], targets: Targets<'_>) -> String {
     let mut faults = faults.to_vec();
-    faults.sort_by_key(|fault| match fault.name {
+    faults.order_by_key(|fault| match fault.name {
         "addresses" => 3,
         "auth-failure" | "token-expiry" | "dns-failure" | "dns-dead-first" | "dns-move" | "dns-silent" => 2,
         _ => u8::from(FAULTS[..CLUSTER_FAULTS].contains(fault)),

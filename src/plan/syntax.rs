@@ -9,6 +9,7 @@ use toml::Spanned;
 use toml::de::{DeTable, Error};
 
 use crate::grammar::problem::{PROBLEMS_MAX, Problem};
+use crate::ordering::Order;
 
 /// Prefixes of the parser's messages for errors that affect only one value.
 const LOCAL: [&str; 3] = ["duplicate key", "string values must be quoted", "invalid basic string"];
@@ -24,7 +25,7 @@ pub(super) struct Syntax<'p> {
 
 pub(super) fn parse(text: &str) -> Syntax<'_> {
     let (tree, mut errors) = DeTable::parse_recoverable(text);
-    errors.sort_by_key(|error| error_span(error, text).start);
+    errors.order_by_key(|error| error_span(error, text).start);
     let broken = errors.iter().zip(1..).position(|(error, count)| !is_local(error) || count == PROBLEMS_MAX);
     errors.truncate(broken.map_or(errors.len(), |first| first + 1));
     let problems = errors.iter().map(|error| problem(error, text)).collect();

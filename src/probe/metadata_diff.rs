@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::kafka::admin::{ClusterView, PartitionView, TopicView};
+use crate::ordering::CollectTree;
 use crate::record::layer_events::BrokerReport;
 
 /// Normalises a response for comparison: drops the randomly chosen controller ID and sorts unordered lists.
@@ -56,8 +57,8 @@ impl<'a> IndexedView<'a> {
         let of_topic = |topic: &'a TopicView| topic.partitions.iter().map(move |of| ((&topic.name, of.partition), (topic, of)));
         Self {
             brokers: Some(brokers_of(view)),
-            topics: view.topics.iter().map(|topic| (&topic.name, topic)).collect(),
-            partitions: view.topics.iter().flat_map(of_topic).collect(),
+            topics: view.topics.iter().map(|topic| (&topic.name, topic)).collect_tree(),
+            partitions: view.topics.iter().flat_map(of_topic).collect_tree(),
         }
     }
 }

@@ -18,6 +18,7 @@ use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{Identity, Security, Traffic};
 use crate::kafka::raft::{Tail, TailConfig};
+use crate::ordering::CollectTree;
 use crate::record::channel::EventSink;
 use crate::record::event::Event;
 use crate::record::second::each_second;
@@ -176,7 +177,7 @@ impl Probes {
             tasks.spawn(zookeeper::watch(Arc::clone(&self.shared), self.zookeeper.clone()));
         }
         let reachable = |node: &ProbedNode| Some((node.id, node.controller_listener.clone().filter(|_| uses_kraft)?));
-        let controllers: BTreeMap<BrokerId, HostPort> = self.nodes.iter().filter_map(reachable).collect();
+        let controllers: BTreeMap<BrokerId, HostPort> = self.nodes.iter().filter_map(reachable).collect_tree();
         let tail = (!controllers.is_empty()).then(|| {
             let config = TailConfig {
                 controllers: controllers.values().cloned().collect(),

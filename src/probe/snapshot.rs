@@ -7,6 +7,7 @@ use super::serving::{Leadership, Serving};
 use crate::clock::Moment;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{ClusterView, PartitionView, QuorumView, TopicView};
+use crate::ordering::CollectTree;
 use crate::record::layer_events::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
 
 #[derive(Debug, Default)]
@@ -44,7 +45,7 @@ impl LayerSnapshot {
     /// Loads a complete image of the metadata log. `is_committed` means that all of its records are committed.
     pub(super) fn load(&mut self, image: &ControllerImage, is_committed: bool) {
         let mut loaded = WatchedImage {
-            brokers: image.brokers.iter().map(|broker| (broker.broker, broker.clone())).collect(),
+            brokers: image.brokers.iter().map(|broker| (broker.broker, broker.clone())).collect_tree(),
             ..WatchedImage::default()
         };
         for partition in &image.partitions {

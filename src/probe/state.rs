@@ -22,6 +22,7 @@ use super::snapshot::LayerSnapshot;
 use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, TopicName, TopicPartition};
 use crate::kafka::admin::{ClusterView, QuorumView};
+use crate::ordering::CollectTree;
 use crate::record::channel::EventSink;
 use crate::record::course::RunEvent;
 use crate::record::event::Event;
@@ -65,7 +66,7 @@ impl ProbeState {
     pub(super) fn new(topics: Vec<TopicName>, clock: Clock, events: EventSink) -> Self {
         let state =
             Inner { cadence: Cadence::new(clock.now()), snapshot: LayerSnapshot::default(), controller: None, last_sent: BTreeMap::new() };
-        let watched = ArcSwap::from_pointee(Watched { set: topics.iter().cloned().collect(), list: topics, adopted: 0 });
+        let watched = ArcSwap::from_pointee(Watched { set: topics.iter().cloned().collect_tree(), list: topics, adopted: 0 });
         Self {
             clock,
             events,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::is_security;
 use crate::grammar::problem::{list, nearest};
 use crate::model::{Commit, ConsumerEngine, EngineKind, GroupSpec};
+use crate::ordering::CollectTree;
 
 const STRATEGY: &str = "partition.assignment.strategy";
 const SESSION_TIMEOUT: &str = "session.timeout.ms";
@@ -97,7 +98,7 @@ fn rejection(key: &str, message: impl Into<String>, hint: impl Into<String>) -> 
 /// A member's properties in its engine's names. An empty value leaves a property unset, so that a comparison can switch it off.
 pub(crate) fn of_member(group: &GroupSpec, member: u32) -> BTreeMap<String, String> {
     let set = group.config.keys().filter_map(|key| translate(key, group.property(key)?, group.engine).ok());
-    let mut config: BTreeMap<String, String> = set.map(|(key, value)| (key.to_owned(), value)).collect();
+    let mut config: BTreeMap<String, String> = set.map(|(key, value)| (key.to_owned(), value)).collect_tree();
     config.entry("group.instance.id".to_owned()).and_modify(|prefix| *prefix += &format!("-{member}"));
     config.insert("enable.auto.commit".to_owned(), (group.commit == Commit::Auto).to_string());
     config.insert("isolation.level".to_owned(), if group.reads_committed() { "read_committed" } else { "read_uncommitted" }.to_owned());

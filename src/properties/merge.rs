@@ -8,6 +8,7 @@ use crate::grammar::problem::{Origin, Problem, Severity};
 use crate::grammar::raw::{Fields, Property};
 use crate::model::secret::holds_secret;
 use crate::model::{SecuritySpec, secret};
+use crate::ordering::CollectTree;
 
 /// The plan's `[[config-files]]` by path. Each property is as written in its file: `name=value`, or `name` if the value was left out.
 #[derive(Debug)]
@@ -33,7 +34,7 @@ impl Files {
             }
             Some((path.to_owned(), lines))
         };
-        Self(root.tables("config-files").iter().filter_map(file).collect())
+        Self(root.tables("config-files").iter().filter_map(file).collect_tree())
     }
 
     /// The properties of a section's `config-file`, each with whether it has its value.
@@ -207,5 +208,5 @@ pub(crate) fn validated(fields: &Fields<'_>, mut properties: Vec<Property>, scop
 }
 
 pub(crate) fn values(properties: &[Property]) -> BTreeMap<String, String> {
-    properties.iter().map(|property| (property.key.clone(), property.value.clone())).collect()
+    properties.iter().map(|property| (property.key.clone(), property.value.clone())).collect_tree()
 }

@@ -14,6 +14,7 @@ use super::text::table::{Table, Titled};
 use crate::analyze::capacity::{Outcome, Search, SearchRun};
 use crate::digits::grouped;
 use crate::judge::cause::code;
+use crate::ordering::Order;
 use crate::record::error::Result;
 use crate::record::files::{replace, replace_table};
 
@@ -37,7 +38,7 @@ pub(crate) fn label(outcome: Outcome) -> &'static str {
 fn runs(search: &Search) -> Titled {
     let mut table = Table::new(&["run", search.raised.unit(), "<outcome", "baseline records/s", "baseline p99", "longest outage"]);
     let mut numbered: Vec<(usize, &SearchRun)> = search.runs.iter().enumerate().collect();
-    numbered.sort_by_key(|(_, point)| point.load);
+    numbered.order_by_key(|(_, point)| point.load);
     for (index, point) in numbered {
         table.row([
             (index + 1).to_string(),

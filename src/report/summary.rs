@@ -10,6 +10,7 @@ use crate::analyze::storm;
 use crate::analyze::summary::{notes, overlaps};
 use crate::digits::{capitalize, grouped};
 use crate::judge::cause::Cause;
+use crate::ordering::Order;
 use crate::record::event::RunStarted;
 use crate::report::headline::Headline;
 use crate::report::html::REPORT;
@@ -102,7 +103,7 @@ impl Summary<'_> {
         let mut listed = self.diagnosis.by_severity();
         listed.extend(self.diagnosis.incidents.iter().filter(|incident| incident.cause == Cause::None));
         let rest = listed.split_off(self.limit(INCIDENTS_MAX).min(listed.len()));
-        listed.sort_by_key(|incident| (incident.incident, incident.is_of_group()));
+        listed.order_by_key(|incident| (incident.incident, incident.is_of_group()));
         let stalling = rest.iter().filter(|incident| incident.stalled_pairs > 0).count();
         let more = (!rest.is_empty()).then(|| format!("{} more with --details, {stalling} of them with an outage.", rest.len()));
         (listed, more.into_iter().chain(self.limited(overlaps(self.diagnosis))).collect())
@@ -113,7 +114,7 @@ impl Summary<'_> {
         let mut causes = std::collections::BTreeSet::new();
         let mut incidents = self.diagnosis.by_severity();
         // This cause only repeats that of the writers.
-        incidents.sort_by_key(|incident| incident.cause == Cause::NoReadableRecords && !incident.has_skips());
+        incidents.order_by_key(|incident| incident.cause == Cause::NoReadableRecords && !incident.has_skips());
         let available = self.limit(CAUSES_MAX) - self.damage().len();
         incidents.into_iter().filter(|incident| causes.insert(incident.cause)).take(available).collect()
     }

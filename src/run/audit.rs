@@ -14,6 +14,7 @@ use crate::cluster::Cluster;
 use crate::digits::grouped;
 use crate::fault::operation::flatten;
 use crate::load::payload;
+use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 use crate::record::bulk;
 use crate::record::channel::EventSink;
@@ -23,12 +24,12 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reads all topics and emits the results. If it is cancelled while reading, it emits nothing.
 pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledger, clock: &Clock, screen: &Screen, sink: &EventSink) {
-    ledger.claims().deleted = flatten(&plan.steps).iter().filter_map(|step| step.operation.subject.deleted_topic().cloned()).collect();
+    ledger.claims().deleted = flatten(&plan.steps).iter().filter_map(|step| step.operation.subject.deleted_topic().cloned()).collect_tree();
     let index = Arc::new(ledger.take());
     let job = reader::Job {
         clock: clock.clone(),
         security: cluster.access().clients,
-        brokers: cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect::<BTreeMap<_, _>>(),
+        brokers: cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect_tree::<BTreeMap<_, _>>(),
         topics: scope::topics(plan),
         within: plan.audit.within,
     };

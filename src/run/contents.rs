@@ -11,6 +11,7 @@ use crate::load::content::{Content, Contents, PlanFiles, SAMPLE_UNIX_MS, Writer}
 use crate::load::payload;
 use crate::model::template::Template;
 use crate::model::{FileFormat, HelperRole, IdSource, ProducerSpec, ValueSpec};
+use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 
 const SAMPLES: u64 = 3;
@@ -35,7 +36,7 @@ pub(super) fn load(plan: &Scenario) -> Result<Contents, RunError> {
         };
         return Err(EngineError::Config { group: group.name.clone(), source: format!("the flow `{}` {problem}", flow.name).into() }.into());
     }
-    Ok(loaded.into_iter().map(|(group, content)| (group, Arc::new(content))).collect())
+    Ok(loaded.into_iter().map(|(group, content)| (group, Arc::new(content))).collect_tree())
 }
 
 /// Returns whether a child process has validated the records of every group with a schema.

@@ -13,6 +13,7 @@ use crate::engine::workload;
 use crate::fault::operation::{Operation, Work, flatten};
 use crate::ids::BrokerId;
 use crate::model::{EngineKind, GroupSpec, NodeAction, NodeControl, ProducerSpec, PropertyChange, Target};
+use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 use crate::plan::existing::{Additions, with_prefix};
 use crate::record::course::Effect;
@@ -80,7 +81,7 @@ fn uses(plan: &Scenario) -> BTreeSet<ApiUse> {
         (ApiUse::ConsumerProtocol, plan.groups.iter().any(GroupSpec::uses_consumer_protocol)),
         (ApiUse::Apps, !plan.apps.is_empty()),
     ];
-    of_steps.chain(of_clients.into_iter().filter_map(|(purpose, is_used)| is_used.then_some(purpose))).collect()
+    of_steps.chain(of_clients.into_iter().filter_map(|(purpose, is_used)| is_used.then_some(purpose))).collect_tree()
 }
 
 /// Rejects a plan that cannot run where it is meant to, or not with the permissions that were given.
@@ -218,7 +219,7 @@ impl Existing {
     }
 
     fn faults(&self, plan: &Scenario) -> BTreeSet<(BrokerId, NodeAction)> {
-        flatten(&plan.steps).into_iter().flat_map(|step| self.faults_of(&step.operation)).collect()
+        flatten(&plan.steps).into_iter().flat_map(|step| self.faults_of(&step.operation)).collect_tree()
     }
 
     /// The node actions that an operation can perform.

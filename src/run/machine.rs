@@ -1,5 +1,7 @@
 //! Describes the load generator's machine from `/proc`. Values that cannot be read are omitted.
 
+use crate::ordering::CollectTree;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::thread::available_parallelism;
@@ -13,7 +15,7 @@ pub(super) fn machine() -> BTreeMap<String, String> {
         ("memory_bytes", Meminfo::from_file("/proc/meminfo").ok().map(|memory| memory.mem_total.to_string())),
         ("cpu", CpuInfo::from_file("/proc/cpuinfo").ok().and_then(|cpus| cpus.model_name(0).map(str::to_owned))),
     ];
-    events.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
+    events.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect_tree()
 }
 
 /// The kernel's release; `None` where it cannot be read.

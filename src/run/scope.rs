@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fault::operation;
 use crate::ids::TopicName;
+use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 use crate::probe::WatchedTopic;
 
@@ -61,7 +62,7 @@ pub(super) fn traced(plan: &Scenario) -> (Vec<TopicName>, Option<String>) {
 
 /// Every topic that the plan names.
 pub(super) fn topics(plan: &Scenario) -> BTreeSet<TopicName> {
-    sizes(plan).into_iter().map(|(name, _)| name).collect()
+    sizes(plan).into_iter().map(|(name, _)| name).collect_tree()
 }
 
 /// Every topic that the plan names, with its highest partition count.

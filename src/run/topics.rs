@@ -17,6 +17,7 @@ use crate::fault::operation::Timed;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, ClusterView, End, NewTopic};
 use crate::model::TopicSpec;
+use crate::ordering::{CollectTree, Tree};
 use crate::plan::Scenario;
 use crate::record::course::{Subject, TopicChange};
 use crate::step::new_topic;
@@ -162,7 +163,7 @@ async fn in_views(
 
 /// Describes what one broker's view of the topics lacks.
 fn missing(topics: &[TopicSpec], view: &ClusterView) -> Option<String> {
-    let known = BTreeMap::from_iter(view.topics.iter().filter(|topic| topic.error.is_none()).map(|topic| (&topic.name, topic)));
+    let known = BTreeMap::of(view.topics.iter().filter(|topic| topic.error.is_none()).map(|topic| (&topic.name, topic)));
     topics.iter().find_map(|spec| {
         let Some(topic) = known.get(&spec.name) else { return Some(format!("{} is unknown", spec.name)) };
         if topic.partitions.len() < spec.partitions as usize {
@@ -181,7 +182,7 @@ async fn unserved(admin: &Admin, listeners: &[(BrokerId, &HostPort)], topics: &[
     let requested: Vec<_> = partitions.map(|partition| (partition, None)).collect();
     let responses = join_all(listeners.iter().map(|(_, listener)| admin.ends_of(listener, End::HighWatermark, &requested))).await;
     // The partitions of a broker that does not respond count as unserved.
-    let served: BTreeSet<TopicPartition> = responses.into_iter().flatten().flat_map(BTreeMap::into_keys).collect();
+    let served: BTreeSet<TopicPartition> = responses.into_iter().flatten().flat_map(BTreeMap::into_keys).collect_tree();
     let unserved = requested.iter().find(|(partition, _)| !served.contains(partition));
     unserved.map(|(partition, _)| format!("{partition} has no available leader"))
 }

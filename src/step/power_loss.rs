@@ -6,6 +6,7 @@ use super::process::{confirm_down, undo};
 use crate::cluster::ClusterError;
 use crate::cluster::runtime::Truncation;
 use crate::digits::{bytes, counted};
+use crate::ordering::CollectTree;
 
 static KEYS: Table = arguments(
     "`power-loss`",
@@ -61,5 +62,5 @@ async fn always_flushed(step: &Attempt, node: BrokerId) -> Result<BTreeSet<Topic
         Admin::new(vec![listener], step.cluster().access().clients.named(crate::fault::ADMIN_CLIENT_ID), step.injector.clock.clone());
     let topics = Vec::from_iter(admin.metadata(None).await?.topics.into_iter().map(|topic| topic.name));
     let values = admin.property_of_topics(&topics, "flush.messages").await?;
-    Ok(values.into_iter().filter(|(_, value)| value.as_deref() == Ok("1")).map(|(topic, _)| topic).collect())
+    Ok(values.into_iter().filter(|(_, value)| value.as_deref() == Ok("1")).map(|(topic, _)| topic).collect_tree())
 }

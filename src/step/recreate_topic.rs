@@ -2,6 +2,7 @@
 
 use super::prelude::*;
 use crate::kafka::admin::{ConfigResource, ConfigValue, NewTopic, Placement};
+use crate::ordering::CollectTree;
 
 static KEYS: Table = arguments(
     "`recreate-topic`",
@@ -116,7 +117,7 @@ impl Injector {
 }
 
 fn overrides(configs: BTreeMap<String, ConfigValue>) -> BTreeMap<String, String> {
-    configs.into_iter().filter(|(_, config)| config.is_own).filter_map(|(key, config)| Some((key, config.value?))).collect()
+    configs.into_iter().filter(|(_, config)| config.is_own).filter_map(|(key, config)| Some((key, config.value?))).collect_tree()
 }
 
 /// The new topic's replica placement: the same as before, unless `shape` changes it.

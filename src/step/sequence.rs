@@ -9,6 +9,7 @@ use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::grammar::words;
 use crate::model::{Estimate, StepDuration, Usage};
+use crate::ordering::Order;
 use crate::step::KINDS;
 
 pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<Timed> {
@@ -18,7 +19,7 @@ pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<Timed> {
         let before = timed.last().map_or(Duration::ZERO, |(at, _)| *at);
         timed.push((step.duration("at").unwrap_or(before), step));
     }
-    timed.sort_by_key(|(at, _)| *at);
+    timed.order_by_key(|(at, _)| *at);
     scene.depth += 1;
     let read = |(at, step)| Some(Timed { at, operation: operation(step, scene)?, line: scene.line(&step.span) });
     let steps = timed.into_iter().filter_map(read).collect();

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::engine::contents;
 use crate::load::content::{Contents, PlanFiles};
 use crate::model::ContentSpec;
+use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -35,7 +36,7 @@ impl Delivery {
     }
 
     pub(super) fn with_schema_ids(&self, loaded: &Contents) -> Self {
-        Self { schema_ids: loaded.iter().map(|(group, content)| (group.clone(), content.schema_id())).collect(), ..self.clone() }
+        Self { schema_ids: loaded.iter().map(|(group, content)| (group.clone(), content.schema_id())).collect_tree(), ..self.clone() }
     }
 
     /// Blocks while it reads the files.

@@ -18,6 +18,7 @@ use crate::cluster::kubernetes::{Kube, name_of, text};
 use crate::cluster::runtime::Operation;
 use crate::cluster::{ClusterError, RunId};
 use crate::kafka::net::security::ClientFiles;
+use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 
 /// The kubelet repeats a failed pull after 10, 20 and 40 s.
@@ -64,7 +65,7 @@ impl Job {
 
     async fn connect_all(&self, kube: &Kube, connected: Connected<'_>) -> Result<(), ClusterError> {
         let began = self.clock.now();
-        let mut waiting = (1..=self.count).collect::<BTreeSet<u32>>();
+        let mut waiting = (1..=self.count).collect_tree::<BTreeSet<u32>>();
         let mut pull_failed_after = BTreeMap::new();
         loop {
             let (pods, elapsed) = (self.pods(kube).await?, self.clock.now().since(began));

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::cluster::kubernetes::{self, KubeTarget, RbacRule, STREAM_VERBS};
+use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 
 /// The argument of a worker in a pod.
@@ -118,7 +119,7 @@ impl JobSettings {
         // The deadline ends pods that never start once the coordinator is gone. A running worker detects a lost coordinator itself.
         let deadline = plan.timeline().end_at.most.saturating_add(self.schedule_within + START_TIMEOUT + Duration::from_secs(3_600));
         let own = self.annotations.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        let annotations: BTreeMap<&str, &str> = NO_EVICTION.into_iter().chain(own).collect();
+        let annotations: BTreeMap<&str, &str> = NO_EVICTION.into_iter().chain(own).collect_tree();
         let spec = json!({
             "completionMode": "Indexed",
             "completions": count,

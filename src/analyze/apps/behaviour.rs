@@ -16,6 +16,7 @@ use crate::judge::loops::{RequestLoop, by_instance, during, loops};
 use crate::judge::segment::{Reason, Why, reason};
 use crate::judge::timing::{FAILOVER_TIME, REQUEST_TIMEOUT};
 use crate::kafka::wire::names::{api_key, error_named};
+use crate::ordering::CollectTree;
 use crate::record::apps::{AppSecond, ConnectionProblem, Response, Stall};
 use crate::record::files::millis;
 use crate::record::layer_events::Layer;
@@ -131,7 +132,7 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
     let (slow, fast): (Vec<RequestLoop>, Vec<RequestLoop>) = loops(&app.seconds).into_iter().partition(|one| one.has_backoff);
     behaviour.common.extend(fast.into_iter().filter_map(looping));
     // A request that has been repeated since the warm-up is routine, such as a lag check.
-    let routine: BTreeSet<String> = slow.iter().filter(|one| one.during.start < 0).map(|one| one.api.clone()).collect();
+    let routine: BTreeSet<String> = slow.iter().filter(|one| one.during.start < 0).map(|one| one.api.clone()).collect_tree();
     behaviour.while_idle.extend(slow.into_iter().filter(|one| !routine.contains(&one.api)).filter_map(looping));
     for Unanswered { during, api, node, is_late } in &waits.unanswered {
         let Some(key) = api_key(api) else { continue };

@@ -23,6 +23,7 @@ use crate::judge::cause::Cause;
 use crate::judge::checkers::{self, BugEvidence, Misrouted, StallSegment};
 use crate::judge::loops::loops;
 use crate::judge::overload::is_overloaded;
+use crate::ordering::CollectTree;
 use crate::record::apps::{AppAudit, AppEvent, AppKind, ConnectionProblem, ProcessState, app_of_reader, owner_of};
 use crate::record::course::InternalTopic;
 use crate::record::event::{Event, Phase, TimedEvent};
@@ -261,7 +262,7 @@ impl Analysis {
             let waits = &self.apps.waits[&app.name];
             let steps_us: Vec<i64> = self.steps.steps().map(|step| step.requested_us).collect();
             let loops = loops(&app.seconds);
-            let clients = app.clients.iter().map(|client| &client.client_id).collect::<BTreeSet<_>>().len().max(1) as u64;
+            let clients = app.clients.iter().map(|client| &client.client_id).collect_tree::<BTreeSet<_>>().len().max(1) as u64;
             let evidence = BugEvidence {
                 app: &app.name,
                 clients,
@@ -314,7 +315,7 @@ impl Analysis {
             }
             Some((app.name.clone(), behaviour))
         };
-        self.apps.iter().filter(|app| app.tracks_progress).filter_map(of_app).collect()
+        self.apps.iter().filter(|app| app.tracks_progress).filter_map(of_app).collect_tree()
     }
 
     /// Whether the plan's producers write what an application reads.

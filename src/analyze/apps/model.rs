@@ -14,6 +14,7 @@ use crate::judge::bug::Bug;
 use crate::judge::cause::Cause;
 use crate::judge::processes::ProcessFacts;
 use crate::judge::timing::COMMIT_INTERVAL;
+use crate::ordering::CollectTree;
 use crate::record::apps::{
     AppAudit, AppKind, AppSecond, Capped, Client, ConnectionProblem, Exchange, Exit, Firing, GroupUse, Point, Progress, QUOTED_LINES,
     Resumed, SkipReason, StallKind, WireCounts,
@@ -386,7 +387,7 @@ impl App {
     /// `librdkafka 2.6.0`, or the client ID of a client that does not name its software.
     pub(crate) fn software(&self) -> String {
         let named = self.clients.iter().filter_map(|client| Some(format!("{} {}", client.software.as_ref()?, client.version.as_ref()?)));
-        let mut names: BTreeSet<String> = named.collect();
+        let mut names: BTreeSet<String> = named.collect_tree();
         if names.is_empty() {
             names.extend(
                 self.clients

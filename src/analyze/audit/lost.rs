@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::findings::LostFinding;
 use super::text;
 use crate::ids::{BrokerId, LeaderEpoch, ProducerIndex, StepNumber, TopicName, TopicPartition};
+use crate::ordering::{CollectTree, Order};
 use crate::record::audit::{LostPlace, LostRecords};
 use crate::record::course::Effect;
 use crate::record::event::{Event, TimedEvent};
@@ -83,14 +84,14 @@ impl Elections {
         }
         let mut findings: Vec<LostFinding> =
             positions.into_iter().map(|((partition, _), ranges)| self.finding(&partition, &ranges, steps)).collect();
-        findings.sort_by_key(|finding| std::cmp::Reverse(finding.records));
+        findings.order_by_key(|finding| std::cmp::Reverse(finding.records));
         findings.truncate(POSITIONS_MAX);
         findings
     }
 
     fn finding(&self, partition: &TopicPartition, ranges: &[&LostRecords], steps: &StepLedger) -> LostFinding {
         let place = ranges[0].place;
-        let producers: BTreeSet<(&str, ProducerIndex)> = ranges.iter().map(|lost| (lost.group.as_str(), lost.producer)).collect();
+        let producers: BTreeSet<(&str, ProducerIndex)> = ranges.iter().map(|lost| (lost.group.as_str(), lost.producer)).collect_tree();
         // If one time is unknown, so is the bound.
         let all = |of: fn(&LostRecords) -> Option<i64>| ranges.iter().map(|lost| of(lost)).collect::<Option<Vec<i64>>>();
         let due_after_us = all(|lost| lost.due_after_us).and_then(|times| times.into_iter().min());

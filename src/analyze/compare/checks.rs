@@ -9,6 +9,7 @@ use crate::analyze::compare::text::list_names;
 use crate::analyze::compare::values::value;
 use crate::analyze::findings::Verdict;
 use crate::digits::listed;
+use crate::ordering::CollectTree;
 
 /// Varying a key with this prefix may change the Kafka version.
 const KAFKA_KEY: &str = "cluster.kafka";
@@ -105,17 +106,17 @@ fn controls(variants: &[VariantRuns]) -> Option<String> {
 
 fn plans(variants: &[VariantRuns]) -> Vec<String> {
     let mut warnings = Vec::new();
-    let common: BTreeSet<Option<&str>> = used(variants).map(|(_, run)| run.common_plan_sha256.as_deref()).collect();
+    let common: BTreeSet<Option<&str>> = used(variants).map(|(_, run)| run.common_plan_sha256.as_deref()).collect_tree();
     if common.len() > 1 {
         warnings.push("the plans differ in more than the varied settings".to_owned());
     }
     for variant in variants {
-        let hashes: BTreeSet<&str> = variant.runs.iter().filter(|run| is_usable(run)).map(|run| run.plan_sha256.as_str()).collect();
+        let hashes: BTreeSet<&str> = variant.runs.iter().filter(|run| is_usable(run)).map(|run| run.plan_sha256.as_str()).collect_tree();
         if hashes.len() > 1 {
             warnings.push(format!("runs of {} have {} different plans", variant.name, hashes.len()));
         }
     }
-    let all: BTreeSet<&str> = used(variants).map(|(_, run)| run.plan_sha256.as_str()).collect();
+    let all: BTreeSet<&str> = used(variants).map(|(_, run)| run.plan_sha256.as_str()).collect_tree();
     if common.contains(&None) && all.len() > 1 && variants.iter().all(|variant| variant.settings.is_empty()) {
         warnings.push("the plans differ, so any of their settings may explain a difference".to_owned());
     }
@@ -126,9 +127,9 @@ fn plans(variants: &[VariantRuns]) -> Vec<String> {
 fn differing_properties(variants: &[VariantRuns], what: &str, of: impl Fn(&RunMetrics) -> &BTreeMap<String, String>) -> Vec<String> {
     // A key with the same value in all variants is not varied.
     let of_kafka: BTreeSet<&(String, String)> =
-        variants.iter().flat_map(|variant| &variant.settings).filter(|(key, _)| key.starts_with(KAFKA_KEY)).collect();
-    let is_varied = of_kafka.len() > of_kafka.iter().map(|(key, _)| key).collect::<BTreeSet<_>>().len();
-    let names: BTreeSet<&str> = used(variants).flat_map(|(_, run)| of(run).keys()).map(String::as_str).collect();
+        variants.iter().flat_map(|variant| &variant.settings).filter(|(key, _)| key.starts_with(KAFKA_KEY)).collect_tree();
+    let is_varied = of_kafka.len() > of_kafka.iter().map(|(key, _)| key).collect_tree::<BTreeSet<_>>().len();
+    let names: BTreeSet<&str> = used(variants).flat_map(|(_, run)| of(run).keys()).map(String::as_str).collect_tree();
     let mut warnings = Vec::new();
     for name in names.into_iter().filter(|name| !(is_varied && KAFKA_PROPERTIES.contains(name))) {
         let mut values: Vec<(&str, Vec<&str>)> = Vec::new();

@@ -10,6 +10,7 @@ use crate::analyze::compare::runs::{MetricName, RunMetric, RunMetrics};
 use crate::analyze::compare::sample::{Sample, float, mean, summary_statistics, variance_floor};
 use crate::analyze::compare::welch::Welch;
 use crate::analyze::compare::{Options, SIGNIFICANCE, seconds};
+use crate::ordering::Order;
 
 /// A variant with its usable runs, in run order.
 #[derive(Clone, Debug)]
@@ -83,7 +84,7 @@ fn names<'a>(variants: &[UsableVariant<'a>]) -> Vec<&'a RunMetric> {
         seen.entry(&metric.name).or_insert((next, metric));
     }
     let mut metrics: Vec<(usize, &RunMetric)> = seen.into_values().collect();
-    metrics.sort_by_key(|(order, metric)| (!metric.is_main, *order));
+    metrics.order_by_key(|(order, metric)| (!metric.is_main, *order));
     metrics.into_iter().map(|(_, metric)| metric).collect()
 }
 
@@ -126,7 +127,7 @@ fn of_runs(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &Metri
     }
     let mut observations: Vec<(u32, usize, f64)> = from.iter().map(|(order, value)| (*order, 0, *value)).collect();
     observations.extend(to.iter().map(|(order, value)| (*order, 1, *value)));
-    observations.sort_by_key(|(order, ..)| *order);
+    observations.order_by_key(|(order, ..)| *order);
     let observations: Vec<(usize, f64)> = observations.into_iter().map(|(_, variant, value)| (variant, value)).collect();
     Ok(Welch::of_runs([one, other], &observations))
 }

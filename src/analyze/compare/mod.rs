@@ -51,6 +51,7 @@ use crate::analyze::compare::results::{
 };
 use crate::analyze::compare::runs::{LatencyPoints, MetricName, RunMetrics, VariantRuns};
 use crate::analyze::compare::sample::{float, median};
+use crate::ordering::Order;
 
 /// The probability that a comparison reports any difference when there is none.
 pub const SIGNIFICANCE: f64 = 0.01;
@@ -84,7 +85,7 @@ pub fn compare(variants: &[VariantRuns], options: Options) -> ComparisonFindings
     let mut used = Vec::new();
     for variant in variants {
         let mut runs: Vec<&RunMetrics> = variant.runs.iter().filter(|run| is_usable(run)).collect();
-        runs.sort_by_key(|run| run.order);
+        runs.order_by_key(|run| run.order);
         if variant.is_control {
             controls.runs.extend(runs);
         } else {
@@ -165,7 +166,7 @@ fn is_interleaved(used: &[UsableVariant<'_>]) -> bool {
         let weight = |of: &UsableVariant<'_>| 1.0 / float(of.runs.len());
         let mut positions: Vec<(u32, usize, f64)> = first.runs.iter().map(|run| (run.order, 0, -weight(first))).collect();
         positions.extend(variant.runs.iter().map(|run| (run.order, 1, weight(variant))));
-        positions.sort_by_key(|(order, ..)| *order);
+        positions.order_by_key(|(order, ..)| *order);
         let positions: Vec<(usize, f64)> = positions.into_iter().map(|(_, variant, weight)| (variant, weight)).collect();
         autocorrelation::exposure(&positions) <= EXPOSURE_MAX
     })
@@ -197,7 +198,7 @@ fn runs(variants: &[VariantRuns]) -> Vec<RunFinding> {
     };
     let mut runs: Vec<RunFinding> =
         variants.iter().flat_map(|variant| variant.runs.iter().map(move |run| of_variant(variant, run))).collect();
-    runs.sort_by_key(|run| run.order);
+    runs.order_by_key(|run| run.order);
     runs
 }
 

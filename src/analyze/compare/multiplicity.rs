@@ -3,6 +3,7 @@
 //! It does not assume independence, which matters because metrics of the same runs are correlated.
 
 use crate::analyze::compare::sample::float;
+use crate::ordering::Order;
 
 /// The weight of one test of a main metric and of one test of another metric. Each kind gets half of the significance level, so that
 /// hundreds of secondary metrics do not cost the few main ones their power.
@@ -13,7 +14,7 @@ pub(super) fn weights(main: usize, others: usize) -> [f64; 2] {
 /// Adjusts the p-values of (p, weight) pairs, keeping their order.
 pub(super) fn adjusted(tests: &[(f64, f64)]) -> Vec<f64> {
     let mut order: Vec<usize> = (0..tests.len()).collect();
-    order.sort_by(|a, b| (tests[*a].0 / tests[*a].1).total_cmp(&(tests[*b].0 / tests[*b].1)));
+    order.order_by(|a, b| (tests[*a].0 / tests[*a].1).total_cmp(&(tests[*b].0 / tests[*b].1)));
     let mut remaining: f64 = tests.iter().map(|(_, weight)| weight).sum();
     let mut max: f64 = 0.0;
     let mut found = vec![0.0; tests.len()];

@@ -10,6 +10,7 @@ use rand_chacha::ChaCha12Rng;
 
 use crate::analyze::compare::multiplicity::combinations;
 use crate::analyze::compare::sample::mean;
+use crate::ordering::Order;
 
 /// Two t values that differ only by rounding count as equal.
 const TIE_FACTOR: f64 = 1.0 - 1e-9;
@@ -78,7 +79,7 @@ pub(super) fn p_values(metrics: &[MetricSample], first: usize, runs: usize, perm
     let mut is_first: Vec<bool> = (0..runs).map(|run| run < first).collect();
     let observed: Vec<f64> = metrics.iter().map(|metric| metric.t(&(0..first).collect::<Vec<usize>>()).unwrap_or(0.0)).collect();
     let mut order: Vec<usize> = (0..metrics.len()).collect();
-    order.sort_by(|a, b| observed[*b].total_cmp(&observed[*a]));
+    order.order_by(|a, b| observed[*b].total_cmp(&observed[*a]));
     let mut counts =
         PermutationCounts { metrics, observed: &observed, order: &order, at_least: vec![0.0; metrics.len()], permutations: 0.0 };
     if combinations(first, runs - first) <= f64::from(permutations_max) {

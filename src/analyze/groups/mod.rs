@@ -23,6 +23,7 @@ use crate::analyze::incident::parts::CauseSegment;
 use crate::clock::SECOND_US;
 use crate::judge::cause::Cause;
 use crate::model::{GroupSpec, Window};
+use crate::ordering::CollectTree;
 use crate::record::course::Effect;
 use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
@@ -183,7 +184,7 @@ impl GroupBuilder<'_> {
         // Cold brokers delay the first records of the warm-up.
         let long = timeline.pauses.iter().filter(|(until_us, pause)| pause.for_us > threshold_us && *until_us > 0);
         let pauses: Vec<_> = long.filter_map(|(until_us, pause)| self.pause(&explainer, *until_us, pause)).collect();
-        let ends: BTreeMap<_, _> = pauses.iter().map(|(source, pause)| ((&pause.partition, pause.during.end), *source)).collect();
+        let ends: BTreeMap<_, _> = pauses.iter().map(|(source, pause)| ((&pause.partition, pause.during.end), *source)).collect_tree();
         let at = |at_us| self.source(CauseOrigin::at(at_us));
         let blocker = |during: &Range<i64>| self.source(self.abandonment(during).unwrap_or(CauseOrigin::at(during.start + SECOND_US)));
         let anomaly = |found: &Anomaly| {
@@ -195,7 +196,7 @@ impl GroupBuilder<'_> {
             is_from_wire: self.is_app,
             anomalies: is_audited.then(|| timeline.anomalies.iter().map(anomaly).collect()),
             samples: timeline.samples.iter().map(|(at_us, sample)| (at(*at_us), *sample)).collect(),
-            owners: timeline.ownerships.iter().map(|(partition, ownerships)| (partition.clone(), self.owners(ownerships))).collect(),
+            owners: timeline.ownerships.iter().map(|(partition, ownerships)| (partition.clone(), self.owners(ownerships))).collect_tree(),
             blocked_us: timeline.blocked.iter().map(|during| (blocker(during), during.end - during.start)).collect(),
             new_partitions_us: timeline
                 .added

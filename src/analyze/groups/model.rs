@@ -8,6 +8,7 @@ use serde::Serialize;
 use crate::analyze::incident::parts::CauseSegment;
 use crate::ids::{StepNumber, TopicPartition};
 use crate::judge::cause::Cause;
+use crate::ordering::CollectTree;
 use crate::record::files::millis;
 use crate::record::groups::{Anomaly, AnomalyKind, FinalOffsets, MemberFailure, Sample, TransactionCounts};
 
@@ -183,7 +184,7 @@ impl History {
             longest_rebalance_ms: rebalances.iter().map(|rebalance| length_ms(&rebalance.during)).max().unwrap_or(0),
             revoked: rebalances.iter().map(|rebalance| rebalance.revoked).sum(),
             moved: rebalances.iter().map(|rebalance| rebalance.moved).sum(),
-            paused_partitions: pauses.iter().map(|pause| &pause.partition).collect::<BTreeSet<_>>().len() as u64,
+            paused_partitions: pauses.iter().map(|pause| &pause.partition).collect_tree::<BTreeSet<_>>().len() as u64,
             paused_at_end: pauses.iter().filter(|pause| !pause.resumed).count() as u64,
             longest_pause_ms: pauses.iter().map(|pause| length_ms(&pause.during)).max().unwrap_or(0),
             catch_up_ms: self.catch_up_us(keep).map(millis),

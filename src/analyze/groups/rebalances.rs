@@ -5,6 +5,7 @@
 use super::CauseOrigin;
 use super::model::{Rebalance, Trigger};
 use super::timeline::{Departure, Timeline, ViewChange};
+use crate::ordering::Order;
 
 /// No group passes through more epochs between two polls.
 const EPOCH_JUMP_MAX: i32 = 1_000;
@@ -20,7 +21,7 @@ pub(super) fn of(timeline: &Timeline, is_static: bool) -> (Option<i32>, Vec<(Reb
         if is_classic { timeline.generations.iter().map(|(generation, at_us)| (*generation, *at_us)).collect() } else { epochs };
     let measured = timeline.measured();
     starts.retain(|(_, at_us)| *at_us < measured.end);
-    starts.sort_by_key(|(_, at_us)| *at_us);
+    starts.order_by_key(|(_, at_us)| *at_us);
     // A classic rebalance that is still waiting for members has no generation yet.
     let is_waiting = |seen: &&ViewChange| seen.view.as_ref().is_some_and(|view| view.state == "PreparingRebalance");
     let open = timeline.view_changes.last().filter(is_waiting).zip(starts.last()).filter(|(seen, (_, at_us))| *at_us < seen.within.start);
@@ -149,7 +150,7 @@ impl RebalanceBuilder<'_> {
                 ));
             }
         }
-        changes.sort_by_key(|(at_us, ..)| *at_us);
+        changes.order_by_key(|(at_us, ..)| *at_us);
         for (at_us, trigger, origin) in changes {
             // Epochs that one poll found together share their time.
             let first = self.next(at_us).unwrap_or(self.starts_us.len());

@@ -13,6 +13,7 @@ use crate::ids::{BrokerId, StepNumber};
 use crate::judge::cause::Cause;
 use crate::judge::segment::Why;
 use crate::model::{Layout, Replication};
+use crate::ordering::Order;
 use crate::plan::command::{COMMAND_MARK, SET_MARK, TOPIC_MARK};
 use crate::record::step::StepLedger;
 
@@ -287,7 +288,7 @@ pub(in crate::analyze) fn planned<'a>(
     let mut written: Vec<_> = settings.written.get("step")?.as_array()?.iter().enumerate().collect();
     // Steps that were skipped have no number, so the positions would not match.
     written.iter().all(|(_, step)| step.get("if").is_none()).then_some(())?;
-    written.sort_by_key(|(_, step)| crate::model::units::duration(step.get("at")?.as_str()?).ok());
+    written.order_by_key(|(_, step)| crate::model::units::duration(step.get("at")?.as_str()?).ok());
     written.get(fired).and_then(|(at, step)| Some((*at, step.get(action)?)))
 }
 

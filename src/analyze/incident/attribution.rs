@@ -10,6 +10,7 @@ use crate::analyze::window::StepWindow;
 use crate::clock::SECOND_US;
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, OutageSegment, Why};
+use crate::ordering::Order;
 use crate::record::apps::owner_of;
 use crate::record::course::Subject;
 use crate::record::step::{DeclaredStep, StepLedger};
@@ -209,7 +210,7 @@ impl Attribution {
                 *until_us = (share.until_us + BACKLOG_US).max(*until_us);
             }
         }
-        step_outages.sort_by_key(|step_outage| step_outage.window);
+        step_outages.order_by_key(|step_outage| step_outage.window);
         step_outages.dedup_by_key(|step_outage| step_outage.window);
         self.step_outages.extend(step_outages);
         self.shares.extend(shares);

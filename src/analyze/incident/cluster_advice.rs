@@ -7,6 +7,7 @@ use crate::analyze::Analysis;
 use crate::analyze::settings::CONNECTIONS_PER_IP;
 use crate::ids::TopicPartition;
 use crate::judge::segment::{OutageSegment, Why};
+use crate::ordering::Tree;
 use crate::record::course::InternalTopic;
 
 fn advice(setting: &str, value: Option<String>, change: &str, trade_off: &str) -> Advice {
@@ -43,6 +44,6 @@ pub(in crate::analyze) fn more_replicas(topic: InternalTopic) -> Advice {
 fn only_rack<'a>(analysis: &'a Analysis, partition: &TopicPartition) -> Option<&'a String> {
     let (cluster, replicas) = (&analysis.settings.plan.as_ref()?.cluster, analysis.layers.replicas_of(partition));
     let racks = || cluster.layout.brokers().into_iter().zip(cluster.racks.iter().cycle());
-    let used = BTreeSet::from_iter(racks().filter(|(node, _)| replicas.contains(node)).map(|(_, rack)| rack));
+    let used = BTreeSet::of(racks().filter(|(node, _)| replicas.contains(node)).map(|(_, rack)| rack));
     if replicas.len() > 1 && used.len() == 1 && racks().any(|(_, rack)| !used.contains(rack)) { used.first().copied() } else { None }
 }

@@ -12,6 +12,7 @@ use crate::digits::{grouped, seconds};
 use crate::judge::cause::Cause;
 use crate::judge::segment::Why;
 use crate::model::Commit;
+use crate::ordering::Order;
 use crate::record::course::InternalTopic;
 
 /// Longer than the default session timeout of a member.
@@ -33,7 +34,7 @@ pub(super) fn impacts(analysis: &Analysis, episode: Option<usize>) -> Vec<GroupI
         (impact.cause != Cause::None || target == Some(&group.name)).then_some(impact)
     };
     let mut impacts: Vec<GroupImpact> = analysis.consumer_groups().iter().filter_map(of_group).collect();
-    impacts.sort_by_key(|impact| -impact.totals.longest_pause_ms);
+    impacts.order_by_key(|impact| -impact.totals.longest_pause_ms);
     impacts
 }
 

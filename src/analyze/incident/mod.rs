@@ -38,6 +38,7 @@ use crate::digits::seconds;
 use crate::ids::{PartitionIndex, TopicPartition};
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, OutageSegment, Reason, Why};
+use crate::ordering::{CollectTree, Order};
 use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::course::Effect;
 use crate::record::files::millis;
@@ -73,14 +74,14 @@ pub(super) fn incidents(analysis: &Analysis, explainer: &OutageExplainer<'_>, la
     for impact in groups::impacts(analysis, None).into_iter().filter(|impact| !impact.is_of_app) {
         all.push((with_groups(stepless(impact.during.start, impact.during.end), vec![impact]), Vec::new()));
     }
-    all.sort_by_key(|(incident, _)| incident.start_ms);
+    all.order_by_key(|(incident, _)| incident.start_ms);
     numbered(all)
 }
 
 /// Groups the stalls that no step explains by time. Stalls of cold brokers in the warm-up are left out, unless they last.
 fn unexplained(mut shares: Vec<OutageShare>) -> Vec<Vec<OutageShare>> {
     shares.retain(|share| share.from_us >= 0 || share.until_us > BACKLOG_US);
-    shares.sort_by_key(|share| share.from_us);
+    shares.order_by_key(|share| share.from_us);
     let mut groups = Vec::<Vec<OutageShare>>::new();
     let mut until_us = i64::MIN;
     for share in shares {
@@ -218,11 +219,11 @@ impl IncidentBuilder<'_> {
         let pair = |share: &OutageShare| all.intervals[share.interval].pair;
         let is_open =
             |share: &&OutageShare| all.intervals[share.interval].first_ok_us.is_none() && share.until_us == self.analysis.end_us();
-        let stalled: BTreeSet<Pair> = shares.iter().map(pair).collect();
+        let stalled: BTreeSet<Pair> = shares.iter().map(pair).collect_tree();
         let unaffected =
             all.in_use(during.start, during.end, &self.attribution.basis).filter(|pair| counts(*pair) && !stalled.contains(pair)).count();
         (incident.stalled_pairs, incident.total_pairs) = (stalled.len() as u64, (stalled.len() + unaffected) as u64);
-        incident.never_recovered = shares.iter().filter(is_open).map(pair).collect::<BTreeSet<_>>().len() as u64;
+        incident.never_recovered = shares.iter().filter(is_open).map(pair).collect_tree::<BTreeSet<_>>().len() as u64;
 
         let Some(longest) = shares.iter().max_by_key(|share| share.for_us()) else { return };
         let interval = &all.intervals[longest.interval];
@@ -310,7 +311,7 @@ impl IncidentBuilder<'_> {
         let StuckBatch { group, producer, partition, retries } =
             batches.iter().max_by_key(|batch| batch.retries.during.end() - batch.retries.during.start())?;
         let (from_us, until_us) = retries.during.clone().into_inner();
-        let pairs: BTreeSet<_> = batches.iter().map(|batch| (&batch.group, batch.producer, &batch.partition)).collect();
+        let pairs: BTreeSet<_> = batches.iter().map(|batch| (&batch.group, batch.producer, &batch.partition)).collect_tree();
         let in_use = self.analysis.intervals.in_use(from_us, until_us, &self.attribution.basis).count();
         let reason = retries.reason();
         let end = if self.analysis.end_us() - until_us <= PROMPT_REFRESH_MS * 1_000 { ", the end of the run," } else { "" };

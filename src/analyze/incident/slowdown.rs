@@ -15,6 +15,7 @@ use crate::clock::SECOND_US;
 use crate::digits::{bytes, counted, joined, listed};
 use crate::ids::{BrokerId, StepNumber};
 use crate::judge::cause::Cause;
+use crate::ordering::Tree;
 use crate::record::histogram::LatencyHistogram;
 use crate::record::layer_events::Layer;
 
@@ -97,7 +98,7 @@ fn attribute(incident: &mut Incident, cause: Cause, brokers: &[BrokerId], group:
 
 fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, length_us: i64) {
     let Some(latency) = Latency::worst(analysis, copy.latencies.iter().map(|(group, of)| (group.as_str(), of.as_ref()))) else { return };
-    let brokers = Vec::from_iter(BTreeSet::from_iter(copy.replicas.iter().map(|(_, broker)| *broker)));
+    let brokers = Vec::from_iter(BTreeSet::of(copy.replicas.iter().map(|(_, broker)| *broker)));
     let (cause, noun) =
         if copy.is_reassignment { (Cause::Reassignment, "new replica") } else { (Cause::ReplicaCatchUp, "lagging replica") };
     let is_within = |ms: i64| (copy.during.start - COPY_MIN_US..copy.during.end).contains(&(ms * 1_000));

@@ -42,6 +42,7 @@ use crate::analyze::outage::{GroupBasis, OutageIntervals, StepOutage};
 use crate::analyze::settings::{CONNECTIONS_PER_IP, Settings};
 use crate::analyze::window::StepWindow;
 use crate::ids::{BrokerId, PartitionIndex, TopicName, TopicPartition};
+use crate::ordering::CollectTree;
 use crate::record::course::RunEvent;
 use crate::record::event::{Event, TimedEvent};
 use crate::record::layer_events::ControllerChange;
@@ -149,7 +150,7 @@ impl Layers {
     pub(crate) fn replicas_of(&self, name: &TopicPartition) -> BTreeSet<BrokerId> {
         let Some(partition) = self.index.find_partition(&name.topic, name.partition) else { return BTreeSet::new() };
         let states = self.log.state_at(partition, i64::MIN).into_iter().chain(self.log.changes_of(partition).map(|change| change.after));
-        states.flat_map(|state| self.index.nodes(state.isr)).copied().collect()
+        states.flat_map(|state| self.index.nodes(state.isr)).copied().collect_tree()
     }
 
     /// A broker's `max.connections.per.ip` at a time, if it is known to have one.

@@ -30,6 +30,7 @@ use crate::analyze::settings::Settings;
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
+use crate::ordering::Order;
 use crate::record::layer_events::Layer;
 use crate::record::step::StepLedger;
 
@@ -91,7 +92,7 @@ impl<'a> OutageExplainer<'a> {
                 this.waits.entry(wait.producer_key).or_default().push(wait);
             }
         }
-        this.waits.values_mut().for_each(|waits| waits.sort_by_key(|wait| wait.until_us.unwrap_or(end_us)));
+        this.waits.values_mut().for_each(|waits| waits.order_by_key(|wait| wait.until_us.unwrap_or(end_us)));
         this
     }
 

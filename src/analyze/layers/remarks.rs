@@ -10,6 +10,7 @@ use super::order::TimeBounds;
 use super::step::LayerStep;
 use super::text::{leader_and_epoch, span};
 use crate::ids::{BrokerId, LeaderEpoch};
+use crate::ordering::Order;
 
 /// A shorter disagreement is normal propagation delay.
 const DISAGREEMENT_MIN_US: i64 = 100_000;
@@ -40,7 +41,7 @@ fn reported_at(layers: &Layers, step: &LayerStep<'_>, change: &PartitionChange) 
         layers.nodes.is_settled(*broker, written_us) && !layers.nodes.was_down(*broker, written_us, time_us.unwrap_or(step.end_us))
     };
     let mut shown: Vec<_> = shown.filter(counts).collect();
-    shown.sort_by_key(|(time_us, _)| time_us.unwrap_or(i64::MAX));
+    shown.order_by_key(|(time_us, _)| time_us.unwrap_or(i64::MAX));
     shown
 }
 

@@ -13,6 +13,7 @@ use super::step::LayerStep;
 use super::{Layers, text};
 use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
+use crate::ordering::CollectTree;
 use crate::record::layer_events::Layer;
 
 #[derive(Clone, Debug)]
@@ -176,7 +177,7 @@ fn log_stages(
         let stage = LayerStage { is_down, ..stage(Layer::Fetched, Some(node), what()) };
         (node, stages.push(Some(stage), layers.quorum.fetched(node, offset, written_us), &[record]))
     };
-    (committed, layers.quorum.nodes(written_us).map(&mut of_node).collect())
+    (committed, layers.quorum.nodes(written_us).map(&mut of_node).collect_tree())
 }
 
 /// Adds a stage for each broker's metadata cache.
@@ -194,7 +195,7 @@ fn caches(
         let stage = LayerStage { is_down, ..stage(Layer::BrokerCache, Some(broker), "Metadata response".to_owned()) };
         (broker, stages.push(Some(stage), layers.first_reported(broker, change), &after))
     };
-    layers.caches.brokers(change.written.earliest_us()).filter(watched).map(&mut of_broker).collect()
+    layers.caches.brokers(change.written.earliest_us()).filter(watched).map(&mut of_broker).collect_tree()
 }
 
 /// Adds each group's cache and route stages. Returns, by group, the indices of the hidden stages of its first informed producers.
@@ -256,7 +257,7 @@ fn waiting_clients(
     waited
         .filter(|(client, during)| learned.get(client).is_some_and(|discovery| during.contains(&discovery.time_us)))
         .map(|(client, _)| client)
-        .collect()
+        .collect_tree()
 }
 
 fn cache_stage(layers: &Layers, group: u32, learned: &[(ProducerKey, Discovery)], never: u64) -> LayerStage {

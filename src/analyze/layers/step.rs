@@ -10,6 +10,7 @@ use super::{BOTTLENECK_US, LayerContext, Layers};
 use crate::analyze::outage::GroupBasis;
 use crate::analyze::window::StepWindow;
 use crate::judge::segment::OutageSegment;
+use crate::ordering::Order;
 use crate::record::step::StepRecord;
 
 /// The most preceding controller records that are reported per change.
@@ -95,7 +96,7 @@ fn waits(context: LayerContext<'_>, window: usize) -> (Vec<(Wait, usize)>, u64) 
             None => unobserved += 1,
         }
     }
-    waits.sort_by_key(|(wait, _)| (wait.until_us.is_none(), wait.until_us.unwrap_or(context.end_us) - wait.from_us));
+    waits.order_by_key(|(wait, _)| (wait.until_us.is_none(), wait.until_us.unwrap_or(context.end_us) - wait.from_us));
     (waits, unobserved)
 }
 

@@ -13,6 +13,7 @@ use crate::clock::SECOND_US;
 use crate::digits::grouped;
 use crate::model::secret::mask_properties;
 use crate::model::{ConsumerEngine, EngineKind, Load, ProducerSpec};
+use crate::ordering::Order;
 use crate::plan::Scenario;
 use crate::record::histogram::LatencyHistogram;
 
@@ -210,7 +211,7 @@ impl LoadTestFold {
             }
         };
         let mut counts = Vec::from_iter(self.acknowledged.values().copied());
-        counts.sort_by_key(|count| std::cmp::Reverse(*count));
+        counts.order_by_key(|count| std::cmp::Reverse(*count));
         let all = counts.iter().sum::<u64>().max(1) as f64;
         Curves {
             latency: percentiles(self.observed.latencies.as_ref()),

@@ -8,6 +8,7 @@ use super::observed::second_of;
 use super::results::GROWTH_MAX;
 use crate::analyze::Analysis;
 use crate::clock::SECOND_US;
+use crate::ordering::Order;
 use crate::record::event::{Event, Phase, StepOutcome, TimedEvent};
 
 /// Kafka measures a quota over this time, and lets a client use all of it at once.
@@ -116,7 +117,7 @@ fn next_at_maximum(fold: &LoadTestFold, seconds: i64, began: i64) -> Option<Rang
     }
     let (earlier, later) = measured.split_at(measured.len() / 2);
     let mut halves = [earlier, later];
-    halves.sort_by(|one, other| fold.rate_in(one).total_cmp(&fold.rate_in(other)));
+    halves.order_by(|one, other| fold.rate_in(one).total_cmp(&fold.rate_in(other)));
     let [lower, higher] = halves;
     let are_apart = lower.iter().all(|low| higher.iter().all(|high| fold.rate_in(&[low]) < fold.rate_in(&[high])));
     let is_steady = fold.rate_in(higher) < fold.rate_in(lower) * if are_apart { TREND } else { JUMP };

@@ -27,6 +27,7 @@ use crate::analyze::findings::Findings;
 use crate::analyze::parts::STEPS_MAX;
 pub use crate::compat::metric::{Figure, FigureKey};
 use crate::model::{Groups, MetricId, Window};
+use crate::ordering::CollectTree;
 use crate::record::course::Effect;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -141,7 +142,7 @@ impl Analysis {
         let numbered = self.steps.declared().filter(|step| step.parent.is_none()).zip(1..);
         windows.extend(numbered.filter(|(step, _)| step.effect != Effect::Wait).take(STEPS_MAX).map(|(_, number)| Window::Step(number)));
         let actions: BTreeSet<&str> =
-            self.steps.declared().filter(|step| step.effect != Effect::Wait).map(|step| step.action.as_str()).collect();
+            self.steps.declared().filter(|step| step.effect != Effect::Wait).map(|step| step.action.as_str()).collect_tree();
         windows.extend(actions.into_iter().map(|action| Window::Action(action.to_owned())));
         windows
     }

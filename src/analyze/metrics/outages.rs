@@ -9,6 +9,7 @@ use crate::analyze::findings::GroupFinding;
 use crate::analyze::outage::{Pair, StepOutage};
 use crate::analyze::spread::Spread;
 use crate::model::Point;
+use crate::ordering::CollectTree;
 use crate::record::apps::owner_of;
 use crate::record::files::millis;
 
@@ -55,7 +56,7 @@ impl Scope<'_> {
         let excluded: BTreeSet<usize> = (self.measured.step_outages.iter())
             .filter(|step_outage| !step_outage.began_before && selection.excludes(step_of(step_outage), first_due_us(step_outage)))
             .map(|step_outage| step_outage.interval)
-            .collect();
+            .collect_tree();
         let is_of_group = |step_outage: &StepOutage| {
             self.group.is_none_or(|name| owner_of(all.groups.name(all.intervals[step_outage.interval].pair.group)) == name)
         };
@@ -68,7 +69,7 @@ impl Scope<'_> {
             .collect();
         step_outages.dedup_by_key(|step_outage| step_outage.interval);
         let pairs = |step_outages: &mut dyn Iterator<Item = &&StepOutage>| {
-            let pairs: BTreeSet<Pair> = step_outages.map(|step_outage| all.intervals[step_outage.interval].pair).collect();
+            let pairs: BTreeSet<Pair> = step_outages.map(|step_outage| all.intervals[step_outage.interval].pair).collect_tree();
             pairs.len() as u64
         };
         Outages {

@@ -7,6 +7,7 @@ use crate::analyze::parts::{RunPart, RunParts};
 use crate::clock::SECOND_US;
 use crate::ids::StepNumber;
 use crate::model::Window;
+use crate::ordering::CollectTree;
 use crate::record::step::StepLedger;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -46,7 +47,7 @@ impl Selection {
         if included == PartSet::default() && before != included {
             return Err(Unknown::NothingLeft);
         }
-        let (steady_us, more_steps) = (parts.steady_us(), parts.more_steps().collect());
+        let (steady_us, more_steps) = (parts.steady_us(), parts.more_steps().collect_tree());
         Ok(Self { included, excluded, steady_us, more_steps, has_exceptions: !except.is_empty() })
     }
 
@@ -89,7 +90,7 @@ impl Selection {
 
 impl PartSet {
     fn of(window: &Window, steps: &StepLedger) -> Self {
-        let all = || steps.steps().map(|step| step.step).collect();
+        let all = || steps.steps().map(|step| step.step).collect_tree();
         let whole = |pick: &dyn Fn(StepNumber) -> bool| {
             let own_or_above = |step: StepNumber| {
                 let mut next = Some(step);
@@ -101,7 +102,7 @@ impl PartSet {
                 }
                 false
             };
-            steps.steps().map(|step| step.step).filter(|step| own_or_above(*step)).collect()
+            steps.steps().map(|step| step.step).filter(|step| own_or_above(*step)).collect_tree()
         };
         let none = Self::default();
         match window {

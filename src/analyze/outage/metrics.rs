@@ -9,6 +9,7 @@ use super::{GroupBasis, OutageIntervals, Pair, StepOutage, is_in_use};
 use crate::analyze::spread::Spread;
 use crate::analyze::window::StepWindow;
 use crate::ids::{PartitionIndex, ProducerIndex, StepNumber, TopicName};
+use crate::ordering::{CollectTree, Order};
 use crate::record::files::{RecoveryRow, millis};
 use crate::record::step::StepLedger;
 
@@ -204,11 +205,11 @@ pub(crate) fn rows<'a>(
         let of_window = step_outages.iter().filter(|step_outage| step_outage.window == at);
         let mut listed: Vec<_> = of_window.map(|step_outage| (all.intervals[step_outage.interval].pair, Some(step_outage))).collect();
         if let Some(window) = window.filter(|_| zeros) {
-            let affected: BTreeSet<Pair> = listed.iter().map(|(pair, _)| *pair).collect();
+            let affected: BTreeSet<Pair> = listed.iter().map(|(pair, _)| *pair).collect_tree();
             let unaffected = all.in_use(window.requested_us, window.until_us, basis).filter(|pair| !affected.contains(pair));
             listed.extend(unaffected.map(|pair| (pair, None)));
         }
-        listed.sort_by_key(|(pair, step_outage)| (*pair, step_outage.map(|step_outage| all.intervals[step_outage.interval].first_due_us)));
+        listed.order_by_key(|(pair, step_outage)| (*pair, step_outage.map(|step_outage| all.intervals[step_outage.interval].first_due_us)));
         listed.into_iter().map(move |(pair, step_outage)| {
             let row = empty_row(all, window.map(|window| window.step), pair);
             let Some(step_outage) = step_outage else { return row };

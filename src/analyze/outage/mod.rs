@@ -24,6 +24,7 @@ use std::ops::Range;
 
 use crate::analyze::names::Names;
 use crate::ids::{PartitionIndex, ProducerIndex, TopicName};
+use crate::ordering::Order;
 use crate::record::event::{Event, TimedEvent};
 
 /// An interval is an outage if it is this much longer than the baseline's p99.
@@ -155,7 +156,7 @@ impl OutageIntervals {
         let pair = |at: usize| self.intervals[at].pair;
         let long = (0..self.intervals.len()).filter(|at| during(*at).end - during(*at).start > basis[pair(*at).group].threshold_us);
         let (mut outages, mut rejected): (Vec<usize>, Vec<usize>) = long.partition(|at| pair(*at).has_partition());
-        outages.sort_by_key(|at| pair(*at));
+        outages.order_by_key(|at| pair(*at));
         rejected.retain(|own| {
             let later = outages[outages.partition_point(|at| pair(*at) < pair(*own))..].iter();
             let mut of_topic = later.take_while(|at| Pair { partition: pair(*own).partition, ..pair(**at) } == pair(*own));
@@ -164,7 +165,7 @@ impl OutageIntervals {
                 .any(|at| during(*at).start < during(*own).end && during(*own).start < during(*at).end && is_open(*at) >= is_open(*own))
         });
         outages.extend(rejected);
-        outages.sort_by_key(|at| during(*at).start);
+        outages.order_by_key(|at| during(*at).start);
         outages
     }
 

@@ -9,6 +9,7 @@ use super::charts::{Caches, CountLane, LeaderLane, UnreportedCaches};
 use super::lanes::within_bounds;
 use crate::analyze::names::Names;
 use crate::ids::{PartitionIndex, ProducerIndex, TopicName};
+use crate::ordering::Order;
 use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
 use crate::sorted_map::push_compact;
@@ -210,13 +211,13 @@ impl<E> CacheLanes<E> {
     /// limit, because a stale cache is visible only next to one that was updated.
     fn shown(&self, weight: impl Fn(&Key) -> i64) -> (Vec<(&Key, &CacheLane<E>)>, u64) {
         let mut order: Vec<_> = self.lanes.iter().map(|(key, lane)| (weight(key), key, lane)).collect();
-        order.sort_by_key(|(weight, _, lane)| std::cmp::Reverse((*weight, lane.events.len())));
+        order.order_by_key(|(weight, _, lane)| std::cmp::Reverse((*weight, lane.events.len())));
         let (changed, mut unchanged): (Vec<_>, Vec<_>) = order.into_iter().partition(|(_, _, lane)| lane.events.len() > 1);
         unchanged.truncate(SHOWN_MAX - changed.len().min(SHOWN_MAX / 2));
         unchanged.extend(changed);
         let shown = within_bounds(unchanged, |(_, _, lane)| lane.events.len(), SHOWN_MAX, SHOWN_EVENTS_MAX);
         let mut shown: Vec<_> = shown.into_iter().map(|(_, key, lane)| (key, lane)).collect();
-        shown.sort_by_key(|(key, _)| **key);
+        shown.order_by_key(|(key, _)| **key);
         let left_out = (self.lanes.len() - shown.len()) as u64;
         (shown, left_out)
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::charts::{Lane, Lanes, PartitionEvent};
 use super::scale::{Line, Merge, Scale};
 use crate::ids::{PartitionIndex, TopicName};
+use crate::ordering::{CollectTree, Order};
 use crate::record::broker_second::{BrokerSecond, LogEnd};
 use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
@@ -85,7 +86,7 @@ impl PartitionLanes {
         self.unfollowed_since_ms = None;
         image.partitions.iter().for_each(|state| self.state(time_ms, state));
         let present: BTreeSet<(&TopicName, PartitionIndex)> =
-            image.partitions.iter().map(|state| (&state.topic, state.partition)).collect();
+            image.partitions.iter().map(|state| (&state.topic, state.partition)).collect_tree();
         let missing = self.lanes.iter_mut().filter(|((topic, partition), lane)| !present.contains(&(topic, *partition)) && lane.exists());
         missing.for_each(|(_, lane)| lane.deleted(time_ms));
     }
@@ -132,9 +133,9 @@ impl PartitionLanes {
     /// Selects the lanes to show: most leader changes first, then most events.
     pub(super) fn finding(&self, scale: Scale) -> Lanes {
         let mut order: Vec<(&Key, &PartitionLane)> = self.lanes.iter().collect();
-        order.sort_by_key(|(_, lane)| std::cmp::Reverse((lane.leaders_changed, lane.events.len())));
+        order.order_by_key(|(_, lane)| std::cmp::Reverse((lane.leaders_changed, lane.events.len())));
         let mut shown = within_bounds(order, |(_, lane)| lane.events.len(), SHOWN_MAX, SHOWN_EVENTS_MAX);
-        shown.sort_by_key(|(key, _)| *key);
+        shown.order_by_key(|(key, _)| *key);
         let left_out = self.lanes.len() - shown.len() + self.dropped.len();
         Lanes { topics: shown.into_iter().map(|(key, lane)| self.lane_finding(key, lane, scale)).collect(), left_out: left_out as u64 }
     }

@@ -1,5 +1,7 @@
 //! A bounded set of named series in insertion order. Names beyond the limit are only counted.
 
+use crate::ordering::Order;
+
 use std::collections::BTreeSet;
 
 const KEPT_MAX: usize = 12;
@@ -45,7 +47,7 @@ impl<K: Clone + Ord, T: Default> Lines<K, T> {
     /// Sorted by name.
     pub(super) fn in_order(&self) -> Vec<(&K, &T)> {
         let mut lines: Vec<_> = self.iter().collect();
-        lines.sort_by_key(|(name, _)| *name);
+        lines.order_by_key(|(name, _)| *name);
         lines
     }
 

@@ -9,6 +9,7 @@ use super::scale::{Line, Merge, Scale};
 use super::sketch::Sketch;
 use crate::analyze::histograms::Histograms;
 use crate::analyze::known::Known;
+use crate::ordering::CollectTree;
 use crate::record::event::{GroupSecond, RequesterSecond, Totals};
 
 type ByReason = BTreeMap<String, u64>;
@@ -19,7 +20,7 @@ struct Gauge(BTreeMap<u32, u64>);
 
 impl Gauge {
     fn of(worker: u32, value: Option<u64>) -> Self {
-        Self(value.map(|value| (worker, value)).into_iter().collect())
+        Self(value.map(|value| (worker, value)).into_iter().collect_tree())
     }
 
     fn total(&self) -> Option<u64> {
@@ -123,7 +124,7 @@ impl GroupSeries {
             let count = load.requests.get()?.get(reason).copied().unwrap_or(0);
             Number::rate(count, load.samples.seconds())
         };
-        Some(reasons.into_iter().map(|reason| (reason.clone(), self.line.values(scale, |load| rate(load, reason)))).collect())
+        Some(reasons.into_iter().map(|reason| (reason.clone(), self.line.values(scale, |load| rate(load, reason)))).collect_tree())
     }
 }
 

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::ChartContext;
 use super::charts::{OutageColumn, OutageMap, OutageRow, OutageStep, Points};
 use crate::analyze::outage::{OutageIntervals, Pair, StepOutage};
+use crate::ordering::{CollectTree, Order};
 use crate::record::files::millis;
 
 const AXIS_MAX: usize = 100;
@@ -112,7 +113,7 @@ fn shown(
     columns: &BTreeMap<Partition, usize>,
 ) -> Vec<OutageStep> {
     let mut order: Vec<(&usize, &Cells)> = steps.iter().collect();
-    order.sort_by_key(|(_, cells)| Reverse(cells.values().map(|(outage_us, _)| *outage_us).max()));
+    order.order_by_key(|(_, cells)| Reverse(cells.values().map(|(outage_us, _)| *outage_us).max()));
     let mut remaining = CELLS_MAX;
     let mut shown = Vec::new();
     for (at, cells) in order {
@@ -133,17 +134,17 @@ fn shown(
         let until_ms = (window.until_us < i64::MAX).then(|| millis(window.until_us));
         shown.push(OutageStep { step: window.step.0, requested_ms: millis(window.requested_us), until_ms, cells });
     }
-    shown.sort_by_key(|step| step.step);
+    shown.order_by_key(|step| step.step);
     shown
 }
 
 /// The `AXIS_MAX` keys with the highest weights, sorted by key.
 fn heaviest<K: Copy + Ord>(weights: BTreeMap<K, i64>) -> Axis<K> {
     let mut order: Vec<(K, i64)> = weights.into_iter().collect();
-    order.sort_by_key(|(_, weight)| Reverse(*weight));
+    order.order_by_key(|(_, weight)| Reverse(*weight));
     let left_out = order.len().saturating_sub(AXIS_MAX) as u64;
-    let kept: BTreeSet<K> = order.into_iter().take(AXIS_MAX).map(|(key, _)| key).collect();
-    Axis { positions: kept.into_iter().enumerate().map(|(at, key)| (key, at)).collect(), left_out }
+    let kept: BTreeSet<K> = order.into_iter().take(AXIS_MAX).map(|(key, _)| key).collect_tree();
+    Axis { positions: kept.into_iter().enumerate().map(|(at, key)| (key, at)).collect_tree(), left_out }
 }
 
 fn producer(pair: Pair) -> Producer {

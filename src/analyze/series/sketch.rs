@@ -2,6 +2,7 @@
 //! stored, to within 1%. The maximum is exact, as are all quantiles of a one-second bucket.
 
 use super::scale::Merge;
+use crate::ordering::Order;
 use crate::record::histogram::LatencyHistogram;
 
 /// Bits of a value that are kept: 128 steps in each power of two.
@@ -70,7 +71,7 @@ struct Counts(Box<[u8]>);
 
 impl Counts {
     fn of(mut values: Vec<(u64, u64)>) -> Self {
-        values.sort_by_key(|(value, _)| *value);
+        values.order_by_key(|(value, _)| *value);
         let mut bytes = Vec::new();
         let mut previous = 0;
         for equal in values.chunk_by(|one, next| one.0 == next.0) {

@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 use self::findings::StormFinding;
 use super::parts::{RunPart, RunParts};
 use crate::clock::SECOND_US;
+use crate::ordering::CollectTree;
 use crate::record::event::{Event, TimedEvent};
 
 #[derive(Clone, Debug, Default)]
@@ -46,7 +47,7 @@ impl Storm {
 
     /// Metrics of each part that has data, in order.
     pub(crate) fn findings(&self) -> Vec<StormFinding> {
-        let parts: BTreeSet<RunPart> = self.clients.parts().chain(self.cpu.parts()).collect();
+        let parts: BTreeSet<RunPart> = self.clients.parts().chain(self.cpu.parts()).collect_tree();
         let finding = |part: RunPart| StormFinding {
             part: part.name().to_owned(),
             step: part.step().map(|step| step.0),

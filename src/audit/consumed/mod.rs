@@ -14,6 +14,7 @@ use std::ops::Range;
 use self::shape::{Copies, LogShape};
 use self::transactions::Transactions;
 use crate::ids::{TopicName, TopicPartition};
+use crate::ordering::CollectTree;
 use crate::record::event::Event;
 use crate::record::groups::{GroupAudit, GroupEvent};
 
@@ -68,7 +69,7 @@ impl Claims {
     pub(super) fn sampled_offsets(&self, partition: &TopicPartition) -> Option<BTreeSet<u64>> {
         let segments = self.groups.iter().filter_map(|group| group.partitions.get(partition)).flat_map(|history| &history.segments);
         let is_needed = !self.groups.is_empty() || !self.transactions.is_empty();
-        is_needed.then(|| segments.flat_map(|segment| [segment.offsets.start, segment.offsets.end - 1]).collect())
+        is_needed.then(|| segments.flat_map(|segment| [segment.offsets.start, segment.offsets.end - 1]).collect_tree())
     }
 
     pub(super) fn events(&self, logs: &Logs<'_>) -> Vec<Event> {
@@ -81,7 +82,7 @@ impl Claims {
 impl GroupHistory {
     /// The reason, if any, why the logs do not show which records the group should have received.
     fn why_incomplete(&self, logs: &Logs<'_>, deleted: &BTreeSet<TopicName>) -> Option<String> {
-        let topics: BTreeSet<&TopicName> = self.partitions.keys().map(|partition| &partition.topic).chain(&self.output).collect();
+        let topics: BTreeSet<&TopicName> = self.partitions.keys().map(|partition| &partition.topic).chain(&self.output).collect_tree();
         let unread = logs.unread.iter().find(|(partition, _)| topics.contains(&partition.topic));
         let is_trimmed = |partition: &&TopicPartition| logs.shapes.get(partition).is_some_and(|log| log.offsets.start > 0);
         let trimmed = self.partitions.keys().find(is_trimmed).filter(|_| self.has_transactions);

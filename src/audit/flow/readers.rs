@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ids::{TopicName, TopicPartition};
+use crate::ordering::CollectTree;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ReadPosition {
@@ -37,7 +38,8 @@ impl Readers {
         all: &BTreeMap<String, AppProgress>,
         is_end: impl Fn(&TopicName) -> bool,
     ) -> Self {
-        let behind = all.values().flat_map(|progress| &progress.behind).filter(|topic| *topic != from && !is_end(topic)).cloned().collect();
+        let behind =
+            all.values().flat_map(|progress| &progress.behind).filter(|topic| *topic != from && !is_end(topic)).cloned().collect_tree();
         let mut readers = Self { behind, ..Self::default() };
         for (app, progress) in all.iter().filter(|(app, _)| only.is_none_or(|only| only == *app)) {
             let own = Vec::from_iter(progress.positions.iter().filter(|(partition, _)| partition.topic == *from));

@@ -3,6 +3,7 @@
 use clap::error::Error;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 
+use crate::ordering::Order;
 use crate::plan::vary::Change;
 
 const VARY: &str = "vary";
@@ -34,7 +35,7 @@ impl FromArgMatches for Changes {
         };
         let mut all = of(VARY, Change::Vary);
         all.extend(of(ALONG, Change::Along));
-        all.sort_by_key(|(index, _)| *index);
+        all.order_by_key(|(index, _)| *index);
         Ok(Self(all.into_iter().map(|(_, change)| change).collect()))
     }
 

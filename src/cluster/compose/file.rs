@@ -7,13 +7,14 @@ use std::collections::{BTreeSet, HashMap};
 use serde_json::{Map, Value, json};
 
 use crate::model::ComposeService;
+use crate::ordering::{CollectTree, Tree};
 
 /// Service keys that would name a container, restart it during a step, or refer to something outside the project.
 const DROPPED: [&str; 11] =
     ["container_name", "restart", "deploy", "scale", "build", "develop", "profiles", "links", "external_links", "volumes_from", "extends"];
 
 pub(super) fn private_model(model: &Value, spec: &ComposeService, labels: &HashMap<String, String>) -> Result<Value, String> {
-    let names: BTreeSet<&str> = spec.with.iter().chain([&spec.service]).map(String::as_str).collect();
+    let names: BTreeSet<&str> = spec.with.iter().chain([&spec.service]).map(String::as_str).collect_tree();
     let (mut services, mut volumes) = (Map::new(), Map::new());
     for &name in &names {
         let Some(mut service) = model["services"][name].as_object().cloned() else {
@@ -35,7 +36,7 @@ pub(super) fn private_model(model: &Value, spec: &ComposeService, labels: &HashM
             None => {
                 let networks = service.get("networks").and_then(Value::as_object).into_iter().flat_map(Map::values);
                 let aliases = networks.filter_map(|network| network["aliases"].as_array()).flatten().filter_map(Value::as_str);
-                let aliases = BTreeSet::from_iter(aliases.chain(other_host_names(model, name, &names)));
+                let aliases = BTreeSet::of(aliases.chain(other_host_names(model, name, &names)));
                 service.insert("networks".to_owned(), json!({ "default": { "aliases": aliases } }));
             }
         }
@@ -68,7 +69,7 @@ pub(super) fn services(model: &Value) -> impl Iterator<Item = (&String, &Value)>
 pub(super) fn left_out<'a>(model: &'a Value, spec: &ComposeService) -> BTreeSet<&'a String> {
     let is_kept = |name: &String| *name == spec.service || spec.with.contains(name);
     let needed = services(model).filter(|(name, _)| is_kept(name)).filter_map(|(_, service)| service["depends_on"].as_object());
-    needed.flat_map(Map::keys).filter(|name| !is_kept(name) && **name != spec.kafka_host).collect()
+    needed.flat_map(Map::keys).filter(|name| !is_kept(name) && **name != spec.kafka_host).collect_tree()
 }
 
 /// Whether another service waits for this one to exit, as for a migration.

@@ -32,6 +32,7 @@ use super::proxy::{AppSubnet, KafkaProxy};
 use super::remove::LastResort;
 use super::{ClusterError, GuestHost, RunId, labels};
 use crate::model::ComposeService;
+use crate::ordering::Tree;
 
 /// A dead address, the first one, and two to move to.
 const NAMED_ADDRESSES: usize = 4;
@@ -173,7 +174,7 @@ impl Project {
         }
         let name = |variable: &str| variable.split('=').next().unwrap_or_default().to_owned();
         let variables = body.env.iter().flatten().chain(&request.environment).map(|variable| (name(variable), variable.clone()));
-        body.env = Some(BTreeMap::from_iter(variables).into_values().collect());
+        body.env = Some(BTreeMap::of(variables).into_values().collect());
         if !command.is_empty() {
             (body.entrypoint, body.cmd) = (Some(command.to_vec()), None);
         }

@@ -14,6 +14,7 @@ use super::program::unescaped;
 use crate::cluster::daemon::Daemon;
 use crate::cluster::{RunId, inventory};
 use crate::model::{ComposeService, secret};
+use crate::ordering::CollectTree;
 
 const SERVICE_LABEL: &str = "com.docker.compose.service";
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -114,5 +115,5 @@ async fn describe_exit(daemon: &Daemon, service: &str, container: ContainerInspe
 /// The secrets in a container's command and environment.
 pub(super) fn secrets(command: Option<&[String]>, environment: Option<&[String]>) -> Vec<String> {
     let variables = environment.into_iter().flatten().filter_map(|variable| variable.split_once('='));
-    secret::of_invocation(command.unwrap_or_default(), &variables.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+    secret::of_invocation(command.unwrap_or_default(), &variables.map(|(name, value)| (name.to_owned(), value.to_owned())).collect_tree())
 }

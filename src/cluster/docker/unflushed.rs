@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ids::TopicName;
+use crate::ordering::{CollectTree, Order};
 
 /// A script for the log directory that prints the input of [`tails`].
 pub(super) const LISTING: &str =
@@ -46,7 +47,7 @@ pub(super) fn tails(listing: &str, flushed: &BTreeSet<TopicName>) -> Vec<Unflush
         [topic, partition, offset] => Some(((topic, partition.parse::<u32>().ok()?), offset.parse::<i64>().ok()?)),
         _ => None,
     };
-    let points: BTreeMap<(&str, u32), i64> = listing.lines().filter_map(point).collect();
+    let points: BTreeMap<(&str, u32), i64> = listing.lines().filter_map(point).collect_tree();
     let segment = |line| {
         let (path, bytes) = str::strip_prefix(line, "segment|./")?.split_once('|')?;
         let stem = path.strip_suffix(".log")?;
@@ -61,7 +62,7 @@ pub(super) fn tails(listing: &str, flushed: &BTreeSet<TopicName>) -> Vec<Unflush
     logs.retain(|(topic, _), _| *topic != METADATA_LOG && !flushed.contains(&TopicName::from(*topic)));
     let tail = |(partition, mut segments): (_, Vec<LogSegment>)| {
         let recovery_point = points.get(&partition).copied().unwrap_or(0);
-        segments.sort_by_key(|segment| segment.base_offset);
+        segments.order_by_key(|segment| segment.base_offset);
         let later = segments.split_off(segments.partition_point(|segment| segment.base_offset <= recovery_point).max(1));
         Some(UnflushedTail { recovery_point, first: segments.pop()?, later })
     };

@@ -23,6 +23,7 @@ use crate::cluster::security::{Secrets, tarball};
 use crate::cluster::subnet::Subnet;
 use crate::cluster::{ClusterError, LinkProxy, Progress, ProgressFn, RunId, image, inventory, janitor, labels, ports, ready, zookeeper};
 use crate::model::{ClusterConfig, NODES_MAX, NetworkMode, supports_zookeeper};
+use crate::ordering::CollectTree;
 
 const PORT_ATTEMPTS: u32 = 5;
 
@@ -282,7 +283,7 @@ fn check(spec: &ClusterConfig, run: &RunId) -> Result<(), ClusterError> {
 
 /// Assigns ports that are free and not reserved by any of our containers, running or not. A different `seed` gives different ports.
 async fn assign_ports(daemon: &Daemon, spec: &ClusterConfig, seed: &str) -> Result<Vec<Wiring>, ClusterError> {
-    let taken = inventory::all(daemon).await?.values().flat_map(RunObjects::ports).collect();
+    let taken = inventory::all(daemon).await?.values().flat_map(RunObjects::ports).collect_tree();
     let chosen = ports::choose(properties::ports_needed(spec), &ports::usable_range(), &taken, seed, ports::is_free)?;
     Ok(properties::wire(spec, &chosen))
 }

@@ -12,6 +12,7 @@ use crate::cluster::ClusterError;
 use crate::cluster::owner::Liveness;
 use crate::ids::HostPort;
 use crate::kafka::admin::ClusterView;
+use crate::ordering::Tree;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CleanScope<'a> {
@@ -158,7 +159,7 @@ async fn with_all_brokers(endpoint: &ClusterEndpoint) -> Result<Result<ClusterEn
 }
 
 fn report_names(Leftovers { topics, groups }: &Leftovers, report: Report<'_>) {
-    BTreeSet::from_iter(topics).into_iter().for_each(|topic| report(format!("  topic {topic}")));
+    BTreeSet::of(topics).into_iter().for_each(|topic| report(format!("  topic {topic}")));
     groups.iter().for_each(|(group, _)| report(format!("  group {}", group.escape_debug())));
 }
 

@@ -11,6 +11,7 @@ use crate::clock::{Clock, Moment};
 use crate::cluster::ClusterError;
 use crate::ids::{HostPort, TopicName};
 use crate::kafka::admin::{Admin, ClusterView};
+use crate::ordering::Tree;
 
 /// A cluster is lost once no broker has responded for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
@@ -77,9 +78,8 @@ impl ClusterEndpoint {
     /// Without a topic, they must have one in common, unless neither has any.
     pub(crate) async fn check_lists(&self, survey: &Survey, topic: Option<&TopicName>) -> Result<(), ClusterError> {
         let (admin, advertised) = (self.admin(Vec::new()), survey.listeners());
-        let ids_in = |view: ClusterView| {
-            BTreeSet::from_iter(view.topics.into_iter().filter(|one| one.error.is_none()).map(|one| (one.name, one.id)))
-        };
+        let ids_in =
+            |view: ClusterView| BTreeSet::of(view.topics.into_iter().filter(|one| one.error.is_none()).map(|one| (one.name, one.id)));
         let topics = topic.map(std::slice::from_ref);
         let subject = topic.map_or("the topics".to_owned(), |topic| format!("the topic {topic}"));
         for server in self.bootstrap.iter().filter(|server| !advertised.contains(server)) {

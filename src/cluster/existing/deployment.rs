@@ -26,6 +26,7 @@ use crate::cluster::{
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::ConfigChange;
 use crate::model::{ClusterConfig, NodeAction, NodeControl};
+use crate::ordering::CollectTree;
 
 /// Dropping it without a teardown leaves the journal for `chaos clean`.
 #[derive(Debug)]
@@ -119,7 +120,7 @@ impl ExistingCluster {
         proxy: Option<LinkProxy>,
         journal: Journal,
     ) -> Self {
-        let node_locks = mapping.controls.keys().map(|node| (*node, Arc::default())).collect();
+        let node_locks = mapping.controls.keys().map(|node| (*node, Arc::default())).collect_tree();
         let state = Mutex::new(FaultState { journal, admitted: BTreeSet::new(), repaired_at: BTreeMap::new() });
         let shared = Arc::new(ActionContext { mapping, has_topics: needs.keeps_topics, state });
         let contact = Contact::new(&endpoint.with_brokers(&survey.listeners()));
@@ -159,7 +160,7 @@ impl ExistingCluster {
         let _one_at_a_time = self.admission.lock().await;
         let faults = || {
             let state = self.shared.state();
-            let down = state.journal.faults.iter().map(|fault| fault.node).chain(state.admitted.iter().copied()).collect();
+            let down = state.journal.faults.iter().map(|fault| fault.node).chain(state.admitted.iter().copied()).collect_tree();
             (down, state.journal.faults.iter().any(|fault| fault.stage == FaultStage::Repairing))
         };
         let candidate = Candidate::new(node, action != NodeAction::Pause && self.shared.mapping.volatile.contains(&node));

@@ -14,6 +14,7 @@ use crate::cluster::ClusterError;
 use crate::digits::counted;
 use crate::ids::{BrokerId, TopicName};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, ErrorCode, RpcError};
+use crate::ordering::CollectTree;
 
 const SAFETY_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -113,16 +114,17 @@ async fn health(SafetyCheck { endpoint, survey, prefix }: SafetyCheck<'_>, down:
         true => None,
         false => Some(admin.describe_quorum().await.map_err(failed("describe the metadata quorum"))?),
     };
-    Ok(Health { topics: view.topics, min_isr, brokers: survey.broker_ids().into_iter().collect(), quorum })
+    Ok(Health { topics: view.topics, min_isr, brokers: survey.broker_ids().into_iter().collect_tree(), quorum })
 }
 
 /// Every broker in the view must respond, which also detects a failed broker that is not fenced yet.
 async fn check_visibility(admin: &Admin, view: &ClusterView, prefix: &str) -> Result<(), Blocker> {
     let requests = view.brokers.iter().map(|broker| admin.log_dirs_of(&broker.listener, true));
     let directories = try_join_all(requests).await.map_err(failed("list the replicas of a broker"))?;
-    let listed: BTreeSet<&TopicName> = view.topics.iter().map(|topic| &topic.name).collect();
+    let listed: BTreeSet<&TopicName> = view.topics.iter().map(|topic| &topic.name).collect_tree();
     let stored = directories.iter().flatten().flat_map(|directory| &directory.topics);
-    let omitted: BTreeSet<&TopicName> = stored.filter(|topic| !listed.contains(topic) && !topic.as_str().starts_with(prefix)).collect();
+    let omitted: BTreeSet<&TopicName> =
+        stored.filter(|topic| !listed.contains(topic) && !topic.as_str().starts_with(prefix)).collect_tree();
     for names in Vec::from_iter(omitted.iter().copied().cloned()).chunks(REQUESTED_BY_NAME_MAX) {
         for topic in admin.metadata(Some(names)).await.map_err(failed("list the topics"))?.topics {
             match topic.error {

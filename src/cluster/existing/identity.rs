@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::ids::BrokerId;
+use crate::ordering::CollectTree;
 
 /// Finds the log directories by the locks that Kafka holds on them. The arguments are the marker and, as a fallback if the process cannot
 /// be inspected, the directories that the brokers report.
@@ -47,7 +48,7 @@ impl Storage {
         if let Some(other) = values("cluster.id").find(|id| *id != cluster_id) {
             return Err(format!("belongs to the cluster {}, not to {cluster_id} at --bootstrap", other.escape_debug()));
         }
-        let nodes: BTreeSet<i32> = values("node.id").chain(values("broker.id")).filter_map(|id| id.parse().ok()).collect();
+        let nodes: BTreeSet<i32> = values("node.id").chain(values("broker.id")).filter_map(|id| id.parse().ok()).collect_tree();
         match Vec::from_iter(nodes)[..] {
             [node] if values("cluster.id").next().is_some() => Ok(Self {
                 directories: values("directory").map(str::to_owned).collect(),

@@ -15,6 +15,7 @@ use crate::ids::{BrokerId, TopicName};
 use crate::kafka::admin::{NewTopic, Placement};
 use crate::model::describe::join;
 use crate::model::{NodeControl, NodeMap};
+use crate::ordering::CollectTree;
 
 /// The time within which a new topic must appear on every node's disk.
 const MARKER_TIMEOUT: Duration = Duration::from_secs(15);
@@ -76,9 +77,9 @@ impl Mapping {
         let brokers = survey.brokers.iter().filter(|_| !targets.is_empty());
         // Ignore errors: the directories are only a fallback, and the guard reports a missing ACL.
         let reported = join_all(brokers.map(|broker| admin.log_dirs_of(&broker.listener, false))).await.into_iter().flatten().flatten();
-        let directories = reported.map(|directory| directory.path).collect();
+        let directories = reported.map(|directory| directory.path).collect_tree();
         let mut this = Self { controls: map.nodes.clone(), clients, cluster_id: survey.cluster_id.clone(), directories, ..Self::default() };
-        this.names = map.nodes.keys().map(|node| (*node, "the commands of its [[node]]".to_owned())).collect();
+        this.names = map.nodes.keys().map(|node| (*node, "the commands of its [[node]]".to_owned())).collect_tree();
         if let Some(daemon) = this.clients.daemon.clone() {
             for (node, container) in control::containers(map, &daemon).await? {
                 this.controls.insert(node, NodeControl::Container(container.id));

@@ -49,6 +49,7 @@ use super::{ClusterError, LinkProxy, Progress, RunId, UpOptions};
 use crate::ids::{BrokerId, TopicName};
 use crate::model::describe::join;
 use crate::model::{ClusterConfig, NodeAction, NodeControl, NodeMap, PropertyChange};
+use crate::ordering::CollectTree;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClusterNeeds {
@@ -71,7 +72,7 @@ pub(crate) struct ClusterNeeds {
 
 impl ClusterNeeds {
     fn targets(&self) -> BTreeSet<BrokerId> {
-        self.faults.iter().map(|(node, _)| *node).collect()
+        self.faults.iter().map(|(node, _)| *node).collect_tree()
     }
 
     fn candidates(&self, mapping: &Mapping) -> Vec<Candidate> {

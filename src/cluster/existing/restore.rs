@@ -11,6 +11,7 @@ use crate::clock::Moment;
 use crate::cluster::ClusterError;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, ConfigChange, RpcError};
+use crate::ordering::{CollectTree, Tree};
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(500);
 
@@ -68,7 +69,7 @@ impl<'a> Restorer<'a> {
     /// fails. The journal is removed only if all succeed.
     pub(super) async fn finish(&self, journal: &mut Journal) -> Result<(), ClusterError> {
         let mut outcome = self.retry("confirm that the repaired brokers are back", || self.check_all_rejoined(journal)).await;
-        for broker in BTreeSet::from_iter(journal.configs.iter().map(|restore| restore.broker)) {
+        for broker in BTreeSet::of(journal.configs.iter().map(|restore| restore.broker)) {
             outcome = outcome.and(self.restore_properties(journal, broker).await);
         }
         outcome = outcome.and(self.remove_group_configs(journal).await);
@@ -129,7 +130,7 @@ impl<'a> Restorer<'a> {
                 errors.extend((!matches!(error, AdminError::Rpc(RpcError::Unsupported { .. }))).then_some((broker.id, error)));
                 Vec::new()
             });
-            for group in groups.into_iter().collect::<BTreeSet<_>>() {
+            for group in groups.into_iter().collect_tree::<BTreeSet<_>>() {
                 let entry = (group.clone(), broker.listener.clone());
                 run_of(&group).into_iter().for_each(|run| runs.entry(run.to_owned()).or_default().groups.push(entry.clone()));
             }

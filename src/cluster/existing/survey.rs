@@ -15,6 +15,7 @@ use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{Admin, AdminError, BrokerView, ClusterView, ConfigResource, RpcError, Security};
 use crate::kafka::wire::versions::BrokerVersions;
 use crate::model::ClusterConfig;
+use crate::ordering::CollectTree;
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 
@@ -129,7 +130,7 @@ impl ClusterEndpoint {
             settings(&admin, server, &view.brokers),
         );
         let versions = view.brokers.iter().zip(&listeners).filter_map(|(broker, found)| Some((broker.id, found.as_ref().ok()?.clone())));
-        let versions = versions.collect();
+        let versions = versions.collect_tree();
         let unreachable: Vec<AdminError> = listeners.into_iter().filter_map(Result::err).collect();
         if !unreachable.is_empty() || view.brokers.is_empty() {
             let hint = "check the brokers' `advertised.listeners`, and that all brokers are running";
@@ -158,7 +159,7 @@ async fn settings(admin: &Admin, server: &HostPort, brokers: &[BrokerView]) -> (
     let Some(broker) = voter.or(brokers.first()) else { return (voters, ClusterConfig::default()) };
     let names = [&BROKER_PROPERTIES[..], if voter.is_some() { &CONTROLLER_PROPERTIES } else { &ZOOKEEPER_PROPERTIES }].concat();
     let reported = admin.configs_of(&broker.listener, &ConfigResource::Broker(broker.id), Some(&names)).await.unwrap_or_default();
-    let mut config: BTreeMap<_, _> = reported.into_iter().filter_map(|(name, property)| Some((name, property.value?))).collect();
+    let mut config: BTreeMap<_, _> = reported.into_iter().filter_map(|(name, property)| Some((name, property.value?))).collect_tree();
     let [connect, session_timeout] = ZOOKEEPER_PROPERTIES;
     let uses_zookeeper = config.remove(connect).is_some_and(|servers| !servers.is_empty()) && voters.is_empty();
     if !uses_zookeeper {

@@ -8,6 +8,7 @@ use crate::cluster::ClusterError;
 use crate::ids::BrokerId;
 use crate::kafka::admin::{Admin, BrokerView, ConfigResource};
 use crate::model::PropertyChange;
+use crate::ordering::CollectTree;
 
 fn is_pool(name: &str) -> bool {
     name.contains(".threads") || name.ends_with(".fetchers")
@@ -26,7 +27,7 @@ pub(super) async fn check(admin: &Admin, brokers: &[BrokerView], changes: &[(Vec
         let reported =
             reported.map_err(|error| ClusterError::unusable(format!("cannot read the properties of broker {}: {error}", broker.id)))?;
         let sizes = reported.into_iter().filter_map(|(name, found)| Some((name, (found.value?.parse().ok()?, found.is_own))));
-        check_sizes(sizes.collect(), &changes).map_err(|why| ClusterError::unusable(format!("on broker {}, {why}", broker.id)))?;
+        check_sizes(sizes.collect_tree(), &changes).map_err(|why| ClusterError::unusable(format!("on broker {}, {why}", broker.id)))?;
     }
     Ok(())
 }

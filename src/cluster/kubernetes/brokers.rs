@@ -14,6 +14,7 @@ use tokio::time::{sleep, timeout};
 use super::{Kube, KubeTarget, RbacRule, STREAM_VERBS, is_deleted, items, name_of, text};
 use crate::cluster::ClusterError;
 use crate::model::{NodeAction, PodSelector};
+use crate::ordering::CollectTree;
 
 /// Time for Kubernetes to schedule a pod again, attach its volume and start its container.
 pub(crate) const RESTART_TIMEOUT: Duration = Duration::from_secs(300);
@@ -50,8 +51,8 @@ impl BrokerPods {
             let pid = kube.shell(name_of(pod), container_of(pod), &probe).await?;
             Ok::<_, ClusterError>((!pid.trim().parse().is_ok_and(|pid: u32| pid > 1)).then(|| name_of(pod).to_owned()))
         });
-        let unkillable = try_join_all(probes).await?.into_iter().flatten().collect();
-        Ok(Self { pods: found.into_iter().map(|pod| (name_of(&pod).to_owned(), pod)).collect(), kube, unkillable })
+        let unkillable = try_join_all(probes).await?.into_iter().flatten().collect_tree();
+        Ok(Self { pods: found.into_iter().map(|pod| (name_of(&pod).to_owned(), pod)).collect_tree(), kube, unkillable })
     }
 
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {

@@ -24,6 +24,7 @@ use crate::ids::{AccessEvent, BrokerId, ClientPhase, HostPort};
 use crate::kafka::net::security::{Security, ServerTls};
 use crate::kafka::proxy::{ConnectionSource, Fault, LoginPolicy, ProxyEvent, ProxyHost, ProxyOwner, ProxyView, Rule, Rules};
 use crate::model::ClientLinks;
+use crate::ordering::CollectTree;
 
 /// Larger than any application's instance count.
 const COMMANDS_MAX: usize = 1_024;
@@ -107,7 +108,10 @@ impl ProxyConfig {
             group: group.to_owned(),
             bootstrap: listeners().filter(|(node, _)| !node.joins_later).map(|(node, listener)| (node.id, listener)).collect(),
             // These advertise the cluster's proxy. This proxy bypasses it and applies its faults itself.
-            direct: listeners().filter(|(node, _)| node.relay_listener.is_some()).map(|(node, listener)| (node.id, listener)).collect(),
+            direct: listeners()
+                .filter(|(node, _)| node.relay_listener.is_some())
+                .map(|(node, listener)| (node.id, listener))
+                .collect_tree(),
             security: cluster.access().clients.split().0,
             links: cluster.relay().map(|proxy: &LinkProxy| proxy.links.subscribe()),
             seed,

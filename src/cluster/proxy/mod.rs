@@ -67,6 +67,7 @@ use super::Node;
 use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort};
 use crate::model::{ClientFault, ClientLinks};
+use crate::ordering::CollectTree;
 
 /// The accept backlog. A whole group may connect at once.
 const BACKLOG: i32 = 4_096;
@@ -180,7 +181,7 @@ impl LinkProxy {
 
     /// Names the run's consumers, before they connect. Their client ids lack the `-N` suffix that identifies members of other groups.
     pub(crate) fn set_consumers(&self, names: impl IntoIterator<Item = String>) {
-        self.consumers.send_replace(names.into_iter().collect());
+        self.consumers.send_replace(names.into_iter().collect_tree());
     }
 
     /// Sets or clears the fault on the links between these brokers and all clients or one group, for existing and new connections.

@@ -1,5 +1,7 @@
 //! Looks for signs that a process keeps state outside Kafka: a file that is open for writing, or a TCP socket that does not lead to chaos.
 
+use crate::ordering::{CollectTree, Tree};
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -22,7 +24,7 @@ impl Sockets {
     pub(super) fn read() -> Self {
         let tables = String::from_iter(["/proc/net/tcp", "/proc/net/tcp6"].into_iter().filter_map(|path| fs::read_to_string(path).ok()));
         let own = descriptors("self").into_iter().flatten().filter_map(|link| fs::read_link(link).ok());
-        Self::of(&tables, &own.collect())
+        Self::of(&tables, &own.collect_tree())
     }
 
     fn of(tables: &str, own: &BTreeSet<PathBuf>) -> Self {
@@ -31,9 +33,9 @@ impl Sockets {
             let port = |at: usize| Some(fields.get(at)?.split_once(':')?.1);
             Some((format!("socket:[{}]", fields.get(9)?).into(), [port(1)?, port(2)?]))
         }
-        let all = BTreeMap::from_iter(tables.lines().filter_map(socket));
-        let own_ports = BTreeSet::from_iter(all.iter().filter(|(name, _)| own.contains(*name)).map(|(_, [local, _])| *local));
-        Self(all.into_iter().filter(|(_, [_, remote])| !own_ports.contains(remote)).map(|(name, _)| name).collect())
+        let all = BTreeMap::of(tables.lines().filter_map(socket));
+        let own_ports = BTreeSet::of(all.iter().filter(|(name, _)| own.contains(*name)).map(|(_, [local, _])| *local));
+        Self(all.into_iter().filter(|(_, [_, remote])| !own_ports.contains(remote)).map(|(name, _)| name).collect_tree())
     }
 
     /// A process that cannot be examined may have such state.

@@ -15,6 +15,7 @@ use crate::ids::{BrokerId, GroupProtocol, HostPort, TopicName};
 use crate::judge::{Input, LeaderPoll, LogOffsets};
 use crate::kafka::admin::{AdminError, End, GroupView, KeyType, TopicView};
 use crate::kafka::wire::error::ErrorCode;
+use crate::ordering::Tree;
 
 /// A new cluster must first create and load `__consumer_offsets` and `__transaction_state`.
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -73,7 +74,7 @@ impl Witness {
                 has_versions = true;
             }
             let (topics, are_committed): (Vec<_>, Vec<bool>) = apps.iter().map(|app| app.wire.tracker().polled_topics()).unzip();
-            let all = Vec::from_iter(BTreeSet::from_iter(topics.iter().flatten().cloned()));
+            let all = Vec::from_iter(BTreeSet::of(topics.iter().flatten().cloned()));
             if !all.is_empty() {
                 match self.poll_logs(broker, &all, are_committed.contains(&true)).await {
                     Ok(poll) => apps.iter().for_each(|app| app.wire.apply(Input::Leader(poll.clone()))),

@@ -10,6 +10,7 @@ use futures_util::future::join_all;
 use super::{ConsumerState, Offsets};
 use crate::ids::{BrokerId, HostPort, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, End};
+use crate::ordering::CollectTree;
 use crate::record::load_test::LoadEvent;
 
 /// The shortest time between two polls of the high watermarks.
@@ -30,7 +31,7 @@ pub(super) async fn offsets(admin: &Admin, brokers: &[(BrokerId, HostPort)], top
         let led = partitions.iter().filter(|(leader, _)| *leader == Some(*node)).map(|(_, partition)| (partition.clone(), None));
         admin.ends_of(listener, end, &Vec::from_iter(led)).await.unwrap_or_default()
     };
-    let found: Offsets = join_all(brokers.iter().map(of_leader)).await.into_iter().flatten().collect();
+    let found: Offsets = join_all(brokers.iter().map(of_leader)).await.into_iter().flatten().collect_tree();
     partitions.iter().all(|(_, partition)| found.contains_key(partition)).then_some(found)
 }
 

@@ -25,16 +25,16 @@ use self::source::{SourceFlow, SourceLines};
 use super::apps::process::{LaunchEnv, check_program};
 use super::apps::settle::SharedState;
 use super::dedicated::TaskThread;
-use super::program_proxy;
 use super::recorder::lock;
 use super::workload::{Progress, SetupContext, Starting, Workload};
-use super::{EngineContext, EngineError, GroupHandle};
+use super::{EngineContext, EngineError, GroupHandle, program_proxy};
 use crate::audit::committed::CommittedReader;
 use crate::audit::flow::{FlowSetup, Readers};
 use crate::clock::{Clock, Moment, millis};
 use crate::cluster::proxy::KafkaProxy;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::model::{CheckSpec, FlowSpec, HelperRole, Program, Readiness};
+use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 use crate::record::channel::EventSink;
 use crate::record::course::RunEvent;
@@ -118,7 +118,7 @@ impl<'a> FlowWorkload<'a> {
         CommittedReader {
             clock: clock.clone(),
             security: cluster.access().clients,
-            brokers: cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect(),
+            brokers: cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect_tree(),
             stall_timeout: self.plan.audit.within,
         }
     }

@@ -18,6 +18,7 @@ use crate::engine::share::Share;
 use crate::kafka::net::exhausted;
 use crate::load::content::Contents;
 use crate::model::{LoadProfile, ProducerSpec};
+use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 use crate::record::channel::EventSink;
 use crate::record::event::{Event, GeneratorSecond};
@@ -80,7 +81,13 @@ impl Generator {
             let random_share = calibrate(group, &planned).map(|found| found.random_share);
             (group.name.clone(), GroupProfile { planned, random_share })
         };
-        Self { share, contents, profiles: plan.producers.iter().map(profile).collect(), is_load_test: plan.is_load_test(), ..Self::new() }
+        Self {
+            share,
+            contents,
+            profiles: plan.producers.iter().map(profile).collect_tree(),
+            is_load_test: plan.is_load_test(),
+            ..Self::new()
+        }
     }
 
     pub(crate) fn profile(&self, group: &str) -> GroupProfile {

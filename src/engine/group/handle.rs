@@ -17,6 +17,7 @@ use crate::engine::group::state::{CreatedClient, Group};
 use crate::engine::recorder::second::SecondReporter;
 use crate::engine::recorder::{Blocked, mark};
 use crate::kafka::event::{Failure, RecordTag};
+use crate::ordering::CollectTree;
 use crate::record::bulk;
 use crate::record::second::{second_end, second_of};
 
@@ -60,7 +61,7 @@ impl<M: ClientFactory> RunningGroup<M> {
         let _ = tokio::time::timeout(drain - drain / 10, all_ended(&mut self.senders)).await;
         self.group.give_up();
         let _ = tokio::time::timeout_at(clock.instant_of(deadline), all_ended(&mut self.senders)).await;
-        let cached = self.group.snapshots().into_iter().filter_map(|client| Some((client.index, client.metrics.cached?))).collect();
+        let cached = self.group.snapshots().into_iter().filter_map(|client| Some((client.index, client.metrics.cached?))).collect_tree();
         self.group.close(deadline.since(clock.now())).await;
         let _ = tokio::time::timeout(EXIT_TIMEOUT, all_ended(&mut self.senders)).await;
         self.senders.shutdown().await;
@@ -147,5 +148,5 @@ async fn emit_final_events<M: ClientFactory>(group: &Group<M>, at: Moment, count
 }
 
 fn by_topic<M: ClientFactory>(group: &Group<M>, cached: &[u32]) -> BTreeMap<String, u32> {
-    group.spec.topics.iter().zip(cached).map(|(topic, partitions)| (topic.to_string(), *partitions)).collect()
+    group.spec.topics.iter().zip(cached).map(|(topic, partitions)| (topic.to_string(), *partitions)).collect_tree()
 }

@@ -17,6 +17,7 @@ use crate::engine::recorder::{Blocked, GroupRecorder, SenderProgress, mark};
 use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, UpdateVersion};
 use crate::kafka::event::{BatchDelivery, BlockedOn, ClientEvent, ClientObserver, Failure, MetadataOutcome, Outcome, RecordTag};
 use crate::kafka::wire::error::ErrorCode;
+use crate::ordering::CollectTree;
 use crate::record::event::{ClientProcess, Event};
 use crate::record::second::{second_end, second_of};
 
@@ -127,7 +128,7 @@ impl LineCollector {
             let Some(state) = state else { continue };
             let first = self.senders.partition_point(|sender| sender.client < index);
             let topics = self.recorder.topics.iter().zip(&state.cached);
-            let cached: BTreeMap<String, u32> = topics.map(|(topic, count)| (topic.to_string(), *count)).collect();
+            let cached: BTreeMap<String, u32> = topics.map(|(topic, count)| (topic.to_string(), *count)).collect_tree();
             events.extend(state.recorder.finish(at, &counts[first..], self.uses_all_topics.then_some(&cached)));
         }
         events

@@ -1,5 +1,7 @@
 //! Parses the needed parts of librdkafka's statistics, one JSON document per client and second (see its `STATISTICS.md`).
 
+use crate::ordering::CollectTree;
+
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
@@ -67,9 +69,9 @@ impl Statistics {
         Ok(Self {
             queue_free_bytes: text.msg_size_max.saturating_sub(text.msg_size),
             throttle_ms: text.brokers.values().map(|broker| broker.throttle.max).max().unwrap_or(0),
-            metadata_requests: text.brokers.iter().filter_map(|(name, broker)| Some(((*name).to_owned(), sent(broker)?))).collect(),
+            metadata_requests: text.brokers.iter().filter_map(|(name, broker)| Some(((*name).to_owned(), sent(broker)?))).collect_tree(),
             metadata_age_ms: text.topics.values().filter_map(|topic| u64::try_from(topic.metadata_age).ok()).filter(|age| *age > 0).max(),
-            partition_counts: text.topics.iter().map(|(name, topic)| ((*name).to_owned(), count(topic))).collect(),
+            partition_counts: text.topics.iter().map(|(name, topic)| ((*name).to_owned(), count(topic))).collect_tree(),
         })
     }
 }

@@ -18,6 +18,7 @@ use crate::member::control::{Act, ActError, Confirmation, Members};
 use crate::member::launch::Launcher;
 use crate::member::protocol::Settings;
 use crate::model::GroupSpec;
+use crate::ordering::CollectTree;
 use crate::properties::consumer_config;
 use crate::record::groups::ProcessState;
 
@@ -53,7 +54,7 @@ impl Group {
         let with_connection = |own: Vec<(&str, String)>| {
             let shared =
                 self.connection.iter().map(|(key, value)| (*key, value.expose().to_owned())).chain([("client.id", client.clone())]);
-            shared.chain(own).map(|(key, value)| (key.to_owned(), value)).collect::<BTreeMap<_, _>>()
+            shared.chain(own).map(|(key, value)| (key.to_owned(), value)).collect_tree::<BTreeMap<_, _>>()
         };
         let mut consumer = with_connection(vec![("group.id", self.id.clone())]);
         consumer.extend(consumer_config::of_member(&self.spec, member));

@@ -12,6 +12,7 @@ use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::{ClusterView, GroupView};
 use crate::member::protocol::{Consumed, MemberEvent};
 use crate::model::GroupSpec;
+use crate::ordering::CollectTree;
 use crate::record::consumers::ConsumerSecond;
 use crate::record::groups::{CoordinatorView, FinalOffsets, GroupEvent, MemberFailure, Pause, ProcessState, Sample, TransactionCounts};
 use crate::record::histogram::LatencyHistogram;
@@ -72,7 +73,7 @@ pub(super) struct GroupTracker {
 
 impl GroupTracker {
     pub(super) fn new(spec: GroupSpec, partitions: &[TopicPartition], pause_min: Duration) -> Self {
-        let partitions = partitions.iter().map(|partition| (partition.clone(), Partition::default())).collect();
+        let partitions = partitions.iter().map(|partition| (partition.clone(), Partition::default())).collect_tree();
         let pause_min_us = pause_min.as_micros() as i64;
         Self {
             spec,
@@ -328,7 +329,7 @@ impl GroupTracker {
             // A killed process and its successor have the same client ID, and can be listed together.
             let of_client = |client: &str| self.process_of(client.strip_prefix(&self.spec.name)?.strip_prefix('-')?.parse().ok()?);
             let known = |(id, client): (String, String)| Some((id.clone(), self.listed.get(&id).copied().or_else(|| of_client(&client))?));
-            self.listed = members.into_iter().filter_map(known).collect();
+            self.listed = members.into_iter().filter_map(known).collect_tree();
             let mut processes: Vec<usize> = self.listed.values().copied().collect();
             processes.sort_unstable();
             CoordinatorView { node, state, epoch, processes }
@@ -430,7 +431,7 @@ impl GroupTracker {
             (name.clone(), PartitionHistory { segments, committed, position, last_us })
         };
         GroupHistory {
-            partitions: self.partitions.iter_mut().map(history).collect(),
+            partitions: self.partitions.iter_mut().map(history).collect_tree(),
             name: self.spec.name.clone(),
             reads_committed: self.spec.reads_committed(),
             output: self.spec.output.clone(),

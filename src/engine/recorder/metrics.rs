@@ -9,6 +9,7 @@ use crate::engine::recorder::lock;
 use crate::engine::recorder::supported::SupportedMetrics;
 use crate::ids::PartitionIndex;
 use crate::kafka::event::UpdateReason;
+use crate::ordering::CollectTree;
 use crate::record::event::{GroupSecond, Totals, UNKNOWN_REASON};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::load_test::ProduceCounts;
@@ -170,7 +171,7 @@ impl GroupMetrics {
 
 /// The nonzero counts by reason name.
 pub(crate) fn by_reason(counts: &[u64; REASONS.len()]) -> std::collections::BTreeMap<String, u64> {
-    REASONS.iter().zip(counts).filter(|(_, count)| **count > 0).map(|(reason, count)| ((*reason).to_owned(), *count)).collect()
+    REASONS.iter().zip(counts).filter(|(_, count)| **count > 0).map(|(reason, count)| ((*reason).to_owned(), *count)).collect_tree()
 }
 
 /// Metrics in one shard per core. Threads are spread over the shards.

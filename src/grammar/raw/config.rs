@@ -6,6 +6,7 @@ use toml::de::{DeInteger, DeTable, DeValue};
 
 use super::{Fields, found};
 use crate::grammar::problem::Problem;
+use crate::ordering::Order;
 
 /// One property of a `config` table, with numbers and booleans converted to text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +28,7 @@ impl Fields<'_> {
         };
         let mut properties = Vec::new();
         self.flatten("", entries, &mut properties);
-        properties.sort_by_key(|property| property.key_span.start);
+        properties.order_by_key(|property| property.key_span.start);
         properties
     }
 

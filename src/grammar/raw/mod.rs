@@ -15,6 +15,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::problem::{Collector, Problem, list, nearest};
 use super::{Key, Kind, Presence, Table};
+use crate::ordering::Order;
 
 pub(crate) use config::Property;
 pub(crate) use partitions::OneOrEach;
@@ -91,7 +92,7 @@ impl<'p> Fields<'p> {
     fn report_choices(&self) {
         for choice in self.grammar.choices {
             let mut present: Vec<&str> = choice.keys.iter().copied().filter(|key| self.has(key)).collect();
-            present.sort_by_key(|key| self.key_span(key).start);
+            present.order_by_key(|key| self.key_span(key).start);
             if let [first, rest @ ..] = present.as_slice() {
                 for other in rest {
                     let message = format!("`{other}` and `{first}` are mutually exclusive");

@@ -12,6 +12,7 @@ use crate::judge::pending::{Pending, Work};
 use crate::judge::rhythm::Rhythm;
 use crate::judge::timing::{REQUEST_TIMEOUT, RESOLUTION};
 use crate::judge::tracker::{Tracker, instance_of};
+use crate::ordering::CollectTree;
 use crate::record::apps::{AppEvent, Stall, StallKind};
 
 /// A client retries within this time of its own timeout.
@@ -111,7 +112,7 @@ impl Tracker {
             return;
         }
         let hung: BTreeMap<_, _> =
-            hung.iter().filter_map(|one| if let Work::Read(name) = &one.work { Some((name, one)) } else { None }).collect();
+            hung.iter().filter_map(|one| if let Work::Read(name) = &one.work { Some((name, one)) } else { None }).collect_tree();
         let has_process = self.has_process();
         let mut stalls: BTreeMap<StallKind, Stall> = BTreeMap::new();
         for (name, read) in &mut self.reads.all {

@@ -15,6 +15,7 @@ use kafka_protocol::protocol::StrBytes;
 use super::{Admin, AdminError, AttemptError};
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::wire::error::ErrorCode;
+use crate::ordering::CollectTree;
 
 const TOPICS_PER_REQUEST: usize = 1_000;
 
@@ -199,7 +200,7 @@ fn read_configs(response: DescribeConfigsResponse) -> Result<BTreeMap<String, Co
         let value = config.value.filter(|_| !config.is_sensitive).map(|value| value.to_string());
         (config.name.to_string(), ConfigValue { value, is_own: matches!(config.config_source, DYNAMIC_TOPIC | DYNAMIC_BROKER) })
     });
-    Ok(configs.collect())
+    Ok(configs.collect_tree())
 }
 
 fn wire_resource(resource: &ConfigResource) -> (i8, StrBytes) {

@@ -17,6 +17,7 @@ use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, Topic
 use crate::kafka::net::rpc::RpcError;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::versions::BrokerVersions;
+use crate::ordering::Order;
 
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
@@ -146,9 +147,9 @@ pub(super) fn read_metadata(response: MetadataResponse) -> Result<ClusterView, A
         return Err(AttemptError::rejected("Metadata", code, None));
     }
     let mut brokers: Vec<_> = response.brokers.into_iter().map(metadata_broker).collect();
-    brokers.sort_by_key(|broker| broker.id);
+    brokers.order_by_key(|broker| broker.id);
     let mut topics: Vec<_> = response.topics.into_iter().map(topic_view).collect();
-    topics.sort_by(|left, right| left.name.cmp(&right.name));
+    topics.order_by(|left, right| left.name.cmp(&right.name));
     Ok(ClusterView {
         cluster_id: response.cluster_id.map(|id| id.to_string()),
         controller: known_broker(response.controller_id),
@@ -168,7 +169,7 @@ fn metadata_broker(broker: MetadataResponseBroker) -> BrokerView {
 
 fn topic_view(topic: MetadataResponseTopic) -> TopicView {
     let mut partitions: Vec<_> = topic.partitions.into_iter().map(partition_view).collect();
-    partitions.sort_by_key(|partition| partition.partition);
+    partitions.order_by_key(|partition| partition.partition);
     TopicView {
         name: topic.name.map_or_else(|| TopicName::from(""), |name| TopicName::from(name.as_str())),
         id: (!topic.topic_id.is_nil()).then_some(TopicId(topic.topic_id)),
@@ -206,7 +207,7 @@ fn read_cluster(response: DescribeClusterResponse, includes_fenced: bool) -> Res
         is_fenced: broker.is_fenced,
     };
     let mut brokers: Vec<_> = response.brokers.into_iter().map(view).collect();
-    brokers.sort_by_key(|broker| broker.id);
+    brokers.order_by_key(|broker| broker.id);
     let controller = known_broker(response.controller_id);
     Ok(ClusterDescription { cluster_id: response.cluster_id.to_string(), controller, brokers, includes_fenced })
 }
@@ -253,7 +254,7 @@ fn replicas(states: Vec<ReplicaState>) -> Vec<ReplicaView> {
             last_caught_up_ms: known(state.last_caught_up_timestamp),
         })
         .collect();
-    views.sort_by_key(|view| view.id);
+    views.order_by_key(|view| view.id);
     views
 }
 

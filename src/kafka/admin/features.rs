@@ -8,6 +8,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::{Admin, AdminError, AttemptError};
 use crate::ids::HostPort;
+use crate::ordering::CollectTree;
 
 /// The feature that versions the metadata log and the protocol between nodes.
 pub(crate) const METADATA_VERSION: &str = "metadata.version";
@@ -83,8 +84,8 @@ fn request() -> ApiVersionsRequest {
 fn read(response: &ApiVersionsResponse) -> Result<Features, AttemptError> {
     AttemptError::check("ApiVersions", response.error_code, None)?;
     Ok(Features {
-        supported: response.supported_features.iter().map(|feature| (feature.name.to_string(), feature.max_version)).collect(),
-        finalized: response.finalized_features.iter().map(|feature| (feature.name.to_string(), feature.max_version_level)).collect(),
+        supported: response.supported_features.iter().map(|feature| (feature.name.to_string(), feature.max_version)).collect_tree(),
+        finalized: response.finalized_features.iter().map(|feature| (feature.name.to_string(), feature.max_version_level)).collect_tree(),
     })
 }
 

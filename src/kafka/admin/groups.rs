@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::describe::wire_name;
 use super::{Admin, AdminError, AttemptError, ErrorCode, RpcError};
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicPartition};
+use crate::ordering::CollectTree;
 
 const UNKNOWN_MEMBER_ID: i16 = 25;
 const GROUP_ID_NOT_FOUND: i16 = 69;
@@ -71,7 +72,8 @@ impl Admin {
             let found = only("ConsumerGroupDescribe", self.send(coordinator, &request).await?.groups)?;
             if found.error_code != GROUP_ID_NOT_FOUND {
                 check("ConsumerGroupDescribe", found.error_code)?;
-                let members = found.members.iter().map(|member| (member.member_id.to_string(), member.client_id.to_string())).collect();
+                let members =
+                    found.members.iter().map(|member| (member.member_id.to_string(), member.client_id.to_string())).collect_tree();
                 return Ok(GroupView { state: found.group_state.to_string(), epoch: Some(found.group_epoch), members });
             }
         }
@@ -80,7 +82,7 @@ impl Admin {
         if found.error_code != GROUP_ID_NOT_FOUND {
             check("DescribeGroups", found.error_code)?;
         }
-        let members = found.members.iter().map(|member| (member.member_id.to_string(), member.client_id.to_string())).collect();
+        let members = found.members.iter().map(|member| (member.member_id.to_string(), member.client_id.to_string())).collect_tree();
         Ok(GroupView { state: found.group_state.to_string(), epoch: None, members })
     }
 

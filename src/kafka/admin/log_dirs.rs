@@ -8,6 +8,7 @@ use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use super::describe::wire_name;
 use super::{Admin, AdminError, AttemptError, ErrorCode};
 use crate::ids::{HostPort, TopicName};
+use crate::ordering::{CollectTree, Tree};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LogDir {
@@ -40,10 +41,10 @@ impl Admin {
         AttemptError::check("DescribeLogDirs", code, None).map_err(AttemptError::into_error)?;
         let directories = response.results.iter().map(|result| LogDir {
             path: result.log_dir.to_string(),
-            topics: result.topics.iter().map(|topic| topic.name.as_str().into()).collect(),
+            topics: result.topics.iter().map(|topic| topic.name.as_str().into()).collect_tree(),
             usable_bytes: result.usable_bytes.try_into().ok(),
             total_bytes: result.total_bytes.try_into().ok(),
-            sizes: BTreeMap::from_iter(result.topics.iter().flat_map(|topic| {
+            sizes: BTreeMap::of(result.topics.iter().flat_map(|topic| {
                 let name = TopicName::from(topic.name.as_str());
                 topic.partitions.iter().map(move |one| ((name.clone(), one.partition_index), one.partition_size.try_into().unwrap_or(0)))
             })),

@@ -9,6 +9,7 @@ use super::describe::wire_name;
 use super::{Admin, AdminError};
 use crate::ids::{HostPort, LeaderEpoch, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::wire::error::ErrorCode;
+use crate::ordering::CollectTree;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -42,7 +43,7 @@ impl Admin {
         partitions: &[InEpoch],
     ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
         let ends = read_ends(self.send(broker, &ends_request(End::HighWatermark, partitions).with_isolation_level(1)).await?);
-        Ok(ends.into_iter().filter_map(|(partition, end)| Some((partition, end.ok()?))).collect())
+        Ok(ends.into_iter().filter_map(|(partition, end)| Some((partition, end.ok()?))).collect_tree())
     }
 
     /// Queries one broker, without retries, for the given end of these partitions. Partitions without an offset are omitted.
@@ -51,7 +52,7 @@ impl Admin {
     /// No response within the call timeout.
     pub async fn ends_of(&self, broker: &HostPort, end: End, partitions: &[InEpoch]) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
         let results = self.ends_or_codes(broker, end, partitions).await?;
-        Ok(results.into_iter().filter_map(|(partition, end)| Some((partition, end.ok()?))).collect())
+        Ok(results.into_iter().filter_map(|(partition, end)| Some((partition, end.ok()?))).collect_tree())
     }
 
     /// Checks, without retries, whether one broker serves these partitions in these epochs. Returns the high watermark or error code of

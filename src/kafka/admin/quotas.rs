@@ -7,6 +7,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::{Admin, AdminError, AttemptError};
 use crate::ids::HostPort;
+use crate::ordering::Order;
 
 const ENTITY: StrBytes = StrBytes::from_static_str("client-id");
 const KEYS: [&str; 2] = ["producer_byte_rate", "consumer_byte_rate"];
@@ -42,7 +43,7 @@ impl Admin {
             entry.entity.iter().all(|part| part.entity_type != ENTITY || part.entity_name.as_ref().is_none_or(|id| is_wanted(id)))
         });
         let mut quotas = Vec::from_iter(applying.flat_map(|entry| &entry.values).map(|quota| (quota.key.to_string(), quota.value)));
-        quotas.sort_by(|one, other| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
+        quotas.order_by(|one, other| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
         quotas.dedup();
         Ok(quotas)
     }

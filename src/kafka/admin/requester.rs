@@ -15,6 +15,7 @@ use crate::kafka::net::rpc::{Rpc, RpcError};
 use crate::kafka::net::security::Identity;
 use crate::kafka::net::traffic::{Traffic, TrafficCounts};
 use crate::kafka::wire::error::ErrorCode;
+use crate::ordering::CollectTree;
 
 /// A prepared Metadata request.
 #[derive(Clone, Debug)]
@@ -71,7 +72,7 @@ impl MetadataRequester {
 
 fn counted(response: &MetadataResponse) -> ResponseCounts {
     let of_topics = response.topics.iter().map(|topic| topic.error_code);
-    let codes: BTreeSet<i16> = std::iter::once(response.error_code).chain(of_topics).collect();
+    let codes: BTreeSet<i16> = std::iter::once(response.error_code).chain(of_topics).collect_tree();
     let partitions = response.topics.iter().map(|topic| topic.partitions.len()).sum();
     let count = |length: usize| u32::try_from(length).unwrap_or(u32::MAX);
     ResponseCounts {

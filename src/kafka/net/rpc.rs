@@ -295,16 +295,21 @@ impl Rpc {
             return Err(self.closed(io::ErrorKind::NotConnected.into()));
         }
         self.correlation_id = self.correlation_id.wrapping_add(1);
-        let expected = self.correlation_id;
-        let frame = encode_request(expected, &self.client_id, version, request)
+        let frame = encode_request(self.correlation_id, &self.client_id, version, request)
             .map_err(|source| RpcError::Unsendable { address: self.address.clone(), source })?;
+        self.exchange_frame(R::KEY, &frame, deadline, timeout).await
+    }
+
+    /// Not generic, so that it is compiled once for all APIs.
+    async fn exchange_frame(&mut self, api: i16, frame: &[u8], deadline: Instant, timeout: Duration) -> Result<Bytes, RpcError> {
+        let expected = self.correlation_id;
         // Unusable until the response arrives, because the caller may drop this future midway.
         self.is_broken = true;
-        self.traffic.sent(R::KEY, frame.len());
-        let response = match timeout_at(deadline, self.write_and_read(&frame)).await {
+        self.traffic.sent(api, frame.len());
+        let response = match timeout_at(deadline, self.write_and_read(frame)).await {
             Ok(response) => response?,
             Err(_) => {
-                return Err(RpcError::TimedOut { address: self.address.clone(), doing: api_name(R::KEY), waited: timeout });
+                return Err(RpcError::TimedOut { address: self.address.clone(), doing: api_name(api), waited: timeout });
             }
         };
         let received = correlation_id_of(&response);

@@ -2,6 +2,8 @@
 //!
 //! Producers report their traffic through events instead.
 
+use crate::ordering::CollectTree;
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -34,7 +36,7 @@ impl Traffic {
     #[must_use]
     pub fn take(&self) -> TrafficCounts {
         let Counts { requests, request_bytes, response_bytes } = std::mem::take(&mut *self.counts());
-        let requests = requests.into_iter().map(|(key, count)| (api_name(key), count)).collect();
+        let requests = requests.into_iter().map(|(key, count)| (api_name(key), count)).collect_tree();
         TrafficCounts { requests, request_bytes, response_bytes }
     }
 

@@ -16,6 +16,7 @@ use crate::ids::{self, HostPort, PartitionIndex, TopicId, TopicPartition};
 use crate::kafka::wire::batch_header::batch_headers;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{decode_response, encode_response};
+use crate::ordering::{CollectTree, Tree};
 
 /// The APIs whose responses hold broker addresses, and the highest versions that the proxy can rewrite.
 pub(super) const REWRITTEN: [(ApiKey, i16); 7] = [
@@ -268,7 +269,7 @@ impl Rewrite<'_, '_> {
         if is_stale {
             self.make_stale(response);
         } else if !response.brokers.is_empty() {
-            self.context.view.brokers = response.brokers.iter().map(|broker| (broker.node_id.0, broker.clone())).collect();
+            self.context.view.brokers = response.brokers.iter().map(|broker| (broker.node_id.0, broker.clone())).collect_tree();
         }
         addresses!(self, response.brokers, node_id)?;
         let mut topics = Vec::new();
@@ -291,7 +292,7 @@ impl Rewrite<'_, '_> {
                 .map(|one| (PartitionIndex(one.partition_index), PartitionLeader::from_wire(one.leader_id.0, one.leader_epoch)));
             let leaders: Vec<_> = leaders.collect();
             if !is_stale && !leaders.is_empty() {
-                view.leaders.insert(name.clone(), leaders.iter().copied().collect());
+                view.leaders.insert(name.clone(), leaders.iter().copied().collect_tree());
             }
             topics.push(TopicMetadata { name, id: id.map(TopicId), error: ErrorCode::from_wire(topic.error_code), leaders });
         }
@@ -343,7 +344,7 @@ impl Rewrite<'_, '_> {
                 topics.len() - 1
             });
             let partitions = &mut topics[at].partitions;
-            let present = BTreeSet::from_iter(partitions.iter().map(|one| one.partition_index));
+            let present = BTreeSet::of(partitions.iter().map(|one| one.partition_index));
             let missing = wanted.partitions.iter().map(|one| one.partition).filter(|index| !present.contains(index));
             partitions.extend(missing.map(|index| fetch_response::PartitionData::default().with_partition_index(index)));
         }

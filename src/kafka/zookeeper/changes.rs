@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::metadata::{Metadata, TopicZnodes, ZnodeWrite};
 use crate::ids::TopicName;
 use crate::kafka::raft::image::{Broker, Change, PartitionKey, PartitionStep};
+use crate::ordering::{CollectTree, Order};
 
 /// A change and the write that caused it. A deleted znode leaves no record of its deletion.
 pub(crate) type WrittenChange = (Option<ZnodeWrite>, Change);
@@ -16,14 +17,14 @@ pub(crate) fn changes(before: &Metadata, after: &Metadata) -> Vec<WrittenChange>
     if let Some((node, write)) = after.controller.filter(|_| after.controller != before.controller) {
         changes.push((Some(write), Change::ControllerElected { node }));
     }
-    for name in before.topics.keys().chain(after.topics.keys()).collect::<BTreeSet<_>>() {
+    for name in before.topics.keys().chain(after.topics.keys()).collect_tree::<BTreeSet<_>>() {
         match (before.topics.get(name), after.topics.get(name)) {
             (Some(was), Some(is)) if Arc::ptr_eq(was, is) => {}
             (was, is) => changes.extend(of_topic(name, was.map(Arc::as_ref), is.map(Arc::as_ref))),
         }
     }
     changes.extend(of_configs(before, after));
-    changes.sort_by_key(|(write, _)| *write);
+    changes.order_by_key(|(write, _)| *write);
     changes
 }
 
@@ -62,7 +63,7 @@ fn of_configs(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
     let mut changes = Vec::new();
     for (resource, config) in &after.configs {
         let ((is, write), was) = (config.as_ref(), before.configs.get(resource).map(|config| &config.0));
-        for key in was.into_iter().flat_map(BTreeMap::keys).chain(is.keys()).collect::<BTreeSet<_>>() {
+        for key in was.into_iter().flat_map(BTreeMap::keys).chain(is.keys()).collect_tree::<BTreeSet<_>>() {
             let before = was.and_then(|was| was.get(key)).cloned();
             let after = is.get(key).cloned();
             if before != after {

@@ -10,6 +10,7 @@ use rdkafka::{Message, Offset, TopicPartitionList};
 use crate::ids::{PartitionIndex, TopicPartition};
 use crate::load::payload;
 use crate::member::protocol::{Consumed, Position};
+use crate::ordering::CollectTree;
 
 /// Scheduled send times this close are reported as one, which keeps lines short at high rates.
 const DUE_RESOLUTION_US: u64 = 250;
@@ -42,11 +43,11 @@ pub(super) fn ranges<M: Message>(records: &[M]) -> Vec<Consumed> {
 }
 
 pub(super) fn next_offsets(ranges: &[Consumed]) -> Offsets {
-    ranges.iter().map(|range| (range.name(), range.max_offset + 1)).collect()
+    ranges.iter().map(|range| (range.name(), range.max_offset + 1)).collect_tree()
 }
 
 pub(super) fn first_offsets(ranges: &[Consumed]) -> Offsets {
-    ranges.iter().rev().map(|range| (range.name(), range.min_offset)).collect()
+    ranges.iter().rev().map(|range| (range.name(), range.min_offset)).collect_tree()
 }
 
 pub(super) fn list(offsets: &Offsets) -> KafkaResult<TopicPartitionList> {

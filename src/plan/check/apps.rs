@@ -8,6 +8,7 @@ use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::grammar::words;
 use crate::model::{AppSecurity, AppSpec, ClientAccess, ComposeService, Program, secret};
+use crate::ordering::CollectTree;
 use crate::step::scene::Scene;
 
 /// The command under this key, with the table's `env` and `directory`.
@@ -25,7 +26,7 @@ pub(super) fn program(fields: &Fields<'_>, key: &str) -> Program {
         fields.problems.push(Problem::error(word.span.clone(), "an argument cannot contain NUL").hint("remove the character"));
     }
     let command: Vec<String> = words.iter().flatten().map(|word| word.value.to_owned()).collect();
-    let env = variables.iter().map(|variable| (variable.key.clone(), variable.value.clone())).collect();
+    let env = variables.iter().map(|variable| (variable.key.clone(), variable.value.clone())).collect_tree();
     let directory = fields.text("directory").map(|directory| directory.value.to_owned());
     Program { secrets: secret::of_invocation(&command, &env), command, env, directory }
 }

@@ -8,6 +8,7 @@ use crate::grammar::raw::Fields;
 use crate::grammar::words;
 use crate::ids::TopicName;
 use crate::model::{ConsumerEngine, ConsumerGroup, ConsumerOptions, EngineKind};
+use crate::ordering::{CollectTree, Tree};
 use crate::plan::Scenario;
 use crate::properties::{self, Scope, consumer_config};
 use crate::step::scene::Scene;
@@ -40,7 +41,7 @@ pub(super) fn existing_topics(fields: &Fields<'_>) -> Vec<TopicName> {
         let problem = Problem::error(fields.span_of("existing-topics"), "`existing-topics` must not be empty");
         fields.problems.push(problem.hint("list at least one topic, such as `existing-topics = [\"orders\"]`"));
     }
-    let valid: BTreeSet<&str> = names.iter().filter_map(|name| words::name(name, "existing-topics", fields.problems)).collect();
+    let valid: BTreeSet<&str> = names.iter().filter_map(|name| words::name(name, "existing-topics", fields.problems)).collect_tree();
     valid.into_iter().map(TopicName::from).collect()
 }
 
@@ -49,13 +50,13 @@ pub(super) fn complete(plan: &mut Scenario, producers: &[Fields<'_>], consumers:
     let written = plan.producers.iter().map(|group| &group.topics).zip(producers);
     let read = plan.consumers.iter().map(|consumer| &consumer.topics).zip(consumers);
     let existing = written.chain(read).filter(|(_, fields)| fields.has("existing-topics"));
-    plan.existing_topics = existing.flat_map(|(topics, _)| topics).cloned().collect();
+    plan.existing_topics = existing.flat_map(|(topics, _)| topics).cloned().collect_tree();
     for fields in producers.iter().filter(|fields| fields.has("existing-topics") && plan.audit.is_on) {
         let problem = Problem::error(fields.key_span("existing-topics"), "records in existing topics cannot be audited");
         fields.problems.push(problem.hint("add `read = \"none\"` to [audit]"));
     }
     let options = plan.consumers.iter().zip(consumers).map(|(consumer, fields)| (consumer.name.clone(), options(plan, consumer, fields)));
-    plan.consumer_options = options.collect();
+    plan.consumer_options = options.collect_tree();
 }
 
 fn options(plan: &Scenario, consumer: &ConsumerGroup, fields: &Fields<'_>) -> ConsumerOptions {
@@ -88,7 +89,7 @@ fn options(plan: &Scenario, consumer: &ConsumerGroup, fields: &Fields<'_>) -> Co
 
 /// The number of records whose values have this size, on average.
 fn backlog_records(plan: &Scenario, consumer: &ConsumerGroup, bytes: u64, fields: &Fields<'_>) -> Option<u64> {
-    let topics = BTreeSet::from_iter(&consumer.topics);
+    let topics = BTreeSet::of(&consumer.topics);
     let writers = plan.producers.iter().filter(|group| group.topics.iter().any(|topic| topics.contains(topic)));
     let mean_size = |group: &crate::model::ProducerSpec| {
         (!plan.contents.contains_key(&group.name)).then(|| plan.profile(&group.name).mean_size_bytes(group.record.size_bytes))

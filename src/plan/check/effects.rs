@@ -12,12 +12,13 @@ use crate::model::{
     AppSpec, CheckSpec, FlowEnd, FlowSpec, FlowsAndCommands, Guarantee, HelperRole, HelperSpec, IdSource, InputCondition, ProducerSpec,
     Readiness,
 };
+use crate::ordering::Tree;
 
 pub(super) fn read(root: &Fields<'_>, phases: &Fields<'_>, producers: &[ProducerSpec], apps: &[AppSpec], prefix: &str) -> FlowsAndCommands {
     let mut names = Names(BTreeSet::new());
     let flows: Vec<FlowSpec> = root.tables("flow").iter().filter_map(|fields| flow(fields, &mut names, apps, prefix)).collect();
     let fed = producers.iter().flat_map(|group| &group.topics).chain(flows.iter().filter_map(|flow| flow.from.topic()));
-    let fed = Vec::from_iter(BTreeSet::from_iter(fed.cloned()));
+    let fed = Vec::from_iter(BTreeSet::of(fed.cloned()));
     let checks: Vec<CheckSpec> = (1..).zip(root.tables("check")).map(|(number, fields)| check(&fields, number, &mut names, &fed)).collect();
     let helpers = root.tables("helper").iter().map(|fields| helper(fields, &mut names)).collect();
     let settle = phases.duration("settle").filter(|_| !flows.is_empty() || !checks.is_empty()).unwrap_or(Duration::ZERO);

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use crate::fault::operation::{Operation, Timed, Work};
 use crate::model::Window;
+use crate::ordering::CollectTree;
 use crate::record::course::Effect;
 
 /// A step that changes the cluster, or one part of it if it has parts. The parts cover the step's whole duration.
@@ -52,7 +53,7 @@ impl StepParts {
     }
 
     pub(super) fn actions(&self) -> BTreeSet<&'static str> {
-        self.0.iter().flat_map(|step_part| &step_part.actions).copied().collect()
+        self.0.iter().flat_map(|step_part| &step_part.actions).copied().collect_tree()
     }
 
     pub(super) fn extent(&self, window: &Window) -> Extent {
@@ -69,7 +70,7 @@ impl StepParts {
             Window::Step(number) => usize::try_from(*number) == Ok(step_part.step),
             Window::Action(action) => step_part.actions.contains(&action.as_str()),
         };
-        Extent { phases: phases.iter().copied().collect(), step_parts: self.0.iter().filter(covers).cloned().collect() }
+        Extent { phases: phases.iter().copied().collect_tree(), step_parts: self.0.iter().filter(covers).cloned().collect_tree() }
     }
 }
 

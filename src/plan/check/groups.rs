@@ -10,6 +10,7 @@ use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
 use crate::ids::TopicName;
 use crate::model::{ClusterConfig, Commit, EngineKind, GroupSpec, ProducerSpec, TransactionSpec};
+use crate::ordering::CollectTree;
 use crate::plan::sections::TRANSACTION;
 use crate::properties::{self, Context, Scope, consumer_config};
 use crate::step::scene::Scene;
@@ -128,5 +129,5 @@ pub(super) fn of_producers(groups: &[ProducerSpec], sections: &[Fields<'_>], clu
         }
         (group.name.clone(), transaction(fields, cluster))
     };
-    groups.iter().zip(sections).filter(|(_, fields)| fields.has("transaction")).map(read).collect()
+    groups.iter().zip(sections).filter(|(_, fields)| fields.has("transaction")).map(read).collect_tree()
 }

@@ -37,6 +37,7 @@ use crate::grammar::problem::{Collector, Problem};
 use crate::grammar::raw::Fields;
 use crate::model::secret::mask_text;
 use crate::model::{AuditSpec, ExistingSpec, Phases, PlanSource, ProducerSpec};
+use crate::ordering::CollectTree;
 use crate::properties;
 use crate::step::scene::{Scene, members, nodes, topics};
 use crate::step::{self, sequence};
@@ -95,7 +96,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let namespace = rules::namespace(root).map(|own| existing.as_ref().map_or(own, |existing| existing.prefix.clone()));
     let prefix = existing.as_ref().map(|existing| existing.prefix.as_str()).or(namespace.as_deref()).unwrap_or_default();
     let content = |(group, fields): (&ProducerSpec, _)| Some((group.name.clone(), content::read(group, fields, prefix, &source.text)?));
-    let contents = producers.iter().zip(&producer_fields).filter_map(content).collect();
+    let contents = producers.iter().zip(&producer_fields).filter_map(content).collect_tree();
     let effects = effects::read(root, &phase_fields, &producers, &apps, prefix);
     let mut all_names = group_names.clone();
     let requester_fields = root.tables("requesters");

@@ -15,6 +15,7 @@ use super::text;
 use crate::digits::counted;
 use crate::ids::{BrokerId, HostPort, TopicPartition};
 use crate::kafka::admin::{ErrorCode, PartitionView, TopicView};
+use crate::ordering::CollectTree;
 
 /// The maximum number of topic and partition changes listed individually. One broker failure can cause thousands.
 const LISTED_MAX: usize = 50;
@@ -128,7 +129,7 @@ fn fetch_state_text(state: Option<FetchState>) -> &'static str {
 
 /// Changes in the brokers' metadata, grouped by the brokers that report the same change.
 fn metadata_changes(before: &Observation, after: &Observation, members: &ClusterMembers<'_>) -> Vec<Change> {
-    let views_before: BTreeMap<&HostPort, &View> = before.views().collect();
+    let views_before: BTreeMap<&HostPort, &View> = before.views().collect_tree();
     let mut by_text: BTreeMap<(Subject, String), BTreeSet<Responder>> = BTreeMap::new();
     for (address, view) in after.views() {
         let Some(was) = views_before.get(address) else { continue };
@@ -156,7 +157,7 @@ fn view_changes(before: &View, after: &View) -> Vec<(Subject, String)> {
         return found;
     }
     let known = |view: &'_ View| -> BTreeMap<_, _> {
-        view.topics.iter().filter(|topic| topic.error.is_none()).map(|topic| (topic.name.clone(), Arc::clone(topic))).collect()
+        view.topics.iter().filter(|topic| topic.error.is_none()).map(|topic| (topic.name.clone(), Arc::clone(topic))).collect_tree()
     };
     let (was, is) = (known(before), known(after));
     let gone = was.keys().filter(|name| !is.contains_key(*name));

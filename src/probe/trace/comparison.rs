@@ -11,6 +11,7 @@ use super::membership::{ClusterMembers, Responder};
 use super::observation::Observation;
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::admin::{ErrorCode, InEpoch, PartitionView, TopicView};
+use crate::ordering::{CollectTree, Order};
 
 #[derive(Clone, Debug)]
 pub(super) struct PartitionVersion<'a> {
@@ -45,7 +46,7 @@ impl<'a> ComparedPartition<'a> {
             return false;
         };
         let Some(view) = reported.view else { return true };
-        let isr = |nodes: &[BrokerId]| nodes.iter().copied().collect::<BTreeSet<_>>();
+        let isr = |nodes: &[BrokerId]| nodes.iter().copied().collect_tree::<BTreeSet<_>>();
         let is_same =
             (view.leader, isr(&view.isr)) == (logged.leader, isr(&logged.isr)) || view.error == Some(ErrorCode::LISTENER_NOT_FOUND);
         match view.leader_epoch.cmp(&Some(logged.leader_epoch)) {
@@ -157,7 +158,7 @@ fn grouped<'a>(responders: &[Responder], reported: &TopicViews<'a>) -> Vec<Topic
 
 fn of_topic<'a>(observation: &Observation, name: &TopicName, groups: &[TopicVersion<'a>]) -> Vec<ComparedPartition<'a>> {
     let reported = groups.iter().filter_map(|group| group.topic).flat_map(|topic| &topic.partitions).map(|view| view.partition);
-    let mut indexes: BTreeSet<PartitionIndex> = reported.collect();
+    let mut indexes: BTreeSet<PartitionIndex> = reported.collect_tree();
     indexes.extend(only_logged(observation, name, &indexes));
     indexes.retain(|index| observation.scope.partition.is_none_or(|only| only == *index));
     let compared = |partition| ComparedPartition {
@@ -194,10 +195,11 @@ fn versions<'a>(partition: PartitionIndex, groups: &[TopicVersion<'a>]) -> Vec<P
 
 /// Sorts by leader epoch. The epochs of a recreated topic restart, so if topic IDs differ the majority comes first.
 fn newest_first(mut versions: Vec<PartitionVersion<'_>>) -> Vec<PartitionVersion<'_>> {
-    let ids: BTreeSet<Option<TopicId>> = versions.iter().filter(|version| version.view.is_some()).map(|version| version.topic_id).collect();
+    let ids: BTreeSet<Option<TopicId>> =
+        versions.iter().filter(|version| version.view.is_some()).map(|version| version.topic_id).collect_tree();
     let is_one_topic = ids.len() < 2;
     let epoch = |version: &PartitionVersion<'_>| version.view.and_then(|view| view.leader_epoch).filter(|_| is_one_topic);
-    versions.sort_by_key(|version| std::cmp::Reverse((version.view.is_some(), epoch(version), version.responders.len())));
+    versions.order_by_key(|version| std::cmp::Reverse((version.view.is_some(), epoch(version), version.responders.len())));
     versions
 }
 

@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use crate::ids::TopicName;
 use crate::kafka::admin::{ClusterView, ErrorCode, TopicView};
 use crate::kafka::raft::image::Image;
+use crate::ordering::Order;
 
 /// How many omitted topics are requested by name. Brokers log each denial.
 pub(super) const SAMPLE_MAX: usize = 5;
@@ -25,6 +26,6 @@ pub(super) fn suspects(view: &ClusterView, log: Option<&Image>) -> Vec<TopicName
 pub(super) fn mark(view: &mut ClusterView, suspects: Vec<TopicName>, sample: &ClusterView) {
     if let Some(denied) = sample.topics.iter().find(|topic| topic.error == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED)) {
         view.topics.extend(suspects.into_iter().map(|name| TopicView { name, ..denied.clone() }));
-        view.topics.sort_by(|left, right| left.name.cmp(&right.name));
+        view.topics.order_by(|left, right| left.name.cmp(&right.name));
     }
 }

@@ -10,6 +10,7 @@ use super::observation::{AddressResponses, FailureKind, Observation};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{BrokerView, ErrorCode, QuorumView, ReplicaView};
 use crate::kafka::raft::image::Broker;
+use crate::ordering::CollectTree;
 
 /// A node has stopped if it has not fetched the metadata log for this long. A healthy node fetches at least every 500 ms.
 pub(super) const FETCH_AGE_MS_MAX: i64 = 3_000;
@@ -161,7 +162,7 @@ impl<'a> ClusterMembers<'a> {
         // Before Kafka 4.0, brokers do not report fenced brokers. One without replicas is known only to the controllers.
         let registered = observation.log.iter().flat_map(|log| log.image.brokers().keys().copied());
         let known = addresses.keys().chain(&replicas).copied();
-        let ids: BTreeSet<BrokerId> = known.chain(in_quorum).chain(registered).collect();
+        let ids: BTreeSet<BrokerId> = known.chain(in_quorum).chain(registered).collect_tree();
         let node = |id: BrokerId| TracedNode {
             is_replica: replicas.contains(&id),
             role: quorum.and_then(|quorum| role(quorum, id)),
@@ -222,7 +223,7 @@ fn traced_node<'a>(
     let (listed_by, omitted_by): (Vec<_>, Vec<_>) =
         observation.views().partition(|(_, view)| view.brokers.iter().any(|broker| broker.id == id));
     let named = |voices: Vec<(&HostPort, _)>| {
-        let names: BTreeSet<Responder> = voices.into_iter().filter_map(|(address, _)| responders.get(address).cloned()).collect();
+        let names: BTreeSet<Responder> = voices.into_iter().filter_map(|(address, _)| responders.get(address).cloned()).collect_tree();
         names.into_iter().collect()
     };
     let address = responses.map(|responses| &responses.address).or_else(|| addresses.first().copied());

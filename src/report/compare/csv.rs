@@ -10,6 +10,7 @@ use crate::analyze::compare::results::{ComparisonFindings, Interval, Judgement, 
 use crate::analyze::compare::runs::{MetricName, VariantRuns};
 use crate::analyze::compare::text::drift_tags;
 use crate::judge::cause::code;
+use crate::ordering::{CollectTree, Order};
 
 /// `compare.csv`: statistics over each variant's runs.
 ///
@@ -99,13 +100,13 @@ pub fn runs_csv(variants: &[VariantRuns]) -> Result<String> {
     header.extend(names.iter().map(ToString::to_string));
     table.write_record(header)?;
     let mut runs: Vec<_> = variants.iter().flat_map(|variant| variant.runs.iter().map(move |run| (variant, run))).collect();
-    runs.sort_by_key(|(_, run)| run.order);
+    runs.order_by_key(|(_, run)| run.order);
     for (variant, run) in runs {
         let mut row = vec![run.order.to_string(), run.name.clone(), variant.name.clone(), variant.is_control.to_string()];
         row.extend(keys.iter().map(|key| setting(&variant.settings, key)));
         let unconfirmed = run.unconfirmed.clone().unwrap_or_default();
         row.extend([run.started_at.clone(), run.verdict.word().to_owned(), unconfirmed, run.plan_sha256.clone()]);
-        let values: BTreeMap<&MetricName, Option<f64>> = run.figures.iter().map(|metric| (&metric.name, metric.value)).collect();
+        let values: BTreeMap<&MetricName, Option<f64>> = run.figures.iter().map(|metric| (&metric.name, metric.value)).collect_tree();
         row.extend(names.iter().map(|name| number(values.get(name).copied().flatten())));
         table.write_record(row)?;
     }

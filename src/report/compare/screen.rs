@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use super::overview::Overview;
 use crate::analyze::compare::results::ComparisonFindings;
 use crate::digits::counted;
+use crate::ordering::Order;
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
 
@@ -67,7 +68,7 @@ fn table(findings: &ComparisonFindings, overview: &Overview<'_>, style: Style) -
     let is_too_wide =
         |shown: &[usize]| table_of(shown).within(usize::MAX).lines(Style { colour: false }).iter().any(|line| line.chars().count() > WIDTH);
     let mut shown: Vec<usize> = (0..variants.len()).collect();
-    shown.sort_by_key(|at| Reverse((*at == 0, overview.differences(*at), *at)));
+    shown.order_by_key(|at| Reverse((*at == 0, overview.differences(*at), *at)));
     shown.truncate(COLUMNS_MAX[usize::from(is_numbered)]);
     while shown.len() > 3 && is_too_wide(&shown) {
         shown.pop();

@@ -13,6 +13,7 @@ use crate::analyze::compare::runs::Unit;
 use crate::analyze::compare::text::{drift_tags, repeat};
 use crate::analyze::compare::values::{probability, value};
 use crate::digits::counted;
+use crate::ordering::Order;
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
 use crate::report::text::table::{Table, Titled, push_section};
@@ -48,7 +49,7 @@ pub(crate) fn with_alerts(findings: &ComparisonFindings, alerts: &[String], colo
 /// The full tables, each with its notes.
 pub(super) fn tables(findings: &ComparisonFindings) -> Vec<Titled> {
     let mut shown: Vec<&MetricFinding> = findings.figures.iter().filter(|metric| is_shown(findings, metric)).collect();
-    shown.sort_by_key(|metric| !metric.is_main && metric.name.metric != LONG_RUN_RATE);
+    shown.order_by_key(|metric| !metric.is_main && metric.name.metric != LONG_RUN_RATE);
     shown.truncate(SHOWN_MAX);
     if shown.is_empty() {
         return Vec::new();

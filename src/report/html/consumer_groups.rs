@@ -11,6 +11,7 @@ use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::groups::model::{ConsumerGroup, History, length_ms};
 use crate::digits::grouped;
 use crate::judge::cause::code;
+use crate::ordering::CollectTree;
 use crate::record::groups::Sample;
 use crate::report::text::format::span_ms;
 use crate::report::text::table::fitted;
@@ -46,7 +47,7 @@ struct Chart<'a> {
 fn group_chart(ConsumerGroup { name, history, totals, .. }: &ConsumerGroup) -> Markup {
     let base = history.owners.len().min(PARTITIONS_MAX) * LANE + GAP + LAG_HEIGHT;
     let chart = Chart { history, base, peak: totals.max_lag.max(totals.max_committed_lag).unwrap_or(0).max(1) };
-    let members: BTreeSet<u32> = history.owners.values().take(PARTITIONS_MAX).flatten().map(|(member, _)| *member).collect();
+    let members: BTreeSet<u32> = history.owners.values().take(PARTITIONS_MAX).flatten().map(|(member, _)| *member).collect_tree();
     let title = format!("{}: partition owners and lag", truncated(name));
     let marks = [history.owners.values().take(PARTITIONS_MAX).map(Vec::len).sum(), history.pauses.len(), history.rebalances.len()];
     html! {

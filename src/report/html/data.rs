@@ -15,6 +15,7 @@ use crate::analyze::layers::results::{LayerFinding, SegmentFinding, StageFinding
 use crate::analyze::series::charts::{
     Caches, Lanes, NodeLines, OutageCell, OutageColumn, OutageMap, OutageRow, PercentileCurve, PhaseSpan, Points, SeriesFinding, Timeline,
 };
+use crate::ordering::Order;
 use crate::record::layer_events::Layer;
 use crate::report::text::steps::step_label;
 
@@ -155,7 +156,7 @@ fn bands(incidents: &[Incident]) -> Vec<Band> {
 /// Without a diagnosis, faults are not paired with their repairs, so each step is marked at its request.
 fn step_marks(findings: &Findings) -> Vec<Band> {
     let mut steps: Vec<&StepFinding> = findings.steps.iter().filter(|step| !step.has_parts && !step.is_kind("wait")).collect();
-    steps.sort_by_key(|step| std::cmp::Reverse(longest_ms(step)));
+    steps.order_by_key(|step| std::cmp::Reverse(longest_ms(step)));
     steps
         .iter()
         .map(|step| Band { label: truncated(&step_label(step)), from_ms: step.requested_ms, to_ms: Some(step.requested_ms) })

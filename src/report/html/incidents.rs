@@ -13,6 +13,7 @@ use crate::analyze::incident::model::Incident;
 use crate::analyze::incident::parts::Advice;
 use crate::digits::grouped;
 use crate::judge::cause::Cause;
+use crate::ordering::{CollectTree, Order};
 use crate::report::text::format::{moment_ms, span_ms};
 
 /// Incidents on the first screen.
@@ -26,7 +27,7 @@ const ADVICE_MAX: usize = 20;
 /// All incidents, including harmless ones: those with unrecovered pairs first, then by longest outage.
 pub(super) fn by_severity(incidents: &[Incident]) -> Vec<&Incident> {
     let mut order: Vec<&Incident> = incidents.iter().collect();
-    order.sort_by_key(|incident| {
+    order.order_by_key(|incident| {
         Reverse((incident.has_skips(), incident.never_recovered > 0, incident.longest_outage_ms, incident.cause != Cause::None))
     });
     order
@@ -35,7 +36,7 @@ pub(super) fn by_severity(incidents: &[Incident]) -> Vec<&Incident> {
 /// The incidents at these ranks of severity, in time order.
 fn ranked(incidents: &[Incident], ranks: Range<usize>) -> Vec<&Incident> {
     let mut chosen: Vec<&Incident> = by_severity(incidents).into_iter().take(ranks.end).skip(ranks.start).collect();
-    chosen.sort_by_key(|incident| (incident.incident, incident.is_of_group()));
+    chosen.order_by_key(|incident| (incident.incident, incident.is_of_group()));
     chosen
 }
 
@@ -100,7 +101,7 @@ pub(super) fn advice_card(advice: &Advice) -> Markup {
 /// A table whose bars share one scale, and its legend.
 fn bars(incidents: &[&Incident]) -> Markup {
     let scale_ms = incidents.iter().map(|incident| incident.longest_outage_ms).max().unwrap_or(0);
-    let causes: BTreeSet<Cause> = incidents.iter().flat_map(|incident| &incident.breakdown).map(|segment| segment.cause).collect();
+    let causes: BTreeSet<Cause> = incidents.iter().flat_map(|incident| &incident.breakdown).map(|segment| segment.cause).collect_tree();
     html! {
         table class="figures incidents" aria-label="Incidents" {
             thead { tr {

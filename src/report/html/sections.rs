@@ -12,6 +12,7 @@ use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Incident;
 use crate::digits::grouped;
+use crate::ordering::Order;
 use crate::record::files::millis;
 use crate::report::headline::Headline;
 use crate::report::sections::{SECTIONS, Section};
@@ -117,9 +118,9 @@ pub(crate) fn errors(content: Content<'_>) -> Markup {
     let mut rows = Table::new(&["<group", "<kind", "code", "count", "first", "last", "<first message"]);
     let mut sums: Vec<_> = content.errors.sums().collect();
     let omitted = sums.len().saturating_sub(ERRORS_MAX);
-    sums.sort_by_key(|(_, sum)| Reverse(sum.count));
+    sums.order_by_key(|(_, sum)| Reverse(sum.count));
     sums.truncate(ERRORS_MAX);
-    sums.sort_by_key(|(key, _)| *key);
+    sums.order_by_key(|(key, _)| *key);
     for (key, sum) in sums {
         rows.row([
             key.group.clone(),

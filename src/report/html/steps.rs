@@ -9,6 +9,7 @@ use super::Content;
 use super::chart::placeholder;
 use super::table::{ROWS_MAX, TableAttrs, more, table};
 use crate::analyze::findings::{Findings, StepFinding};
+use crate::ordering::{CollectTree, Order};
 use crate::report::text::steps::{self, is_listed};
 
 /// Gives each step's row an anchor, and highlights steps that did not succeed.
@@ -34,7 +35,7 @@ pub(crate) fn section(content: Content<'_>) -> Markup {
 /// The steps that fit in the table: unsuccessful ones first, then by longest outage.
 fn shown(findings: &Findings) -> BTreeSet<u32> {
     let mut order: Vec<&StepFinding> = findings.steps.iter().filter(|step| is_listed(step)).collect();
-    order.sort_by_key(|step| Reverse((step.outcome.as_deref() != Some("done"), longest_ms(step))));
+    order.order_by_key(|step| Reverse((step.outcome.as_deref() != Some("done"), longest_ms(step))));
     let mut rows_left = ROWS_MAX;
     let fits = |step: &&StepFinding| {
         let rows = step.outages.len().max(1);
@@ -42,7 +43,7 @@ fn shown(findings: &Findings) -> BTreeSet<u32> {
         rows_left = rows_left.saturating_sub(rows);
         fits
     };
-    order.into_iter().take_while(fits).map(|step| step.step).collect()
+    order.into_iter().take_while(fits).map(|step| step.step).collect_tree()
 }
 
 /// A step's name, linked to its row if it has one.

@@ -8,6 +8,7 @@ use maud::{Markup, html};
 use super::diagram::diagram;
 use super::{command, coverage, headline, repeats, trial_folder};
 use crate::hunt::{FaultCoverage, FaultResult, Finding, Summary};
+use crate::ordering::CollectTree;
 use crate::report::html::frame::{HtmlPage, HtmlSection, document};
 use crate::report::html::inline_code::{list, with_code};
 
@@ -73,7 +74,7 @@ pub(super) fn result_label(result: FaultResult) -> &'static str {
 
 /// A cell stands for a fault in all phases and pairs. It shows the worst result, and how many of them were tried.
 fn map(cells: &[FaultCoverage]) -> Markup {
-    let apis: BTreeSet<&str> = cells.iter().map(|cell| cell.api.as_str()).collect();
+    let apis: BTreeSet<&str> = cells.iter().map(|cell| cell.api.as_str()).collect_tree();
     let mut rows: BTreeMap<&str, Vec<&FaultCoverage>> = BTreeMap::new();
     cells.iter().for_each(|cell| rows.entry(&cell.fault).or_default().push(cell));
     html! {

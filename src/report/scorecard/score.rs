@@ -8,6 +8,7 @@ use super::input::{App, Exit, FaultSample, Flow, Run, RunFile};
 use super::{AppScore, BugScore, FAULTS, FaultScore, Scorecard, SummaryStats};
 use crate::analyze::findings::Verdict;
 use crate::digits::grouped;
+use crate::ordering::Order;
 use crate::report::text::format::moment_ms;
 use crate::report::text::table::fitted;
 
@@ -45,7 +46,7 @@ impl Scorecard {
         let is_included = |fault: &usize| finished.iter().any(|(_, file)| file.includes(*fault));
         let faults: Vec<usize> = (0..FAULTS.len()).filter(is_included).collect();
         let mut apps: Vec<AppScore> = by_name.iter().map(|entries| score(entries, &faults)).collect();
-        apps.sort_by_key(|app| app.kind == "group");
+        apps.order_by_key(|app| app.kind == "group");
         let has = |verdict: Verdict| apps.iter().any(|app| app.verdict == verdict);
         let first = finished.first().map(|(_, file)| *file);
         let version = |name: &str| first?.versions.get(name).map(|text| sanitize(text));

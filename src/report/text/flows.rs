@@ -8,6 +8,7 @@ use crate::analyze::P99_COUNT_MIN;
 use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::effects::{AttributedFinding, Flow};
 use crate::digits::{grouped, joined};
+use crate::ordering::Order;
 use crate::record::effects::Example;
 use crate::record::error::Result;
 use crate::record::files::{cell, replace_table};
@@ -51,7 +52,7 @@ fn incident(finding: &AttributedFinding, diagnosis: &Diagnosis) -> String {
 /// The worst kinds first, and the largest findings of a kind.
 pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
     let mut findings = Vec::from_iter(all(diagnosis));
-    findings.sort_by_key(|(_, finding)| (finding.records.kind, std::cmp::Reverse(finding.records.count)));
+    findings.order_by_key(|(_, finding)| (finding.records.kind, std::cmp::Reverse(finding.records.count)));
     let mut table = Table::new(&["<Flow", "<Finding", "<Sent at", "<Incident", "<Example"]);
     for (flow, finding @ AttributedFinding { records, .. }) in findings.iter().take(ROWS_MAX) {
         let example = records.examples.first().map(|Example { id, place }| fitted(id.as_ref().unwrap_or(place), ID_WIDTH));

@@ -9,6 +9,7 @@ use crate::analyze::Spread;
 use crate::analyze::consumers::error_name;
 use crate::analyze::findings::{Findings, ProcessFinding, Quantiles, WindowFinding};
 use crate::digits::{bytes, grouped};
+use crate::ordering::Order;
 use crate::record::event::Totals;
 
 /// Records of each group.
@@ -94,7 +95,7 @@ pub(super) fn or_unknown(text: Option<String>) -> String {
 /// `age 12, start 3`, the most frequent first.
 pub(super) fn counts_by_name<'a>(counts: impl IntoIterator<Item = (&'a String, &'a u64)>) -> String {
     let mut counts: Vec<_> = counts.into_iter().collect();
-    counts.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
+    counts.order_by_key(|(_, count)| std::cmp::Reverse(**count));
     counts.iter().map(|(name, number)| format!("{} {}", error_name(name), grouped(**number))).collect::<Vec<_>>().join(", ")
 }
 

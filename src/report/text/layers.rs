@@ -9,6 +9,7 @@ use super::table::{Table, WIDTH};
 use crate::analyze::findings::{Findings, StepFinding};
 use crate::analyze::layers::results::{LayerFinding, NOT_PROBED, ProbeFinding, StageFinding, Waterfall};
 use crate::digits::{bytes, grouped};
+use crate::ordering::{CollectTree, Order};
 use crate::record::layer_events::Layer;
 
 /// Maximum number of waterfalls drawn. Those with the longest delays are chosen; `run.json` has all.
@@ -35,8 +36,8 @@ pub(crate) fn layers(page: &mut TextPage, findings: &Findings) {
 /// At most `limit` steps, in step order: those that are stuck, then those with the longest delays.
 pub(crate) fn most_delayed(findings: &Findings, limit: usize) -> Vec<&LayerFinding> {
     let mut order: Vec<&LayerFinding> = findings.layers.iter().collect();
-    order.sort_by_key(|layers| Reverse(layers.held.as_ref().map_or((false, -1), |delay| (delay.is_stuck, delay.for_ms))));
-    let steps: BTreeSet<u32> = order.into_iter().take(limit).map(|layers| layers.step).collect();
+    order.order_by_key(|layers| Reverse(layers.held.as_ref().map_or((false, -1), |delay| (delay.is_stuck, delay.for_ms))));
+    let steps: BTreeSet<u32> = order.into_iter().take(limit).map(|layers| layers.step).collect_tree();
     findings.layers.iter().filter(|layers| steps.contains(&layers.step)).collect()
 }
 

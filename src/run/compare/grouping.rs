@@ -13,6 +13,7 @@ use super::CompareError;
 use super::load::{complete, run_metrics};
 use super::manifest::Manifest;
 use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
+use crate::ordering::{CollectTree, Order};
 
 /// The run directories of one variant: `NAME=DIR,DIR`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,7 +101,7 @@ fn is_same(a: &Path, b: &Path) -> bool {
 /// Numbers runs by the time of their baseline.
 fn number(found: &mut [LoadedRun]) {
     let mut order: Vec<usize> = (0..found.len()).collect();
-    order.sort_by_key(|index| found[*index].metrics.started_at.parse::<Timestamp>().ok());
+    order.order_by_key(|index| found[*index].metrics.started_at.parse::<Timestamp>().ok());
     for (position, index) in (1..).zip(order) {
         found[index].metrics.order = position;
     }
@@ -128,8 +129,8 @@ fn name_of(members: &[usize], found: &[LoadedRun]) -> String {
 }
 
 fn to_variants(variants: Vec<CellOfFolders>, found: Vec<LoadedRun>) -> Result<Vec<VariantRuns>, CompareError> {
-    let folders: BTreeMap<u32, PathBuf> = found.iter().map(|run| (run.metrics.order, run.folder.clone())).collect();
-    let mut by_folder: BTreeMap<PathBuf, RunMetrics> = found.into_iter().map(|run| (run.folder, run.metrics)).collect();
+    let folders: BTreeMap<u32, PathBuf> = found.iter().map(|run| (run.metrics.order, run.folder.clone())).collect_tree();
+    let mut by_folder: BTreeMap<PathBuf, RunMetrics> = found.into_iter().map(|run| (run.folder, run.metrics)).collect_tree();
     let variant = |variant: CellOfFolders| {
         let runs = variant.folders.iter().filter_map(|folder| by_folder.remove(folder)).collect();
         VariantRuns { name: variant.name, settings: Vec::new(), is_control: false, runs }

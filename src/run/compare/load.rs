@@ -11,6 +11,7 @@ use super::state::states;
 use super::{CompareError, metrics, seconds};
 use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
 use crate::analyze::findings::CheckFinding;
+use crate::ordering::{CollectTree, Order};
 use crate::report::replay::{Replay, ReplayError};
 
 /// The finished runs of a comparison.
@@ -44,7 +45,7 @@ pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> 
     variants.extend(controls.into_iter().filter(|variant| !variant.runs.is_empty()));
     renumber_by_start(&mut variants);
     let runs = variants.iter().flat_map(|variant| &variant.runs);
-    let folders = runs.map(|run| (run.order, folder.join(RUNS).join(&run.name))).collect();
+    let folders = runs.map(|run| (run.order, folder.join(RUNS).join(&run.name))).collect_tree();
     complete(&mut variants, &folders)?;
     Ok(Loaded { cells: variants, finished })
 }
@@ -52,7 +53,7 @@ pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> 
 /// Renumbers runs by the start of their baseline. Drift depends on time, and a repeated run happens later than its place in the schedule.
 fn renumber_by_start(variants: &mut [VariantRuns]) {
     let mut runs: Vec<&mut RunMetrics> = variants.iter_mut().flat_map(|variant| &mut variant.runs).collect();
-    runs.sort_by_key(|run| (run.started_at.parse::<Timestamp>().ok(), run.order));
+    runs.order_by_key(|run| (run.started_at.parse::<Timestamp>().ok(), run.order));
     for (position, run) in (1..).zip(runs) {
         run.order = position;
     }

@@ -7,6 +7,7 @@ use serde::Deserialize;
 use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
 use crate::analyze::findings::Verdict;
 use crate::analyze::load_test::model::Curves;
+use crate::ordering::Order;
 use crate::record::files::RUN;
 
 #[derive(Deserialize)]
@@ -30,7 +31,7 @@ pub(crate) fn load_tests(variants: &[VariantRuns], folders: &[PathBuf]) -> Vec<(
         let is_used = |run: &&RunMetrics| !matches!(run.verdict, Verdict::Unknown | Verdict::Interrupted) && run.unconfirmed.is_none();
         let runs = variant.runs.iter().filter(is_used).filter_map(|run| files.iter().find(|file| file.steady_at == run.started_at));
         let mut tests = Vec::from_iter(runs.map(|file| &file.load_test));
-        tests.sort_by_key(|test| test.written_per_second.map(|rate| rate as u64));
+        tests.order_by_key(|test| test.written_per_second.map(|rate| rate as u64));
         Some((variant.name.clone(), tests.get(tests.len() / 2)?.curves.clone()))
     };
     variants.iter().filter(|variant| !variant.is_control).filter_map(of_variant).collect()

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::analyze::compare::runs::{LatencyPoints, MetricName, RunMetric, VariantRuns};
 use crate::analyze::metrics::{MetricKey, MetricValue};
 use crate::model::{Groups, Window};
+use crate::ordering::{CollectTree, Order};
 
 const CURVE: [(&str, f64); 6] = [
     ("latency.p50", 50.0),
@@ -20,14 +21,14 @@ const CURVE: [(&str, f64); 6] = [
 pub(super) fn of_run(metrics: &[MetricValue]) -> (Vec<RunMetric>, Vec<LatencyPoints>) {
     let names = |kind: Groups| {
         let of_kind = metrics.iter().filter(move |entry| entry.key.metric.info().groups == kind);
-        of_kind.filter_map(|entry| entry.key.group.as_deref()).collect::<BTreeSet<&str>>()
+        of_kind.filter_map(|entry| entry.key.group.as_deref()).collect_tree::<BTreeSet<&str>>()
     };
     let is_alone = |kind: Groups| names(kind).len() == 1;
     let alone = [Groups::Producers, Groups::Requesters].into_iter().filter(|kind| is_alone(*kind)).collect::<Vec<_>>();
     let metrics: Vec<&MetricValue> =
         metrics.iter().filter(|entry| entry.key.group.is_none() || !alone.contains(&entry.key.metric.info().groups)).collect();
     let mut all: Vec<RunMetric> = metrics.iter().map(|entry| of_metric(entry)).collect();
-    all.sort_by_key(|entry| entry.name.main_place().unwrap_or(usize::MAX));
+    all.order_by_key(|entry| entry.name.main_place().unwrap_or(usize::MAX));
     (all, curves(&metrics))
 }
 
@@ -71,7 +72,7 @@ fn curves(metrics: &[&MetricValue]) -> Vec<LatencyPoints> {
 /// Removes the metrics that no run measured, such as the growth metrics of a plan that adds no partitions.
 pub(super) fn drop_unknown(variants: &mut [VariantRuns]) {
     let all = variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.figures);
-    let known: BTreeSet<MetricName> = all.filter(|entry| entry.value.is_some()).map(|entry| entry.name.clone()).collect();
+    let known: BTreeSet<MetricName> = all.filter(|entry| entry.value.is_some()).map(|entry| entry.name.clone()).collect_tree();
     for run in variants.iter_mut().flat_map(|variant| &mut variant.runs) {
         run.figures.retain(|entry| known.contains(&entry.name));
     }

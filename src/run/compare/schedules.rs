@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use crate::analyze::compare::refresh::Schedule;
+use crate::ordering::CollectTree;
 use crate::plan;
 use crate::record::event::Event;
 use crate::record::event_reader::EventReader;
@@ -18,7 +19,7 @@ pub(crate) fn schedules(folders: &[PathBuf]) -> BTreeMap<String, Schedule> {
         let plan = plan::read(&run.plan_path, &run.plan_text).ok()?.plan;
         Some((run.plan_sha256, Schedule::of(&plan)))
     };
-    folders.iter().filter_map(of_run).collect()
+    folders.iter().filter_map(of_run).collect_tree()
 }
 
 #[cfg(test)]

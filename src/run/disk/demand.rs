@@ -6,6 +6,7 @@ use crate::fault::operation::flatten;
 use crate::ids::{BrokerId, ProducerIndex, TopicName};
 use crate::load::content::{Content, Contents, SAMPLE_UNIX_MS, Writer};
 use crate::model::{Load, ProducerSpec, Replication};
+use crate::ordering::Tree;
 use crate::plan::Scenario;
 use crate::plan::forecast::{Forecast, GroupForecast};
 use crate::run::scope;
@@ -133,7 +134,7 @@ impl Estimate {
         }
         let existing = cluster.existing.iter().filter(|(name, _)| loads.contains_key(*name));
         this.topics = scope::sizes(plan).into_iter().chain(existing.map(|(name, rows)| (name.clone(), rows.len() as u32))).collect();
-        let specs = BTreeMap::from_iter(plan.topics.iter().map(|topic| (&topic.name, topic)));
+        let specs = BTreeMap::of(plan.topics.iter().map(|topic| (&topic.name, topic)));
         let moves_replicas = flatten(&plan.steps).iter().any(|step| step.operation.kind.name == "reassign");
         for (name, partitions) in this.topics.clone() {
             let (spec, load) = (specs.get(&name), loads.get(&name).copied().unwrap_or_default());

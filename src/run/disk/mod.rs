@@ -21,6 +21,7 @@ use crate::digits::{bytes, grouped, listed};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{Admin, ConfigResource, TopicView};
 use crate::load::content::Contents;
+use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
@@ -189,7 +190,7 @@ async fn layout(admin: &Admin, brokers: &[(BrokerId, HostPort)], plan: &Scenario
     let mut layout = ClusterLayout { brokers: brokers.iter().map(|(id, _)| *id).collect(), ..ClusterLayout::default() };
     let Some((id, listener)) = brokers.first() else { return layout };
     let reported = admin.configs_of(listener, &ConfigResource::Broker(*id), Some(&LOG_PROPERTIES.map(|(_, name, _)| name))).await;
-    layout.config = reported.into_iter().flatten().filter_map(|(name, property)| Some((name, property.value?))).collect();
+    layout.config = reported.into_iter().flatten().filter_map(|(name, property)| Some((name, property.value?))).collect_tree();
     for name in &plan.existing_topics {
         let view = admin.metadata_of(listener, Some(std::slice::from_ref(name))).await.ok();
         let replicas = |topic: &TopicView| Vec::from_iter(topic.partitions.iter().map(|partition| partition.replicas.clone()));

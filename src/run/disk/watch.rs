@@ -13,6 +13,7 @@ use crate::clock::{Clock, Moment};
 use crate::digits::bytes;
 use crate::ids::{BrokerId, TopicName};
 use crate::kafka::admin::{Admin, AdminError, RpcError};
+use crate::ordering::CollectTree;
 
 const INTERVAL_MIN: Duration = Duration::from_millis(50);
 const INTERVAL_MAX: Duration = Duration::from_secs(5);
@@ -117,7 +118,7 @@ impl DiskUse {
             match response {
                 Ok(directories) => {
                     let Some(space) = budget.space(broker.id, &directories) else { continue };
-                    let sizes = directories.into_iter().flat_map(|directory| directory.sizes).collect();
+                    let sizes = directories.into_iter().flat_map(|directory| directory.sizes).collect_tree();
                     watch.observe(clock.now(), (broker.id, broker.demand), space, sizes);
                     if let Some(reason) = watch.reason_to_stop() {
                         return Some(reason);

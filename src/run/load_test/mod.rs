@@ -18,6 +18,7 @@ use crate::cluster::{self, load_listeners};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{Admin, Caller, ConfigResource, Traffic};
 use crate::model::ProducerSpec;
+use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 use crate::record::channel::EventSink;
 use crate::record::load_test::{Configuration, FOLLOWER_DELAY, LoadEvent};
@@ -126,7 +127,7 @@ impl Observer<'_> {
                 admin.configs_of(&listener, &ConfigResource::Topic(topic.clone()), Some(&TOPIC_PROPERTIES)).await.unwrap_or_default(),
             );
         }
-        (node, all.into_iter().filter_map(|(name, property)| Some((name, property.value?))).collect())
+        (node, all.into_iter().filter_map(|(name, property)| Some((name, property.value?))).collect_tree())
     }
 
     /// Compares each replica's size with the largest of a moment before, so that a late response cannot look like lag.

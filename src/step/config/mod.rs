@@ -14,6 +14,7 @@ use crate::fault::ADMIN_CLIENT_ID;
 use crate::grammar::problem::Severity;
 use crate::kafka::admin::{ConfigChange, ConfigResource, ConfigValue};
 use crate::model::secret::holds_secret;
+use crate::ordering::CollectTree;
 use crate::properties;
 use crate::properties::Scope;
 
@@ -100,7 +101,7 @@ fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
         }
     }
     let set = properties::values(&properties);
-    let unset: BTreeSet<String> = names.into_iter().map(|name| name.value.to_owned()).collect();
+    let unset: BTreeSet<String> = names.into_iter().map(|name| name.value.to_owned()).collect_tree();
     is_valid.then_some(PropertyChange { set, unset })
 }
 

@@ -6,6 +6,7 @@ use super::Scene;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::model::Coordinator;
+use crate::ordering::CollectTree;
 use crate::record::course::NodeEffect;
 
 #[derive(Debug, Default)]
@@ -28,12 +29,17 @@ impl MemberStates {
             |fields: &&Fields<'_>| fields.choice("commit").map_or(fields.has("transaction"), |mode| mode == "transaction");
         let transactional = groups.iter().filter(is_transactional).chain(producers.iter().filter(|fields| fields.has("transaction")));
         Self {
-            groups: groups.iter().chain(apps).filter_map(sized).map(|(name, count)| (name, vec![NodeEffect::Running; count])).collect(),
+            groups: groups
+                .iter()
+                .chain(apps)
+                .filter_map(sized)
+                .map(|(name, count)| (name, vec![NodeEffect::Running; count]))
+                .collect_tree(),
             killed: BTreeSet::new(),
             // Any application can have transactions.
-            transactional: transactional.chain(apps).filter_map(sized).collect(),
-            apps: apps.iter().filter_map(sized).map(|(name, _)| name).collect(),
-            listening: apps.iter().filter(|fields| fields.has("listen")).filter_map(sized).map(|(name, _)| name).collect(),
+            transactional: transactional.chain(apps).filter_map(sized).collect_tree(),
+            apps: apps.iter().filter_map(sized).map(|(name, _)| name).collect_tree(),
+            listening: apps.iter().filter(|fields| fields.has("listen")).filter_map(sized).map(|(name, _)| name).collect_tree(),
         }
     }
 }

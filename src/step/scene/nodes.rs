@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::ids::BrokerId;
 use crate::model::{Ceiling, Layout, LimitChange, Target};
+use crate::ordering::CollectTree;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct KnownState {
@@ -93,7 +94,7 @@ impl NodeStates {
     }
 
     pub(crate) fn of(brokers: Vec<BrokerId>, controllers: Vec<BrokerId>) -> Self {
-        let states = brokers.iter().chain(&controllers).map(|node| (*node, HEALTHY)).collect();
+        let states = brokers.iter().chain(&controllers).map(|node| (*node, HEALTHY)).collect_tree();
         Self { states, brokers, controllers, uses_zookeeper: false, certain: true }
     }
 

@@ -7,6 +7,7 @@ use crate::grammar::problem::{Problem, Severity};
 use crate::grammar::raw::{At, Fields, Property};
 use crate::ids::{BrokerId, TopicName};
 use crate::model::{Replication, Reshape, TopicSpec};
+use crate::ordering::CollectTree;
 use crate::properties::Scope;
 
 use super::Scene;
@@ -165,7 +166,7 @@ fn assignment(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
 /// Reads one partition's replicas: at least one, all distinct, and all existing brokers.
 pub(crate) fn replicas(row: &At<Vec<At<u64>>>, scene: &Scene<'_>) -> Option<Vec<BrokerId>> {
     let brokers: Vec<BrokerId> = row.value.iter().filter_map(|id| scene.broker(id)).collect();
-    let distinct: BTreeSet<u64> = row.value.iter().map(|id| id.value).collect();
+    let distinct: BTreeSet<u64> = row.value.iter().map(|id| id.value).collect_tree();
     let problem = if row.value.is_empty() {
         Some("a partition requires at least one replica")
     } else if distinct.len() < row.value.len() {

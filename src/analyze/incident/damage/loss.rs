@@ -7,6 +7,7 @@ use crate::analyze::apps::model::App;
 use crate::analyze::audit::{Election, LossAtPosition};
 use crate::analyze::incident::advice::planned;
 use crate::ids::{BrokerId, TopicPartition};
+use crate::ordering::Order;
 use crate::record::audit::LostPlace;
 use crate::record::course::{Effect, NodeEffect};
 use crate::record::files::millis;
@@ -58,7 +59,7 @@ impl<'a> Loss<'a> {
 
     pub(super) fn of_app(analysis: &Analysis, app: &'a App) -> Self {
         let mut elections = Vec::from_iter(app.topics.iter().flat_map(|topic| analysis.audit.elections_in(topic)));
-        elections.sort_by_key(|(_, election)| election.at_us);
+        elections.order_by_key(|(_, election)| election.at_us);
         let leaders = elections.iter().map(|(_, election)| election.leader).collect();
         elections.retain(|(_, election)| election.epoch.0 > 0);
         Self {

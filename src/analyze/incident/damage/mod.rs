@@ -22,6 +22,7 @@ use crate::digits::counted;
 use crate::ids::TopicPartition;
 use crate::judge::bug::BugKind;
 use crate::model::Commit;
+use crate::ordering::Order;
 use crate::record::apps::{SkipReason, owner_of};
 use crate::record::audit::AuditCounts;
 
@@ -60,7 +61,7 @@ pub(in crate::analyze) fn of(analysis: &Analysis, incidents: &[Incident], apps: 
     }
     findings.extend(flows.iter().flat_map(|flow| flows::findings(flow, apps)));
     findings.retain(|finding| finding.records > 0);
-    findings.sort_by_key(|finding| (finding.kind, Reverse(finding.records)));
+    findings.order_by_key(|finding| (finding.kind, Reverse(finding.records)));
     findings.into_iter().map(|finding| builder.complete(finding)).collect()
 }
 
@@ -101,7 +102,7 @@ impl DamageBuilder<'_> {
             parts.entry((lost.group, finding.cause)).or_default().push(finding);
         }
         let merged = |mut parts: Vec<DamageFinding>| {
-            parts.sort_by_key(|part| Reverse(part.records));
+            parts.order_by_key(|part| Reverse(part.records));
             let incidents = ranked(parts.iter().flat_map(|part| part.incidents.iter().map(|incident| (*incident, part.records))));
             DamageFinding { records: parts.iter().map(|part| part.records).sum(), incidents, ..parts.swap_remove(0) }
         };
@@ -297,6 +298,6 @@ fn ranked(weights: impl Iterator<Item = (u32, u64)>) -> Vec<u32> {
     let mut sums: BTreeMap<u32, u64> = BTreeMap::new();
     weights.for_each(|(incident, weight)| *sums.entry(incident).or_default() += weight);
     let mut incidents = Vec::from_iter(sums.keys().copied());
-    incidents.sort_by_key(|incident| Reverse(sums[incident]));
+    incidents.order_by_key(|incident| Reverse(sums[incident]));
     incidents
 }

@@ -9,6 +9,7 @@ use crate::analyze::outage::OutageInterval;
 use crate::ids::TopicName;
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
+use crate::ordering::CollectTree;
 use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::course::Subject;
 use crate::record::layer_events::Layer;
@@ -95,7 +96,7 @@ impl OutageExplainer<'_> {
         let lost_contact: Vec<&Range<i64>> = behaviour.lost_contact.iter().filter(|during| overlaps(during)).collect();
 
         let periods = certain.iter().chain(own.iter().chain(&while_idle).map(|(during, _)| during)).chain(lost_contact.iter().copied());
-        let mut cuts: BTreeSet<i64> = periods.flat_map(|during| [during.start, during.end]).collect();
+        let mut cuts: BTreeSet<i64> = periods.flat_map(|during| [during.start, during.end]).collect_tree();
         cuts.extend(borrowed.iter().chain(&segments).flat_map(|segment| [segment.from_us, segment.until_us]));
         let mut explained = Vec::new();
         for segment in &segments {

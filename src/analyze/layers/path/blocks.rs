@@ -11,6 +11,7 @@ use crate::analyze::settings::{MIN_ISR, REPLICA_LAG, REQUEST_TIMEOUT};
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
+use crate::ordering::{CollectTree, Order};
 use crate::record::layer_events::Layer;
 
 struct PartitionHealth<'a> {
@@ -51,7 +52,7 @@ pub(super) fn of(explainer: &OutageExplainer<'_>, partition: PartitionKey, needs
         .chain(log.changes_of(partition).map(|change| change.written.earliest_us()))
         .chain(log.events().iter().filter(|event| event.node.is_none()).map(|event| event.written.earliest_us()))
         .chain([i64::MAX])
-        .collect();
+        .collect_tree();
     let mut blocks = Vec::new();
     for (&from_us, &until_us) in edges.iter().zip(edges.iter().skip(1)) {
         if let Some((reason, origin)) = health.at(from_us) {
@@ -72,7 +73,7 @@ impl PartitionHealth<'_> {
         let isr = layers.index.nodes(state.isr);
         let mut failed: Vec<&ReplicaFailure> =
             self.failures.iter().filter(|failure| failure.during.contains(&time_us) && isr.contains(&failure.node)).collect();
-        failed.sort_by_key(|failure| (failure.evidence, failure.during.end));
+        failed.order_by_key(|failure| (failure.evidence, failure.during.end));
         let slow = failed.split_off(failed.partition_point(|failure| failure.evidence != FailureEvidence::Slow));
         let gap = self.explainer.controller_gaps.iter().find(|gap| gap.during.contains(&time_us));
         if gap.is_some() && failed.iter().any(|failure| failure.is_down) {

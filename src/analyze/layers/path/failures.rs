@@ -12,6 +12,7 @@ use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, Why};
+use crate::ordering::CollectTree;
 use crate::record::step::StepLedger;
 
 /// A healthy majority elects a controller within this time plus two fetch timeouts.
@@ -61,7 +62,7 @@ fn onset(steps: &StepLedger, node: BrokerId, around: Range<i64>) -> Option<i64> 
 
 pub(super) fn controller_gaps(layers: &Layers, settings: &Settings, steps: &StepLedger, end_us: i64) -> Vec<ControllerGap> {
     let servers = settings.plan.iter().filter(|_| layers.uses_zookeeper).flat_map(|plan| plan.cluster.layout.controllers());
-    let voters: BTreeSet<BrokerId> = servers.chain(layers.quorum.voters().iter().copied()).collect();
+    let voters: BTreeSet<BrokerId> = servers.chain(layers.quorum.voters().iter().copied()).collect_tree();
     let fetch_timeout_us = settings.timeout_us(QUORUM_FETCH_TIMEOUT);
     let gap = |(lost_us, found_us): (i64, i64)| {
         let former = layers.quorum.active_before(lost_us);
@@ -81,7 +82,7 @@ pub(super) fn controller_gaps(layers: &Layers, settings: &Settings, steps: &Step
 pub(super) fn of(explainer: &OutageExplainer<'_>, partition: PartitionKey) -> Vec<ReplicaFailure> {
     let Layers { log, index, health, .. } = explainer.layers;
     let states = log.state_at(partition, i64::MIN).into_iter().chain(log.changes_of(partition).map(|change| change.after));
-    let members: BTreeSet<BrokerId> = states.flat_map(|state| index.nodes(state.isr)).copied().collect();
+    let members: BTreeSet<BrokerId> = states.flat_map(|state| index.nodes(state.isr)).copied().collect_tree();
     let mut silent = Vec::new();
     for node in members {
         silent.extend(health.silences(node, &(i64::MIN..i64::MAX)).into_iter().map(|silence| {

@@ -6,6 +6,7 @@ use crate::analyze::incident::advice::topic_path;
 use crate::analyze::load_test::model::{Limit, LimitKind};
 use crate::digits::listed;
 use crate::ids::BrokerId;
+use crate::ordering::Order;
 use crate::record::load_test::FOLLOWER_DELAY;
 
 /// A broker stalls if the load adds this much to a request that needs no log.
@@ -22,7 +23,7 @@ fn named(brokers: &[BrokerId]) -> String {
 /// The broker with the highest value, that value, and the highest of the others, if it stands out.
 fn outlier(values: impl Iterator<Item = (BrokerId, f64)>) -> Option<(BrokerId, f64, f64)> {
     let mut values = Vec::from_iter(values);
-    values.sort_by(|one, other| other.1.total_cmp(&one.1));
+    values.order_by(|one, other| other.1.total_cmp(&one.1));
     let [(node, highest), (_, next), ..] = values[..] else { return None };
     (highest >= OUTLIER * next).then_some((node, highest, next))
 }

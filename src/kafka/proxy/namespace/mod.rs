@@ -25,6 +25,7 @@ use super::reader::FieldReader;
 use super::request::Header;
 use crate::kafka::wire::names::api_name;
 use crate::kafka::wire::validate::{FieldKind, Span, request_spans, response_spans};
+use crate::ordering::Tree;
 
 /// Kafka's own topics. An application may begin the names of its topics with `__` too.
 const INTERNAL: [&str; 5] =
@@ -178,7 +179,7 @@ impl Namespace {
         let spans = response_spans(body, api, call.version)?;
         self.learn_topic_ids(&spans, body);
         let denial = |span: &Span| Some((span.parent.start, (span.parent.end, placeholders.0.get(&body[span.value.clone()])?.1)));
-        let denials = BTreeMap::from_iter(spans.iter().filter_map(denial));
+        let denials = BTreeMap::of(spans.iter().filter_map(denial));
         replaced(&frame, &spans, |span| {
             let denial = denials.range(..=span.field.start).next_back().filter(|(_, (end, _))| span.field.start < *end);
             match (span.kind, denial) {

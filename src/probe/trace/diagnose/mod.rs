@@ -18,6 +18,7 @@ use super::zookeeper::Znodes;
 use crate::digits::counted;
 use crate::ids::BrokerId;
 use crate::kafka::admin::{ErrorCode, QuorumView};
+use crate::ordering::Order;
 
 struct Case<'a> {
     observation: &'a Observation,
@@ -59,7 +60,7 @@ pub(super) fn diagnose_with(observation: &Observation, znodes: Option<&Znodes>) 
     if let Some(znodes) = znodes {
         findings.iter_mut().for_each(|finding| zookeeper::adapt(finding, znodes));
     }
-    findings.sort_by_key(|finding| finding.cause);
+    findings.order_by_key(|finding| finding.cause);
     conclude(&case, findings, &counts)
 }
 

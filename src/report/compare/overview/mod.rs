@@ -11,6 +11,7 @@ use self::rows::OverviewRow;
 use crate::analyze::compare::results::{Basis, ComparisonFindings, Judgement};
 use crate::analyze::compare::text;
 use crate::digits::{counted, listed};
+use crate::ordering::CollectTree;
 use crate::report::text::table::Table;
 
 #[derive(Debug)]
@@ -116,7 +117,7 @@ impl<'a> Overview<'a> {
 fn without_failures(findings: &ComparisonFindings) -> Option<String> {
     let groups_with = |metric: &str| -> BTreeSet<&str> {
         let names = findings.figures.iter().flat_map(|found| std::iter::once(&found.name).chain(&found.also));
-        names.filter(|name| name.metric == metric).filter_map(|name| name.group.as_deref()).collect()
+        names.filter(|name| name.metric == metric).filter_map(|name| name.group.as_deref()).collect_tree()
     };
     let unknown = Vec::from_iter(&groups_with("records.ok") - &groups_with("records.failed"));
     (!unknown.is_empty()).then(|| format!("Failed records are unknown for {}, and not included.", listed(&unknown)))

@@ -16,6 +16,7 @@ use super::secret::Secret;
 use super::tls::Tls;
 use super::{ClientFiles, Security, SecurityError};
 use crate::kafka::properties::parse;
+use crate::ordering::CollectTree;
 
 /// Why a client properties file cannot be used. No message shows a value that may be secret.
 #[derive(Debug, thiserror::Error)]
@@ -78,7 +79,7 @@ impl Security {
     pub(crate) fn of_client_properties(text: &str, read: ReadFile<'_>) -> Result<Self, PropertiesError> {
         // Kafka trims every value, including passwords.
         let mut properties =
-            Properties(parse(text).into_iter().map(|entry| (entry.name, (entry.line, Secret::new(entry.value.trim())))).collect());
+            Properties(parse(text).into_iter().map(|entry| (entry.name, (entry.line, Secret::new(entry.value.trim())))).collect_tree());
         let (has_tls, has_sasl) = match properties.get(PROTOCOL).unwrap_or("PLAINTEXT").to_ascii_uppercase().as_str() {
             "PLAINTEXT" => (false, false),
             "SSL" => (true, false),

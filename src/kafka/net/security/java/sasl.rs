@@ -11,6 +11,7 @@ use crate::kafka::net::security::sasl::{Credentials, Mechanism, OAUTHBEARER};
 use crate::kafka::net::security::secret::Secret;
 use crate::kafka::net::security::session::Sasl;
 use crate::kafka::net::security::tls::Tls;
+use crate::ordering::CollectTree;
 
 const MECHANISM: &str = "sasl.mechanism";
 const JAAS: &str = "sasl.jaas.config";
@@ -164,7 +165,7 @@ fn mechanism(properties: &Properties) -> Result<Option<Mechanism>, PropertiesErr
 fn jaas_options(properties: &Properties) -> Result<Properties, PropertiesError> {
     let malformed = || properties.invalid(JAAS, "must have the form `MODULE required username=\"...\" password=\"...\";`");
     let options = properties.get(JAAS).map(|line| jaas::options(line).ok_or_else(malformed)).transpose()?.unwrap_or_default();
-    Ok(Properties(options.into_iter().map(|(name, value)| (name, (properties.line(JAAS), Secret::new(value)))).collect()))
+    Ok(Properties(options.into_iter().map(|(name, value)| (name, (properties.line(JAAS), Secret::new(value)))).collect_tree()))
 }
 
 /// Since Kafka 4.1, properties override the JAAS options. As in Java, the endpoint's `ssl.*` settings are JAAS options.
