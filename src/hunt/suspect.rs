@@ -281,8 +281,10 @@ impl Suspect {
             Injection::Steps { steps } => Some(steps.label().to_owned()),
             Injection::Broker { .. } => None,
         };
+        let failing = |suspect: &Self| Some(suspect.best.last()?.fault.outage()?.api.clone());
+        let has_same_outage = failing(self).is_some() && failing(self) == failing(other);
         let is_alike = (&self.symptom.title, self.symptom.nature) == (&other.symptom.title, other.symptom.nature);
-        self.symptom.repeats(&other.symptom) || (is_alike && target(self) == target(other))
+        self.symptom.repeats(&other.symptom) || (is_alike && (has_same_outage || target(self) == target(other)))
     }
 }
 

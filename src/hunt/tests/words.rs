@@ -90,3 +90,11 @@ fn an_excused_crash_in_an_overlap_clears_no_other_fault() {
         assert!(survived.contains(&fault.description), "{fault:?}");
     }
 }
+
+#[test]
+fn one_symptom_in_the_overlaps_of_one_failing_api_is_one_finding() {
+    let bug = |_: &Trial, fault: &HuntFault| fault.outage().filter(|outage| outage.api == "OffsetCommit").and(Some(SymptomKind::ClientBug));
+    let summary = hunt_of(&bug, Nature::Unknown, None);
+    assert_eq!(summary.findings.len(), 1, "{:?}", descriptions(&summary.findings));
+    assert!(summary.coverage.iter().filter(|fault| fault.result == FaultResult::Broke).count() > 1);
+}
