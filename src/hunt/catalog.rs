@@ -73,6 +73,9 @@ pub(super) struct Profile {
     /// From its first request to its first record.
     #[serde(default)]
     pub(super) start_seconds: u64,
+    /// Why the proxy closed connections.
+    #[serde(default)]
+    pub(super) protocol_errors: Vec<String>,
     pub(super) is_member: bool,
     pub(super) uses_group: bool,
     pub(super) uses_transactions: bool,

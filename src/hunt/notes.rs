@@ -38,6 +38,8 @@ fn note(suspect: &Suspect) -> Option<(Cause<'_>, String)> {
             let has_retried = !suspect.injections().any(Injection::is_fatal) && !suspect.only_scales();
             let why = if suspect.symptom.nature == Nature::InstanceIdRefused {
                 "because Kafka refuses a static member with UNRELEASED_INSTANCE_ID until its former session has expired"
+            } else if suspect.symptom.nature == Nature::RejectedByProxy {
+                "but the proxy had rejected one of its requests, so its behaviour with a broker is unknown"
             } else if has_retried {
                 "so it may have used its retries"
             } else {

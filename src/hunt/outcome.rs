@@ -77,6 +77,8 @@ pub(super) enum Nature {
     InstanceIdRefused,
     /// It only burdens the brokers, and many faults show it.
     Load,
+    /// The proxy has rejected a request that the clean run did not have, and that a broker may have served.
+    RejectedByProxy,
 }
 
 /// How Go, Java, Python and JavaScript report a programming error.
@@ -195,6 +197,19 @@ impl Outcome {
     /// The time from a firing until the application worked again.
     pub(super) fn recovery_after(&self, fired_ms: i64) -> Option<Duration> {
         self.recoveries_ms.iter().find(|at_ms| **at_ms >= fired_ms).map(|at_ms| Duration::from_millis(at_ms.abs_diff(fired_ms)))
+    }
+
+    /// Marks the symptoms that the proxy may have caused, such as by rejecting the old API versions that a client has fallen back to.
+    pub(super) fn compared_with(&self, clean: Option<&Profile>) -> Self {
+        let mut outcome = self.clone();
+        if clean.is_some_and(|clean| self.profile.protocol_errors.iter().any(|error| !clean.protocol_errors.contains(error))) {
+            for symptom in outcome.symptoms.iter_mut().filter(|symptom| symptom.nature != Nature::RuntimeError) {
+                if symptom.kind.is_stopping() || !symptom.kind.is_damage() {
+                    symptom.nature = Nature::RejectedByProxy;
+                }
+            }
+        }
+        outcome
     }
 
     pub(crate) fn is_worth_keeping(&self) -> bool {
@@ -342,6 +357,7 @@ fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str, fed: &[&str]) -> P
     Profile {
         points: app.trace.points.clone(),
         intervals,
+        protocol_errors: app.protocol_errors.clone(),
         start_seconds: app.first_record_second().map_or(0, |second| second.abs_diff(first)),
         is_member: group.is_some_and(|group| group.protocol.is_some()),
         uses_group: group.is_some_and(|group| group.id.is_some()),

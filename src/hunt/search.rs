@@ -176,6 +176,7 @@ impl Search {
             return Some(self.record_inconclusive(trial, reason));
         }
         self.doubts = 0;
+        let outcome = &outcome.compared_with(self.profile.as_ref());
         match trial.purpose {
             Purpose::Clean => return self.record_clean(outcome),
             Purpose::Control => self.record_control(trial, outcome),

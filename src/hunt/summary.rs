@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::evidence::Evidence;
 use super::fault::{Injection, Purpose, Trial};
-use super::outcome::SymptomKind;
+use super::outcome::{Nature, SymptomKind};
 use super::search::{Search, Status};
 use super::suspect::{REPEATS_MIN, Suspect, SuspectStage};
 use crate::analyze::findings::Verdict;
@@ -213,6 +213,7 @@ impl Search {
             }
             SuspectStage::Merged(other) => self.result_of(other),
             SuspectStage::Slow(_) => FaultResult::Slow,
+            SuspectStage::Excused if suspect.symptom.nature == Nature::RejectedByProxy => FaultResult::Unconfirmed,
             SuspectStage::Excused => FaultResult::StoppedByDesign,
             SuspectStage::Reproduced | SuspectStage::Isolating | SuspectStage::Confirming | SuspectStage::NotReproduced => {
                 FaultResult::Unconfirmed

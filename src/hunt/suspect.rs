@@ -293,7 +293,7 @@ pub(super) fn is_excused(&Symptom { kind, nature, .. }: &Symptom, faults: &[&Hun
     let injections = || faults.iter().flat_map(|fault| &fault.0);
     let is_repeated = injections().any(Injection::lasts) || faults.iter().filter(|fault| fault.needs_first_start()).count() > 1;
     match nature {
-        Nature::InstanceIdRefused => true,
+        Nature::InstanceIdRefused | Nature::RejectedByProxy => true,
         Nature::RuntimeError | Nature::Load => false,
         Nature::Unknown => kind.is_stopping() && (injections().any(Injection::is_fatal) || (is_repeated && kind != SymptomKind::Hang)),
     }

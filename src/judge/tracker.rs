@@ -184,6 +184,9 @@ impl Tracker {
             }
             Body::Produce(produce) => self.produce(at, index, connection, produce),
             Body::Fetch(fetch) => self.fetch(at, index, connection, fetch),
+            Body::Other if matches!(ApiKey::try_from(call.api), Ok(ApiKey::Produce | ApiKey::Fetch)) => {
+                self.emit_once(at, AppEvent::NotDecoded { api: api_name(call.api), version: call.version });
+            }
             _ => self.coordinator_request(index, call),
         }
         self.follow_authentication(index, connection, call);

@@ -73,6 +73,11 @@ pub(crate) enum AppEvent {
         topic: TopicName,
     },
     Capped(Capped),
+    /// A Produce or Fetch request had a version that the proxy only forwards.
+    NotDecoded {
+        api: String,
+        version: i16,
+    },
     /// The proxy closed a connection.
     Violation {
         instance: u32,

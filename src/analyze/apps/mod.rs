@@ -129,6 +129,7 @@ impl Apps {
             AppEvent::RuleFailed { rule, why } => {
                 app.rules.iter_mut().filter(|one| one.name == rule).for_each(|one| _ = one.failure.get_or_insert_with(|| why.clone()));
             }
+            AppEvent::NotDecoded { api, version } => _ = app.not_decoded.get_or_insert((api, version)),
             AppEvent::Undecided => app.is_undecided = true,
             AppEvent::OffsetHeld { partition, offset } => _ = app.held_offset.get_or_insert((partition, offset)),
             AppEvent::TransactionalId { id } => _ = app.transactional_ids.insert(id),

@@ -74,6 +74,9 @@ pub(crate) struct App {
     /// The last reason why the proxy could not connect to a broker for it.
     #[serde(skip)]
     pub(crate) tls_failure: Option<Timed<(BrokerId, String)>>,
+    /// The first API with records, and its version, that the proxy could not decode.
+    #[serde(skip)]
+    pub(crate) not_decoded: Option<(String, i16)>,
     /// The first request whose version a broker did not support.
     #[serde(skip)]
     pub(crate) unsupported: Option<Timed<(BrokerId, ConnectionProblem)>>,

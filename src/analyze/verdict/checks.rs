@@ -51,6 +51,7 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     ("app_idle", NotTested, Rule::AppSetup(apps::idle)),
     ("app_input_unknown", NotTested, Rule::AppSetup(apps::input_unknown)),
     ("app_tls_failed", Invalid, Rule::AppSetup(apps::tls_failed)),
+    ("app_not_decoded", Invalid, Rule::AppSetup(apps::not_decoded)),
     ("app_undecided", NotMeasured, Rule::AppSetup(apps::undecided)),
     ("app_behind_transaction", NotMeasured, Rule::AppRecovery(apps::behind_transaction)),
     (NOT_EXPOSED.name, NOT_EXPOSED.class, Rule::OfAppOnly),

@@ -98,3 +98,19 @@ fn one_symptom_in_the_overlaps_of_one_failing_api_is_one_finding() {
     assert_eq!(summary.findings.len(), 1, "{:?}", descriptions(&summary.findings));
     assert!(summary.coverage.iter().filter(|fault| fault.result == FaultResult::Broke).count() > 1);
 }
+
+#[test]
+fn a_hang_after_a_request_that_only_the_proxy_rejects_is_no_finding() {
+    // A client that always probes with such a request does not depend on it.
+    for (always_probes, findings, notes) in [(false, 0, 1), (true, 1, 0)] {
+        let summary = hunt_with(10 * TEN_MINUTES, |trial| {
+            let (mut outcome, took) = simulate(trial, &on("reset at one ApiVersions at start-up", SymptomKind::Hang));
+            if always_probes || !outcome.symptoms.is_empty() {
+                outcome.profile.protocol_errors.push("version 0 of ListOffsets".to_owned());
+            }
+            (outcome, took)
+        });
+        let noted = summary.remarks.iter().filter(|note| note.contains("the proxy had rejected")).count();
+        assert_eq!((summary.findings.len(), noted), (findings, notes));
+    }
+}

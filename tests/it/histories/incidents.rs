@@ -63,10 +63,43 @@ fn a_slow_follower_a_slow_leader_and_a_reassignment_are_named() {
     for (incident, cause, node, words) in [
         (&slow["incidents"][0], "slow_broker", 3, "follower 3 was behind"),
         (&slow["incidents"][1], "slow_broker", 1, "all followers of leader 1"),
+        // The disk of broker 2 was limited.
+        (&judged("slow-disk")["incidents"][0], "slow_broker", 2, "follower 2 was behind"),
         (&moved["incidents"][0], "reassignment", 3, "copied 2 new replicas"),
     ] {
         assert_eq!(json!([incident["cause"], incident["node"]]), json!([cause, node]));
         assert!(incident["explanation"].as_str().unwrap().contains(words), "{incident}");
     }
     assert!(moved["incidents"][0]["advice"][0]["command"].as_str().unwrap().contains("--vary step.0.reassign.throttle=none,"));
+}
+
+#[test]
+fn a_throttled_copy_has_the_rate_and_the_length_that_its_throttle_allows() {
+    let run = judged("throttled-copy");
+    let text = run["incidents"][0]["explanation"].as_str().unwrap();
+    let number = |lead: &str| text.split_once(lead).unwrap().1.split(' ').next().unwrap().parse::<f64>().unwrap();
+    // The topic had got 300 records/s of 100 KiB for 15 s, and the throttle was 11 MB/s.
+    for (found, expected) in [(number("receiving "), 11.0), (number("replicas for "), 300.0 * 15.0 * 102_400.0 / 11e6)] {
+        assert!((found / expected - 1.0).abs() < 0.05, "{text}");
+    }
+}
+
+#[test]
+fn only_the_sarama_version_without_a_backoff_gets_that_bug() {
+    // `retryBatch` waits in 1.62.0, but not in 1.46.3.
+    check(&[("retry-backoff", &["PASS no_retry_backoff", "PASS"])]);
+}
+
+#[test]
+fn a_client_with_fetch_version_1_is_not_called_idle() {
+    // The program has logged the records that it read.
+    let run = judged("old-fetch-version");
+    assert_eq!(json!([run["verdict"], run["reason_codes"]]), json!(["UNKNOWN", ["app_not_decoded"]]));
+}
+
+#[test]
+fn a_catch_up_is_named_only_if_it_slows_the_producers() {
+    // Broker 3 returned to a backlog of 860 MB. Only in the first run did it also hold a replica of the measured topic.
+    let causes = ["catch-up", "harmless-catch-up"].map(|name| judged(name)["incidents"][0]["cause"].clone());
+    assert_eq!(causes, ["replica_catch_up", "none"]);
 }

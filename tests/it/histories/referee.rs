@@ -21,6 +21,7 @@ const CASES: &[(&str, &[&str], i64)] = &[
     ("dns-java-first-ip", &["bad", "fixed"], 1_000),
     ("auth-spring-outage", &["bad", "fixed"], 1_000),
     ("password-rotation", &["reads-once", "reloads"], 1_000),
+    ("slow-follower", &["all", "one"], 1_000),
     ("read-acl", &["receipts", "shipping"], 1_000),
     ("timestamp-limit", &["backfill", "live"], 1_000),
     ("transactions-min-isr", &["plain", "transactional"], 1_000),
