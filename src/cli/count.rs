@@ -1,6 +1,5 @@
 //! The parser of every option that takes a count.
 
-use crate::digits::grouped;
 use crate::model::units;
 
 pub(super) fn between<T>(min: T, max: T) -> impl Fn(&str) -> Result<T, String> + Clone
@@ -12,8 +11,7 @@ where
         let count = units::count(text).ok_or("write a whole number, such as 500, 50k or 1.5M")?;
         match T::try_from(count) {
             Ok(value) if (min..=max).contains(&count) => Ok(value),
-            _ if count < min => Err(format!("the minimum is {min}")),
-            _ => Err(format!("the maximum is {}", grouped(max))),
+            _ => Err(format!("{count} is not in {min}..={max}")),
         }
     }
 }
@@ -34,7 +32,7 @@ mod tests {
         }
         assert_eq!(
             ["0k", "6M", "9000M"].map(|text| parse(text).unwrap_err()),
-            ["the minimum is 1", "the maximum is 5,000,000", "the maximum is 5,000,000"]
+            ["0", "6000000", "9000000000"].map(|count| format!("{count} is not in 1..=5000000"))
         );
     }
 

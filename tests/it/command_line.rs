@@ -246,9 +246,9 @@ fn a_missing_separator_and_the_options_of_other_tools_get_the_right_suggestion()
 #[test]
 fn every_suggested_assignment_is_valid() {
     for option in ["--record-size", "--replication", "--partitions", "--throughput", "-X", "--acks"] {
-        let error = text(&chaos(&["run", "broker-kill", option, "1"]).output().unwrap());
+        let error = text(&chaos(&["run", "rolling-restart", option, "1"]).output().unwrap());
         let assignment = error.split("use --set '").nth(1).and_then(|rest| rest.split('\'').next()).expect(&error);
-        let output = chaos(&["run", "broker-kill", "--dry-run", "--set", assignment]).output().unwrap();
+        let output = chaos(&["run", "rolling-restart", "--dry-run", "--set", assignment]).output().unwrap();
         assert!(output.status.success(), "{}", text(&output));
     }
 }
