@@ -71,7 +71,7 @@ demo: setup build ## set up, build, and run a plan on a real cluster
 	$(CHAOS) run $(PLAN) --kafka $(KAFKA)
 
 .PHONY: test
-test: ## test every feature, and the main ones on real brokers (9 minutes after the build)
+test: ## test every feature, and the main ones on real brokers (11 minutes after the build)
 	scripts/setup test-tools
 	$(if $(filter-out 0,$(CHAOS_TEST_BROWSER)),CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
 	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(OPTIMISED) $(MAKE) --no-print-directory quick
