@@ -10,7 +10,7 @@
 //!            |-> intake (a thread): files, analysis, screen (narrate)
 //!            \-> metrics (a thread): serves the Prometheus page that intake sets
 //! cli -> existing -> conductor                          with a prefix, on an existing cluster
-//! cli -> compare, suite, capacity -> series -> conductor one run after another
+//! cli -> compare -> series -> conductor                 one run after another, as in suite and capacity
 //! cli -> bench -> series -> conductor                   overlapping runs of one plan (handover)
 //! cli -> hunt -> series -> conductor                    generated plans that share one cluster
 //! ```
