@@ -25,6 +25,9 @@ pub(crate) struct ManyArgs {
     /// The `chaos` executable [default: beside this one]
     #[arg(long, value_name = "PATH")]
     pub(crate) chaos: Option<PathBuf>,
+    /// An earlier release of `chaos`; it repeats the native case with the most producers
+    #[arg(long, value_name = "PATH")]
+    pub(crate) released: Option<PathBuf>,
     /// Kafka version
     #[arg(long, value_name = "VERSION", default_value = "4.3.0")]
     pub(crate) kafka: String,
@@ -64,6 +67,9 @@ pub(crate) struct Row {
     pub(crate) lateness_p50_us: Option<u64>,
     pub(crate) lateness_p99_us: Option<u64>,
     pub(crate) lateness_max_us: Option<u64>,
+    /// The earlier release's `cpu_percent`, measured directly after this run.
+    #[serde(default)]
+    pub(crate) released_cpu_percent: Option<f64>,
 }
 
 /// Runs every case. The file is rewritten after each run, so it is always complete.
@@ -71,8 +77,12 @@ pub(crate) async fn run(args: &ManyArgs, out: &mut impl Write) -> anyhow::Result
     fs::create_dir_all(&args.out)?;
     let mut rows: Vec<Row> = Vec::new();
     let chaos = program(args.chaos.as_deref())?;
+    let largest = args.cases.iter().filter(|case| case.engine == "native").max_by_key(|case| case.producers);
     for case in &args.cases {
         let mut row = measure(&chaos, case, args).await?;
+        if let Some(released) = args.released.as_ref().filter(|_| Some(case) == largest) {
+            row.released_cpu_percent = measure(released, case, args).await?.cpu_percent;
+        }
         row.memory_bytes_per_producer = base_of(&rows, &row).and_then(|base| row.memory_per_producer_above(base));
         writeln!(
             out,
@@ -158,6 +168,7 @@ impl Row {
             lateness_p50_us: number("/generator/baseline_lateness/p50_us"),
             lateness_p99_us: number("/generator/baseline_lateness/p99_us"),
             lateness_max_us: number("/generator/baseline_lateness/max_us"),
+            released_cpu_percent: None,
         }
     }
 
@@ -173,7 +184,7 @@ mod tests {
 
     #[test]
     fn every_plan_is_valid() {
-        let args = ManyArgs { cases: Vec::new(), seconds: 60, chaos: None, kafka: "4.3.0".to_owned(), out: PathBuf::new() };
+        let args = ManyArgs { cases: Vec::new(), seconds: 60, chaos: None, released: None, kafka: "4.3.0".to_owned(), out: PathBuf::new() };
         for case in ["native:1", "native:4000"] {
             let text = plan_of(&case.parse().unwrap(), &args);
             let checked = kafka_chaos::plan::parse("many.toml", &text).unwrap_or_else(|problems| panic!("{}", problems.render(false)));
