@@ -95,20 +95,24 @@ pub fn rate(text: &str) -> Result<Rate, UnitError> {
     }
     let (count, unit) = text.split_once('/').ok_or(UnitError::NotARate)?;
     let seconds = RATE_UNITS.iter().find(|(name, _)| *name == unit.trim()).ok_or(UnitError::NotARate)?.1;
-    let count = count.trim();
-    let scaled = |suffixes: &[char], factor: f64| Some((count.strip_suffix(suffixes)?, factor));
-    let (count, factor) = scaled(&['k', 'K'], 1e3).or_else(|| scaled(&['M'], 1e6)).unwrap_or((count, 1.0));
+    let (count, factor) = split_factor(count.trim());
     if count.is_empty() || !count.chars().all(|c| c.is_ascii_digit() || c == '.') {
         return Err(UnitError::NotARate);
     }
-    let per_second = count.parse::<f64>().map_err(|_| UnitError::NotARate)? * factor / seconds;
+    let per_second = count.parse::<f64>().map_err(|_| UnitError::NotARate)? * f64::from(factor) / seconds;
     if per_second > 0.0 && per_second <= RATE_MAX { Ok(Rate::PerSecond(per_second)) } else { Err(UnitError::RateOutOfRange) }
+}
+
+/// Splits `"50k"` into `"50"` and 1,000.
+pub(crate) fn split_factor(text: &str) -> (&str, u32) {
+    let split = |suffixes: &[char], factor| Some((text.strip_suffix(suffixes)?, factor));
+    split(&['k', 'K'], 1_000).or_else(|| split(&['M'], 1_000_000)).unwrap_or((text, 1))
 }
 
 /// Reads `"500"`, `"50k"`, `"1.5M"`. `None` unless it is a whole number.
 pub(crate) fn count(text: &str) -> Option<u64> {
-    let scaled = |suffixes: &[char], zeros: usize| Some((text.strip_suffix(suffixes)?, zeros));
-    let (number, zeros) = scaled(&['k', 'K'], 3).or_else(|| scaled(&['M'], 6)).unwrap_or((text, 0));
+    let (number, factor) = split_factor(text);
+    let zeros = factor.ilog10() as usize;
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     if !whole.ends_with(|last: char| last.is_ascii_digit()) || fraction.len() > zeros {
         return None;

@@ -138,9 +138,7 @@ fn rate(text: &str) -> Result<TotalRate, &'static str> {
     if text.eq_ignore_ascii_case("max") {
         return Ok(TotalRate::Max);
     }
-    let count = text.strip_suffix("/s").unwrap_or(text);
-    let scaled = |suffixes: &[char], factor: f64| Some((count.strip_suffix(suffixes)?, factor));
-    let (count, factor) = scaled(&['k', 'K'], 1e3).or_else(|| scaled(&['M'], 1e6)).unwrap_or((count, 1.0));
-    let rate = count.parse().ok().map(|count: f64| count * factor).filter(|rate| *rate > 0.0 && *rate <= TOTAL_RATE_MAX);
+    let (count, factor) = units::split_factor(text.strip_suffix("/s").unwrap_or(text));
+    let rate = count.parse().ok().map(|count: f64| count * f64::from(factor)).filter(|rate| *rate > 0.0 && *rate <= TOTAL_RATE_MAX);
     rate.map(TotalRate::PerSecond).ok_or("write the records per second, such as 50000 or 50k, or `max`")
 }
