@@ -102,7 +102,7 @@ fn one_symptom_in_the_overlaps_of_one_failing_api_is_one_finding() {
 #[test]
 fn a_hang_after_a_request_that_only_the_proxy_rejects_is_no_finding() {
     // A client that always probes with such a request does not depend on it.
-    for (always_probes, findings, notes) in [(false, 0, 1), (true, 1, 0)] {
+    for (always_probes, verdict, findings, notes) in [(false, Verdict::Unknown, 0, 1), (true, Verdict::Hang, 1, 0)] {
         let summary = hunt_with(10 * TEN_MINUTES, |trial| {
             let (mut outcome, took) = simulate(trial, &on("reset at one ApiVersions at start-up", SymptomKind::Hang));
             if always_probes || !outcome.symptoms.is_empty() {
@@ -111,6 +111,6 @@ fn a_hang_after_a_request_that_only_the_proxy_rejects_is_no_finding() {
             (outcome, took)
         });
         let noted = summary.remarks.iter().filter(|note| note.contains("the proxy had rejected")).count();
-        assert_eq!((summary.findings.len(), noted), (findings, notes));
+        assert_eq!((summary.verdict, summary.findings.len(), noted), (verdict, findings, notes));
     }
 }
