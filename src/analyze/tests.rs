@@ -312,3 +312,9 @@ fn an_expectation_over_an_unknown_metric_is_unknown() {
         assert_eq!(findings.verdict, verdict, "{metric}: {:?}", findings.reasons);
     }
 }
+
+#[test]
+fn an_incomplete_recording_does_not_prove_that_a_group_never_sent() {
+    let reasons = findings(&Sample::new(&[("writer", 1)])).reasons;
+    assert!(reasons.contains(&"group `writer` has no recorded sends".to_owned()), "{reasons:?}");
+}

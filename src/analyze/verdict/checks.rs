@@ -234,7 +234,9 @@ fn worker_clock(worker: &Worker) -> Vec<String> {
 
 fn nothing_sent(run: &Evidence<'_>) -> Vec<String> {
     let is_silent = |group: &&GroupFinding| group.engine != APP_ENGINE && (group.totals.due == 0 || group.totals.sent == 0);
-    run.findings.groups.iter().filter(is_silent).map(|group| format!("group `{}` never sent", group.name)).collect()
+    // The `run.json` that a killed run leaves was written before its first send.
+    let text = if run.analysis.ending.time_us().is_some() { "never sent" } else { "has no recorded sends" };
+    run.findings.groups.iter().filter(is_silent).map(|group| format!("group `{}` {text}", group.name)).collect()
 }
 
 /// An audit that reached its own limit is reported by the metrics that depend on it.
