@@ -154,7 +154,9 @@ impl Analysis {
         self.load_test.fold(timed, &histograms, &self.parts);
         self.replication.fold(timed, &histograms);
         self.loads.fold(timed, histograms, &self.parts);
-        self.intervals.fold(timed);
+        if !self.apps.is_unmeasured_gap(&timed.fact) {
+            self.intervals.fold(timed);
+        }
         self.errors.fold(timed);
         self.requests.fold(timed);
         self.requesters.fold(timed);

@@ -13,7 +13,8 @@ pub(super) fn write(folder: &Path, apps: &[App]) -> Result<()> {
     let seconds = apps.iter().flat_map(|app| {
         app.seconds.iter().map(|one| {
             let counts = &one.counts;
-            let records = [Some(counts.acknowledged), Some(counts.fetched), app.is_verifiable().then_some(counts.reported_failed)];
+            let measured = |count| (!app.is_unmeasured()).then_some(count);
+            let records = [measured(counts.acknowledged), measured(counts.fetched), app.is_verifiable().then_some(counts.reported_failed)];
             let requests = [counts.metadata_requests, counts.responses, counts.errors.values().sum()];
             let connections = [counts.connections, counts.bootstrap_connections, counts.lost_connections, one.established];
             let rest = requests.into_iter().chain(connections).chain([counts.retried_batches, counts.commits, counts.injected_faults]);

@@ -214,6 +214,11 @@ impl Apps {
         }
     }
 
+    /// The records that would have ended such a gap were not seen.
+    pub(super) fn is_unmeasured_gap(&self, event: &Event) -> bool {
+        matches!(event, Event::Gap { group, .. } if self.process(owner_of(group)).is_some_and(App::is_unmeasured))
+    }
+
     pub(super) fn dropped(&self) -> u64 {
         self.entries.saturating_sub(KEPT_MAX)
     }

@@ -372,6 +372,11 @@ impl App {
             && Some(min_lag) > earlier.iter().filter_map(lag).max()
     }
 
+    /// Its records went through requests that the proxy could not decode. A request that the broker does not support moves no records.
+    pub(crate) fn is_unmeasured(&self) -> bool {
+        self.not_decoded.is_some() && self.unsupported.is_none()
+    }
+
     /// A batch that is sent with `acks=0` can vanish without a trace, so the outages on the wire are only a lower bound.
     pub(crate) fn writes_without_acks(&self) -> bool {
         self.is_process() && self.counts.sent_without_acks > 0

@@ -36,6 +36,9 @@ impl Scope<'_> {
         if self.groups().next().is_some() && self.groups().all(is_hidden) {
             return Err(Unknown::Never("the wire does not show the outages of an application that writes with acks=0"));
         }
+        if self.groups().any(|group| self.measured.analysis.apps.process(owner_of(&group.name)).is_some_and(App::is_unmeasured)) {
+            return Err(Unknown::Never("the proxy could not decode an application's requests"));
+        }
         Ok(self.outages.get_or_init(|| self.collect_outages(selection)))
     }
 

@@ -31,7 +31,7 @@ pub(super) fn unknown_topic(app @ App { name, .. }: &App) -> Vec<String> {
 pub(super) fn idle(app @ App { name, counts, .. }: &App) -> Vec<String> {
     let uncommitted = app.work.as_ref().and_then(|work| work.uncommitted).unwrap_or(0);
     let moved = counts.acknowledged.saturating_sub(uncommitted) + counts.sent_without_acks + counts.fetched;
-    let is_unmeasured = !not_decoded(app).is_empty() || (!app.tracks_progress && counts.requests.contains_key("ShareFetch"));
+    let is_unmeasured = app.is_unmeasured() || (!app.tracks_progress && counts.requests.contains_key("ShareFetch"));
     let is_explained = counts.responses == 0 || app.lacks_topic() || app.has_crashed() || !app.stalls().is_empty();
     let hint =
         if app.reads() && !app.writes() { "give it input with a producer or --feed".to_owned() } else { format!("see apps/{name}-0.log") };
@@ -55,14 +55,13 @@ pub(super) fn tls_failed(app @ App { name, .. }: &App) -> Vec<String> {
     Vec::from_iter(failure.map(|(node, why)| format!("`{name}` could not be served: broker {node} {why}")))
 }
 
-/// A request that the broker does not support either has moved no records.
 pub(super) fn not_decoded(app @ App { name, .. }: &App) -> Vec<String> {
     let Some((api, version)) = &app.not_decoded else { return Vec::new() };
     let text = format!(
-        "`{name}` sent {api} requests of version {version}, which chaos cannot decode, so its counts and outages are not valid; \
+        "`{name}` sent {api} requests of version {version}, which chaos cannot decode, so its counts and outages are unknown; \
          set its client's protocol version to Kafka 0.11 or later"
     );
-    reason_if(app.unsupported.is_none(), text)
+    reason_if(app.is_unmeasured(), text)
 }
 
 pub(super) fn undecided(app @ App { name, .. }: &App) -> Vec<String> {

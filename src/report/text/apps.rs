@@ -70,6 +70,8 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
     let verdict = work.map_or_else(String::new, |work| format!("{}; ", work.verdict.word()));
     let text = if counts.connections == 0 {
         format!("{name}: {verdict}never connected")
+    } else if app.is_unmeasured() {
+        format!("{name}{software}: {verdict}records and outages unknown")
     } else {
         format!("{name}{software}: {verdict}{}; {outage}", parts.join(", "))
     };
@@ -127,7 +129,8 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
     for app @ App { name, counts, audit, .. } in &diagnosis.apps {
         let counted =
             [Some(counts.acknowledged), app.failed, audit.lost, audit.duplicated, audit.written_without_ack, Some(counts.fetched)];
-        let outage = if app.writes_without_acks() { known(None) } else { span_ms(app.longest_outage_ms) };
+        let counted = if app.is_unmeasured() { [None; 6] } else { counted };
+        let outage = if app.is_unmeasured() || app.writes_without_acks() { known(None) } else { span_ms(app.longest_outage_ms) };
         records.row([name.clone()].into_iter().chain(counted.map(known)).chain([outage]));
         let first = [counts.connections, counts.lost_connections, counts.metadata_requests].map(grouped);
         let rest =

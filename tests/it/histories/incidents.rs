@@ -95,6 +95,8 @@ fn a_client_with_fetch_version_1_is_not_called_idle() {
     // The program has logged the records that it read.
     let run = judged("old-fetch-version");
     assert_eq!(json!([run["verdict"], run["reason_codes"]]), json!(["UNKNOWN", ["app_not_decoded"]]));
+    let text = summary("old-fetch-version", &[]);
+    assert!(text.contains("records and outages unknown") && !text.contains("0 fetched") && !text.contains("application stalled"), "{text}");
 }
 
 #[test]
