@@ -2,11 +2,11 @@
 //!
 //! `raw` and `check` collect all problems instead of stopping at the first; `diagnostic` renders them.
 
-use crate::ordering::Order;
-
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::ops::Range;
+
+use crate::ordering::Order;
 
 /// Whether a problem prevents a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,13 +2,13 @@
 //!
 //! Secrets are recognized by key name, and by content for PEM private keys and passwords in URLs. Called wherever a plan is printed or stored.
 
-use crate::ordering::{CollectTree, Order};
-
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
+
+use crate::ordering::{CollectTree, Order};
 
 /// Replaces a value whose length need not be preserved.
 pub(crate) const MASK: &str = "********";

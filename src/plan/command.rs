@@ -1,8 +1,8 @@
 //! Adds the application after `--` and `--create-topic` options to a plan. They are appended as text, so the stored plan is complete.
 
-use crate::ordering::CollectTree;
-
 use std::collections::BTreeSet;
+
+use crate::ordering::CollectTree;
 
 /// The plan, ready for more `[[key]]` tables. TOML cannot add them to an inline list, so such a list moves to the end as tables.
 pub(crate) fn extendable(text: &str, key: &str) -> String {

@@ -1,12 +1,12 @@
 //! Describes the load generator's machine from `/proc`. Values that cannot be read are omitted.
 
-use crate::ordering::CollectTree;
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::thread::available_parallelism;
 
 use procfs_core::{CpuInfo, FromRead, Meminfo};
+
+use crate::ordering::CollectTree;
 
 /// The machine, for `run.json`: `cores`, `memory_bytes`, `cpu`.
 pub(super) fn machine() -> BTreeMap<String, String> {

@@ -1,8 +1,8 @@
 //! A bounded set of named series in insertion order. Names beyond the limit are only counted.
 
-use crate::ordering::Order;
-
 use std::collections::BTreeSet;
+
+use crate::ordering::Order;
 
 const KEPT_MAX: usize = 12;
 

@@ -1,11 +1,11 @@
 //! Looks for signs that a process keeps state outside Kafka: a file that is open for writing, or a TCP socket that does not lead to chaos.
 
-use crate::ordering::{CollectTree, Tree};
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+
+use crate::ordering::{CollectTree, Tree};
 
 /// The permissions of a link in `/proc/PID/fd` show how the file was opened.
 const OWNER_WRITES: u32 = 0o200;

@@ -1,10 +1,10 @@
 //! Parses the needed parts of librdkafka's statistics, one JSON document per client and second (see its `STATISTICS.md`).
 
-use crate::ordering::CollectTree;
-
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
+
+use crate::ordering::CollectTree;
 
 #[derive(Debug, Deserialize)]
 struct RawStatistics<'a> {

@@ -2,12 +2,12 @@
 //!
 //! Producers report their traffic through events instead.
 
-use crate::ordering::CollectTree;
-
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use kafka_protocol::messages::ApiKey;
+
+use crate::ordering::CollectTree;
 
 /// Counts what connections send and receive. Clones are cheap and share the counts.
 #[derive(Clone, Debug, Default)]
