@@ -88,7 +88,9 @@ impl Analysis {
         };
         self.group_results.get_or_init(|| {
             let planned = self.settings.consumer_groups().iter().filter_map(|spec| of_spec(spec, None));
-            planned.chain(self.apps.iter().filter_map(|app| of_spec(&observed::spec(app)?, Some(app)))).collect()
+            // Without its fetches, an application would seem to pause between any two commits.
+            let apps = self.apps.iter().filter(|app| !app.is_unmeasured());
+            planned.chain(apps.filter_map(|app| of_spec(&observed::spec(app)?, Some(app)))).collect()
         })
     }
 

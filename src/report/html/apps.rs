@@ -83,7 +83,7 @@ fn progress(app: &App) -> Markup {
         ("committed", "input", values(|progress| progress.input)),
         ("lag", "progress", values(|progress| Some(progress.done))),
         ("pause", "lag", values(|progress| Some(progress.input?.saturating_sub(progress.done)))),
-        ("written", "written", if app.writes() { written } else { Vec::new() }),
+        ("written", "written", if app.writes() && !app.is_unmeasured() { written } else { Vec::new() }),
     ];
     lines.retain(|(.., values)| !values.is_empty());
     let title = format!("{}: {}", truncated(&app.name), if app.progress.is_empty() { "records written" } else { "input and progress" });

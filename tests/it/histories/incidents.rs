@@ -93,10 +93,16 @@ fn only_the_sarama_version_without_a_backoff_gets_that_bug() {
 #[test]
 fn a_client_with_fetch_version_1_is_not_called_idle() {
     // The program has logged the records that it read.
-    let run = judged("old-fetch-version");
+    let folder = unpack("old-fetch-version");
+    let run = report(folder.path());
     assert_eq!(json!([run["verdict"], run["reason_codes"]]), json!(["UNKNOWN", ["app_not_decoded"]]));
     let text = summary("old-fetch-version", &[]);
     assert!(text.contains("records and outages unknown") && !text.contains("0 fetched") && !text.contains("application stalled"), "{text}");
+    chaos(&["report"]).arg(folder.path()).output().unwrap();
+    let read = |name| fs::read_to_string(folder.path().join(name)).unwrap();
+    assert!(!read("report.html").contains("application stalled") && !run.to_string().contains("application_stalled"));
+    // The columns `acknowledged` and `fetched` are empty.
+    assert!(read("app-seconds.csv").contains("\napp,0,0,,,"));
 }
 
 #[test]
