@@ -272,7 +272,13 @@ impl IncidentBuilder<'_> {
             incident.explanation += " metadata.max.age.ms played no part.";
         }
         (incident.group, incident.partition) = (Some(group.to_owned()), blocked.or(Some(partition)));
-        self.conclude(incident, main.reason);
+        let mut reason = main.reason;
+        // An earlier refresh would only have started that wait sooner, so the advice addresses the wait.
+        if reason.why == Why::NotRefreshed && segments.iter().any(|one| one.from_us >= main.until_us && one.reason.why == Why::InFlight) {
+            incident.explanation += " After the refresh, it still waited for its requests to the former leader.";
+            reason.why = Why::InFlight;
+        }
+        self.conclude(incident, reason);
         if let Some(advice) = of_cluster {
             incident.advice = advice;
         }

@@ -32,7 +32,7 @@ pub(crate) fn recorded(scenario: &Table) -> String {
 }
 
 /// `run.json` for these events.
-fn analysed(events: &str) -> Value {
+pub(crate) fn analysed(events: &str) -> Value {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("facts.jsonl"), events).unwrap();
     serde_json::from_str(&Replay::read(folder.path()).unwrap().json().unwrap()).unwrap()
