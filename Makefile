@@ -235,7 +235,7 @@ AGE := producers.*.config."metadata.max.age.ms"
 VARY_AGE := --vary '$(AGE)=$(AGES)' --along 'producers.*.ramp=$(AGES)' --along 'phases.warmup=$(AROUND_AGES)'
 
 .PHONY: results
-results: setup browser ## measure the effects of metadata.max.age.ms; rewrites results/max-age and results/rolling-restart (2 hours)
+results: setup browser ## measure the effects of metadata.max.age.ms; rewrites results/max-age and results/rolling-restart (95 minutes)
 	cargo build --release $(LOCKED) --bin chaos --example results
 	$(CHAOS) compare plans/max-age-growth.toml --kafka $(KAFKA) --repeat $(RESULTS_REPEAT) --out $(RESULTS_WORK)/growth \
 	  $(VARY_AGE) --along 'phases.recovery=$(AROUND_AGES)'

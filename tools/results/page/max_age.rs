@@ -153,6 +153,23 @@ refresh interval, as in a long-running fleet. For guidance on choosing a value, 
 [docs/kafka-behaviour.md](../../docs/kafka-behaviour.md).
 ";
 
+const PAUSE_EXPLAINED: &str = "\
+Each producer-partition pair counts with its longest outage. All pairs stall until the broker is fenced. It led only two of the six
+partitions, so the median describes the other four, and the longest outage describes those two.
+
+A shorter age can give the longer outage, for two reasons:
+
+- **An idempotent producer loses by an early refresh.** Its batches in flight to the frozen broker wait for `request.timeout.ms` (30 s) with
+  any age. Once it knows the new leaders, they reject its later batches with `OUT_OF_ORDER_SEQUENCE_NUMBER`. That also stalls their other
+  partitions, from the refresh until the timeout, which raises the median.
+- **A refresh can go to the frozen broker.** The producer then learns nothing until the timeout. This happens in the first second of the
+  freeze, before Produce requests fill that connection, and a short age puts more refreshes there. One such producer makes the longest
+  outage of `plain` 30 s.
+
+A later refresh waits for a free connection, so it completes just after the fencing. That is why an age of up to 10 s otherwise adds
+little to the outage of `plain`.
+";
+
 fn text(all: &MaxAge, claims: &[Claim]) -> String {
     let mut text = HEAD.to_owned();
     // Writing to a string cannot fail.
@@ -163,7 +180,7 @@ fn text(all: &MaxAge, claims: &[Claim]) -> String {
     );
     let _ = write!(
         text,
-        "\n## A leader freezes\n\n![Seconds of outage, against Metadata requests per second]({PAUSE})\n\n{}",
+        "\n## A leader freezes\n\n![Seconds of outage, against Metadata requests per second]({PAUSE})\n\n{}\n{PAUSE_EXPLAINED}",
         pause_table(&all.pause)
     );
     let _ = write!(text, "\n## Checks on every run\n\n{}", claims_table(claims));
