@@ -149,7 +149,7 @@ advice: live-setup ## run the comparison that each piece of advice suggests (45 
 	$(LIVE) full::blind::advice full::groups::advice full::damage::advice
 
 .PHONY: torture
-torture: setup ## kill, interrupt, suspend and starve chaos during runs; rewrites results/torture (25 minutes)
+torture: setup ## kill, interrupt, suspend and starve chaos during runs; rewrites results/torture (15 minutes)
 	cargo build --release $(LOCKED) --bin chaos --example torture
 	$(TARGET)/release/examples/torture --chaos $(CHAOS) --kafka $(KAFKA) --out results/torture $(TORTURE_FLAGS)
 
