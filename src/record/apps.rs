@@ -408,7 +408,7 @@ pub(crate) struct Exit {
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) is_restarted: bool,
     pub(crate) last_output: Vec<String>,
-    /// The error that it logged just before, unless its last lines show one.
+    /// The first of the errors that it logged just before, unless its last lines show one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) logged_error: Option<String>,
 }

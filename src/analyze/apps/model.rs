@@ -417,7 +417,7 @@ impl AppExit {
         let last =
             last_output[last_output.len().saturating_sub(QUOTED_LINES)..].iter().map(|line| line.trim()).collect::<Vec<_>>().join(" | ");
         let output = match logged_error {
-            Some(error) => format!("; its last error (apps/{app}-{instance}.log): {}", error.trim()),
+            Some(error) => format!("; the first of its last errors (apps/{app}-{instance}.log): {}", error.trim()),
             None if last.is_empty() => String::new(),
             None => format!("; its last output (apps/{app}-{instance}.log): {last}"),
         };

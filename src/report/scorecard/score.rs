@@ -229,7 +229,7 @@ fn crash_text(file: &RunFile, exit: &Exit) -> String {
     let when = file.fault_at(exit.at_ms).map_or("before the first fault".to_owned(), |at| format!("during `{}`", FAULTS[at].name));
     let code = exit.code.map(|code| format!(" with exit code {code}")).unwrap_or_default();
     let output = exit.last_output.iter().rfind(|line| !line.trim().is_empty()).map(|line| format!("; last output: {line}"));
-    let output = exit.logged_error.as_ref().map(|error| format!("; last error: {error}")).or(output);
+    let output = exit.logged_error.as_ref().map(|error| format!("; the first of its last errors: {error}")).or(output);
     format!("crashed at {} {when}{code}{}", moment_ms(exit.at_ms), output.unwrap_or_default())
 }
 

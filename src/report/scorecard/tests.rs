@@ -182,6 +182,14 @@ fn a_missing_audit_prevents_a_pass_and_keeps_the_outages() {
 }
 
 #[test]
+fn the_first_error_of_a_series_is_not_called_the_last() {
+    let mut run = run();
+    run["apps"][0]["exits"] = json!([{"at_ms": 1_000, "code": 1, "is_crash": true, "logged_error": "ERROR fenced"}]);
+    let text = serde_json::to_string(&score(&[run])).unwrap();
+    assert!(text.contains("the first of its last errors: ERROR fenced"), "{text}");
+}
+
+#[test]
 fn a_crashed_application_has_no_outage_in_later_faults() {
     let mut run = with_outage(2, 60_000);
     run["apps"][0]["exits"] = json!([{"at_ms": 1_000, "code": 1, "is_crash": true}]);

@@ -172,7 +172,8 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
                 "itself"
             };
             let code = or_dash(one.exit.code.map(|code| code.to_string()));
-            let last = one.exit.logged_error.as_ref().or(one.exit.last_output.last()).cloned().unwrap_or_default();
+            let error = one.exit.logged_error.as_ref().map(|error| format!("earlier: {error}"));
+            let last = error.or_else(|| one.exit.last_output.last().cloned()).unwrap_or_default();
             exits.row([format!("{name}/{}", one.exit.instance), moment_ms(*at_ms), code, by.to_owned(), last]);
         }
     }
