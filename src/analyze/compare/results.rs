@@ -46,6 +46,13 @@ impl ComparisonFindings {
         self.figures.iter().find(|found| found.is_called(|name| name.metric == metric && name.window == window && name.group.is_none()))
     }
 
+    /// The keys that have more than one value.
+    pub(crate) fn varied_keys(&self) -> Vec<&str> {
+        let settings = self.cells.first().into_iter().flat_map(|baseline| &baseline.settings);
+        let varied = settings.filter(|setting| self.cells.iter().any(|variant| !variant.settings.contains(setting)));
+        varied.map(|(key, _)| key.as_str()).collect()
+    }
+
     /// Whether any variant has a usable run.
     #[must_use]
     pub fn has_usable_runs(&self) -> bool {

@@ -142,7 +142,7 @@ fn range(rows: &[&RollRow], value: impl Fn(&RollRow) -> i64) -> String {
 #[allow(clippy::cast_precision_loss, reason = "counts of requests stay far below 2^53")]
 fn counts(rows: &[&RollRow]) -> String {
     let spread = Spread::of(rows.iter().map(|row| row.metadata_requests as f64));
-    spread.map_or_else(String::new, |spread| format!("{:.0} ({:.0} to {:.0})", spread.median, spread.min, spread.max))
+    spread.map_or_else(String::new, |spread| format!("{} ({} to {})", spread.median.round(), spread.min, spread.max))
 }
 
 #[cfg(test)]
@@ -186,6 +186,12 @@ mod tests {
         ] {
             assert!(page.contains(line), "{line}\n{page}");
         }
+    }
+
+    #[test]
+    fn half_a_request_is_rounded_up_as_in_the_comparison() {
+        let [few, many] = [365, 404].map(|metadata_requests| RollRow { metadata_requests, ..row(5_000, 0, 0) });
+        assert_eq!(counts(&[&few, &many]), "385 (365 to 404)");
     }
 
     #[test]

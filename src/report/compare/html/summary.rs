@@ -46,7 +46,7 @@ pub(super) fn header(content: Content<'_>) -> Markup {
 fn subtitle(content: Content<'_>) -> String {
     let findings = content.findings;
     let plan = content.plan.map(|plan| format!("{}, run order seed {}", plan.path, plan.seed));
-    let keys: Vec<&str> = findings.cells.first().into_iter().flat_map(|variant| &variant.settings).map(|(key, _)| key.as_str()).collect();
+    let keys = findings.varied_keys();
     let varies = (!keys.is_empty()).then(|| format!("varies {}", keys.join(", ")));
     let variants = findings.cells.len();
     let runs = findings.cells.iter().map(|variant| variant.runs).sum::<usize>();

@@ -41,6 +41,15 @@ fn full_findings() -> ComparisonFindings {
 }
 
 #[test]
+fn a_key_with_one_value_does_not_vary() {
+    let mut findings = sample_findings(2);
+    for variant in &mut findings.cells {
+        variant.settings.insert(0, ("cluster.kafka".to_owned(), "4.3.0".to_owned()));
+    }
+    assert!(page_of(&findings).contains("; varies metadata.max.age.ms;"));
+}
+
+#[test]
 fn the_page_is_readable_without_javascript() {
     let page = page_of(&full_findings());
     let markup = markup(&page);

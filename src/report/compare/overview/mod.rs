@@ -55,9 +55,7 @@ impl<'a> Overview<'a> {
     /// `2 variants of phases.steady, 12 runs`.
     pub(super) fn headline(&self) -> String {
         let variants = &self.findings.cells;
-        let settings = variants.first().into_iter().flat_map(|baseline| &baseline.settings);
-        let varied = settings.filter(|setting| variants.iter().any(|variant| !variant.settings.contains(setting)));
-        let keys: Vec<&str> = varied.map(|(key, _)| key.as_str()).collect();
+        let keys = self.findings.varied_keys();
         let of = if keys.is_empty() { String::new() } else { format!(" of {}", listed(&keys)) };
         format!("{}{of}, {}", counted(variants.len(), "variant"), counted(self.runs(), "run"))
     }
