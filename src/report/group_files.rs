@@ -36,7 +36,7 @@ fn samples(history: &History) -> Rows {
     let rows = history.samples.iter().map(|(source, one)| {
         let known = |count| (!history.is_from_wire).then_some(count);
         let counts = row![
-            one.processed,
+            cell(history.of_fetches(one.processed)),
             cell(known(one.reread)),
             cell(known(one.two_owners)),
             one.commits,
@@ -81,5 +81,9 @@ fn anomalies(history: &History) -> Rows {
 
 fn totals(history: &History) -> Rows {
     let totals = serde_json::json!(history.totals(&|_| true));
-    totals.as_object().into_iter().flatten().map(|(name, value)| row![name, cell(value.as_i64())]).collect()
+    let known = |name: &str, value: Option<i64>| match name {
+        "processed" | "paused_partitions" | "paused_at_end" | "longest_pause_ms" | "longest_blocked_ms" => history.of_fetches(value?),
+        _ => value,
+    };
+    totals.as_object().into_iter().flatten().map(|(name, value)| row![name, cell(known(name, value.as_i64()))]).collect()
 }

@@ -88,9 +88,7 @@ impl Analysis {
         };
         self.group_results.get_or_init(|| {
             let planned = self.settings.consumer_groups().iter().filter_map(|spec| of_spec(spec, None));
-            // Without its fetches, an application would seem to pause between any two commits.
-            let apps = self.apps.iter().filter(|app| !app.is_unmeasured());
-            planned.chain(apps.filter_map(|app| of_spec(&observed::spec(app)?, Some(app)))).collect()
+            planned.chain(self.apps.iter().filter_map(|app| of_spec(&observed::spec(app)?, Some(app)))).collect()
         })
     }
 
@@ -196,6 +194,7 @@ impl GroupBuilder<'_> {
         let mut history = History {
             measured: timeline.measured(),
             is_from_wire: self.is_app,
+            lacks_fetches: false,
             anomalies: is_audited.then(|| timeline.anomalies.iter().map(anomaly).collect()),
             samples: timeline.samples.iter().map(|(at_us, sample)| (at(*at_us), *sample)).collect(),
             owners: timeline.ownerships.iter().map(|(partition, ownerships)| (partition.clone(), self.owners(ownerships))).collect_tree(),

@@ -91,6 +91,8 @@ pub(crate) struct History {
     pub(crate) measured: Range<i64>,
     /// The wire does not show which member processed a record.
     pub(crate) is_from_wire: bool,
+    /// The proxy could not decode the application's Fetch requests.
+    pub(crate) lacks_fetches: bool,
     pub(crate) rebalances: Vec<(Source, Rebalance)>,
     pub(crate) pauses: Vec<(Source, PartitionPause)>,
     pub(crate) samples: Vec<(Source, Sample)>,
@@ -165,6 +167,25 @@ pub(crate) fn kept<'a, T>(rows: &'a [(Source, T)], keep: &dyn Fn(Source) -> bool
 }
 
 impl History {
+    /// Keeps the owners, rebalances and commits. Without its fetches, an application would seem to pause between any two commits.
+    pub(super) fn forget_fetches(&mut self) {
+        self.lacks_fetches = true;
+        self.pauses.clear();
+        self.blocked_us.clear();
+        for (_, consumed_us) in &mut self.new_partitions_us {
+            *consumed_us = None;
+        }
+        for (_, sample) in &mut self.samples {
+            sample.lag = None;
+            sample.from_followers = None;
+        }
+    }
+
+    /// A value that is derived from fetches. `None` if they were not seen.
+    pub(crate) fn of_fetches<T>(&self, value: T) -> Option<T> {
+        (!self.lacks_fetches).then_some(value)
+    }
+
     pub(crate) fn partitions_at(&self, at_us: i64) -> u64 {
         self.owners.len().saturating_sub(self.new_partitions_us.iter().filter(|(added, _)| added.at_us > at_us).count()) as u64
     }
@@ -210,7 +231,7 @@ impl History {
     fn catch_up_us(&self, keep: &dyn Fn(Source) -> bool) -> Option<i64> {
         // An overloaded group falls behind without any pause.
         let last_us = self.samples.iter().rfind(|(source, sample)| keep(*source) && sample.lag.is_some()).map(|(source, _)| source.at_us);
-        if self.caught_up_us.last() < last_us.as_ref() {
+        if self.lacks_fetches || self.caught_up_us.last() < last_us.as_ref() {
             return None;
         }
         let mut resumed_us: BTreeMap<Option<StepNumber>, i64> = BTreeMap::new();

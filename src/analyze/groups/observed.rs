@@ -30,6 +30,11 @@ pub(super) fn spec(app: &App) -> Option<GroupSpec> {
 }
 
 pub(super) fn completed(mut group: ConsumerGroup, app: &App) -> ConsumerGroup {
+    if app.is_unmeasured() {
+        group.history.forget_fetches();
+        group.totals = group.history.totals(&|_| true);
+        group.final_lag = None;
+    }
     group.engine = APP_ENGINE;
     group.commit = "unknown";
     group.unread = app.work.as_ref().and_then(|work| work.unread);

@@ -33,7 +33,8 @@ pub(super) fn impacts(analysis: &Analysis, episode: Option<usize>) -> Vec<GroupI
         let impact = impact(analysis, group, &keep);
         (impact.cause != Cause::None || target == Some(&group.name)).then_some(impact)
     };
-    let mut impacts: Vec<GroupImpact> = analysis.consumer_groups().iter().filter_map(of_group).collect();
+    let measured = analysis.consumer_groups().iter().filter(|group| !group.history.lacks_fetches);
+    let mut impacts: Vec<GroupImpact> = measured.filter_map(of_group).collect();
     impacts.order_by_key(|impact| -impact.totals.longest_pause_ms);
     impacts
 }

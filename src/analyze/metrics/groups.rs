@@ -56,6 +56,11 @@ fn of_transactions(metric: GroupMetric, counts: &TransactionCounts) -> Result<f6
 }
 
 fn of_group(metric: GroupMetric, group: &ConsumerGroup, totals: &GroupTotals) -> Result<f64, Unknown> {
+    if group.history.lacks_fetches
+        && matches!(metric, Processed | PauseMax | Paused | PausedAtEnd | BlockedMax | CatchUpMax | NewPartitionMax)
+    {
+        return Err(Unknown::Never("the proxy could not decode an application's requests"));
+    }
     let value = match metric {
         RebalanceMax => return Ok(float(totals.longest_rebalance_ms)),
         PauseMax => return Ok(float(totals.longest_pause_ms)),

@@ -10,7 +10,7 @@ use crate::analyze::groups::model::ConsumerGroup;
 type Family = (&'static str, &'static str, fn(&ConsumerGroup) -> Option<u64>);
 
 const FAMILIES: [Family; 15] = [
-    ("processed_total", "Records processed, including repeats.", |group| Some(group.totals.processed)),
+    ("processed_total", "Records processed, including repeats.", |group| group.history.of_fetches(group.totals.processed)),
     ("reread_total", "Records below an offset processed earlier.", |group| {
         (!group.is_app).then(|| group.history.samples.iter().map(|(_, one)| one.reread).sum())
     }),
@@ -23,12 +23,16 @@ const FAMILIES: [Family; 15] = [
     ("lag", "High watermarks minus positions.", |group| group.final_lag),
     ("committed_lag", "High watermarks minus committed offsets.", |group| group.final_committed_lag),
     ("rebalance_max_seconds", "Longest rebalance.", |group| group.totals.longest_rebalance_ms.try_into().ok()),
-    ("pause_max_seconds", "Longest completed pause of a partition.", |group| group.totals.longest_pause_ms.try_into().ok()),
+    ("pause_max_seconds", "Longest completed pause of a partition.", |group| {
+        group.history.of_fetches(group.totals.longest_pause_ms)?.try_into().ok()
+    }),
     ("catch_up_max_seconds", "Longest time from a pause to baseline lag.", |group| group.totals.catch_up_ms?.try_into().ok()),
     ("new_partition_max_seconds", "Longest time until a new partition was consumed.", |group| {
         group.totals.new_partition_ms?.try_into().ok()
     }),
-    ("blocked_max_seconds", "Longest completed wait behind an open transaction.", |group| group.totals.longest_blocked_ms.try_into().ok()),
+    ("blocked_max_seconds", "Longest completed wait behind an open transaction.", |group| {
+        group.history.of_fetches(group.totals.longest_blocked_ms)?.try_into().ok()
+    }),
 ];
 
 /// The text is derived from the whole history. Each multiple of this number of rows adds a second between updates.

@@ -34,14 +34,10 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 4] {
     let mut rebalances = Table::new(&["<group", "step", "generation", "start", "duration", "<trigger", "revoked", "moved"]);
     for group @ ConsumerGroup { name, totals, history, .. } in &diagnosis.consumer_groups {
         let lags = [totals.max_lag, group.final_lag, totals.max_committed_lag, group.final_committed_lag].map(known);
-        let times = [totals.catch_up_ms.map_or("never".to_owned(), span_ms), or_dash(totals.new_partition_ms.map(span_ms))];
-        lag.row(
-            [name.clone()]
-                .into_iter()
-                .chain(lags)
-                .chain(times)
-                .chain([span_ms(totals.longest_blocked_ms), grouped(totals.commit_failures)]),
-        );
+        let catch_up = totals.catch_up_ms.map_or("never".to_owned(), span_ms);
+        let times = [catch_up, or_dash(totals.new_partition_ms.map(span_ms)), span_ms(totals.longest_blocked_ms)];
+        let times = times.map(|time| history.of_fetches(time).unwrap_or_else(|| known(None)));
+        lag.row([name.clone()].into_iter().chain(lags).chain(times).chain([grouped(totals.commit_failures)]));
         let counts = [totals.reprocessed, totals.skipped, totals.out_of_order, totals.truncated, totals.two_owners, totals.aborted_seen];
         audit.row([name.clone()].into_iter().chain(counts.map(known)).chain([known(group.unread)]));
         for (source, one) in history.rebalances.iter().take(REBALANCES_MAX) {

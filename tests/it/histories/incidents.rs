@@ -103,6 +103,12 @@ fn a_client_with_fetch_version_1_is_not_called_idle() {
     assert!(!read("report.html").contains("application stalled") && !run.to_string().contains("application_stalled"));
     // The columns `acknowledged` and `fetched` are empty.
     assert!(read("app-seconds.csv").contains("\napp,0,0,,,"));
+    // The requests to the group coordinator were decoded.
+    assert!(read("group-owners.csv").contains("\napp,"));
+    let totals = read("group-totals.csv");
+    for unknown in ["processed", "longest_pause_ms", "catch_up_ms", "max_lag"] {
+        assert!(totals.contains(&format!("\napp,{unknown},\n")), "{totals}");
+    }
 }
 
 #[test]
