@@ -16,10 +16,10 @@ use kafka_chaos::clock::{Clock, Moment};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-const GREETING: &str = concat!("chaos ", env!("CARGO_PKG_VERSION"), " (worker protocol 1)\n");
+const GREETING: &str = concat!("chaos ", env!("CARGO_PKG_VERSION"), " (worker protocol 2)\n");
 
 /// The environment variables that pass the recording's directory and the cores that the coordinator does not use.
-const RECORDING_VAR: &str = "BENCH_TAPE";
+const RECORDING_VAR: &str = "BENCH_RECORDING";
 const CORES_VAR: &str = "BENCH_CORES";
 const EVENTS: &str = "events";
 
@@ -69,7 +69,7 @@ fn recording_line(line: &str) -> anyhow::Result<Option<String>> {
 
 /// Returns the event's time and its message.
 fn message(line: &str, worker: u32, first_producer: u64) -> anyhow::Result<(i64, String)> {
-    let [time, producer, rest] = line.splitn(3, ' ').collect::<Vec<_>>()[..] else { bail!("the tape is damaged") };
+    let [time, producer, rest] = line.splitn(3, ' ').collect::<Vec<_>>()[..] else { bail!("the recording is damaged") };
     let producer = if producer == "-" { String::new() } else { format!(r#""producer":{},"#, first_producer + producer.parse::<u64>()?) };
     Ok((time.parse()?, format!("{{\"Event\":{{\"worker\":{worker},{producer}{rest}}}\n")))
 }
@@ -150,6 +150,12 @@ impl Worker {
         fs::write(folder.join(worker.to_string()), delay_max_us.to_string())?;
         Ok(self.send("\"Drained\"\n{\"Done\":{\"refused\":0,\"transactions\":{}}}\n")?)
     }
+}
+
+#[test]
+fn the_protocol_is_that_of_the_real_worker() {
+    let protocol = GREETING[GREETING.find('(').unwrap()..].trim_end();
+    assert!(include_str!("../../src/worker/protocol.rs").contains(protocol), "adapt the stand-in, and run `bench scale --cases replay`");
 }
 
 #[test]
