@@ -27,6 +27,7 @@ impl SnapshotCell {
     }
 
     /// The current snapshot. Do not hold it across an await; use [`SnapshotCell::load_full`] for that.
+    #[inline]
     #[must_use]
     pub fn load(&self) -> Guard<Arc<Snapshot>> {
         self.current.load()
