@@ -37,6 +37,7 @@ pub mod digits;
 pub mod engine;
 pub mod fault;
 mod grammar;
+mod gzip;
 mod hunt;
 pub mod ids;
 mod judge;

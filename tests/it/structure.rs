@@ -15,14 +15,15 @@ use self::paths::{code_of, expand, paths_of};
 const LINES_MAX: usize = 500;
 
 /// Modules that every module may use.
-const COMMON: [&str; 7] = ["bounded", "clock", "ids", "digits", "ordering", "sorted_map", "varint"];
+const COMMON: [&str; 8] = ["bounded", "clock", "ids", "digits", "gzip", "ordering", "sorted_map", "varint"];
 
 /// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below it. A module uses only earlier ones.
-const ALLOWED: [(&str, &[&str]); 33] = [
+const ALLOWED: [(&str, &[&str]); 34] = [
     ("bounded", &[]),
     ("clock", &[]),
     ("ids", &[]),
     ("digits", &[]),
+    ("gzip", &[]),
     ("ordering", &[]),
     ("sorted_map", &[]),
     ("varint", &[]),

@@ -5,6 +5,8 @@
 
 use std::io::{self, Read, Write};
 
+use crate::gzip;
+
 /// How a client compresses its batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Codec {
@@ -47,7 +49,7 @@ impl Codec {
     /// Appends `plain` to `target`, compressed.
     pub fn compress(self, plain: &[u8], target: &mut Vec<u8>) {
         let written = match self {
-            Self::Gzip { level } => gzip(plain, level, target),
+            Self::Gzip { level } => gzip::append_member(plain, level, target),
             Self::Snappy => snappy(plain, target),
             Self::Lz4 => lz4(plain, target),
             #[cfg(feature = "zstd")]
@@ -55,12 +57,6 @@ impl Codec {
         };
         written.expect("a vector takes every byte");
     }
-}
-
-fn gzip(plain: &[u8], level: u32, target: &mut Vec<u8>) -> io::Result<()> {
-    let mut encoder = flate2::write::GzEncoder::new(target, flate2::Compression::new(level));
-    encoder.write_all(plain)?;
-    encoder.finish().map(|_| ())
 }
 
 fn snappy(plain: &[u8], target: &mut Vec<u8>) -> io::Result<()> {

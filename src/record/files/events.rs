@@ -4,9 +4,7 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::PathBuf;
 
-use flate2::Compression;
-use flate2::write::GzEncoder;
-
+use crate::gzip;
 use crate::record::error::{RecordError, Result};
 use crate::record::event::{Event, TimedEvent};
 use crate::record::format::FORMAT;
@@ -35,9 +33,9 @@ impl Write for Destination {
         if !self.gzip {
             return self.file.write(lines);
         }
-        let mut member = GzEncoder::new(Vec::new(), Compression::new(3));
-        member.write_all(lines)?;
-        self.file.write_all(&member.finish()?)?;
+        let mut member = Vec::new();
+        gzip::append_member(lines, 3, &mut member)?;
+        self.file.write_all(&member)?;
         Ok(lines.len())
     }
 
