@@ -166,7 +166,7 @@ dist: c-toolchain ## pack a static binary and its licences into target/dist; nee
 	CHAOS_DEFAULT_WORKER_IMAGE='$(WORKER_IMAGE)' scripts/dist $(TARGET)
 
 .PHONY: bench
-bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka and franz-go; rewrites results/bench (over an hour)
+bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka and franz-go; rewrites results/bench (50 minutes)
 	scripts/setup examples
 	examples/build franz-go-bench
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
