@@ -132,6 +132,16 @@ fn rejected_sends_are_an_outage_only_where_no_partition_stalled() {
 }
 
 #[test]
+fn a_later_stall_of_a_partition_does_not_hide_rejected_sends() {
+    // Sends time out without metadata from 3 s on. Only the last one, due at 19 s, gets a partition.
+    let stream = || cluster().expect("outage.max", "<", 5_000.0).step(1, "kill", "2", 2_900).gap(STEADY, 19_000, Some(20_000));
+    let rejected = || stream().gap(Pair("steady", 0, -1), 3_000, Some(20_000));
+    assert_eq!(incidents(rejected()).iter().map(|incident| incident.longest_outage_ms).max(), Some(17_000));
+    let fails = |stream| analysis(stream).diagnosis().reason_codes.iter().any(|code| code.name == "expectation_not_met");
+    assert_eq!([fails(rejected()), fails(stream())], [true, false]);
+}
+
+#[test]
 fn the_plan_sets_the_outage_threshold() {
     let stalled = |threshold: &str| planned(cluster().gap(STEADY, 5_000, Some(5_300)), &format!("outage-threshold = '{threshold}'{PLAN}"));
     assert_eq!((outline(stalled("299ms")).len(), outline(stalled("300ms")).len()), (1, 0));

@@ -149,7 +149,7 @@ impl OutageIntervals {
         }
     }
 
-    /// The indices of the intervals that are outages, ordered by start. Sends that are rejected while one of the producer's partitions is
+    /// The indices of the intervals that are outages, ordered by start. Rejections that begin while one of the producer's partitions is
     /// stalled are a consequence of that outage, not another one.
     pub(crate) fn outages(&self, basis: &[GroupBasis], end_us: i64) -> Vec<usize> {
         let during = |at: usize| self.intervals[at].first_due_us..self.intervals[at].first_ok_us.unwrap_or(end_us);
@@ -161,8 +161,7 @@ impl OutageIntervals {
             let later = outages[outages.partition_point(|at| pair(*at) < pair(*own))..].iter();
             let mut of_topic = later.take_while(|at| Pair { partition: pair(*own).partition, ..pair(**at) } == pair(*own));
             let is_open = |at: usize| self.intervals[at].first_ok_us.is_none();
-            !of_topic
-                .any(|at| during(*at).start < during(*own).end && during(*own).start < during(*at).end && is_open(*at) >= is_open(*own))
+            !of_topic.any(|at| during(*at).contains(&during(*own).start) && is_open(*at) >= is_open(*own))
         });
         outages.extend(rejected);
         outages.order_by_key(|at| during(*at).start);
