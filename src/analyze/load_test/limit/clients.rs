@@ -71,10 +71,12 @@ impl Evidence<'_> {
         let users =
             [("the brokers", observed.brokers.values().copied().collect()), ("chaos", observed.generators.values().copied().collect())];
         let share = |(name, times): (&str, Vec<CpuTime>)| {
-            Some(format!("; {name} used {:.2}", times.into_iter().filter_map(CpuTime::cores).reduce(|sum, cores| sum + cores)?))
+            Some(format!("; {name} used {:.2} cores", times.into_iter().filter_map(CpuTime::cores).reduce(|sum, cores| sum + cores)?))
         };
         let shares = String::from_iter(users.into_iter().filter_map(share));
-        let evidence = format!("its cores were {} busy{shares}", percent(used));
+        let seconds = format!("{exhausted} of {}", counted(observed.machine.len(), "second"));
+        let evidence =
+            format!("its cores were at least {} busy in {seconds}, and {} on average{shares}", percent(EXHAUSTED), percent(used));
         Some(Limit { advice: self.larger_batches(), ..Limit::of(LimitKind::MachineCpu, evidence).probable() })
     }
 

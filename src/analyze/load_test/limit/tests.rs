@@ -20,7 +20,8 @@ struct Seconds {
     generator_cores: f64,
     own_cpus: Option<f64>,
     busy_us: u64,
-    machine_percent: u64,
+    /// In even and odd seconds.
+    machine_percent: [u64; 2],
     read: u64,
     acks: i8,
     /// For each broker, in small and large requests.
@@ -41,7 +42,7 @@ const WAITING: Seconds = Seconds {
     generator_cores: 0.1,
     own_cpus: None,
     busy_us: 50_000,
-    machine_percent: 20,
+    machine_percent: [20; 2],
     read: 3_000,
     acks: -1,
     link_kb: [FAST; 3],
@@ -74,7 +75,7 @@ fn limit(seconds: Seconds) -> Limit {
         let mut events = vec![
             LoadEvent::Produce { group: "g".to_owned(), second, throttle_ms: seconds.throttle_ms[0], requests },
             LoadEvent::Fetch { consumer: "c".to_owned(), second, throttle_ms: seconds.throttle_ms[1], last_arrival_us: None },
-            LoadEvent::Machine { second, busy_ticks: seconds.machine_percent, all_ticks: 100 },
+            LoadEvent::Machine { second, busy_ticks: seconds.machine_percent[usize::from(second % 2 == 1)], all_ticks: 100 },
             LoadEvent::Followers { second, behind: seconds.behind.iter().copied().map(BrokerId).collect() },
         ];
         for (at, node) in (1..=3).map(BrokerId).enumerate() {
@@ -133,7 +134,7 @@ fn each_limit_is_named_only_with_its_own_evidence() {
         ("busy producers", Seconds { generator_cores: 1.0, busy_us: 950_000, ..WAITING }, (Generator, true, None)),
         ("a cgroup", Seconds { own_cpus: Some(0.1), ..WAITING }, (Generator, true, None)),
         ("a wide cgroup", Seconds { own_cpus: Some(1.0), ..WAITING }, some_broker),
-        ("a busy machine", Seconds { machine_percent: 99, ..busy_generator }, (MachineCpu, false, None)),
+        ("a busy machine", Seconds { machine_percent: [99; 2], ..busy_generator }, (MachineCpu, false, None)),
         ("gzip", Seconds { property: ("compression.type", "gzip"), ..WAITING }, (Recompression, false, None)),
         ("the same codec", Seconds { property: ("compression.type", "uncompressed"), ..WAITING }, some_broker),
         ("flushes", Seconds { property: ("flush.messages", "1"), ..WAITING }, (Flush, false, None)),
@@ -148,6 +149,12 @@ fn each_limit_is_named_only_with_its_own_evidence() {
         assert_eq!((limit.kind, limit.is_confirmed, limit.broker.map(|broker| broker.0)), expected, "{name}: {}", limit.sentence());
         assert!(!format!("{:?}", limit.advice).contains("acks"), "{name}");
     }
+}
+
+#[test]
+fn a_machine_that_is_busy_at_times_is_reported_with_those_seconds() {
+    let sentence = limit(Seconds { machine_percent: [100, 20], ..WAITING }).sentence();
+    assert!(sentence.contains("at least 85 % busy in 5 of 10 seconds, and 60 % on average"), "{sentence}");
 }
 
 #[test]
