@@ -10,6 +10,9 @@ use serde::Deserialize;
 use crate::rows::{Metric, MetricRow, MetricValue, RunKey, RunRow, Values};
 use crate::variant::{Variant, VariantGroup};
 
+/// A slow baseline raises a group's outage threshold. Above this, the clients' outages are not comparable.
+const OUTAGE_THRESHOLD_MAX_MS: u64 = 1_000;
+
 /// The parts of `run.json` that are used.
 #[derive(Debug, Deserialize)]
 pub(crate) struct RunFile {
@@ -27,6 +30,7 @@ pub(crate) struct RunFile {
 struct Group {
     name: String,
     totals: Totals,
+    outage_threshold_ms: u64,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -160,6 +164,8 @@ fn unreliable_reasons(run: &RunFile, variant: &Variant) -> Vec<String> {
         reasons.push("the load generator's lateness is unknown".to_owned());
     }
     reasons.extend(run.groups.iter().filter(|group| group.totals.sent == 0).map(|group| format!("`{}` never sent", group.name)));
+    let threshold_ms = run.groups.iter().map(|group| group.outage_threshold_ms).max().filter(|ms| *ms > OUTAGE_THRESHOLD_MAX_MS);
+    reasons.extend(threshold_ms.map(|ms| format!("stalls of up to {ms} ms were below the outage threshold")));
     reasons
 }
 

@@ -8,6 +8,7 @@ use anyhow::{Context as _, bail};
 use kafka_chaos::plan;
 use kafka_chaos::plan::model::{Action, Load, Plan, ProducerGroup};
 use kafka_chaos::plan::timeline::Timeline;
+use kafka_chaos::plan::units::{self, Rate};
 use toml::{Table, Value};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,6 +32,9 @@ pub(crate) const CLIENTS: [Client; 4] = [
     Client { name: REFERENCE, engine: "java" },
     Client { name: CONTROL, engine: "java" },
 ];
+
+/// Records per second and producer. The brokers log every request, which overloads two cores at the rates of the shipped plans.
+const RATE_MAX: f64 = 5.0;
 
 /// Metrics that only the native producer reports. Expecting them of other clients would make every verdict UNKNOWN.
 const NATIVE_ONLY: [&str; 3] = ["metadata-requests.by-age.per-producer", "partitions.cached.min", "partitions.cached.max"];
@@ -137,6 +141,10 @@ fn clone_of(original: &Table, client: Client, of: &str, count: usize) -> anyhow:
     clone.insert("name".to_owned(), group_name(client, of).into());
     clone.insert("engine".to_owned(), client.engine.into());
     clone.insert("count".to_owned(), i64::try_from(count)?.into());
+    let rate = original.get("rate").and_then(Value::as_str).map(units::rate);
+    if matches!(rate, Some(Ok(Rate::PerSecond(rate))) if rate > RATE_MAX) {
+        clone.insert("rate".to_owned(), format!("{RATE_MAX}/s").into());
+    }
     Ok(clone)
 }
 
@@ -205,10 +213,11 @@ mod tests {
             for (clone, described) in derived.producers.iter().zip(&variant.groups) {
                 let source = original.producers.iter().find(|group| group.name == described.of).unwrap();
                 assert_eq!(clone.name, format!("{}-{}", described.client, described.of));
-                assert_eq!(
-                    (clone.load, clone.record, clone.active, &clone.config),
-                    (source.load, source.record, source.active, &source.config)
-                );
+                let load = match source.load {
+                    Load::Open { rate_per_second, arrivals } => Load::Open { rate_per_second: rate_per_second.min(5.0), arrivals },
+                    other => other,
+                };
+                assert_eq!((clone.load, clone.record, clone.active, &clone.config), (load, source.record, source.active, &source.config));
                 assert_eq!(clone.count as usize, described.count);
             }
             let producers = |plan: &Plan| plan.producers.iter().map(|group| group.count).sum::<u32>();

@@ -4,7 +4,7 @@ use super::*;
 
 const RUN: &str = r#"{"verdict": "FAIL", "reasons": ["one", "two"], "started_at": "2026-11-30T01:00:00Z", "facts_lost": 0,
 "versions": {"kafka": "4.3.0", "kernel": "6.1", "docker": "20", "librdkafka": "2.10"}, "machine": {"cores": "2", "cpu": "EPYC"},
-"groups": [{"name": "native-g", "totals": {"due": 9, "sent": 9, "ok": 9, "failed": 0, "indeterminate": 0}}],
+"groups": [{"name": "native-g", "outage_threshold_ms": 530, "totals": {"due": 9, "sent": 9, "ok": 9, "failed": 0, "indeterminate": 0}}],
 "generator": {"baseline_lateness": {"count": 9, "p50_us": 1, "p99_us": 900, "max_us": 1000}}}"#;
 
 const STEPS: &str = "\
@@ -141,6 +141,7 @@ fn a_failed_expectation_is_a_finding_but_lateness_makes_a_run_unusable() {
         (RUN.replace("\"facts_lost\": 0", "\"facts_lost\": 3"), "3 events were dropped"),
         (RUN.replace(r#"{"count": 9, "p50_us": 1, "p99_us": 900, "max_us": 1000}"#, "null"), "the load generator's lateness is unknown"),
         (RUN.replace("\"sent\": 9", "\"sent\": 0"), "`native-g` never sent"),
+        (RUN.replace("530", "8700"), "stalls of up to 8700 ms were below the outage threshold"),
     ];
     let closed = Variant { has_due_times: false, ..variant() };
     let without: RunFile = serde_json::from_str(&rows[2].0).unwrap();
