@@ -157,7 +157,7 @@ impl Search {
         if failed_controls > 0 {
             reasons.push(format!("the application failed in {failed_controls} of {} runs without a fault", self.controls.len()));
         }
-        if reasons.is_empty() && faults_tried == 0 {
+        if reasons.is_empty() && faults_tried == 0 && !is_interrupted {
             reasons.push("no fault was tried; allow more time with --for".to_owned());
         }
         let verdict = match &findings[..] {

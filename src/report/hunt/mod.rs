@@ -40,6 +40,9 @@ fn headline(summary: &Summary) -> String {
 }
 
 fn coverage(summary: &Summary) -> String {
+    if summary.coverage.is_empty() {
+        return "0 faults tried".to_owned();
+    }
     let never_fired = summary.coverage.iter().filter(|fault| fault.result == FaultResult::NeverFired).count();
     let explained = summary.faults_not_tried - summary.faults_left - never_fired;
     let others = [(explained, "explained by a finding or a note"), (never_fired, "never fired")];
@@ -77,4 +80,18 @@ pub(crate) fn text(summary: &Summary, folder: &Path, colour: bool) -> String {
     lines.extend(summary.remarks.iter().map(|remark| format!("Note: it {remark}")));
     lines.extend(summary.not_judged.iter().map(|what| format!("Not judged: {what}")));
     lines.join("\n") + "\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::hunt::{Search, Settings};
+
+    #[test]
+    fn a_hunt_that_ends_before_its_first_trial_reports_only_what_it_knows() {
+        let [timed_out, interrupted] = [false, true].map(|is_interrupted| Search::new(Settings::default()).summary(is_interrupted));
+        assert_eq!(timed_out.reasons, ["no fault was tried; allow more time with --for"]);
+        assert!(interrupted.reasons.is_empty(), "{:?}", interrupted.reasons);
+        assert_eq!(coverage(&interrupted), "0 faults tried");
+    }
 }
