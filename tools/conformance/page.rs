@@ -140,7 +140,7 @@ impl Report<'_> {
             _ => "no runs".to_owned(),
         };
         format!(
-            "* {} runs, {span}; Kafka {}; runs are used if the generator's baseline p99 lateness is at most {} ms\n* {}\n* chaos \
+            "* {} runs, {span}; Kafka {}; runs are excluded if the generator's baseline p99 lateness exceeds {} ms\n* {}\n* chaos \
              {}, commits {}; {}\n",
             newest().count(),
             all(|run| &run.kafka),
