@@ -71,12 +71,16 @@ impl Evidence<'_> {
         let users =
             [("the brokers", observed.brokers.values().copied().collect()), ("chaos", observed.generators.values().copied().collect())];
         let share = |(name, times): (&str, Vec<CpuTime>)| {
-            Some(format!("; {name} used {:.2} cores", times.into_iter().filter_map(CpuTime::cores).reduce(|sum, cores| sum + cores)?))
+            Some(format!("; {name} used {:.2}", times.into_iter().filter_map(CpuTime::cores).reduce(|sum, cores| sum + cores)?))
         };
         let shares = String::from_iter(users.into_iter().filter_map(share));
-        let seconds = format!("{exhausted} of {}", counted(observed.machine.len(), "second"));
-        let evidence =
-            format!("its cores were at least {} busy in {seconds}, and {} on average{shares}", percent(EXHAUSTED), percent(used));
+        // A lower average does not show why the CPU is named.
+        let peaks = if (100.0 * used).round() < (100.0 * EXHAUSTED).round() {
+            format!(", but at least {} in {exhausted} of {}", percent(EXHAUSTED), counted(observed.machine.len(), "second"))
+        } else {
+            String::new()
+        };
+        let evidence = format!("its cores were {} busy{peaks}{shares}", percent(used));
         Some(Limit { advice: self.larger_batches(), ..Limit::of(LimitKind::MachineCpu, evidence).probable() })
     }
 

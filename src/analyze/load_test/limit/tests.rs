@@ -154,7 +154,7 @@ fn each_limit_is_named_only_with_its_own_evidence() {
 #[test]
 fn a_machine_that_is_busy_at_times_is_reported_with_those_seconds() {
     let sentence = limit(Seconds { machine_percent: [100, 20], ..WAITING }).sentence();
-    assert!(sentence.contains("at least 85 % busy in 5 of 10 seconds, and 60 % on average"), "{sentence}");
+    assert!(sentence.contains("60 % busy, but at least 85 % in 5 of 10 seconds"), "{sentence}");
 }
 
 #[test]
