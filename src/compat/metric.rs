@@ -129,7 +129,7 @@ impl Metric {
     pub fn all() -> &'static [MetricInfo] {
         static ALL: LazyLock<Vec<MetricInfo>> = LazyLock::new(|| {
             let info = |row: &model::MetricRow| {
-                let model::MetricRow { metric, name, unit, windows, window, groups, about } = row.clone();
+                let model::MetricRow { metric, name, unit, windows, window, groups, about, .. } = row.clone();
                 MetricInfo { metric: released(metric), name, unit, windows, window, groups, about }
             };
             MetricId::all().iter().map(info).collect()

@@ -235,12 +235,32 @@ pub enum Groups {
     None,
 }
 
+/// Which values of a metric are better.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Direction {
+    Lower,
+    Higher,
+    /// An amount that the plan decides. Less is a regression, but a variant that has more is not better.
+    AsPlanned,
+}
+
+impl Direction {
+    /// How much worse a change makes the results of the same plan. Negative for an improvement.
+    pub(crate) fn worse_by(self, change: f64) -> f64 {
+        match self {
+            Self::Lower => change,
+            Self::Higher | Self::AsPlanned => -change,
+        }
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct MetricRow {
     pub(crate) metric: MetricId,
     /// Its name in plans and files.
     pub(crate) name: &'static str,
     pub(crate) unit: Unit,
+    pub(crate) direction: Direction,
     pub(crate) windows: Windows,
     pub(crate) window: Window,
     pub(crate) groups: Groups,

@@ -52,7 +52,7 @@ pub(crate) use input_condition::InputCondition;
 pub use link::{ClientFault, LinkAct, LinkNeeds, Pace};
 pub(crate) use load_profile::{LoadProfile, RatePeriod, seconds_at_full_rate};
 pub use metric::{Audited, Fate, Groups, Point, Quantile, RequestMeasure, RequestSource, Since, Stage, Unit, Windows};
-pub(crate) use metric::{BacklogMetric, FlowMetric, GroupMetric, MetricId, MetricRow};
+pub(crate) use metric::{BacklogMetric, Direction, FlowMetric, GroupMetric, MetricId, MetricRow};
 pub use requesters::{RequesterGroup, TopicList};
 pub use reserved::RESERVED_PROPERTIES;
 pub(crate) use reserved::is_script_setting;

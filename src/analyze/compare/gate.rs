@@ -13,22 +13,6 @@ use crate::model::{MetricId, Unit, units};
 /// The noise of a metric is estimated from the baseline, which needs this many values of it.
 pub(crate) const BASELINE_RUNS_MIN: usize = 3;
 
-/// The metrics that are worse when they fall.
-const HIGHER_IS_BETTER: [&str; 12] = [
-    "records.due",
-    "records.sent",
-    "records.ok",
-    "records.ok-per-second",
-    "records.found",
-    "consumers.records",
-    "requesters.sent",
-    "requesters.ok",
-    "group.processed",
-    "group.transactions.committed",
-    "transactions.committed",
-    "partitions.cached.min",
-];
-
 /// `--tolerance METRIC=AMOUNT`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Tolerance {
@@ -123,7 +107,7 @@ impl Gate {
             return self.unknown.push(needed);
         };
         let Some(now) = mean(values) else { return self.unknown.push(format!("{name} was not measured")) };
-        let worse_by = if HIGHER_IS_BETTER.contains(&metric.name()) { before.mean - now } else { now - before.mean };
+        let worse_by = metric.info().direction.worse_by(now - before.mean);
         let allowed = tolerances.iter().map(|one| one.allowed(before.mean)).fold(0.0, f64::max);
         // A one-sided t-test. A regression may also add variance, which must not excuse it, so only the baseline's counts.
         let error = (before.variance * (1.0 / before.count + 1.0 / float(values.len()))).sqrt();
@@ -231,9 +215,6 @@ mod tests {
 
     #[test]
     fn a_tolerance_names_a_metric_and_an_amount_in_its_unit() {
-        for name in HIGHER_IS_BETTER {
-            assert!(MetricId::find(name).is_some(), "{name}");
-        }
         for (text, expected) in [
             ("20%", "write METRIC=AMOUNT"),
             ("outage=1s", "`outage` is not a metric"),

@@ -20,6 +20,7 @@
 
 mod autocorrelation;
 mod checks;
+pub(crate) mod direction;
 mod drift;
 mod duplicates;
 pub(crate) mod gate;

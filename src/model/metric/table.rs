@@ -1,12 +1,13 @@
-//! The name, unit, windows and description of each metric.
+//! The name, unit, direction, windows and description of each metric.
 
+use super::Direction::{AsPlanned, Higher, Lower};
 use super::MetricId::*;
 use super::Quantile::{Max, P50, P90, P99, P999, P9999};
 use super::RequestSource::{Producers, Requesters};
 use super::Unit::*;
 use super::{
-    Audited as A, BacklogMetric, Fate, FlowMetric, Groups, MetricId, MetricRow, Point, Quantile, RequestMeasure, RequestSource, Since,
-    Stage, Unit, Windows,
+    Audited as A, BacklogMetric, Direction, Fate, FlowMetric, Groups, MetricId, MetricRow, Point, Quantile, RequestMeasure, RequestSource,
+    Since, Stage, Unit, Windows,
 };
 use crate::model::Window;
 
@@ -34,9 +35,9 @@ const CLUSTER: MetricScope = MetricScope { groups: Groups::None, ..BASELINE };
 const CLUSTER_STEPS: MetricScope = MetricScope { groups: Groups::None, ..STEPS };
 const GENERATOR: MetricScope = MetricScope { windows: Windows::Phases, default_window: &Window::Baseline, groups: Groups::None };
 
-fn row(metric: MetricId, name: &'static str, unit: Unit, scope: MetricScope, about: &'static str) -> MetricRow {
+fn row(metric: MetricId, name: &'static str, unit: Unit, direction: Direction, scope: MetricScope, about: &'static str) -> MetricRow {
     let MetricScope { windows, default_window, groups } = scope;
-    MetricRow { metric, name, unit, windows, window: default_window.clone(), groups, about }
+    MetricRow { metric, name, unit, direction, windows, window: default_window.clone(), groups, about }
 }
 
 /// Statistics of a distribution, each with the suffix of its metric's name.
@@ -53,7 +54,7 @@ fn name(family: &str, member: &str) -> &'static str {
     format!("{family}.{member}").leak()
 }
 
-/// One row for each statistic of a distribution of times.
+/// One row for each statistic of a distribution of times, of which shorter ones are better.
 fn times<P: Copy>(
     metric: impl Fn(P) -> MetricId,
     family: &str,
@@ -61,7 +62,7 @@ fn times<P: Copy>(
     scope: MetricScope,
     about: &'static str,
 ) -> Vec<MetricRow> {
-    points.iter().map(|(point, member)| row(metric(*point), name(family, member), Ms, scope, about)).collect()
+    points.iter().map(|(point, member)| row(metric(*point), name(family, member), Ms, Lower, scope, about)).collect()
 }
 
 /// All metrics, in the order of the documentation.
@@ -70,17 +71,31 @@ pub(super) fn metrics() -> Vec<MetricRow> {
         records(),
         times(|at| Latency(Since::Due, at), "latency", UP_TO_P9999, BASELINE, "time from scheduled send to acknowledgement"),
         times(|at| Latency(Since::Sent, at), "service", UP_TO_P9999, BASELINE, "time from actual send to acknowledgement"),
-        vec![row(Requests(Producers, RequestMeasure::Total), "metadata-requests.total", Count, RUN, "Metadata requests sent by producers")],
-        request_rates(Producers, "metadata-requests", RUN, BASELINE),
+        vec![row(
+            Requests(Producers, RequestMeasure::Total),
+            "metadata-requests.total",
+            Count,
+            Lower,
+            RUN,
+            "Metadata requests sent by producers",
+        )],
+        request_rates(Producers, "metadata-requests", Lower, RUN, BASELINE),
         producer_requests(),
         request_costs(Producers, "metadata-requests", RUN, BASELINE),
-        vec![row(Requests(Requesters, RequestMeasure::Total), "requesters.sent", Count, REQ_RUN, "Metadata requests sent by requesters")],
-        request_rates(Requesters, "requesters", REQ_RUN, REQ_BASELINE),
+        vec![row(
+            Requests(Requesters, RequestMeasure::Total),
+            "requesters.sent",
+            Count,
+            AsPlanned,
+            REQ_RUN,
+            "Metadata requests sent by requesters",
+        )],
+        request_rates(Requesters, "requesters", AsPlanned, REQ_RUN, REQ_BASELINE),
         times(EndToEnd, "end-to-end", UP_TO_P999, CONSUMERS, "time from scheduled send to receipt by a consumer"),
         vec![
-            row(ConsumersRecords, "consumers.records", Count, CONSUMERS_RUN, "records received by consumers"),
-            row(RequestersOk, "requesters.ok", Count, REQ_WHOLE, "Metadata requests that received a response"),
-            row(RequestersFailed, "requesters.failed", Count, REQ_WHOLE, "Metadata requests that received no response"),
+            row(ConsumersRecords, "consumers.records", Count, AsPlanned, CONSUMERS_RUN, "records received by consumers"),
+            row(RequestersOk, "requesters.ok", Count, AsPlanned, REQ_WHOLE, "Metadata requests that received a response"),
+            row(RequestersFailed, "requesters.failed", Count, Lower, REQ_WHOLE, "Metadata requests that received no response"),
         ],
         request_costs(Requesters, "requesters", REQ_RUN, REQ_BASELINE),
         layers(),
@@ -89,9 +104,16 @@ pub(super) fn metrics() -> Vec<MetricRow> {
         resources(),
         times(GeneratorLateness, "generator.lateness", P50_P99_MAX, GENERATOR, "delay of the load generator behind its schedule"),
         vec![
-            row(Flow(FlowMetric::Missing), "flow.missing", Count, WHOLE_RUN, "inputs of flows that had no output"),
-            row(Flow(FlowMetric::Duplicated), "flow.duplicated", Count, WHOLE_RUN, "inputs of flows that had more than one output"),
-            row(Flow(FlowMetric::OutOfOrder), "flow.out-of-order", Count, WHOLE_RUN, "inputs of flows whose output was out of order"),
+            row(Flow(FlowMetric::Missing), "flow.missing", Count, Lower, WHOLE_RUN, "inputs of flows that had no output"),
+            row(Flow(FlowMetric::Duplicated), "flow.duplicated", Count, Lower, WHOLE_RUN, "inputs of flows that had more than one output"),
+            row(
+                Flow(FlowMetric::OutOfOrder),
+                "flow.out-of-order",
+                Count,
+                Lower,
+                WHOLE_RUN,
+                "inputs of flows whose output was out of order",
+            ),
         ],
         consumer_throughput(),
     ]
@@ -99,54 +121,70 @@ pub(super) fn metrics() -> Vec<MetricRow> {
 }
 
 fn consumer_throughput() -> Vec<MetricRow> {
-    let backlog = |metric, name, unit, about| row(Backlog(metric), name, unit, CONSUMERS_WHOLE, about);
+    let backlog = |metric, name, unit, direction, about| row(Backlog(metric), name, unit, direction, CONSUMERS_WHOLE, about);
     vec![
-        row(ConsumersRecordsPerSecond, "consumers.records-per-second", PerSecond, CONSUMERS, "records received by consumers per second"),
-        backlog(BacklogMetric::Drain, "backlog.drain", Ms, "time from the first read of a backlog until the consumer has caught up"),
-        backlog(BacklogMetric::RecordsPerSecond, "backlog.records-per-second", PerSecond, "records read per second in that time"),
-        backlog(BacklogMetric::BytesPerSecond, "backlog.bytes-per-second", BytesPerSecond, "bytes of their values per second"),
+        row(
+            ConsumersRecordsPerSecond,
+            "consumers.records-per-second",
+            PerSecond,
+            Higher,
+            CONSUMERS,
+            "records received by consumers per second",
+        ),
+        backlog(BacklogMetric::Drain, "backlog.drain", Ms, Lower, "time from the first read of a backlog until the consumer has caught up"),
+        backlog(BacklogMetric::RecordsPerSecond, "backlog.records-per-second", PerSecond, Higher, "records read per second in that time"),
+        backlog(BacklogMetric::BytesPerSecond, "backlog.bytes-per-second", BytesPerSecond, Higher, "bytes of their values per second"),
     ]
 }
 
 fn records() -> Vec<MetricRow> {
     vec![
-        row(Records(Fate::Due), "records.due", Count, RUN, "records scheduled for sending"),
-        row(Records(Fate::Sent), "records.sent", Count, RUN, "records passed to the client"),
-        row(Records(Fate::Ok), "records.ok", Count, RUN, "acknowledged records"),
-        row(Records(Fate::Failed), "records.failed", Count, RUN, "failed records that are known not to be in the log"),
-        row(Records(Fate::Indeterminate), "records.indeterminate", Count, RUN, "records with an unknown outcome, which may be in the log"),
-        row(Audited(A::Found), "records.found", Count, WHOLE, "distinct records found by the audit"),
-        row(Audited(A::Lost), "records.lost", Count, WHOLE, "acknowledged records missing from the log"),
-        row(Audited(A::Duplicated), "records.duplicated", Count, WHOLE, "extra copies of records in the log"),
+        row(Records(Fate::Due), "records.due", Count, AsPlanned, RUN, "records scheduled for sending"),
+        row(Records(Fate::Sent), "records.sent", Count, AsPlanned, RUN, "records passed to the client"),
+        row(Records(Fate::Ok), "records.ok", Count, AsPlanned, RUN, "acknowledged records"),
+        row(Records(Fate::Failed), "records.failed", Count, Lower, RUN, "failed records that are known not to be in the log"),
+        row(
+            Records(Fate::Indeterminate),
+            "records.indeterminate",
+            Count,
+            Lower,
+            RUN,
+            "records with an unknown outcome, which may be in the log",
+        ),
+        row(Audited(A::Found), "records.found", Count, AsPlanned, WHOLE, "distinct records found by the audit"),
+        row(Audited(A::Lost), "records.lost", Count, Lower, WHOLE, "acknowledged records missing from the log"),
+        row(Audited(A::Duplicated), "records.duplicated", Count, Lower, WHOLE, "extra copies of records in the log"),
         row(
             Audited(A::OutOfOrder),
             "records.out-of-order",
             Count,
+            Lower,
             WHOLE,
             "records stored after a later record of the same producer and partition",
         ),
-        row(Audited(A::FailedFound), "records.failed-found", Count, WHOLE, "records reported as failed but found in the log"),
-        row(Audited(A::IndeterminateFound), "records.indeterminate-found", Count, WHOLE, "indeterminate records found in the log"),
-        row(Audited(A::Corrupt), "records.corrupt", Count, WHOLE_RUN, "records with an invalid checksum"),
-        row(Audited(A::Foreign), "records.foreign", Count, WHOLE_RUN, "records not produced by this run"),
+        row(Audited(A::FailedFound), "records.failed-found", Count, Lower, WHOLE, "records reported as failed but found in the log"),
+        row(Audited(A::IndeterminateFound), "records.indeterminate-found", Count, Lower, WHOLE, "indeterminate records found in the log"),
+        row(Audited(A::Corrupt), "records.corrupt", Count, Lower, WHOLE_RUN, "records with an invalid checksum"),
+        row(Audited(A::Foreign), "records.foreign", Count, Lower, WHOLE_RUN, "records not produced by this run"),
         row(
             RecordsFailedPercent,
             "records.failed-percent",
             Percent,
+            Lower,
             RUN,
             "failed records as a percentage of acknowledged, failed and indeterminate records",
         ),
-        row(RecordsOkPerSecond, "records.ok-per-second", PerSecond, BASELINE, "acknowledged records per second"),
-        row(Outage(Point::Max), "outage.max", Ms, ANY_STEPS, "longest outage of any producer-partition pair; 0 if none"),
-        row(Outage(Point::P99), "outage.p99", Ms, ANY_STEPS, "99th percentile of outage duration; 0 if none"),
-        row(Outage(Point::Median), "outage.median", Ms, ANY_STEPS, "median outage duration; 0 if none"),
-        row(OutageStalled, "outage.stalled", Count, ANY_STEPS, "producer-partition pairs that had an outage"),
-        row(OutageHang, "outage.hang", Count, RUN, "producer-partition pairs that never recovered"),
+        row(RecordsOkPerSecond, "records.ok-per-second", PerSecond, Higher, BASELINE, "acknowledged records per second"),
+        row(Outage(Point::Max), "outage.max", Ms, Lower, ANY_STEPS, "longest outage of any producer-partition pair; 0 if none"),
+        row(Outage(Point::P99), "outage.p99", Ms, Lower, ANY_STEPS, "99th percentile of outage duration; 0 if none"),
+        row(Outage(Point::Median), "outage.median", Ms, Lower, ANY_STEPS, "median outage duration; 0 if none"),
+        row(OutageStalled, "outage.stalled", Count, Lower, ANY_STEPS, "producer-partition pairs that had an outage"),
+        row(OutageHang, "outage.hang", Count, Lower, RUN, "producer-partition pairs that never recovered"),
     ]
 }
 
 fn producer_requests() -> Vec<MetricRow> {
-    let of = |metric, member: &str, about| row(metric, name("metadata-requests", member), Count, RUN, about);
+    let of = |metric, member: &str, about| row(metric, name("metadata-requests", member), Count, Lower, RUN, about);
     let by = |reason: &'static str, about| of(RequestsByReason(reason), &format!("by-{}", reason.replace('_', "-")), about);
     vec![
         of(RequestsPerProducerMax, "per-producer", "maximum Metadata requests per producer"),
@@ -165,8 +203,14 @@ fn producer_requests() -> Vec<MetricRow> {
     ]
 }
 
-fn request_rates(client_kind: RequestSource, family: &str, run: MetricScope, baseline: MetricScope) -> Vec<MetricRow> {
-    let of = |measure, member, unit, scope, about| row(Requests(client_kind, measure), name(family, member), unit, scope, about);
+fn request_rates(
+    client_kind: RequestSource,
+    family: &str,
+    direction: Direction,
+    run: MetricScope,
+    baseline: MetricScope,
+) -> Vec<MetricRow> {
+    let of = |measure, member, unit, scope, about| row(Requests(client_kind, measure), name(family, member), unit, direction, scope, about);
     vec![
         of(RequestMeasure::PerSecond, "per-second", PerSecond, baseline, "Metadata request rate"),
         of(RequestMeasure::PerSecondMax, "per-second.max", Count, run, "peak Metadata requests of any group in one second"),
@@ -181,11 +225,20 @@ fn request_rates(client_kind: RequestSource, family: &str, run: MetricScope, bas
 }
 
 fn request_costs(client_kind: RequestSource, family: &str, run: MetricScope, baseline: MetricScope) -> Vec<MetricRow> {
-    let of = |measure, member, unit, scope, about| row(Requests(client_kind, measure), name(family, member), unit, scope, about);
+    let of = |measure, member, unit, direction, scope, about| {
+        row(Requests(client_kind, measure), name(family, member), unit, direction, scope, about)
+    };
     let mut rows = vec![
-        of(RequestMeasure::RequestBytes, "request-bytes", Bytes, run, "total size of Metadata requests"),
-        of(RequestMeasure::ResponseBytes, "response-bytes", Bytes, run, "total size of Metadata responses"),
-        of(RequestMeasure::ResponseBytesPerSecond, "response-bytes-per-second", BytesPerSecond, baseline, "Metadata response throughput"),
+        of(RequestMeasure::RequestBytes, "request-bytes", Bytes, Lower, run, "total size of Metadata requests"),
+        of(RequestMeasure::ResponseBytes, "response-bytes", Bytes, Lower, run, "total size of Metadata responses"),
+        of(
+            RequestMeasure::ResponseBytesPerSecond,
+            "response-bytes-per-second",
+            BytesPerSecond,
+            Lower,
+            baseline,
+            "Metadata response throughput",
+        ),
     ];
     let round_trip = |at| Requests(client_kind, RequestMeasure::RoundTrip(at));
     rows.extend(times(round_trip, &format!("{family}.round-trip"), P50_P99_MAX, baseline, "Metadata request round-trip time"));
@@ -214,7 +267,7 @@ fn growth() -> Vec<MetricRow> {
     [
         of(GrowthCached, "growth.cached", "time from adding partitions until a producer's metadata cache shows them"),
         of(GrowthFirstUse, "growth.first-use", "time from that cache update to the producer's first acknowledgement on a new partition"),
-        vec![row(GrowthNever, "growth.never", Count, STEPS, "producers that never discovered the new partitions")],
+        vec![row(GrowthNever, "growth.never", Count, Lower, STEPS, "producers that never discovered the new partitions")],
     ]
     .concat()
 }
@@ -233,12 +286,26 @@ fn first_acks() -> Vec<MetricRow> {
 
 fn resources() -> Vec<MetricRow> {
     vec![
-        row(PartitionsCachedMin, "partitions.cached.min", Count, WHOLE, "lowest cached partition count of a topic at the end of the run"),
-        row(PartitionsCachedMax, "partitions.cached.max", Count, WHOLE, "highest cached partition count of a topic at the end of the run"),
-        row(BlockedMetadata, "blocked.metadata", Ms, WHOLE, "time blocked waiting for metadata, over all producers"),
-        row(BlockedMemory, "blocked.memory", Ms, WHOLE, "time blocked waiting for buffer memory, over all producers"),
-        row(BrokerCpuPercent, "broker.cpu-percent", Percent, CLUSTER, "mean CPU usage per node, as a percentage of one core"),
-        row(BrokerCpuPercentMax, "broker.cpu-percent.max", Percent, CLUSTER, "peak CPU usage of any node in one second"),
+        row(
+            PartitionsCachedMin,
+            "partitions.cached.min",
+            Count,
+            AsPlanned,
+            WHOLE,
+            "lowest cached partition count of a topic at the end of the run",
+        ),
+        row(
+            PartitionsCachedMax,
+            "partitions.cached.max",
+            Count,
+            AsPlanned,
+            WHOLE,
+            "highest cached partition count of a topic at the end of the run",
+        ),
+        row(BlockedMetadata, "blocked.metadata", Ms, Lower, WHOLE, "time blocked waiting for metadata, over all producers"),
+        row(BlockedMemory, "blocked.memory", Ms, Lower, WHOLE, "time blocked waiting for buffer memory, over all producers"),
+        row(BrokerCpuPercent, "broker.cpu-percent", Percent, Lower, CLUSTER, "mean CPU usage per node, as a percentage of one core"),
+        row(BrokerCpuPercentMax, "broker.cpu-percent.max", Percent, Lower, CLUSTER, "peak CPU usage of any node in one second"),
     ]
 }
 

@@ -2,7 +2,6 @@
 
 use crate::analyze::compare::refresh::{LONG_RUN_RATE, is_superseded};
 use crate::analyze::compare::results::{Basis, ComparisonFindings, Judgement, MetricFinding};
-use crate::analyze::compare::runs::Unit;
 use crate::analyze::compare::values::value;
 
 const ROWS_MAX: usize = 8;
@@ -86,16 +85,6 @@ impl OverviewRow<'_> {
         let difference = self.finding.differences.get(variant.checked_sub(1)?)?;
         let is_significant = difference.judgement == Judgement::Difference && difference.basis == Basis::Runs;
         difference.difference.filter(|delta| is_significant || self.is_calculated() && delta.abs() > 1e-9)
-    }
-
-    /// Whether a change is for the worse; `None` if neither direction is better.
-    pub(super) fn is_cost(&self, change: f64) -> Option<bool> {
-        match self.family() {
-            THROUGHPUT => (self.metric == THROUGHPUT).then_some(change < 0.0),
-            _ if self.metric == READ_THROUGHPUT || self.family() == "backlog" && self.finding.unit != Unit::Ms => Some(change < 0.0),
-            "consumers" | "partitions" | "requesters" if self.finding.unit != Unit::Ms => None,
-            _ => Some(change > 0.0),
-        }
     }
 
     /// The median, with the number of runs if some runs lack the metric.

@@ -1,6 +1,7 @@
 //! The overview's summary sentence: a variant's gains and costs, or why the runs are inconclusive.
 
 use super::rows::{OverviewRow, REQUESTS};
+use crate::analyze::compare::direction::is_cost;
 use crate::analyze::compare::results::ComparisonFindings;
 use crate::analyze::compare::values::value;
 use crate::analyze::compare::{is_testable, runs_min};
@@ -35,7 +36,7 @@ pub(super) fn trade_off(findings: &ComparisonFindings, rows: &[OverviewRow<'_>],
         }
     }
     let [gains, costs, neutral] = [Some(false), Some(true), None].map(|kind| {
-        let of_kind = named.iter().filter(|(row, delta)| row.is_cost(*delta) == kind).take(CLAUSES_MAX);
+        let of_kind = named.iter().filter(|(row, delta)| is_cost(row.metric, *delta) == kind).take(CLAUSES_MAX);
         let clauses: Vec<String> = of_kind.map(|(row, delta)| clause(row, variant, *delta)).collect();
         (!clauses.is_empty()).then(|| listed(&clauses.iter().map(String::as_str).collect::<Vec<_>>()))
     });
