@@ -1,5 +1,8 @@
-//! `chaos clean`: removes the clusters of killed runs, or restores an existing cluster. It touches only what a run has created.
+//! `chaos clean`: removes the clusters and temporary files of killed runs, or restores an existing cluster.
+//!
+//! It touches only what a run has created.
 
+use std::collections::BTreeMap;
 use std::io::Write;
 
 use clap::Args;
@@ -8,7 +11,10 @@ use super::Exit;
 use super::existing::BootstrapArgs;
 use crate::cluster::daemon::Daemon;
 use crate::cluster::existing::{self, CleanScope};
-use crate::cluster::{RunId, inventory, janitor, remove};
+use crate::cluster::inventory::{self, RunObjects};
+use crate::cluster::owner::Owner;
+use crate::cluster::temporary::Leftover;
+use crate::cluster::{ClusterError, RunId, janitor, remove};
 
 #[derive(Args, Debug)]
 #[command(after_help = "\
@@ -20,7 +26,8 @@ Examples:
 
 By default, removes clusters whose `chaos` process has exited. --all also removes clusters kept by `--keep` or
 `chaos cluster up`, even if a run is using one with --reuse. Any other cluster of a running `chaos` is never removed.
-With --bootstrap, undoes the faults of killed runs on an existing cluster, and deletes their topics and groups.")]
+With --bootstrap, undoes the faults of killed runs on an existing cluster, and deletes their topics and groups.
+In either case, removes the temporary files of killed runs.")]
 pub(super) struct CleanArgs {
     /// Also remove kept clusters and whatever belongs to a process that cannot be checked
     #[arg(long)]
@@ -38,6 +45,7 @@ pub(super) struct CleanArgs {
 pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result<Exit> {
     let selected = args.run.as_ref().map(RunId::as_str);
     if let Some(endpoint) = args.cluster.endpoint()? {
+        let files = remove_files(args, None, out);
         // Ignore write errors: the cluster must be restored even if the output is closed.
         let mut report = |line| _ = writeln!(out, "{line}");
         existing::clean(
@@ -47,17 +55,18 @@ pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result
             &mut report,
         )
         .await?;
-        return Ok(Exit::Success);
+        return files.map(|_| Exit::Success);
     }
     // Without a home directory, no run can have written a journal.
     if let Ok(journals) = existing::journal_directory() {
         existing::unfinished(&journals, None)?.iter().try_for_each(|line| writeln!(out, "{line}"))?;
     }
-    let daemon = Daemon::connect().await?;
-    let mut runs = inventory::all(&daemon).await?;
-    // The Compose projects of a run's applications have labels of their own.
-    runs.retain(|run, _| selected.is_none_or(|selected| run == selected || run.starts_with(&format!("{selected}-app"))));
-    if runs.is_empty() {
+    let found = containers(selected).await;
+    // The files can hold passwords, so they are removed even without a container engine.
+    let owner = found.as_ref().ok().and_then(|(_, runs)| runs.values().find_map(RunObjects::owner));
+    let files = remove_files(args, owner.as_ref(), out);
+    let (daemon, runs) = found?;
+    if runs.is_empty() && matches!(files, Ok(0)) {
         writeln!(out, "nothing to clean")?;
     }
     let mut failed = Vec::new();
@@ -80,5 +89,29 @@ pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result
         }
     }
     // All removals were attempted. Report the first error.
-    failed.into_iter().next().map_or(Ok(Exit::Success), |error| Err(error.into()))
+    failed.into_iter().next().map_or(files.map(|_| Exit::Success), |error| Err(error.into()))
+}
+
+async fn containers(selected: Option<&str>) -> Result<(Daemon, BTreeMap<String, RunObjects>), ClusterError> {
+    let daemon = Daemon::connect().await?;
+    let mut runs = inventory::all(&daemon).await?;
+    // The Compose projects of a run's applications have labels of their own.
+    runs.retain(|run, _| selected.is_none_or(|selected| run == selected || run.starts_with(&format!("{selected}-app"))));
+    Ok((daemon, runs))
+}
+
+/// Returns the number of directories, or the first error once all removals were attempted. `owner` has created the containers of `--run`.
+fn remove_files(args: &CleanArgs, owner: Option<&Owner>, out: &mut dyn Write) -> anyhow::Result<usize> {
+    let mut leftovers = Leftover::all();
+    if let Some(run) = &args.run {
+        Leftover::retain_of_run(&mut leftovers, run.as_str(), owner);
+    }
+    let mut outcome = Ok(leftovers.len());
+    for leftover in leftovers {
+        let of_run = if leftover.run.is_empty() { String::new() } else { format!("{}: ", leftover.run) };
+        let done = if args.dry_run { Ok("would remove") } else { leftover.remove().map(|()| "removed") };
+        let reported = done.and_then(|done| writeln!(out, "{of_run}{done} the temporary files in {}", leftover.path.display()));
+        outcome = outcome.and_then(|count| reported.map(|()| count));
+    }
+    Ok(outcome?)
 }

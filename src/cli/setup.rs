@@ -11,6 +11,7 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use super::Exit;
 use super::cluster::KAFKA_DEFAULT;
 use crate::cluster::daemon::Daemon;
+use crate::cluster::temporary::{Readers, TemporaryDirectory};
 use crate::cluster::{ClusterError, image, sources};
 use crate::run::Stop;
 
@@ -34,7 +35,7 @@ pub(super) struct SetupArgs {
 pub(super) async fn run(args: &SetupArgs, out: &mut dyn Write) -> anyhow::Result<Exit> {
     let stop = Stop::default();
     stop.listen_to_signals()?;
-    let folder = tempfile::Builder::new().prefix("chaos-setup.").tempdir().context("cannot create a temporary directory; check TMPDIR")?;
+    let folder = TemporaryDirectory::create(None, Readers::User)?;
     sources::extract(folder.path()).with_context(|| format!("cannot write to {}; check TMPDIR", folder.path().display()))?;
     tokio::select! {
         prepared = prepare(args, folder.path(), out) => prepared.map(|()| Exit::Success),

@@ -45,6 +45,7 @@ pub(crate) mod runtime;
 mod security;
 pub(crate) mod sources;
 mod subnet;
+pub(crate) mod temporary;
 mod zookeeper;
 
 pub use crate::compat::paths::relay;

@@ -7,6 +7,7 @@
 
 mod apps;
 mod blind;
+mod clean;
 mod command_line;
 mod compare;
 mod damage;

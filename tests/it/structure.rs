@@ -284,6 +284,23 @@ fn only_the_clock_reads_time() {
     assert!(readers.is_empty(), "only clock.rs may read time, not {readers:?}");
 }
 
+/// `chaos clean` finds only those of that module. A file without a name ends with its process.
+#[test]
+fn only_one_module_creates_temporary_files_with_a_name() {
+    let exempt = ["cluster/temporary.rs", "cluster/fake.rs"].map(Path::new);
+    let creators: Vec<_> = sources()
+        .into_iter()
+        .filter(|(file, _)| !is_test(file) && !file.to_string_lossy().ends_with("_tests.rs") && !exempt.contains(&file.as_path()))
+        .filter(|(_, text)| {
+            let product = text.split_once("\nmod tests {").map_or(text.as_str(), |(product, _)| product);
+            let code = code_of(product).replace("tempfile::tempfile()", "");
+            code.contains("tempfile::") || code.contains("temp_dir")
+        })
+        .map(|(file, _)| file.display().to_string())
+        .collect();
+    assert!(creators.is_empty(), "use cluster::temporary in {creators:?}");
+}
+
 #[test]
 fn every_cause_has_its_own_colour() {
     let (_, variants) = include_str!("../../src/judge/cause.rs").split_once("enum Cause {").unwrap();

@@ -21,6 +21,7 @@ use crate::cluster::properties::{self, CONFIG_DIR, Wiring};
 use crate::cluster::remove::{self, CleanupGuard, LastResort};
 use crate::cluster::security::{Secrets, tarball};
 use crate::cluster::subnet::Subnet;
+use crate::cluster::temporary::Leftover;
 use crate::cluster::{ClusterError, LinkProxy, Progress, ProgressFn, RunId, image, inventory, janitor, labels, ports, ready, zookeeper};
 use crate::model::{ClusterConfig, NODES_MAX, NetworkMode, supports_zookeeper};
 use crate::ordering::CollectTree;
@@ -90,6 +91,11 @@ impl DockerCluster {
         }
         for (run, error) in swept.left {
             (options.progress)(Progress::NotSwept { run, message: error.to_string() });
+        }
+        for leftover in Leftover::all() {
+            if let Err(error) = leftover.remove() {
+                (options.progress)(Progress::NotSwept { run: leftover.run, message: error.to_string() });
+            }
         }
         if inventory::of_run(&daemon, run.as_str()).await? != RunObjects::default() {
             return Err(ClusterError::RunExists(run.to_string()));

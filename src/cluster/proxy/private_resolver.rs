@@ -8,11 +8,12 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Stdio;
 
-use tempfile::TempDir;
 use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};
 
 use super::name_server::{DNS_PORT, NameServer, RESOLV_CONF};
+use crate::cluster::RunId;
+use crate::cluster::temporary::{Readers, TemporaryDirectory};
 
 /// systemd-resolved and nscd would answer from outside the namespace, so it bypasses them.
 const HOLDER: &str = r#"set -e
@@ -27,12 +28,12 @@ read -r _"#;
 pub(crate) struct PrivateResolver {
     pid: u32,
     _holder: Child,
-    _files: TempDir,
+    _files: TemporaryDirectory,
 }
 
 /// Whether this machine allows DNS faults for a process. The error says what it lacks.
 pub(crate) async fn check_dns_faults() -> io::Result<()> {
-    PrivateResolver::start(NameServer::on_loopback(DNS_PORT)?.address.ip(), Path::new(".")).await.map(drop)
+    PrivateResolver::start(None, NameServer::on_loopback(DNS_PORT)?.address.ip(), Path::new(".")).await.map(drop)
 }
 
 /// Any other user needs a user namespace, in which it keeps its ID.
@@ -42,8 +43,8 @@ fn unless_root(options: [&str; 2]) -> Vec<&str> {
 
 impl PrivateResolver {
     /// `directory` becomes the working directory of its processes.
-    pub(crate) async fn start(server: IpAddr, directory: &Path) -> io::Result<Self> {
-        let files = tempfile::Builder::new().prefix("chaos-dns-").tempdir()?;
+    pub(crate) async fn start(run: Option<&RunId>, server: IpAddr, directory: &Path) -> io::Result<Self> {
+        let files = TemporaryDirectory::create(run, Readers::User)?;
         let changes =
             [(RESOLV_CONF, "nameserver", server.to_string()), ("/etc/nsswitch.conf", "hosts:", "files myhostname dns".to_owned())];
         for (original, key, value) in changes {

@@ -103,7 +103,7 @@ fn unusable(spec: &AppSpec, why: Unusable) -> EngineError {
 }
 
 /// Starts the application's name server, and makes its processes or containers use it.
-async fn serve_names(spec: &AppSpec, env: &mut LaunchEnv) -> std::io::Result<Arc<NameServer>> {
+async fn serve_names(spec: &AppSpec, run: &RunId, env: &mut LaunchEnv) -> std::io::Result<Arc<NameServer>> {
     if let Some(names) = env.project.as_ref().and_then(|project| project.names.clone()) {
         return Ok(names);
     }
@@ -112,7 +112,7 @@ async fn serve_names(spec: &AppSpec, env: &mut LaunchEnv) -> std::io::Result<Arc
         env.guests = Some(guests.resolving_with(Some(names.address)));
     } else {
         let directory = spec.program.directory.as_ref().map_or_else(|| ".".into(), |directory| env.directory.join(directory));
-        env.resolver = Some(PrivateResolver::start(names.address.ip(), &directory).await?);
+        env.resolver = Some(PrivateResolver::start(Some(run), names.address.ip(), &directory).await?);
     }
     Ok(Arc::new(names))
 }
@@ -135,7 +135,7 @@ impl Apps<'_> {
             if let Some(security) = &spec.security {
                 config.security = context.cluster.access().clients;
                 let own = |name: &str| password.clone().filter(|_| name == security::PASSWORD);
-                access = ProgramAccess::of_proxy((spec, security), false, &self.plan.directory(), &own, &mut config)
+                access = ProgramAccess::of_proxy((spec, security), context.run, false, &self.plan.directory(), &own, &mut config)
                     .map_err(std::io::Error::other)?;
             }
             Ok((KafkaProxy::unobserved(config, namespace.clone(), context.clock)?, Box::new(access) as _))
@@ -176,7 +176,7 @@ impl Apps<'_> {
         };
         let mut env = LaunchEnv { guests, project, ..LaunchEnv::of(self.plan, context) };
         if self.plan.access_of(&spec.name).uses_names {
-            config.names = Some(serve_names(spec, &mut env).await.map_err(|error| failed(spec, error.to_string(), false))?);
+            config.names = Some(serve_names(spec, context.run, &mut env).await.map_err(|error| failed(spec, error.to_string(), false))?);
         }
         if let Some(security) = &spec.security {
             let inherited = |name: &str| match &env.project {
@@ -188,6 +188,7 @@ impl Apps<'_> {
             config.security = cluster.access().clients;
             let access = ProgramAccess::of_proxy(
                 (spec, security),
+                context.run,
                 self.plan.access_of(&spec.name).changes_password,
                 &env.directory,
                 &own,

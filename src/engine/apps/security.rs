@@ -1,15 +1,13 @@
 //! The TLS and SASL between a program and its proxy: what the proxy offers, and the settings that the program gets.
 
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use tempfile::TempDir;
-
-use crate::cluster::Access;
 use crate::cluster::compose::ServiceAccess;
 use crate::cluster::proxy::ProxyConfig;
 use crate::cluster::proxy::issuer::{CA_FILE, Issuer, PASSWORD_FILE, TRUSTSTORE_FILE};
+use crate::cluster::temporary::{Readers, TemporaryDirectory};
+use crate::cluster::{Access, RunId};
 use crate::kafka::net::security::{Credentials, Secret, ServerTls, TRUSTSTORE_PASSWORD, protocol};
 use crate::kafka::proxy::LoginPolicy;
 use crate::load::content::PlanFiles;
@@ -27,8 +25,8 @@ const JAVA_OPTIONS: &str = "_JAVA_OPTIONS";
 #[derive(Debug, Default)]
 pub(in crate::engine) struct ProgramAccess {
     variables: Vec<(&'static str, Secret)>,
-    /// The directory of a generated CA or a password file, and the temporary one that contains it.
-    directory: Option<(PathBuf, TempDir)>,
+    /// The directory of a generated CA or a password file.
+    directory: Option<TemporaryDirectory>,
     issuer: Option<Arc<Issuer>>,
 }
 
@@ -49,6 +47,7 @@ impl ProgramAccess {
     /// Makes the proxy offer the application's own protocol. `own` returns a variable that the application would have without chaos.
     pub(super) fn of_proxy(
         (spec, security): (&AppSpec, &AppSecurity),
+        run: &RunId,
         has_password_file: bool,
         directory: &Path,
         own: &dyn Fn(&str) -> Option<String>,
@@ -68,7 +67,9 @@ impl ProgramAccess {
         let host_name = spec.compose.as_ref().map_or("localhost", |compose| &compose.kafka_host);
         let needs_certificate = security.has_tls && proxy.tls.is_none();
         let mut issue = || {
-            this.directory = (needs_certificate || has_password_file).then(|| create_directory(has_password_file)).transpose()?;
+            let readers = if has_password_file { Readers::User } else { Readers::Everyone };
+            this.directory =
+                (needs_certificate || has_password_file).then(|| TemporaryDirectory::create(Some(run), readers)).transpose()?;
             let (hosts, password) = (vec![proxy.host().to_string(), host_name.to_owned()], this.passwords().next().map(Secret::new));
             let issuer = Issuer::new(hosts, this.directory().map(Path::to_owned), password)?;
             if needs_certificate {
@@ -121,7 +122,7 @@ impl ProgramAccess {
 
     /// The directory that a container needs, at the same path.
     pub(super) fn directory(&self) -> Option<&Path> {
-        self.directory.as_ref().map(|(path, _)| path.as_path())
+        self.directory.as_ref().map(TemporaryDirectory::path)
     }
 
     /// Replaces `{ca}` and `{truststore}`, if there is a generated CA.
@@ -130,15 +131,6 @@ impl ProgramAccess {
         let [ca, truststore] = [CA_FILE, TRUSTSTORE_FILE].map(|name| directory.join(name).display().to_string());
         text.replace("{ca}", &ca).replace("{truststore}", &truststore)
     }
-}
-
-/// A container's user can read it. For a password, it lies in a directory that the machine's other users cannot enter.
-fn create_directory(is_private: bool) -> std::io::Result<(PathBuf, TempDir)> {
-    let outer = tempfile::Builder::new().prefix("chaos-ca-").permissions(PermissionsExt::from_mode(0o700)).tempdir()?;
-    let path = if is_private { outer.path().join("credentials") } else { outer.path().to_owned() };
-    std::fs::create_dir_all(&path)?;
-    std::fs::set_permissions(&path, PermissionsExt::from_mode(0o755))?;
-    Ok((path, outer))
 }
 
 impl ServiceAccess for ProgramAccess {
@@ -176,6 +168,8 @@ pub(super) fn own_certificate(security: &AppSecurity, directory: &Path) -> Resul
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
     use crate::kafka::net::security::Security;
 
@@ -189,7 +183,9 @@ mod tests {
                 .map(|(_, value)| value.to_owned())
         };
         let mut proxy = ProxyConfig::default();
-        let access = ProgramAccess::of_proxy((&AppSpec::default(), &security), true, Path::new(""), &own, &mut proxy).unwrap();
+        let access =
+            ProgramAccess::of_proxy((&AppSpec::default(), &security), &RunId::new("run").unwrap(), true, Path::new(""), &own, &mut proxy)
+                .unwrap();
         let variables = std::collections::BTreeMap::from_iter(access.variables());
         assert_eq!([PROTOCOL, MECHANISM, USER, PASSWORD].map(|name| &*variables[name]), ["SASL_SSL", "SCRAM-SHA-512", "chaos", "pencil"]);
         assert!(variables[JAVA_OPTIONS].starts_with("-Xmx1g -Djavax.net.ssl.trustStore=/"));

@@ -1,17 +1,19 @@
 //! `[[check]]`: writes the inputs to a private file, and runs the user's command on it.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::ops::ControlFlow;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Value, json};
-use tempfile::NamedTempFile;
 
 use super::command::{Command, bytes_of, limit, within_limit};
 use crate::audit::committed::{CommittedReader, Extent};
 use crate::audit::flow::{AppProgress, Readers, generated_id};
+use crate::cluster::RunId;
+use crate::cluster::temporary::{self, TemporaryDirectory};
 use crate::ids::TopicPartition;
 use crate::kafka::wire::log::RecordEntry;
 use crate::kafka::wire::step_marker::StepMarker;
@@ -20,8 +22,11 @@ use crate::record::effects::{CommandKind, CommandResult};
 
 const OUTPUT_BYTES_MAX: u64 = 64 << 20;
 
+const INPUTS_FILE: &str = "inputs.jsonl";
+
 #[derive(Clone, Copy)]
 pub(super) struct InputContext<'a> {
+    pub(super) run: &'a RunId,
     pub(super) seed: u64,
     /// The command knows the topics without this prefix.
     pub(super) namespace: &'a str,
@@ -29,11 +34,11 @@ pub(super) struct InputContext<'a> {
 }
 
 pub(super) async fn run(spec: &CheckSpec, mut command: Command, reader: &CommittedReader, context: InputContext<'_>) -> CommandResult {
-    let file = match inputs_file(spec, reader, context).await {
-        Ok(file) => file,
+    let directory = match inputs_file(spec, reader, context).await {
+        Ok(directory) => directory,
         Err(reason) => return CommandResult::unknown(CommandKind::Check, &spec.name, format!("was not started, because {reason}")),
     };
-    let path = file.path().display().to_string();
+    let path = directory.path().join(INPUTS_FILE).display().to_string();
     command.program.command.iter_mut().for_each(|word| *word = word.replace("{inputs}", &path));
     command.program.env.insert("CHAOS_INPUTS".to_owned(), path);
     let mut bytes = 0;
@@ -44,11 +49,11 @@ pub(super) async fn run(spec: &CheckSpec, mut command: Command, reader: &Committ
     command.run(limit(spec.within), &mut read).await.result(CommandKind::Check, &spec.name)
 }
 
-/// The file contains payloads, so it is kept out of the results and deleted on drop.
-async fn inputs_file(spec: &CheckSpec, reader: &CommittedReader, context: InputContext<'_>) -> Result<NamedTempFile, String> {
+/// The file contains payloads, so it is kept out of the results. Returns its directory.
+async fn inputs_file(spec: &CheckSpec, reader: &CommittedReader, context: InputContext<'_>) -> Result<TemporaryDirectory, String> {
     let unwritable = |error: io::Error| format!("the file of its inputs cannot be written: {error}");
-    let file = tempfile::Builder::new().prefix("chaos-inputs-").suffix(".jsonl").tempfile().map_err(unwritable)?;
-    let mut out = BufWriter::new(file.as_file());
+    let directory = TemporaryDirectory::create(Some(context.run), temporary::Readers::User).map_err(unwritable)?;
+    let mut out = BufWriter::new(File::create(directory.path().join(INPUTS_FILE)).map_err(unwritable)?);
     let mut written = Ok(());
     for topic in &spec.topics {
         let readers = Readers::of(topic, None, context.readings, |_| true);
@@ -65,8 +70,7 @@ async fn inputs_file(spec: &CheckSpec, reader: &CommittedReader, context: InputC
         }
     }
     out.flush().map_err(unwritable)?;
-    drop(out);
-    Ok(file)
+    Ok(directory)
 }
 
 fn line(

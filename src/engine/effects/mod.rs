@@ -180,7 +180,13 @@ impl<'a> FlowWorkload<'a> {
         let command = Command { bootstrap, ..commands.command(&spec.name, &spec.program) };
         let readings = lock(&self.shared.readings).clone();
         let namespace = self.plan.namespace.as_deref().unwrap_or_default();
-        checks::run(spec, command, &commands.reader, checks::InputContext { seed: self.plan.seed, namespace, readings: &readings }).await
+        checks::run(
+            spec,
+            command,
+            &commands.reader,
+            checks::InputContext { run: context.run, seed: self.plan.seed, namespace, readings: &readings },
+        )
+        .await
     }
 }
 
