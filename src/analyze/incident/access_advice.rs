@@ -12,6 +12,7 @@ use crate::model::units::duration;
 pub(super) const CACHE_TTL: Property = property(DNS_CACHE_TTL, DNS_CACHE_SECONDS.cast_signed());
 pub(super) const SETUP_TIMEOUT: Property = property("socket.connection.setup.timeout.ms", 10_000);
 const NEGATIVE_TTL: &str = "networkaddress.cache.negative.ttl";
+pub(super) const LIBRDKAFKA_TTL: &str = "broker.address.ttl";
 const ALL_ADDRESSES: &str = "client.dns.lookup";
 const OVERLAP_MARGIN_SECONDS: u64 = 5;
 
@@ -23,6 +24,17 @@ fn longer_overlap(context: &AdviceContext<'_>) -> Option<String> {
     let seconds = duration(overlap).ok()?.as_secs() + context.incident.cause_ms().unsigned_abs() / 1_000 + OVERLAP_MARGIN_SECONDS;
     let can_help = matches!(text("fault")?, "new-password" | "new-ca") && context.incident.never_recovered == 0;
     can_help.then(|| advice::change(&format!("step.{at}.protocol.overlap"), overlap, format!("{seconds}s")))
+}
+
+/// Adds how the lifetime of a DNS cache is set. Kafka's clients ignore the JVM's properties, and so does the JVM with `-D`.
+fn with_usage(advice: Advice) -> Advice {
+    let usage = match advice.setting.split(' ').next() {
+        Some(DNS_CACHE_TTL) => "In a JVM, set it in java.security, or use -Dsun.net.inetaddr.ttl=SECONDS.",
+        Some(NEGATIVE_TTL) => "Set it in java.security, where it is 10 s by default.",
+        Some(LIBRDKAFKA_TTL) => "It is in milliseconds, and 1000 by default.",
+        _ => return advice,
+    };
+    Advice { change: format!("{} {usage}", advice.change), ..advice }
 }
 
 /// `app` is `None` for a producer group.
@@ -48,11 +60,12 @@ pub(super) fn of(context: &AdviceContext<'_>, app: Option<&App>, obstacle: Acces
             } else {
                 "Lower it so that the client looks a name up again sooner."
             };
-            Vec::from_iter(setting(context.on_group(CACHE_TTL, |_| 1), change, "More connections wait for DNS, and fail when it does."))
+            let advice = setting(context.on_group(CACHE_TTL, |_| 1), change, "More connections wait for DNS, and fail when it does.");
+            Vec::from_iter(advice.map(with_usage))
         }
         AccessEvent::LookupFailed if context.incident.never_recovered == 0 => {
             let change = "Lower it so that a JVM repeats a failed lookup sooner.";
-            Vec::from_iter(setting(untried(NEGATIVE_TTL), change, "A name server that is failing gets more queries."))
+            Vec::from_iter(setting(untried(NEGATIVE_TTL), change, "A name server that is failing gets more queries.").map(with_usage))
         }
         AccessEvent::DeadAddressFirst => {
             let change = "Keep it at use_all_dns_ips, the default since Kafka 2.6.";
@@ -63,7 +76,7 @@ pub(super) fn of(context: &AdviceContext<'_>, app: Option<&App>, obstacle: Acces
         }
         AccessEvent::WrongPassword => procedure(
             "password rotation",
-            "Keep the old password valid until every client has read the new one or has been restarted.",
+            "Create a second user with the same ACLs, and delete the first once every client has switched. SCRAM keeps one password per user.",
             "A leaked password stays usable for that time.",
         ),
         AccessEvent::UntrustedCertificate => procedure(
@@ -77,5 +90,24 @@ pub(super) fn of(context: &AdviceContext<'_>, app: Option<&App>, obstacle: Acces
             "The identity provider gets more requests.",
         ),
         _ => Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn advice_on_a_dns_cache_says_how_it_is_set() {
+        for (setting, expected) in [
+            ("networkaddress.cache.ttl", "java.security, or use -Dsun.net.inetaddr.ttl"),
+            ("networkaddress.cache.ttl or its equivalent", "In a JVM"),
+            ("networkaddress.cache.negative.ttl", "java.security"),
+            ("broker.address.ttl", "milliseconds"),
+        ] {
+            let advice =
+                Advice { setting: setting.to_owned(), value: None, change: String::new(), trade_off: String::new(), command: None };
+            assert!(with_usage(advice).change.contains(expected), "{setting}");
+        }
     }
 }

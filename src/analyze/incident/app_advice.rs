@@ -2,7 +2,7 @@
 
 use kafka_protocol::messages::ApiKey;
 
-use super::access_advice::{CACHE_TTL, SETUP_TIMEOUT};
+use super::access_advice::{CACHE_TTL, LIBRDKAFKA_TTL, SETUP_TIMEOUT};
 use super::model::Incident;
 use crate::analyze::apps::model::App;
 use crate::analyze::incident::parts::Advice;
@@ -46,7 +46,7 @@ const LIBRARIES: [Library; 7] = [
         marks: &["rdkafka", "confluent-kafka"],
         request_timeout: "socket.timeout.ms",
         metadata_age: "topic.metadata.refresh.interval.ms",
-        others: &[(CACHE_TTL.name, "broker.address.ttl"), (SETUP_TIMEOUT.name, SETUP_TIMEOUT.name)],
+        others: &[(CACHE_TTL.name, LIBRDKAFKA_TTL), (SETUP_TIMEOUT.name, SETUP_TIMEOUT.name)],
         ..JAVA
     },
     Library {

@@ -45,6 +45,8 @@ fn a_name_or_a_credential_is_the_cause_only_for_the_client_that_mishandles_it() 
     for (name, expected) in [
         ("dns-java-stale-ip", "`bad` did not look it up again. Advice networkaddress.cache.ttl"),
         ("dns-java-first-ip", "`bad` did not use the second. Advice client.dns.lookup"),
+        ("dns-java-stale-ip", "java.security"),
+        ("password-rotation", "Create a second user"),
         ("password-rotation", "--vary step.0.protocol.overlap=0s,"),
         // The program has logged 21 authentication errors.
         ("password-rotation", "21 logins of `reads-once` failed"),
