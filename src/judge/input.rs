@@ -29,6 +29,8 @@ pub(crate) enum Input {
     Wire(u64, OnWire),
     /// A change or a lookup of a broker's name.
     Name(BrokerId, AccessEvent),
+    /// Its processes no longer have their private resolver files.
+    ResolverLost,
     Leader(LeaderPoll),
     /// The lowest and the highest version of each API that a broker supports.
     Versions(BrokerId, Vec<(i16, i16, i16)>),

@@ -140,6 +140,7 @@ impl Tracker {
             Input::Opened(source) => self.opened(at, *source),
             Input::Wire(connection, observed) => self.observe(at, *connection, observed),
             Input::Name(node, event) => self.report_access(at, None, *node, *event),
+            Input::ResolverLost => self.outbox.event(at, AppEvent::ResolverLost),
             Input::Leader(poll) => self.reads.observe_leader(at, poll, &mut self.outbox),
             Input::Committed { requested_at, group, offsets } => {
                 self.reads.observe_committed(*requested_at..at, group, offsets, &mut self.outbox);

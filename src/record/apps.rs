@@ -108,6 +108,8 @@ pub(crate) enum AppEvent {
         committed: Option<i64>,
     },
     Resumed(Resumed),
+    /// Its processes no longer have their private resolver files.
+    ResolverLost,
     Audit(AppAudit),
     /// The proxy's version of an event that the group's engine also reports.
     Observed {

@@ -169,6 +169,7 @@ impl Apps {
             AppEvent::Exit(exit) if !exit.is_planned || self.drain_us.is_none() => {
                 app.exits.push(Timed { at_ms, what: AppExit { is_crash: exit.is_crash(), exit } });
             }
+            AppEvent::ResolverLost => app.has_lost_resolver = true,
             AppEvent::Input { topic } => _ = app.inputs.insert(topic),
             AppEvent::Progress(what) => app.progress.push(Timed { at_ms, what }),
             AppEvent::Unanswered { api, node, for_us, is_late, .. } => {

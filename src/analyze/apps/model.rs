@@ -71,6 +71,8 @@ pub(crate) struct App {
     /// From a write that was not acknowledged to a commit of offsets in spite of it, in milliseconds.
     #[serde(skip)]
     pub(crate) early_commits: Vec<Range<i64>>,
+    #[serde(skip)]
+    pub(crate) has_lost_resolver: bool,
     /// The last reason why the proxy could not connect to a broker for it.
     #[serde(skip)]
     pub(crate) tls_failure: Option<Timed<(BrokerId, String)>>,

@@ -49,6 +49,13 @@ pub(super) fn input_unknown(app @ App { name, progress, .. }: &App) -> Vec<Strin
     reason_if(is_unknown, format!("`{name}` exited, and whether it left input unread is unknown, because a leader did not respond"))
 }
 
+pub(super) fn resolver_lost(app @ App { name, .. }: &App) -> Vec<String> {
+    let text = format!(
+        "`{name}` lost the name server of its DNS faults, as when the machine replaces /etc/resolv.conf; run it again, or use an `image`"
+    );
+    reason_if(app.has_lost_resolver, text)
+}
+
 /// The proxy makes the TLS connections, so their failure says nothing about the application.
 pub(super) fn tls_failed(app @ App { name, .. }: &App) -> Vec<String> {
     let failure = app.stalls().iter().find_map(|stall| app.tls_failure_in(stall));

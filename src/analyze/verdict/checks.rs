@@ -50,6 +50,7 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     ("app_unknown_topic", NotTested, Rule::AppSetup(apps::unknown_topic)),
     ("app_idle", NotTested, Rule::AppSetup(apps::idle)),
     ("app_input_unknown", NotTested, Rule::AppSetup(apps::input_unknown)),
+    ("app_resolver_lost", Invalid, Rule::AppSetup(apps::resolver_lost)),
     ("app_tls_failed", Invalid, Rule::AppSetup(apps::tls_failed)),
     ("app_not_decoded", Invalid, Rule::AppSetup(apps::not_decoded)),
     ("app_undecided", NotMeasured, Rule::AppSetup(apps::undecided)),

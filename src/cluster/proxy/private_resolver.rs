@@ -1,15 +1,19 @@
 //! Gives the processes of an application their own `/etc/resolv.conf`, in a private mount namespace. The machine's files stay as they are.
 //!
 //! A shell holds the namespace until its input closes, and `nsenter` starts each instance in it.
+//!
+//! If the machine replaces one of the files by a rename, as NetworkManager does, Linux removes the mount on it in every namespace.
 
 use std::io;
 use std::net::IpAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Stdio;
+use std::time::Duration;
 
-use tokio::io::AsyncReadExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
+use tokio::sync::Mutex;
 
 use super::name_server::{DNS_PORT, NameServer, RESOLV_CONF};
 use crate::cluster::RunId;
@@ -22,12 +26,20 @@ mount -n --bind "$1/resolv.conf" /etc/resolv.conf
 [ ! -e /etc/nsswitch.conf ] || mount -n --bind "$1/nsswitch.conf" /etc/nsswitch.conf
 [ ! -d /var/run/nscd ] || mount -n --bind "$1" /var/run/nscd
 echo
-read -r _"#;
+"#;
+
+/// Responds to each line with whether the files in `$2` are still those in `$1`.
+const WATCH: &str = r#"while read -r _; do
+  if [ "$2/resolv.conf" -ef "$1/resolv.conf" ] && { [ ! -e "$2/nsswitch.conf" ] || [ "$2/nsswitch.conf" -ef "$1/nsswitch.conf" ]; }
+  then printf y; else printf n; fi
+done"#;
+
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(crate) struct PrivateResolver {
     pid: u32,
-    _holder: Child,
+    holder: Mutex<Child>,
     _files: TemporaryDirectory,
 }
 
@@ -39,6 +51,12 @@ pub(crate) async fn check_dns_faults() -> io::Result<()> {
 /// Any other user needs a user namespace, in which it keeps its ID.
 fn unless_root(options: [&str; 2]) -> Vec<&str> {
     if rustix::process::geteuid().is_root() { Vec::new() } else { options.into() }
+}
+
+/// Without its holder, no further process can enter the namespace.
+async fn is_mounted(holder: &mut Child) -> bool {
+    let (Some(input), Some(output)) = (&mut holder.stdin, &mut holder.stdout) else { return false };
+    input.write_all(b"\n").await.is_ok() && matches!(output.read_u8().await, Ok(b'y'))
 }
 
 impl PrivateResolver {
@@ -60,14 +78,27 @@ impl PrivateResolver {
         };
         let mut command = Command::new("unshare");
         command.args(unless_root(["--map-current-user", "--keep-caps"])).args(["--mount", "--propagation", "private"]);
-        command.args(["/bin/sh", "-c", HOLDER, "sh"]).arg(files.path()).current_dir(directory).process_group(0);
+        command
+            .args(["/bin/sh", "-c", &format!("{HOLDER}{WATCH}"), "sh"])
+            .arg(files.path())
+            .arg("/etc")
+            .current_dir(directory)
+            .process_group(0);
         let spawned = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
         let mut holder = spawned.map_err(|error| denied(&format!("unshare: {error}")))?;
-        let (pid, mut output) = holder.id().zip(holder.stdout.take()).ok_or(io::ErrorKind::BrokenPipe)?;
+        let (pid, output) = holder.id().zip(holder.stdout.as_mut()).ok_or(io::ErrorKind::BrokenPipe)?;
         if output.read_u8().await.is_err() {
             return Err(denied(&String::from_utf8_lossy(&holder.wait_with_output().await?.stderr)));
         }
-        Ok(Self { pid, _holder: holder, _files: files })
+        Ok(Self { pid, holder: Mutex::new(holder), _files: files })
+    }
+
+    /// Returns once its processes get the machine's files instead of their own.
+    pub(crate) async fn until_lost(&self) {
+        let mut holder = self.holder.lock().await;
+        while is_mounted(&mut holder).await {
+            tokio::time::sleep(WATCH_INTERVAL).await;
+        }
     }
 
     /// The program replaces `nsenter`, so signals and exit codes are its own.
@@ -79,5 +110,31 @@ impl PrivateResolver {
         command.args(unless_root(["--user", "--preserve-credentials"]));
         command.args(["--mount", "--wd", "--target", &self.pid.to_string(), "--", program]);
         command
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A hard link stands in for each mount.
+    #[tokio::test]
+    async fn a_file_that_the_machine_has_replaced_is_noticed() {
+        const FILES: [&str; 2] = ["resolv.conf", "nsswitch.conf"];
+        for replaced in FILES {
+            let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
+            let [own, etc] = directories.each_ref().map(tempfile::TempDir::path);
+            for file in FILES {
+                std::fs::write(own.join(file), "").unwrap();
+                std::fs::hard_link(own.join(file), etc.join(file)).unwrap();
+            }
+            let mut command = Command::new("/bin/sh");
+            let mut holder =
+                command.args(["-c", WATCH, "sh"]).args([own, etc]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+            assert!(is_mounted(&mut holder).await && is_mounted(&mut holder).await);
+            std::fs::write(etc.join("new"), "").unwrap();
+            std::fs::rename(etc.join("new"), etc.join(replaced)).unwrap();
+            assert!(!is_mounted(&mut holder).await, "{replaced}");
+        }
     }
 }

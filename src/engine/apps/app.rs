@@ -93,6 +93,14 @@ impl App {
         let _ = timeout(self.spec.start_within, started).await;
     }
 
+    /// Without its name server it cannot resolve any broker, which would look like a hang.
+    pub(super) async fn watch_resolver(self: Arc<Self>) {
+        if let Some(resolver) = &self.env.resolver {
+            resolver.until_lost().await;
+            self.wire.apply(Input::ResolverLost);
+        }
+    }
+
     /// Paused instances are killed.
     pub(super) async fn stop_all(self: &Arc<Self>, grace: Duration) {
         self.is_ending.store(true, Ordering::Relaxed);

@@ -218,6 +218,7 @@ impl Apps<'_> {
             prefix: self.plan.prefix(),
         };
         thread.runtime.spawn(executor.run(triggered));
+        thread.runtime.spawn(Arc::clone(&app).watch_resolver());
         Ok(app)
     }
 }
