@@ -73,7 +73,8 @@ impl PrivateResolver {
             std::fs::set_permissions(copy, PermissionsExt::from_mode(0o644))?;
         }
         let denied = |why: &str| {
-            let hint = "install util-linux, and run as root or allow unprivileged user namespaces; an `image` needs neither";
+            let hint = "install util-linux, and run as root or allow unprivileged user namespaces \
+                        (on Ubuntu: sysctl kernel.apparmor_restrict_unprivileged_userns=0); an `image` needs neither";
             io::Error::other(format!("DNS faults need a mount namespace for the process: {}; {hint}", why.trim()))
         };
         let mut command = Command::new("unshare");
