@@ -77,6 +77,10 @@ impl Capability {
 pub(crate) trait Runtime: Send + Sync {
     /// Whether its cluster for `spec` would have a capability. Does no I/O.
     fn supports(&self, spec: &ClusterConfig, capability: Capability) -> bool;
+    /// Fails if this machine lacks what a supported capability needs.
+    fn check_machine(&self, _: Capability) -> Operation<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
     /// Starts a cluster and waits until it is ready. Leaves nothing behind if it fails or is cancelled.
     fn start<'a>(&'a self, spec: &'a ClusterConfig, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>>;
     /// Attaches to a running cluster that matches `spec`, if there is one, and waits until it is ready.

@@ -1,7 +1,7 @@
-//! Rejects a plan that needs more than its runtime or cluster can do. Pure; called before anything starts.
+//! Rejects a plan that needs more than its runtime or cluster can do. Called before anything starts.
 
 use crate::cluster::ClusterError;
-use crate::cluster::runtime::Capability;
+use crate::cluster::runtime::{self, Capability};
 use crate::engine::workload;
 use crate::fault::operation::flatten;
 use crate::plan::Scenario;
@@ -13,4 +13,14 @@ pub(super) fn check(plan: &Scenario, supports: impl Fn(Capability) -> bool) -> R
     let of_steps: Vec<_> = flatten(&plan.steps).iter().filter_map(|step| step.operation.needs).collect();
     let missing = of_steps.into_iter().chain(of_workloads).find(|capability| !supports(*capability));
     missing.map_or(Ok(()), |capability| Err(ClusterError::Unsupported(capability.to_string())))
+}
+
+/// Fails if this machine lacks what the plan's steps need on a cluster of its own.
+pub(super) async fn check_machine(plan: &Scenario) -> Result<(), ClusterError> {
+    if plan.existing.is_none() {
+        for capability in Vec::from_iter(flatten(&plan.steps).iter().filter_map(|step| step.operation.needs)) {
+            runtime::DEFAULT.check_machine(capability).await?;
+        }
+    }
+    Ok(())
 }

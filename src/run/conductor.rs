@@ -92,6 +92,7 @@ pub(super) async fn run_on(
         ClusterSource::Lent(cluster) => cluster.supports(capability),
     })?;
     workloads.iter().try_for_each(|workload| workload.check_ports())?;
+    capabilities::check_machine(&options.plan).await?;
     if !options.plan.contents.is_empty() {
         screen.stage("checking the records");
     }

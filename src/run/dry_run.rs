@@ -41,6 +41,9 @@ impl DryRun {
                 None => existing.check_topics(plan).await.err(),
             };
         }
+        if let Err(error) = super::capabilities::check_machine(plan).await {
+            found.rejection.get_or_insert(error.into());
+        }
         for workload in &workloads {
             match workload.inspect().await {
                 Ok(remarks) => {

@@ -1,14 +1,19 @@
-//! Throttles a node's disk in its container's cgroup. The engine cannot change that limit for a running container.
+//! Throttles a node's disk in its container's cgroup. Docker can change that limit for a running container only from API 1.55.
 
 use std::io;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::Path;
+
+use procfs_core::FromRead;
+use procfs_core::process::MountInfos;
 
 use super::DockerCluster;
 use crate::cluster::ClusterError;
-use crate::cluster::daemon::engine_error;
+use crate::cluster::daemon::{Daemon, engine_error};
 use crate::cluster::properties::LOG_DIR;
 use crate::ids::BrokerId;
+
+const NEEDS: &str = "a slow disk needs root, a local engine on a block device, and the cgroup's io controller";
 
 impl DockerCluster {
     pub(super) async fn throttle_disk(&self, node: BrokerId, rate: Option<u64>) -> Result<(), ClusterError> {
@@ -21,7 +26,7 @@ impl DockerCluster {
             None => "it is not running".to_owned(),
             Some((pid, id)) => match write_limit(pid, &id, rate) {
                 Ok(()) => return Ok(()),
-                Err(error) => format!("{error}; a slow disk needs root, a local engine on a block device, and the cgroup's io controller"),
+                Err(error) => format!("{error}; {NEEDS}"),
             },
         };
         Err(ClusterError::Refused { node, action: "limited", because })
@@ -40,12 +45,52 @@ impl DockerCluster {
     }
 }
 
-fn write_limit(pid: i64, container: &str, rate: Option<u64>) -> io::Result<()> {
-    let number = std::fs::metadata(format!("/proc/{pid}/root{LOG_DIR}"))?.dev();
+/// Fails if this machine certainly cannot limit a disk. A missing engine is left to the start of the cluster.
+pub(super) async fn check_disk_limits() -> Result<(), ClusterError> {
+    let Ok(daemon) = Daemon::connect().await else { return Ok(()) };
+    let info = daemon.client().info().await.map_err(engine_error("describe itself"))?;
+    let is_rootless = info.security_options.iter().flatten().any(|option| option.contains("rootless"));
+    let may_write = is_rootless || rustix::process::geteuid().is_root();
+    // If chaos runs in a container, it may not see the engine's directory.
+    let root = info.docker_root_dir.and_then(|root| Path::new(&root).canonicalize().ok());
+    let checked = check_cgroups(Path::new("/sys/fs/cgroup"), may_write).and_then(|()| root.map(|root| disk_of("self", &root)).transpose());
+    checked.map(drop).map_err(|error| ClusterError::NoDiskLimits(format!("{error}; {NEEDS}")))
+}
+
+fn check_cgroups(root: &Path, may_write: bool) -> io::Result<()> {
+    let has_io = std::fs::read_to_string(root.join("cgroup.controllers")).is_ok_and(|all| all.split_whitespace().any(|one| one == "io"));
+    if !has_io && !root.join("blkio/blkio.throttle.write_bps_device").exists() {
+        return Err(io::Error::other(format!("{} has no io controller", root.display())));
+    }
+    if may_write { Ok(()) } else { Err(io::Error::other("chaos does not run as root")) }
+}
+
+/// The device or other source of the mount that holds a path. Of several mounts at one place, the last hides the others.
+fn mount_source<'a>(mounts: &'a MountInfos, path: &Path) -> Option<&'a str> {
+    let above = mounts.iter().filter(|mount| path.starts_with(&mount.mount_point));
+    above.max_by_key(|mount| mount.mount_point.as_os_str().len())?.mount_source.as_deref()
+}
+
+/// `MAJOR:MINOR` of the disk that holds a path of a process.
+fn disk_of(process: &str, path: &Path) -> io::Result<String> {
+    let mut number = std::fs::metadata(format!("/proc/{process}/root{}", path.display()))?.dev();
+    // The files of btrfs have an anonymous device.
+    if rustix::fs::major(number as _) == 0 {
+        let mounts = MountInfos::from_file(format!("/proc/{process}/mountinfo")).map_err(io::Error::other)?;
+        let source = mount_source(&mounts, path).unwrap_or("no mount");
+        let device = std::fs::metadata(source).ok().filter(|file| file.file_type().is_block_device());
+        number = device.ok_or_else(|| io::Error::other(format!("{} is on {source}, which is not a block device", path.display())))?.rdev();
+    }
     let device = Path::new("/sys/dev/block").join(format!("{}:{}", rustix::fs::major(number as _), rustix::fs::minor(number as _)));
     // The kernel throttles only whole disks.
-    let disk = std::fs::read_to_string(device.join(if device.join("partition").exists() { "../dev" } else { "dev" }))?;
-    let files = limit_files(&std::fs::read_to_string(format!("/proc/{pid}/cgroup"))?, container, disk.trim(), rate);
+    let file = device.join(if device.join("partition").exists() { "../dev" } else { "dev" });
+    let disk = std::fs::read_to_string(&file).map_err(|error| io::Error::other(format!("{}: {error}", file.display())))?;
+    Ok(disk.trim().to_owned())
+}
+
+fn write_limit(pid: i64, container: &str, rate: Option<u64>) -> io::Result<()> {
+    let disk = disk_of(&pid.to_string(), Path::new(LOG_DIR))?;
+    let files = limit_files(&std::fs::read_to_string(format!("/proc/{pid}/cgroup"))?, container, &disk, rate);
     let files = files.ok_or_else(|| io::Error::other("the container has no cgroup of its own on this machine"))?;
     files.into_iter().try_for_each(|(path, line)| std::fs::write(path, line))
 }
@@ -61,11 +106,49 @@ fn limit_files(cgroups: &str, container: &str, disk: &str, rate: Option<u64>) ->
     Some(vec![(format!("/sys/fs/cgroup{}/io.max", own("0::")?.1), format!("{disk} rbps={rate} wbps={rate}"))])
 }
 
-#[test]
-fn only_the_containers_own_cgroup_is_limited() {
-    let last = |cgroups, rate| limit_files(cgroups, "abc", "8:0", rate)?.pop().map(|(path, line)| format!("{path} {line}"));
-    let v1 = "7:blkio:/docker/abc\n0::/docker/abc\n";
-    assert_eq!(last(v1, Some(9)).unwrap(), "/sys/fs/cgroup/blkio/docker/abc/blkio.throttle.write_bps_device 8:0 9");
-    assert_eq!(last("0::/docker-abc.scope\n", None).unwrap(), "/sys/fs/cgroup/docker-abc.scope/io.max 8:0 rbps=max wbps=max");
-    assert_eq!(last("7:blkio:/\n0::/user.slice\n", Some(9)), None);
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_containers_own_cgroup_is_limited() {
+        let last = |cgroups, rate| limit_files(cgroups, "abc", "8:0", rate)?.pop().map(|(path, line)| format!("{path} {line}"));
+        let v1 = "7:blkio:/docker/abc\n0::/docker/abc\n";
+        assert_eq!(last(v1, Some(9)).unwrap(), "/sys/fs/cgroup/blkio/docker/abc/blkio.throttle.write_bps_device 8:0 9");
+        assert_eq!(last("0::/docker-abc.scope\n", None).unwrap(), "/sys/fs/cgroup/docker-abc.scope/io.max 8:0 rbps=max wbps=max");
+        assert_eq!(last("7:blkio:/\n0::/user.slice\n", Some(9)), None);
+    }
+
+    #[test]
+    fn the_device_of_a_btrfs_volume_is_the_source_of_its_mount() {
+        let table = "1 0 0:40 / / rw - overlay overlay rw\n\
+                 2 1 0:41 / /data rw - tmpfs hidden rw\n\
+                 3 2 0:31 /volumes/a /data rw - btrfs /dev/sda2 rw\n\
+                 4 1 0:42 / /data/lo rw - tmpfs tmpfs rw\n";
+        let mounts = MountInfos::from_read(table.as_bytes()).unwrap();
+        assert_eq!(["/data/logs", "/opt"].map(|path| mount_source(&mounts, Path::new(path))), [Some("/dev/sda2"), Some("overlay")]);
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_file_system_without_a_disk_is_named() {
+        let error = disk_of("self", Path::new("/proc/self")).unwrap_err().to_string();
+        assert!(error.starts_with("/proc/self is on ") && error.ends_with("which is not a block device"), "{error}");
+    }
+
+    #[test]
+    fn a_limit_needs_the_controller_of_either_cgroup_version_and_the_permission() {
+        for (file, text, may_write, expected) in [
+            ("cgroup.controllers", "cpu io memory\n", true, None),
+            ("blkio/blkio.throttle.write_bps_device", "", true, None),
+            ("cgroup.controllers", "cpu memory\n", true, Some("has no io controller")),
+            ("cgroup.controllers", "io\n", false, Some("does not run as root")),
+        ] {
+            let root = tempfile::tempdir().unwrap();
+            std::fs::create_dir(root.path().join("blkio")).unwrap();
+            std::fs::write(root.path().join(file), text).unwrap();
+            let error = check_cgroups(root.path(), may_write).err().map(|error| error.to_string());
+            assert_eq!(error.map(|error| expected.is_some_and(|words| error.ends_with(words))), expected.map(|_| true), "{file} {text}");
+        }
+    }
 }

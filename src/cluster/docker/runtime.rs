@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
+use super::disk::check_disk_limits;
 use super::{DockerCluster, SavedLogs, UpOptions};
 use crate::cluster::daemon::Daemon;
 use crate::cluster::runtime::{Capability, Deployment, Operation, Runtime, Truncation};
@@ -30,6 +31,10 @@ impl Runtime for DockerRuntime {
             Capability::NodeLinks => spec.network == NetworkMode::Bridge && spec.links.nodes,
             Capability::ClientLinks => spec.links.clients,
         }
+    }
+
+    fn check_machine(&self, capability: Capability) -> Operation<'_, ()> {
+        Box::pin(async move { if capability == Capability::SlowDisk { check_disk_limits().await } else { Ok(()) } })
     }
 
     fn start<'a>(&'a self, spec: &'a ClusterConfig, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>> {
