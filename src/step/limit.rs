@@ -33,7 +33,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     }
     let change = LimitChange { cpu_thousandths: arguments.cpus_or_none("cpus"), memory_bytes: arguments.size_or_none("memory") };
     if !arguments.has("cpus") && !arguments.has("memory") {
-        let problem = Problem::error(arguments.span.clone(), "`limit` requires `cpus`, `memory` or both");
+        let problem = Problem::error(arguments.span.clone(), "`limit` requires `cpus`, `memory` or both, or else `disk`");
         scene.report(problem.hint("for example `cpus = 0.5`").absent());
     }
     if let Some(Ceiling::AtMost(memory)) = change.memory_bytes
