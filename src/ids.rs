@@ -182,6 +182,10 @@ pub(crate) enum Precondition {
     ConsumerMember,
     /// OffsetFetch that waits for the offsets of open transactions.
     StableOffsets,
+    /// Fetch from version 6. Earlier versions get NOT_LEADER_OR_FOLLOWER instead of KAFKA_STORAGE_ERROR.
+    StorageErrors,
+    /// TxnOffsetCommit from version 2. Earlier versions get COORDINATOR_NOT_AVAILABLE instead of COORDINATOR_LOAD_IN_PROGRESS.
+    LoadingErrors,
 }
 
 /// Something that decides whether a client gets a working connection to a broker. Events and histories hold these names.

@@ -21,7 +21,7 @@ use crate::record::apps::Point;
 const TEN_MINUTES: Duration = Duration::from_secs(600);
 
 fn points(phase: ClientPhase, apis: &[&str]) -> Vec<Point> {
-    points_with(phase, apis, &[AcksAll, Session, LeaderEpoch, Member, ClassicMember])
+    points_with(phase, apis, &[AcksAll, Session, LeaderEpoch, Member, ClassicMember, StorageErrors, LoadingErrors])
 }
 
 fn points_with(phase: ClientPhase, apis: &[&str], preconditions: &[Precondition]) -> Vec<Point> {

@@ -15,6 +15,8 @@ const TOPIC_IDS_SINCE: i16 = 13;
 const ADDS_PARTITIONS_SINCE: i16 = 12;
 const OFFSET_NOT_AVAILABLE_SINCE: i16 = 5;
 const REQUIRE_STABLE_SINCE: i16 = 7;
+const STORAGE_ERRORS_SINCE: i16 = 6;
+const LOADING_ERRORS_SINCE: i16 = 2;
 const EARLIEST_TIMESTAMP: i64 = -2;
 
 /// `frame` has no length prefix.
@@ -31,7 +33,12 @@ pub(super) fn of(frame: &Bytes, header: &Header, body: &Body, view: &mut ProxyVi
         (_, Body::Fetch(fetch)) => {
             let topics = decode::<FetchRequest>(frame, api, version).map(|request| request.topics).unwrap_or_default();
             let has_epoch = topics.iter().flat_map(|topic| &topic.partitions).any(|one| one.current_leader_epoch >= 0);
-            vec![(Session, fetch.is_incremental), (LeaderEpoch, has_epoch), (TopicId, version >= TOPIC_IDS_SINCE)]
+            vec![
+                (Session, fetch.is_incremental),
+                (LeaderEpoch, has_epoch),
+                (TopicId, version >= TOPIC_IDS_SINCE),
+                (StorageErrors, version >= STORAGE_ERRORS_SINCE),
+            ]
         }
         (ApiKey::ListOffsets, _) => {
             let request = decode::<ListOffsetsRequest>(frame, api, version.min(ListOffsetsRequest::VERSIONS.max)).unwrap_or_default();
@@ -52,7 +59,12 @@ pub(super) fn of(frame: &Bytes, header: &Header, body: &Body, view: &mut ProxyVi
         (_, Body::Commit(commit)) => {
             let is_member = coordination::generation(header).is_some_and(|generation| generation >= 0);
             let is_classic = !view.consumer_groups.contains(&commit.group);
-            vec![(Member, is_member), (ClassicMember, is_member && is_classic), (ConsumerMember, is_member && !is_classic)]
+            vec![
+                (Member, is_member),
+                (ClassicMember, is_member && is_classic),
+                (ConsumerMember, is_member && !is_classic),
+                (LoadingErrors, api == ApiKey::TxnOffsetCommit && version >= LOADING_ERRORS_SINCE),
+            ]
         }
         (_, Body::Member(member)) => {
             if member.protocol == GroupProtocol::Consumer {

@@ -89,6 +89,15 @@ fn the_errors_of_consumers_depend_on_sessions_epochs_and_timestamps() {
 }
 
 #[test]
+fn an_old_version_does_not_get_an_error_that_the_broker_replaces_for_it() {
+    let connection = &mut connection();
+    let fetches = [4, 5, 6, 12].map(|version| connection.can_get("KAFKA_STORAGE_ERROR", version, &FetchRequest::request(version)));
+    assert_eq!(fetches, [false, false, true, true]);
+    let commit = |version| connection.can_get("COORDINATOR_LOAD_IN_PROGRESS", version, &TxnOffsetCommitRequest::request(version));
+    assert_eq!([0, 1, 2, 5].map(commit), [false, false, true, true]);
+}
+
+#[test]
 fn a_rule_fires_only_on_a_request_with_its_precondition() {
     let rule = Rule { precondition: Some(Precondition::AcksAll), ..Rule::always(Fault::Error { api: 0, code: ErrorCode(19) }) };
     let mut connection = Connection { rules: Rules::new(&[rule]), ..connection() };
