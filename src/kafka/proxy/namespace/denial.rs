@@ -84,6 +84,23 @@ pub(super) fn alter_user_scram_credentials(header: &Header, request: &mut FieldR
     encode(header, &AlterUserScramCredentialsResponse::default().with_results(results.collect()))
 }
 
+/// Java's admin client needs a result for each partition, even with an error at the top level.
+pub(super) fn alter_partition_reassignments(header: &Header, request: &mut FieldReader) -> Option<Bytes> {
+    use alter_partition_reassignments_response::{ReassignablePartitionResponse as Partition, ReassignableTopicResponse as Topic};
+    let message = || Some(StrBytes::from_static_str(super::DENIED_MESSAGE));
+    let partition = |one: &mut FieldReader| {
+        let failed = Partition::default().with_partition_index(one.i32()?).with_error_code(CLUSTER).with_error_message(message());
+        one.array(FieldReader::i32).map(|_replicas| failed)
+    };
+    // The timeout, and from version 1 whether the replication factor may change.
+    request.skip(if header.version == 0 { 4 } else { 5 })?;
+    let topics = request.structs(|one| Some(Topic::default().with_name(name(one)?).with_partitions(one.structs(partition)?)))?;
+    encode(
+        header,
+        &AlterPartitionReassignmentsResponse::default().with_error_code(CLUSTER).with_error_message(message()).with_responses(topics),
+    )
+}
+
 pub(super) fn alter_replica_log_dirs(header: &Header, request: &mut FieldReader) -> Option<Bytes> {
     use alter_replica_log_dirs_response::{AlterReplicaLogDirPartitionResult as Partition, AlterReplicaLogDirTopicResult as Topic};
     let partition = |index| Partition::default().with_partition_index(index).with_error_code(CLUSTER);

@@ -249,6 +249,22 @@ fn a_denied_api_gets_an_error_and_a_later_one_is_not_offered() {
 }
 
 #[test]
+fn a_denied_reassignment_has_an_error_for_each_partition() {
+    use alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
+    let partition = |(index, replicas)| ReassignablePartition::default().with_partition_index(index).with_replicas(replicas);
+    let partitions = [(3, Some(vec![1.into(), 2.into()])), (5, None)].map(partition).into();
+    let topics = vec![ReassignableTopic::default().with_name(name("orders")).with_partitions(partitions)];
+    let request = AlterPartitionReassignmentsRequest::default().with_topics(topics);
+    for version in [0, 1] {
+        let mut connection = connection();
+        let response = decoded::<AlterPartitionReassignmentsRequest>(&connection.exchange(version, &request, &Default::default()), version);
+        let [topic] = &response.responses[..] else { panic!("{response:?}") };
+        assert_eq!((response.error_code, topic.name.as_str(), connection.forwarded), (31, "orders", 0));
+        assert!(topic.partitions.iter().map(|one| (one.partition_index, one.error_code)).eq([(3, 31), (5, 31)]));
+    }
+}
+
+#[test]
 fn a_request_after_a_rejected_handshake_is_no_sasl_token() {
     let handshake = SaslHandshakeRequest::default().with_mechanism(name("PLAIN"));
     let request = DeleteTopicsRequest::default().with_topic_names(vec![name("orders")]);
