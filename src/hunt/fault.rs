@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::start_up::CLEAN_PHASES;
 use super::steps::{SESSION, StepFault, quoted, step_table};
 use crate::digits::joined;
 use crate::ids::ClientPhase;
@@ -214,6 +215,8 @@ pub(crate) struct Trial {
     pub(crate) grace: Option<Duration>,
     /// How long the run waits for a rule to fire.
     pub(super) within: Duration,
+    /// The seconds that a slow start adds to the warm-up.
+    pub(super) start_up: u64,
 }
 
 pub(super) fn rule_name(part: usize, injection: usize) -> String {
@@ -257,8 +260,7 @@ impl Trial {
             .flat_map(|part| &part.fault.0)
             .find_map(|one| if let Injection::Steps { steps } = one { Some(steps) } else { None });
         let (warmup, steady, recovery) = match (self.purpose, steps.map(StepFault::seconds)) {
-            // Two commits at the usual interval.
-            (Purpose::Clean, _) => (1, 1, 11),
+            (Purpose::Clean, _) => CLEAN_PHASES,
             (Purpose::Control, _) => (1, 1, 4),
             (_, Some([before, _, after])) => (1, before, after),
             _ if self.kills_broker() => (3, 2, 5),
@@ -266,6 +268,7 @@ impl Trial {
             _ if self.parts.iter().any(|part| part.fault.is_step()) => (1, 1, 12),
             _ => (1, 1, 1),
         };
+        let warmup = warmup + self.start_up;
         format!("[phases]\nwarmup = \"{warmup}s\"\nsteady = \"{steady}s\"\nrecovery = \"{recovery}s\"\n")
     }
 

@@ -16,6 +16,7 @@ mod outcome;
 mod overlaps;
 mod schedule;
 mod search;
+mod start_up;
 mod steps;
 mod summary;
 mod suspect;

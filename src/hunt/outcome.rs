@@ -8,10 +8,12 @@ use serde::{Deserialize, Serialize};
 use super::catalog::{Profile, outwaits_trial};
 use super::evidence::Evidence;
 use super::fault::{HuntFault, Injection, Purpose, Trial, TrialFault, rule_name};
+use super::start_up::FirstWork;
 use crate::analyze::apps::model::{App, AppHang};
 use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::verdict::{Class, Damage, classes};
+use crate::ids::TopicName;
 use crate::judge::bug::{Bug, BugKind};
 use crate::ordering::{CollectTree, Order, Tree};
 use crate::record::apps::{Exit, Point, StallKind};
@@ -148,6 +150,7 @@ pub(crate) struct Outcome {
     /// The reasons for which a run without faults is not healthy, and their verdict.
     pub(super) problems: Vec<String>,
     pub(super) is_failure: bool,
+    pub(super) first_work: FirstWork,
     pub(super) profile: Profile,
     pub(super) evidence: Evidence,
     pub(super) warnings: Vec<String>,
@@ -179,6 +182,7 @@ impl Outcome {
         let last_firing = app.trace.firings.last().map(|firing| firing.at_ms);
         let part_of = |rule: &str| (0..trial.parts.len()).find(|part| rule_name(*part, 0) == rule);
         Self {
+            first_work: first_work(app, namespace, fed),
             fired: fired(trial, app, !symptoms.is_empty()),
             symptoms,
             is_interrupted: last_firing > app.trace.recoveries_ms.last().copied(),
@@ -327,6 +331,21 @@ fn stall_title(stall: &AppHang, app: &App) -> &'static str {
         StallKind::Unacknowledged | StallKind::CannotWrite | StallKind::Silent => "stops writing",
         StallKind::NotResumed => "stops working",
     }
+}
+
+/// If it is fed, only that input counts: Kafka Connect uses topics of its own long before.
+fn first_work(app: &App, namespace: &str, fed: &[&str]) -> FirstWork {
+    if app.exits.iter().any(|exit| !exit.what.exit.is_planned) {
+        return FirstWork::Never;
+    }
+    let is_fed = |topic: &TopicName| topic.as_str().strip_prefix(namespace).is_some_and(|topic| fed.contains(&topic));
+    let Some(first_record) = app.first_record_second().filter(|_| fed.is_empty() || app.inputs.iter().any(is_fed)) else {
+        return FirstWork::NotYet;
+    };
+    let of_input = app.offsets.iter().filter(|(partition, _)| is_fed(&partition.topic)).flat_map(|(_, samples)| samples);
+    let first_read = of_input.filter(|sample| sample.position.is_some()).map(|sample| sample.at_ms.div_euclid(1_000)).min();
+    let began = app.seconds.first().map_or(0, |one| one.second);
+    FirstWork::After(first_read.unwrap_or(first_record).max(first_record).abs_diff(began))
 }
 
 fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str, fed: &[&str]) -> Profile {

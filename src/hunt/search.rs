@@ -9,6 +9,7 @@ use super::catalog::{Profile, STEP_RANK};
 use super::fault::{HuntFault, Injection, Purpose, Trial, TrialFault};
 use super::list::Pace;
 use super::outcome::{Fired, Nature, Outcome, Symptom, SymptomKind};
+use super::start_up::StartUp;
 use super::steps::StepFault;
 use super::suspect::{Suspect, SuspectStage, is_excused};
 
@@ -97,6 +98,8 @@ pub(crate) struct Search {
     pub(crate) elapsed: Duration,
     #[serde(default)]
     pub(super) pace: Pace,
+    #[serde(default)]
+    start_up: StartUp,
     /// Of all trials.
     #[serde(default)]
     pub(super) warnings: BTreeSet<String>,
@@ -135,6 +138,7 @@ impl Search {
         }
         self.started += 1;
         self.pace.parallel = budget.parallel;
+        self.start_up.remaining = budget.remaining;
         trial.number = self.started;
         self.running.push(trial.clone());
         Some(trial)
@@ -147,7 +151,7 @@ impl Search {
         let within = intervals.max().unwrap_or_default() + Duration::from_secs(2);
         let is_full_wait = is_full_wait || parts.iter().any(|part| part.fault.needs_full_wait());
         let grace = (!is_full_wait).then(|| self.recovery_limit(&parts));
-        Trial { number: 0, purpose, parts, grace, within }
+        Trial { number: 0, purpose, parts, grace, within, start_up: self.start_up.seconds }
     }
 
     fn recovery_limit(&self, parts: &[TrialFault]) -> Duration {
@@ -172,6 +176,9 @@ impl Search {
         self.warnings.extend(outcome.warnings.iter().cloned());
         let is_isolating = matches!(trial.purpose, Purpose::Suspect(at) if self.suspects[at].stage == SuspectStage::Isolating);
         *(if trial.purpose == Purpose::Search || is_isolating { &mut self.searched_for } else { &mut self.confirmed_for }) += took;
+        if trial.is_clean_run() && self.start_up.needs_repeat(outcome.first_work) {
+            return Some(format!("the application may start slowly, so the clean run is repeated with {} s more", self.start_up.seconds));
+        }
         if let Some(reason) = &outcome.inconclusive {
             return Some(self.record_inconclusive(trial, reason));
         }

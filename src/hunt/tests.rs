@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::catalog::Profile;
 use super::fault::{HuntFault, Injection, Purpose, TrialFault};
 use super::outcome::{Fired, Symptom, SymptomKind};
+use super::start_up::FirstWork;
 use super::suspect::SuspectStage;
 use super::*;
 use crate::analyze::findings::Verdict;
@@ -118,6 +119,31 @@ fn on(words: &'static str, kind: SymptomKind) -> impl Fn(&Trial, &HuntFault) -> 
 
 fn descriptions(findings: &[Finding]) -> Vec<&str> {
     findings.iter().map(|finding| finding.description.as_str()).collect()
+}
+
+#[test]
+fn a_slow_start_repeats_the_clean_run_and_extends_every_warm_up() {
+    // The warm-up of each clean run, that of a repeat without a fault, and the verdict.
+    let warm_ups = |start: u64, total: u64| {
+        let warm_up = |trial: &Trial| trial.phases().split('"').nth(1).unwrap().trim_end_matches('s').parse::<u64>().unwrap();
+        let (mut search, mut clean) = (new_search(1), Vec::new());
+        continue_hunt(&mut search, Duration::from_secs(total), |trial| {
+            let (mut outcome, took) = simulate(trial, &|_, _| None);
+            if trial.is_clean_run() {
+                clean.push(warm_up(trial));
+                outcome.first_work = if start < warm_up(trial) + 12 { FirstWork::After(start) } else { FirstWork::NotYet };
+                outcome.problems.extend((outcome.first_work == FirstWork::NotYet).then(|| "it is idle".to_owned()));
+            }
+            (outcome, took)
+        });
+        (clean, warm_up(&search.trial(Purpose::Control, Vec::new(), true)), search.summary(false).verdict)
+    };
+    assert_eq!(warm_ups(3, 600), (vec![1], 1, Verdict::Pass));
+    assert_eq!(warm_ups(10, 600), (vec![1, 11], 11, Verdict::Pass));
+    assert_eq!(warm_ups(25, 600), (vec![1, 61], 26, Verdict::Pass));
+    assert_eq!(warm_ups(70, 600), (vec![1, 61, 71], 71, Verdict::Pass));
+    assert_eq!(warm_ups(u64::MAX, 600), (vec![1, 61], 1, Verdict::Unknown));
+    assert_eq!(warm_ups(25, 120), (vec![1], 1, Verdict::Unknown));
 }
 
 #[test]
