@@ -74,7 +74,7 @@ impl BrokerSession {
 }
 
 pub(super) async fn connect(target: HostPort, security: Security, clock: Clock) -> io::Result<(Stream<TcpStream>, Option<BrokerSession>)> {
-    let stream = TcpStream::connect((&*target.host, target.port)).await?;
+    let stream = crate::kafka::net::tcp::connect(&target.host, target.port).await?;
     stream.set_nodelay(true)?;
     let (stream, session) = security.open(stream, &target.host, &"chaos-proxy".into()).await.map_err(io::Error::other)?;
     Ok((stream, session.map(|session| BrokerSession::new(session, clock.now()))))

@@ -6,13 +6,13 @@ use std::io::ErrorKind;
 use std::rc::Rc;
 use std::time::Duration;
 
-use tokio::net::TcpStream;
 use tokio::sync::{Notify, watch};
 use tokio::task::spawn_local;
 use tokio::time::{sleep, timeout};
 
 use super::RETRY_BACKOFF;
 use crate::ids::HostPort;
+use crate::kafka::net::tcp;
 
 /// A refused connection fails within one round trip, so a slower broker is unresponsive rather than refusing.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -50,7 +50,7 @@ impl Sentinel {
         let mut closes = 0;
         let mut byte = [0];
         loop {
-            let connected = timeout(CONNECT_TIMEOUT, TcpStream::connect((&*broker.host, broker.port))).await;
+            let connected = timeout(CONNECT_TIMEOUT, tcp::connect(&broker.host, broker.port)).await;
             let is_refused = matches!(&connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused);
             let is_closed = match &connected {
                 Ok(Ok(idle)) => matches!(timeout(CLOSE_TIMEOUT, idle.peek(&mut byte)).await, Ok(Ok(0) | Err(_))),

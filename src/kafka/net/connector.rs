@@ -86,7 +86,9 @@ impl BrokerConnector {
 
     /// Connects, and returns the SASL session if it will need re-authentication.
     pub(super) async fn open(self, address: HostPort, resolver: Arc<Resolver>) -> io::Result<(Stream<TcpStream>, Option<Session>)> {
-        let stream = self.tcp.open(resolver.next(&address).await?).await.inspect_err(exhausted::record)?;
+        let connecting = async { self.tcp.open(resolver.next(&address).await?).await.inspect_err(exhausted::record) };
+        let log = |error: &io::Error| tracing::info!("{} cannot connect to {address}: {error}", self.identity.client_id);
+        let stream = connecting.await.inspect_err(log)?;
         resolver.connected(&address);
         self.secure(stream, &address.host).await
     }
@@ -107,9 +109,9 @@ impl Connector for BrokerConnector {
 }
 
 async fn resolve(address: &HostPort, attempt: u32) -> io::Result<SocketAddr> {
-    let addresses = look_up(&address.host).await?;
+    let addresses = look_up(&address.host, address.port).await?;
     let position = (attempt as usize).checked_rem(addresses.len()).ok_or_else(|| unresolved(address))?;
-    Ok(SocketAddr::new(addresses[position], address.port))
+    Ok(addresses[position])
 }
 
 #[cfg(test)]

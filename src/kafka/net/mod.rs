@@ -16,6 +16,7 @@ pub(crate) mod resolver;
 pub mod rpc;
 pub mod security;
 mod shared;
+pub(crate) mod tcp;
 pub mod traffic;
 
 /// The doorbell's synchronization primitives. The loom test in `loom_tests` substitutes its own.

@@ -1,4 +1,7 @@
 //! Resolves host names as the Java client does: the JVM caches each result, and the client tries a host's addresses in turn.
+//!
+//! Java never uses the IPv6 addresses of a host that also has IPv4. Here they come last, until a connection has shown the broker's family,
+//! so that the producer reaches every broker that the admin client reaches.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -25,7 +28,7 @@ pub(crate) fn cache_ttl(config: &BTreeMap<String, String>) -> Option<i64> {
 }
 
 /// The time and the result of a host's last lookup. The lock makes concurrent clients share one lookup.
-type CacheEntry = Arc<tokio::sync::Mutex<Option<(Moment, Vec<IpAddr>)>>>;
+type CacheEntry = Arc<tokio::sync::Mutex<Option<(Moment, Vec<SocketAddr>)>>>;
 
 /// The producers of a group share one, like those of one JVM.
 #[derive(Debug)]
@@ -43,8 +46,8 @@ impl NameCache {
         Self { clock, ttl, name_server, hosts: Mutex::default() }
     }
 
-    /// The addresses of the preferred family. Empty if the lookup has failed.
-    async fn addresses(&self, host: &Arc<str>) -> Vec<IpAddr> {
+    /// The addresses, with port 0. Empty if the lookup has failed.
+    async fn addresses(&self, host: &Arc<str>) -> Vec<SocketAddr> {
         let entry = Arc::clone(lock(&self.hosts).entry(Arc::clone(host)).or_default());
         let mut entry = entry.lock().await;
         if let Some((at, addresses)) = &*entry
@@ -53,8 +56,10 @@ impl NameCache {
             return addresses.clone();
         }
         let found = match self.name_server {
-            Some(server) => query(Ipv4Addr::LOCALHOST.into(), server, host).await,
-            None => look_up(host).await,
+            Some(server) => {
+                query(Ipv4Addr::LOCALHOST.into(), server, host).await.map(|found| found.into_iter().map(|ip| (ip, 0).into()).collect())
+            }
+            None => look_up(host, 0).await,
         };
         let addresses = found.inspect_err(super::exhausted::record).unwrap_or_default();
         entry.insert((self.clock.now(), addresses)).1.clone()
@@ -63,8 +68,10 @@ impl NameCache {
 
 #[derive(Debug, Default)]
 struct Attempts {
-    untried: VecDeque<IpAddr>,
-    last: Option<IpAddr>,
+    untried: VecDeque<SocketAddr>,
+    last: Option<SocketAddr>,
+    /// The address of the last connection that was established.
+    connected: Option<SocketAddr>,
 }
 
 /// Chooses the address of each connection attempt of one client.
@@ -86,18 +93,26 @@ impl Resolver {
         let mut attempts = lock(&self.brokers).remove(broker).unwrap_or_default();
         if attempts.untried.is_empty() {
             attempts.untried = self.cache.addresses(&broker.host).await.into();
+            let has_same_family = |address: &SocketAddr| attempts.connected.is_some_and(|known| known.is_ipv4() == address.is_ipv4());
+            if attempts.untried.iter().any(has_same_family) {
+                attempts.untried.retain(has_same_family);
+            }
             if attempts.untried.len() > 1 && attempts.untried.front() == attempts.last.as_ref() {
                 attempts.untried.pop_front();
             }
         }
-        let address = attempts.untried.pop_front().ok_or_else(|| unresolved(broker))?;
+        let mut address = attempts.untried.pop_front().ok_or_else(|| unresolved(broker))?;
         lock(&self.brokers).insert(broker.clone(), Attempts { last: Some(address), ..attempts });
-        Ok(SocketAddr::new(address, broker.port))
+        address.set_port(broker.port);
+        Ok(address)
     }
 
     /// The next attempt follows the loss of this connection, and resolves the name again.
     pub(super) fn connected(&self, broker: &HostPort) {
-        lock(&self.brokers).get_mut(broker).into_iter().for_each(|attempts| attempts.untried.clear());
+        if let Some(attempts) = lock(&self.brokers).get_mut(broker) {
+            attempts.untried.clear();
+            attempts.connected = attempts.last;
+        }
     }
 }
 
@@ -109,12 +124,21 @@ pub(super) fn unresolved(broker: &HostPort) -> io::Error {
     io::Error::new(io::ErrorKind::NotFound, format!("{broker} did not resolve to an IP address"))
 }
 
-/// The system's addresses for a host, of the family of the first.
-pub(super) async fn look_up(host: &str) -> io::Result<Vec<IpAddr>> {
-    let mut addresses = Vec::from_iter(tokio::net::lookup_host((host, 0)).await?.map(|address| address.ip()));
-    let prefers_v4 = addresses.first().is_some_and(IpAddr::is_ipv4);
-    addresses.retain(|address| address.is_ipv4() == prefers_v4);
-    Ok(addresses)
+/// The system's addresses for a host, in the JVM's order.
+pub(super) async fn look_up(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    Ok(ipv4_first(tokio::net::lookup_host((host, port)).await?))
+}
+
+/// The C library puts IPv6 first, and repeats an address that a hosts file has twice.
+fn ipv4_first(found: impl Iterator<Item = SocketAddr>) -> Vec<SocketAddr> {
+    let mut addresses = Vec::new();
+    for address in found {
+        if !addresses.contains(&address) {
+            let position = if address.is_ipv4() { addresses.partition_point(SocketAddr::is_ipv4) } else { addresses.len() };
+            addresses.insert(position, address);
+        }
+    }
+    addresses
 }
 
 /// Sends one DNS message over UDP, and returns the response.
@@ -143,7 +167,10 @@ mod tests {
 
     /// A cache in which `localhost` had these last octets, this long ago.
     fn cached(ttl_seconds: Option<i64>, octets: &[u8], age_seconds: u64) -> NameCache {
-        let addresses = octets.iter().map(|octet| IpAddr::from([10, 0, 0, *octet])).collect();
+        with_addresses(ttl_seconds, octets.iter().map(|octet| ([10, 0, 0, *octet], 0).into()).collect(), age_seconds)
+    }
+
+    fn with_addresses(ttl_seconds: Option<i64>, addresses: Vec<SocketAddr>, age_seconds: u64) -> NameCache {
         let cache = NameCache::new(Clock::manual(), ttl_seconds, None);
         let entry = Some((cache.clock.now(), addresses));
         cache.clock.advance(Duration::from_secs(age_seconds));
@@ -163,7 +190,7 @@ mod tests {
         ];
         for (ttl, octets, age, is_kept) in rows {
             let addresses = cached(ttl, octets, age).addresses(&"localhost".into()).await;
-            assert_eq!(!addresses.iter().any(IpAddr::is_loopback), is_kept, "{ttl:?} {octets:?} {age}");
+            assert_eq!(!addresses.iter().any(|address| address.ip().is_loopback()), is_kept, "{ttl:?} {octets:?} {age}");
         }
     }
 
@@ -174,6 +201,28 @@ mod tests {
             assert_eq!(resolver.next(&broker).await.unwrap(), SocketAddr::from(([10, 0, 0, octet], 9)));
             if connects {
                 resolver.connected(&broker);
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn ipv4_is_tried_first_and_the_family_that_connects_is_kept() {
+        const V4: &str = "127.0.0.1:9";
+        const V6: &str = "[::1]:9";
+        let rows: [(&[_], &[_]); 4] = [
+            (&[V6, V4, V4], &[(V4, true), (V4, false), (V4, false)]),
+            (&[V6, V4], &[(V4, false), (V6, false), (V4, false), (V6, true), (V6, false), (V6, false)]),
+            (&[V6, "127.0.0.2:9", V4], &[("127.0.0.2:9", false), (V4, false), (V6, false)]),
+            (&["[fe80::1%2]:9"], &[("[fe80::1%2]:9", true), ("[fe80::1%2]:9", false)]),
+        ];
+        for (found, attempts) in rows {
+            let addresses = ipv4_first(found.iter().map(|address| address.parse().unwrap()));
+            let (resolver, broker) = (Resolver::new(Arc::new(with_addresses(Some(-1), addresses, 0))), HostPort::new("localhost", 9));
+            for (expected, connects) in attempts {
+                assert_eq!(resolver.next(&broker).await.unwrap().to_string(), *expected, "{found:?}");
+                if *connects {
+                    resolver.connected(&broker);
+                }
             }
         }
     }

@@ -17,9 +17,9 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::clock::{Clock, Moment};
 use crate::ids::HostPort;
-use crate::kafka::net::exhausted;
 use crate::kafka::net::security::{HandshakeError, Identity, Stream, looks_like_tls};
 use crate::kafka::net::traffic::{Traffic, api_name};
+use crate::kafka::net::{exhausted, tcp};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{FrameReader, WireError, correlation_id_of, decode_response, encode_request};
 use crate::kafka::wire::versions::BrokerVersions;
@@ -173,7 +173,7 @@ impl Rpc {
     ) -> Result<Self, RpcError> {
         let deadline = clock.instant_of(clock.now() + timeout);
         let connecting = async {
-            let stream = TcpStream::connect((&*address.host, address.port)).await?;
+            let stream = tcp::connect(&address.host, address.port).await?;
             exhausted::check_reserve(&stream).map(|()| stream)
         };
         let stream = match timeout_at(deadline, connecting).await {

@@ -7,11 +7,11 @@ use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::{Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
 use tokio_rustls::rustls::{self, ClientConfig};
 
 use super::connect_tls;
 use super::tls::Tls;
+use crate::kafka::net::tcp;
 
 const RESPONSE_MIB_MAX: usize = 1;
 
@@ -40,7 +40,7 @@ pub(crate) async fn exchange_up_to(
     let request = request.map_err(|error| format!("is not a valid URL: {error}"))?;
     let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
     let port = url.port_u16().unwrap_or(if tls.is_some() { 443 } else { 80 });
-    let stream = TcpStream::connect((host, port)).await.map_err(|error| format!("is unreachable: {error}"))?;
+    let stream = tcp::connect(host, port).await.map_err(|error| format!("is unreachable: {error}"))?;
     let stream = connect_tls(tls, stream, host).await.map_err(|error| error.to_string())?;
     let failed = |error: hyper::Error| format!("did not send an HTTP response: {error}");
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(failed)?;
