@@ -27,6 +27,8 @@ use crate::kafka::wire::versions::BrokerVersions;
 const READ_BYTES: usize = 16 * 1024;
 /// Memory that is reserved for a response before its bytes have arrived.
 const RESERVE_BYTES_MAX: usize = 16 << 20;
+/// Amazon MSK counts new connections per second.
+const THROTTLED_LOGIN_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Why a call returned no response.
 #[derive(Debug, thiserror::Error)]
@@ -160,7 +162,7 @@ pub struct Rpc {
 
 impl Rpc {
     /// Connects, authenticates and requests the broker's API versions, all within `timeout`. Requests and responses on the connection are
-    /// counted in `traffic`.
+    /// counted in `traffic`. A login that exceeds the broker's quota of new connections is repeated.
     ///
     /// # Errors
     /// Any [`RpcError`] but [`RpcError::Unsupported`].
@@ -172,6 +174,25 @@ impl Rpc {
         traffic: &Traffic,
     ) -> Result<Self, RpcError> {
         let deadline = clock.instant_of(clock.now() + timeout);
+        loop {
+            let outcome = Self::connect_once(address, identity, deadline, timeout, clock, traffic).await;
+            let is_throttled = matches!(&outcome, Err(RpcError::Handshake { source, .. }) if source.is_throttled());
+            // The last attempt needs time of its own, or a timeout would hide the cause.
+            if !is_throttled || clock.instant_of(clock.now() + 2 * THROTTLED_LOGIN_BACKOFF) > deadline {
+                return outcome;
+            }
+            tokio::time::sleep(THROTTLED_LOGIN_BACKOFF).await;
+        }
+    }
+
+    async fn connect_once(
+        address: &HostPort,
+        identity: &Identity,
+        deadline: Instant,
+        timeout: Duration,
+        clock: &Clock,
+        traffic: &Traffic,
+    ) -> Result<Self, RpcError> {
         let connecting = async {
             let stream = tcp::connect(&address.host, address.port).await?;
             exhausted::check_reserve(&stream).map(|()| stream)

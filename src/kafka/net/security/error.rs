@@ -72,7 +72,7 @@ pub enum HandshakeError {
     #[error("rejected the SASL handshake: {0}; check whether the listener uses SASL")]
     SaslRefused(ErrorCode),
     /// The broker does not accept the credentials.
-    #[error("rejected the credentials: {0}")]
+    #[error("rejected {what}: {0}", what = if is_connection_quota(.0) { "the login for its quota of new connections" } else { "the credentials" })]
     Denied(String),
     /// The broker's SCRAM messages are invalid.
     #[error("cannot be authenticated: {0}")]
@@ -92,10 +92,16 @@ pub enum HandshakeError {
 }
 
 impl HandshakeError {
-    /// Whether this is what Java calls an `AuthenticationException`, which a retry cannot fix. A closed connection is not one.
+    /// Whether this is what Java calls an `AuthenticationException`, which a retry cannot fix. A closed connection is not one, and
+    /// neither is a login that was rejected only for the rate of new connections.
     #[must_use]
     pub fn is_authentication(&self) -> bool {
-        !matches!(self, Self::TlsClosed(_) | Self::SaslClosed(_) | Self::Wire(_))
+        !matches!(self, Self::TlsClosed(_) | Self::SaslClosed(_) | Self::Wire(_)) && !self.is_throttled()
+    }
+
+    /// Amazon MSK with IAM enforces its quota of new connections by rejecting logins. Only the message differs from a real rejection.
+    pub(crate) fn is_throttled(&self) -> bool {
+        matches!(self, Self::Denied(message) if is_connection_quota(message))
     }
 
     /// Converts this to the Java client's exception, for requests that wait for the connection.
@@ -155,6 +161,10 @@ impl HandshakeError {
 
 fn tls_error(error: &io::Error) -> Option<&rustls::Error> {
     error.get_ref()?.downcast_ref::<rustls::Error>()
+}
+
+fn is_connection_quota(message: &str) -> bool {
+    message.contains("Too many connects")
 }
 
 fn alert_hint(alert: &str) -> &'static str {

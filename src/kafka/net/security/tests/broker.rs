@@ -76,6 +76,8 @@ pub(super) struct Broker {
     pub(super) requests: Arc<Mutex<Vec<ApiKey>>>,
     /// How many logins it accepts on a connection, if limited.
     pub(super) logins_max: Option<usize>,
+    /// How many logins it rejects first, as Amazon MSK does above its quota of new connections.
+    pub(super) throttled_logins: usize,
 }
 
 impl Broker {
@@ -145,6 +147,9 @@ impl Conversation {
     fn respond(&mut self, broker: &Broker, token: &str) -> Result<String, String> {
         if let Some(expected) = &broker.bearer {
             return Ok(if token == expected { "" } else { r#"{"status":"invalid_token"}"# }.to_owned());
+        }
+        if broker.requests.lock().unwrap().iter().filter(|api| **api == ApiKey::SaslHandshake).count() <= broker.throttled_logins {
+            return Err("[7]: Too many connects".to_owned());
         }
         if broker.logins_max.is_some_and(|max| self.logins > max) {
             return Err("the user was deleted".to_owned());

@@ -101,3 +101,28 @@ async fn a_broker_with_an_invalid_scram_signature_is_rejected() {
     let error = handshake_error(&security, impostor, "localhost").await;
     assert!(matches!(error, HandshakeError::Scram(_)) && error.is_authentication(), "{error}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_login_above_the_quota_of_new_connections_is_repeated_and_a_wrong_password_is_not() {
+    crate::clock::loopback::pace_time();
+    for (password, throttled_logins, timeout_s, logins, expected) in [
+        (PASSWORD, 2, 600, 3, None),
+        ("pencil", 1, 600, 2, Some(("rejected the credentials", false))),
+        (PASSWORD, 9, 1, 1, Some(("rejected the login for its quota of new connections: [7]: Too many connects", true))),
+    ] {
+        let broker = Broker { throttled_logins, ..Broker::with_sasl(&[Mechanism::Plain], PASSWORD) };
+        let requests = std::sync::Arc::clone(&broker.requests);
+        let broker = broker.listen().await;
+        let client = Security::new(None, Some(credentials(Mechanism::Plain, password))).unwrap().named("test");
+        let outcome =
+            Rpc::connect(&broker.address.into(), &client, Duration::from_secs(timeout_s), &Clock::real(), &Traffic::default()).await;
+        match (outcome, expected) {
+            (Ok(_), None) => {}
+            (Err(error), Some((text, is_transient))) => {
+                assert!(error.to_string().contains(text) && error.is_cut_off() == is_transient, "{error}");
+            }
+            (outcome, _) => panic!("{outcome:?}"),
+        }
+        assert_eq!(requests.lock().unwrap().iter().filter(|api| **api == kafka_protocol::messages::ApiKey::SaslHandshake).count(), logins);
+    }
+}
