@@ -43,9 +43,13 @@ pub(crate) fn comparison(text: &str) -> Option<(Comparison, &str)> {
     Comparison::ALL.iter().find_map(|(comparison, sign)| Some((*comparison, text.strip_prefix(sign)?.trim())))
 }
 
-/// `host:port`, with brackets around an IPv6 address.
+/// `host:port`, with brackets around an IPv6 address. As in Java's `bootstrap.servers`, white space around it and a listener's name, such as
+/// `PLAINTEXT://`, have no meaning.
 pub(crate) fn host_port(text: &str) -> Option<HostPort> {
-    let (host, port) = text.rsplit_once(':')?;
+    let is_listener_name = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || "-%._".contains(c));
+    let text = text.trim();
+    let address = text.split_once("://").filter(|(name, _)| is_listener_name(name)).map_or(text, |(_, address)| address);
+    let (host, port) = address.rsplit_once(':')?;
     let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
     let host = match bare {
         Some(address) => address,
@@ -90,8 +94,19 @@ mod tests {
     fn addresses_have_a_host_and_a_port() {
         assert_eq!(host_port("127.0.0.1:9092"), Some(HostPort::new("127.0.0.1", 9092)));
         assert_eq!(host_port("[::1]:9092"), Some(HostPort::new("::1", 9092)));
-        for text in ["", "host", "host:", ":9092", "host:0", "host:65536", "::1:9092", "a b:1"] {
+        for text in
+            ["", "host", "host:", ":9092", "host:0", "host:65536", "::1:9092", "a b:1", "SSL://:1", "SSL://a", "a b://c:1", "a://b://c:1"]
+        {
             assert_eq!(host_port(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_listener_name_and_white_space_around_an_address_are_skipped() {
+        for (text, host) in
+            [("PLAINTEXT://a:1", "a"), (" a:1\r\n", "a"), ("\tSASL_SSL://[::1]:1 ", "::1"), ("my-listener.2://a_b:1", "a_b")]
+        {
+            assert_eq!(host_port(text), Some(HostPort::new(host, 1)), "{text}");
         }
     }
 }
