@@ -15,8 +15,8 @@ pub enum ClusterError {
     NoSuchNode(BrokerId),
     /// No container engine responds.
     #[error(
-        "cannot reach a container engine at {address}: {reason}\n  start it (systemctl start docker) or set DOCKER_HOST; `chaos doctor` \
-         checks the other prerequisites"
+        "cannot reach a container engine at {address}: {reason}\n  {}; `chaos doctor` checks the other prerequisites",
+        engine_hint(reason)
     )]
     EngineUnreachable {
         /// The address that was tried.
@@ -260,6 +260,14 @@ pub enum ClusterError {
     NoDiskLimits(String),
 }
 
+fn engine_hint(reason: &str) -> &'static str {
+    if reason.to_lowercase().contains("permission denied") {
+        "this user may not use its socket: run `sudo usermod -aG docker $USER`, then log in again"
+    } else {
+        "start it (systemctl start docker) or set DOCKER_HOST"
+    }
+}
+
 /// The root cause of an error. The top-level message of an HTTP client is only "client error".
 pub(super) fn root_cause(error: &(dyn Error + 'static)) -> String {
     let mut root = error;
@@ -297,5 +305,21 @@ impl ClusterError {
                 | Self::WrongRelease { .. }
                 | Self::NoZooKeeperMode(_)
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rustix::io::Errno;
+
+    use super::*;
+
+    #[test]
+    fn a_missing_permission_is_not_mistaken_for_a_stopped_engine() {
+        for (errno, expected) in [(Errno::ACCESS, [true, false]), (Errno::CONNREFUSED, [false, true])] {
+            let reason = root_cause(&std::io::Error::from(errno));
+            let text = ClusterError::EngineUnreachable { address: "unix:///engine.sock".to_owned(), reason }.to_string();
+            assert_eq!(["usermod -aG docker", "start it"].map(|hint| text.contains(hint)), expected, "{text}");
+        }
     }
 }
