@@ -4,12 +4,13 @@
 //! limits, and the caller repeats it only if the child has survived.
 
 use std::io::Write;
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use rustix::process::{Resource, Rlimit, setrlimit};
+use rustix::process::{Resource, Rlimit, Signal, setrlimit};
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
@@ -74,22 +75,38 @@ const OUT_OF_MEMORY: i32 = 4;
 /// Returns whether the task was tried, which needs [`OWN_PROGRAM`].
 pub(crate) fn try_first(task: &Task) -> Result<bool, Failure> {
     let Some(program) = OWN_PROGRAM.get() else { return Ok(false) };
-    let run = || {
-        let mut command = Command::new(program);
-        // In its own group, Ctrl-C does not make it look like a crash.
-        std::os::unix::process::CommandExt::process_group(&mut command, 0);
-        let mut child = command.args(COMMAND).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-        let sent = child.stdin.take().map_or(Ok(()), |mut input| input.write_all(&serde_json::to_vec(task)?));
-        child.wait_with_output().and_then(|output| sent.map(|()| output))
-    };
-    let output = run().map_err(|error| Failure::Exceeded(format!("cannot start {} to check it: {error}", program.display())))?;
+    let failed = |doing: &str, error| Failure::Exceeded(format!("cannot {doing} {} to check it: {error}", program.display()));
+    let mut command = Command::new(program);
+    // In its own group, Ctrl-C does not make it look like a crash.
+    std::os::unix::process::CommandExt::process_group(&mut command, 0);
+    command.args(COMMAND).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().map_err(|error| failed("start", error))?;
+    // A child that has not got the whole task fails, and its own end is the better explanation.
+    let _ = child.stdin.take().map(|mut input| input.write_all(&serde_json::to_vec(task)?));
+    outcome(&child.wait_with_output().map_err(|error| failed("wait for", error))?).map(|()| true)
+}
+
+fn outcome(output: &Output) -> Result<(), Failure> {
     let errors = String::from_utf8_lossy(&output.stderr);
-    let limit = match output.status.code() {
-        Some(0) => return Ok(true),
-        Some(INVALID) => return Err(Failure::Invalid(String::from_utf8_lossy(&output.stdout).into_owned())),
-        Some(OUT_OF_TIME) => format!("{} s of CPU time", TIME_MAX.as_secs()),
-        code if code == Some(OUT_OF_MEMORY) || errors.contains("memory allocation") => format!("{} MiB of memory", MEMORY_BYTES_MAX >> 20),
+    let unchecked = |why: &str| Err(Failure::Exceeded(format!("the child process that checks it {why}")));
+    let limit = match (output.status.code(), output.status.signal().and_then(Signal::from_named_raw)) {
+        (Some(0), _) => return Ok(()),
+        (Some(INVALID), _) => return Err(Failure::Invalid(String::from_utf8_lossy(&output.stdout).into_owned())),
+        (Some(OUT_OF_TIME), _) => format!("{} s of CPU time", TIME_MAX.as_secs()),
+        (code, _) if code == Some(OUT_OF_MEMORY) || errors.contains("memory allocation") => {
+            format!("{} MiB of memory", MEMORY_BYTES_MAX >> 20)
+        }
         _ if errors.contains("stack overflow") => format!("{} MiB of stack", STACK_BYTES >> 20),
+        (Some(_), _) if !errors.contains("panicked") => {
+            return unchecked(&format!(
+                "failed ({}): {}",
+                output.status,
+                errors.lines().last().unwrap_or_default().trim_start_matches("error: ")
+            ));
+        }
+        (_, Some(Signal::KILL | Signal::TERM | Signal::HUP | Signal::INT | Signal::XCPU | Signal::XFSZ)) => {
+            return unchecked(&format!("was killed ({})\n  check the machine's free memory, and `ulimit -a`", output.status));
+        }
         _ => return Err(Failure::Exceeded(format!("it crashed its parser ({})\n  {HINT}", output.status))),
     };
     Err(Failure::Exceeded(format!("it exceeds the parser's limit of {limit}\n  {HINT}")))
@@ -148,4 +165,31 @@ fn cpu_time() -> Duration {
 fn resident_bytes() -> u64 {
     let sizes = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
     sizes.split(' ').nth(1).and_then(|pages| pages.parse().ok()).unwrap_or(0) * rustix::param::page_size() as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::ExitStatus;
+
+    use super::*;
+
+    #[test]
+    fn a_file_is_blamed_only_for_what_its_parser_did() {
+        // A wait status holds the exit code in its second byte, and the signal in its first.
+        for (status, errors, expected) in [
+            (
+                1 << 8,
+                "error: Resource temporarily unavailable\n",
+                "the child process that checks it failed (exit status: 1): Resource temp",
+            ),
+            (9, "", "the child process that checks it was killed (signal: 9"),
+            (1 << 8, "thread panicked at a.rs\nerror: the parser panicked\n", "it crashed its parser (exit status: 1)"),
+            (11, "", "it crashed its parser (signal: 11"),
+            (6, "fatal runtime error: stack overflow", "it exceeds the parser's limit of 4 MiB of stack"),
+        ] {
+            let output = Output { status: ExitStatus::from_raw(status), stdout: Vec::new(), stderr: errors.into() };
+            let message = outcome(&output).unwrap_err().exceeded().unwrap();
+            assert!(message.starts_with(expected), "{message}");
+        }
+    }
 }

@@ -262,6 +262,8 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
     let mut output = Output::stdout();
     let colours = globals.colours_on(&std::io::stdout());
     let exit = runtime.block_on(async {
+        // The parent may have left SIGCHLD ignored, which discards the exit status of every child. A handler replaces that for good.
+        drop(tokio::signal::unix::signal(tokio::signal::unix::SignalKind::child())?);
         match command {
             Command::Run(arguments) => run::run(arguments, globals).await,
             Command::Bench(arguments) => bench::run(arguments, globals).await,

@@ -18,6 +18,7 @@ mod fleet;
 mod flows;
 mod groups;
 mod histories;
+mod inherited_settings;
 mod installed;
 mod lateness;
 mod licences;

@@ -1,10 +1,11 @@
 //! Recognises a compressed or binary file by its first bytes, and decompresses it.
 
 use std::fs::File;
-use std::io::{self, BufWriter, Read};
+use std::io::{self, Read, Write};
 
 /// A file is decompressed to disk, because producers start at any record.
 const BYTES_MAX: u64 = 1 << 30;
+const CHUNK_BYTES: u64 = 1 << 20;
 
 /// The offset and bytes that mark each kind of file that cannot be replayed.
 const UNSUPPORTED: [(usize, &[u8], &str); 9] = [
@@ -22,6 +23,13 @@ const UNSUPPORTED: [(usize, &[u8], &str); 9] = [
 /// Enough for all the marks.
 pub(super) const HEAD_BYTES: u64 = 262;
 
+/// The fault of the machine, and not of the compressed file.
+#[derive(Debug, thiserror::Error)]
+#[error("it cannot be decompressed into the temporary directory {}: {source}", std::env::temp_dir().display())]
+pub(super) struct TemporaryFileError {
+    source: io::Error,
+}
+
 /// A temporary file without a name. `None` if `head`, the start of the content, shows no compression.
 pub(super) fn decompressed(head: &[u8], content: impl Read) -> io::Result<Option<File>> {
     let decoder: Box<dyn Read> = match head {
@@ -33,12 +41,17 @@ pub(super) fn decompressed(head: &[u8], content: impl Read) -> io::Result<Option
         [0x28, 0xb5, 0x2f, 0xfd, ..] => return Err(io::Error::other("it is compressed with zstd, which this build lacks")),
         _ => return Ok(None),
     };
-    let mut file = BufWriter::with_capacity(1 << 20, tempfile::tempfile()?);
-    let bytes = io::copy(&mut decoder.take(BYTES_MAX + 1), &mut file);
-    if bytes.map_err(|error| io::Error::other(format!("it cannot be decompressed: {error}")))? > BYTES_MAX {
+    let unwritable = |source| io::Error::other(TemporaryFileError { source });
+    let (mut file, mut decoder, mut chunk) = (tempfile::tempfile().map_err(unwritable)?, decoder.take(BYTES_MAX + 1), Vec::new());
+    let undecodable = |error| io::Error::other(format!("it cannot be decompressed: {error}"));
+    while decoder.by_ref().take(CHUNK_BYTES).read_to_end(&mut chunk).map_err(undecodable)? > 0 {
+        file.write_all(&chunk).map_err(unwritable)?;
+        chunk.clear();
+    }
+    if decoder.limit() == 0 {
         return Err(io::Error::other(format!("it exceeds the limit of {} GiB when decompressed; decompress it yourself", BYTES_MAX >> 30)));
     }
-    Ok(Some(file.into_inner()?))
+    Ok(Some(file))
 }
 
 /// The decoder reports the end of each frame as the end of the file.

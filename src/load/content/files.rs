@@ -69,8 +69,14 @@ fn head_of(file: &Arc<File>) -> io::Result<Vec<u8>> {
 
 impl PlanFiles {
     pub(super) fn open(&self, name: &str) -> Result<FileSource, ContentError> {
-        let hint = "name a text file, plain or compressed with gzip, zstd or lz4; a relative path starts at the plan's directory";
-        self.source(name).map_err(|error| ContentError::new(self.directory.join(name).display(), format!("cannot be read: {error}"), hint))
+        self.source(name).map_err(|error| {
+            let hint = if matches!(error.get_ref(), Some(inner) if inner.is::<compression::TemporaryFileError>()) {
+                "set TMPDIR to a writable directory with enough space, or decompress the file yourself"
+            } else {
+                "name a text file, plain or compressed with gzip, zstd or lz4; a relative path starts at the plan's directory"
+            };
+            ContentError::new(self.directory.join(name).display(), format!("cannot be read: {error}"), hint)
+        })
     }
 
     pub(super) fn exists(&self, name: &str) -> bool {
