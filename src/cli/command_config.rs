@@ -3,7 +3,7 @@
 //! Secrets are never arguments, which other users can list. `kafka::net::security` interprets the properties.
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
@@ -15,7 +15,8 @@ use crate::kafka::properties;
 /// The size limit for the properties file and for each key or trust store.
 const FILE_MIB_MAX: usize = 4;
 
-/// Reads the file and the stores that it names. As with Kafka's tools, their paths are relative to the working directory.
+/// Reads the file and the stores that it names. As with Kafka's tools, their paths are relative to the working directory. Warns of
+/// security settings that have no effect.
 ///
 /// # Errors
 /// A file cannot be read, or a setting is invalid.
@@ -24,7 +25,12 @@ pub(super) fn read(path: &Path) -> anyhow::Result<Security> {
     let text = read_file(path).and_then(|bytes| decode(&bytes)).with_context(|| UsageError(format!("{shown}: cannot be read")))?;
     // The message already includes its source.
     let security = Security::of_client_properties(&text, &|store| read_file(Path::new(store))).map_err(|error| anyhow!("{error}"));
-    security.with_context(|| UsageError(format!("{shown}: invalid client configuration")))
+    let security = security.with_context(|| UsageError(format!("{shown}: invalid client configuration")))?;
+    for warning in security.ignored_in(&text) {
+        // A closed standard error must not end the command.
+        let _ = writeln!(io::stderr(), "warning: {shown}: {warning}");
+    }
+    Ok(security)
 }
 
 fn read_file(path: &Path) -> io::Result<Vec<u8>> {

@@ -1,7 +1,9 @@
 //! Reads security settings from a Java client properties file, such as Kafka's tools take with `--command-config`. Called by `cli`.
 //!
-//! An unknown property of a security layer in use is rejected, because ignoring it could weaken the connection. All others are ignored.
+//! An unknown property of a security layer in use is rejected, because ignoring it could weaken the connection. All others are ignored, and
+//! `ignored` warns of those that concern security.
 
+mod ignored;
 mod jaas;
 mod librdkafka;
 mod sasl;
@@ -61,6 +63,9 @@ const PROTOCOL: &str = "security.protocol";
 /// Properties that affect only brokers or the JVM, by prefix.
 const IRRELEVANT: [&str; 2] = ["security.providers", "security.inter.broker.protocol"];
 
+const NAMES_SHOWN_MAX: usize = 8;
+const NAME_CHARS_MAX: usize = 80;
+
 type ReadFile<'a> = &'a dyn Fn(&str) -> io::Result<Vec<u8>>;
 
 /// Values by name, each with its line.
@@ -103,6 +108,13 @@ impl Security {
     }
 }
 
+/// The first names, for a message that puts backticks around the whole list.
+fn name_list(names: &[&str]) -> String {
+    let shown = names.iter().take(NAMES_SHOWN_MAX).map(|name| name.chars().take(NAME_CHARS_MAX).filter(|c| !c.is_control()).collect());
+    let more = (names.len() > NAMES_SHOWN_MAX).then(|| format!("... ({} in all)", names.len()));
+    Vec::<String>::from_iter(shown.chain(more)).join("`, `")
+}
+
 impl Properties {
     fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(|(_, value)| value.expose())
@@ -122,7 +134,7 @@ impl Properties {
         let names = self.0.keys().map(String::as_str);
         let unknown: Vec<&str> = names.filter(|name| name.to_ascii_lowercase().starts_with(prefix) && !is_accepted(name)).collect();
         if !unknown.is_empty() {
-            return Err(PropertiesError::Unsupported(unknown.join("`, `")));
+            return Err(PropertiesError::Unsupported(name_list(&unknown)));
         }
         let has_placeholder = |name: &&&str| self.get(name).is_some_and(|value| value.contains("${"));
         match known.iter().find(has_placeholder).filter(|_| self.get("config.providers").is_some()) {

@@ -45,6 +45,48 @@ fn settings_of_unused_layers_are_ignored() {
 }
 
 #[test]
+fn each_ignored_security_setting_gets_a_warning_without_its_value() {
+    let login = "sasl.mechanism=PLAIN\nsasl.jaas.config=PlainLoginModule required username=a password=pencil;";
+    let rows = [
+        (login.to_owned(), "ignoring `sasl.mechanism`, `sasl.jaas.config`, because `security.protocol` is not set"),
+        (format!("#security.protocol=SASL_SSL\r{login}"), "because `security.protocol` is not set"),
+        (format!("security.protocol=SSL\n{login}"), "because `security.protocol` is SSL; set it to SASL_SSL"),
+        (format!("security.protocol=SASL_PLAINTEXT\n{login}\nssl.key.password=pencil"), "ignoring `ssl.key.password`, because"),
+        ("spring.kafka.security.protocol=SSL".to_owned(), "ignoring `spring.kafka.security.protocol`, and connecting with PLAINTEXT"),
+        ("security.protocol=SSL\nspring.kafka.ssl.key-password=pencil".to_owned(), "ssl.key-password`, and connecting with SSL"),
+        ("KAFKA_SASL_PASSWORD=pencil".to_owned(), "ignoring `KAFKA_SASL_PASSWORD`"),
+        ("securityProtocol: SSL".to_owned(), "ignoring `securityProtocol`"),
+        ("{\n \"security.protocol\": \"SSL\"\n}".to_owned(), "ignoring `\"security.protocol\"`"),
+        ("acks=1\nsecruity.protocol=sasl_ssl".to_owned(), "line 2 names a protocol"),
+        ("kafka:\n  security:\n    protocol: SSL".to_owned(), "line 3 names a protocol"),
+        ("export KAFKA_SECURITY_PROTOCOL=\"SASL_SSL\"".to_owned(), "line 1 names a protocol"),
+        ("KafkaClient {\n a.PlainLoginModule required\n password=\"pencil\";\n};".to_owned(), "it is a JAAS file"),
+        (text("ca.pem"), "it is a PEM file"),
+    ];
+    for (file, expected) in rows {
+        let warnings = configured(&file).unwrap().ignored_in(&file);
+        assert!(matches!(&warnings[..], [warning] if warning.contains(expected) && !warning.contains("pencil")), "{file}: {warnings:?}");
+    }
+    for file in [
+        "client.id=ssl-test\n# sasl.jaas.config=PlainLoginModule required;".to_owned(),
+        "security.protocol=PLAINTEXT\nssl.endpoint.identification.algorithm=".to_owned(),
+        "schema.registry.ssl.truststore.location=/etc/ssl/a.jks".to_owned(),
+        format!("security.protocol=SASL_SSL\n{login}\nproducer.security.protocol=SASL_SSL\nproducer.sasl.mechanism=PLAIN"),
+    ] {
+        assert_eq!(configured(&file).unwrap().ignored_in(&file), [""; 0], "{file}");
+    }
+}
+
+#[test]
+fn a_message_lists_only_the_first_of_many_names() {
+    let names = String::from_iter((0..2_000).map(|number| format!("ssl.{}{number}=1\n", "x".repeat(500))));
+    let error = configured(&format!("security.protocol=SSL\n{names}")).unwrap_err().to_string();
+    for message in [error, configured(&names).unwrap().ignored_in(&names).concat()] {
+        assert!(message.len() < 1_000 && message.contains("(2000 in all)"), "{message}");
+    }
+}
+
+#[test]
 fn errors_name_the_property_and_show_no_secret() {
     let ssl = |more: &str| format!("security.protocol=SSL\n{more}");
     let sasl = |more: &str| format!("security.protocol=SASL_SSL\n{more}");
