@@ -146,10 +146,15 @@ pub(crate) fn limited<T>(work: impl FnOnce() -> T) -> T {
     outcome
 }
 
-/// Extends the time limit for one more record, so that a file of any length can be checked. Unused time does not add up.
+/// Extends the time limit for one more record, so that a file of any length can be checked.
 pub(crate) fn allow_record(bytes: usize) {
+    allow(TIME_PER_RECORD + TIME_PER_BYTE * bytes as u32);
+}
+
+/// Extends the time limit. Unused time does not add up.
+pub(crate) fn allow(time: Duration) {
     if let Some(Some(limits)) = limits().as_deref_mut() {
-        limits.cpu_time = limits.cpu_time.min(cpu_time() + TIME_MAX) + TIME_PER_RECORD + TIME_PER_BYTE * bytes as u32;
+        limits.cpu_time = limits.cpu_time.min(cpu_time() + TIME_MAX) + time;
     }
 }
 

@@ -39,6 +39,15 @@ fn json_schemas() {
 }
 
 #[test]
+fn many_unicode_patterns_are_within_the_limits() {
+    let object = |value: &dyn Fn(u32) -> serde_json::Value| serde_json::Map::from_iter((0..100).map(|n| (format!("f{n}"), value(n))));
+    let properties = object(&|n| serde_json::json!({ "pattern": format!(r"^[\p{{L}}\p{{N}} ]{{1,{}}}$", 200 + n) }));
+    let records = ["Zoe", "Zoë"].map(|name| serde_json::Value::from(object(&|_| name.into())).to_string()).join("\n");
+    let (code, output) = with_schema("json-schema", &serde_json::json!({ "properties": properties }).to_string(), &records);
+    assert_eq!(code, Some(0), "{output}");
+}
+
+#[test]
 fn protobuf_schemas() {
     let (code, output) = with_schema("protobuf", &"message A {".repeat(50_000), "{}");
     assert!(code == Some(2) && output.contains("recursion limit for nested messages"), "{output}");

@@ -3,10 +3,10 @@
 use std::panic::AssertUnwindSafe;
 
 use jsonschema::{Retrieve, Uri};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::imports::{self, Language, SchemaFile};
-use super::{ContentError, PlanFiles, json_problem};
+use super::{ContentError, PlanFiles, json_problem, pattern};
 use crate::model::SchemaSpec;
 
 const HINT: &str = "give a JSON Schema of draft 4 to 2020-12";
@@ -24,6 +24,9 @@ const DRAFTS: [(&str, &str); 5] = [
 
 /// The values of these keywords are data, in which `$ref` has no meaning.
 const DATA_KEYWORDS: [&str; 4] = ["const", "default", "enum", "examples"];
+
+/// The keys of these keywords' objects are names, which can be those of keywords.
+const NAMING_KEYWORDS: [&str; 6] = ["properties", "patternProperties", "definitions", "$defs", "dependencies", "dependentSchemas"];
 
 /// A released type that is unwind safe holds this one. A check does not change the schema.
 #[derive(Debug)]
@@ -45,25 +48,37 @@ fn parse(path: &str, text: &str) -> Result<Value, ContentError> {
         ContentError::new(format!("{path}:{}:{}", error.line(), error.column()), format!("invalid JSON: {}", json_problem(&error)), HINT)
     };
     let mut schema = serde_json::from_str(text).map_err(invalid)?;
-    respell_drafts(&mut schema);
+    for_each_schema(&mut schema, &mut respell_draft);
     Ok(schema)
 }
 
+/// Visits a schema and all those in it.
+fn for_each_schema(schema: &mut Value, visit: &mut dyn FnMut(&mut Map<String, Value>)) {
+    match schema {
+        Value::Object(keywords) => {
+            visit(keywords);
+            for (name, inner) in keywords.iter_mut().filter(|(name, _)| !DATA_KEYWORDS.contains(&name.as_str())) {
+                match inner {
+                    Value::Object(named) if NAMING_KEYWORDS.contains(&name.as_str()) => {
+                        named.values_mut().for_each(|inner| for_each_schema(inner, visit));
+                    }
+                    _ => for_each_schema(inner, visit),
+                }
+            }
+        }
+        Value::Array(items) => items.iter_mut().for_each(|item| for_each_schema(item, visit)),
+        _ => {}
+    }
+}
+
 /// A `$schema` that names no draft means draft 7, as it does for Confluent's registry. An unknown draft stays, and is an error.
-fn respell_drafts(schema: &mut Value) {
+fn respell_draft(schema: &mut Map<String, Value>) {
     if let Some(Value::String(uri)) = schema.get_mut("$schema") {
         let digits =
             String::from_iter(uri.to_lowercase().split_once("/draft").map_or("7", |(_, name)| name).chars().filter(char::is_ascii_digit));
         if let Some((_, known)) = DRAFTS.iter().find(|(name, _)| *name == digits.trim_start_matches('0')) {
             *uri = (*known).to_owned();
         }
-    }
-    match schema {
-        Value::Object(fields) => {
-            fields.iter_mut().filter(|(name, _)| !DATA_KEYWORDS.contains(&name.as_str())).for_each(|(_, inner)| respell_drafts(inner));
-        }
-        Value::Array(items) => items.iter_mut().for_each(respell_drafts),
-        _ => {}
     }
 }
 
@@ -79,24 +94,19 @@ fn has_id(text: &str, reference: &str) -> bool {
     ["$id", "id"].iter().filter_map(|keyword| schema[keyword].as_str()).any(|id| leads_to(reference, id))
 }
 
-/// Adds the values of a keyword, at any depth and without their fragments.
-fn collect(schema: &Value, keyword: &str, found: &mut Vec<String>) {
-    found.extend(schema[keyword].as_str().and_then(|value| value.split('#').next()).map(str::to_owned));
-    for (name, inner) in schema.as_object().into_iter().flatten().filter(|(name, _)| !DATA_KEYWORDS.contains(&name.as_str())) {
-        // A property can have the name of a keyword.
-        match inner.as_object().filter(|_| name == "properties") {
-            Some(properties) => properties.values().for_each(|property| collect(property, keyword, found)),
-            None => collect(inner, keyword, found),
-        }
-    }
-    schema.as_array().into_iter().flatten().for_each(|item| collect(item, keyword, found));
+/// The values of a keyword, at any depth and without their fragments.
+fn values_of(schema: &mut Value, keyword: &str) -> Vec<String> {
+    let mut found = Vec::new();
+    for_each_schema(schema, &mut |keywords| {
+        found.extend(keywords.get(keyword).and_then(|value| value.as_str()?.split('#').next()).map(str::to_owned));
+    });
+    found
 }
 
 /// The other files that a schema refers to.
 fn referenced(path: &str, text: &str) -> Result<Vec<String>, ContentError> {
-    let (schema, mut names, mut own) = (parse(path, text)?, Vec::new(), Vec::new());
-    collect(&schema, "$ref", &mut names);
-    collect(&schema, "$id", &mut own);
+    let mut schema = parse(path, text)?;
+    let [mut names, own] = ["$ref", "$id"].map(|keyword| values_of(&mut schema, keyword));
     let is_own = |name: &String| own.contains(name) || (!name.starts_with("../") && own.iter().any(|id| leads_to(name, id)));
     names.retain(|name| !name.is_empty() && !name.contains("://json-schema.org/") && !is_own(name));
     names.sort();
@@ -108,9 +118,11 @@ impl Validator {
     pub(super) fn load(spec: &SchemaSpec, files: &PlanFiles) -> Result<(Self, Vec<SchemaFile>), ContentError> {
         let files = imports::read(spec, files, &LANGUAGE)?;
         let schemas = files.iter().map(|file| Ok((file.name.clone(), parse(&file.path, &file.text)?)));
-        let schemas = schemas.collect::<Result<Vec<_>, ContentError>>()?;
+        let mut schemas = schemas.collect::<Result<Vec<_>, ContentError>>()?;
+        let can_rename = !files.iter().any(|file| file.text.contains("/patternProperties/"));
+        schemas.iter_mut().for_each(|(_, schema)| for_each_schema(schema, &mut |keywords| pattern::prepare(keywords, can_rename)));
         let own = schemas[schemas.len() - 1].1.clone();
-        let mut options = jsonschema::options().with_retriever(Imported(schemas));
+        let mut options = pattern::with_keyword(jsonschema::options()).with_retriever(Imported(schemas));
         if own["$schema"].is_null() {
             // Confluent's default.
             options = options.with_draft(jsonschema::Draft::Draft7);

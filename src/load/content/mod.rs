@@ -10,6 +10,7 @@ mod imports;
 mod json;
 mod json_schema;
 mod kcat;
+mod pattern;
 mod protobuf;
 mod render;
 mod replay;
