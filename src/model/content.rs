@@ -30,10 +30,13 @@ pub(crate) enum FileFormat {
     Kcat,
     /// One Base64 value on each line.
     Base64,
+    /// The output of `kafka-console-consumer.sh`, with a tab before each value.
+    Console,
+    Csv,
 }
 
 impl FileFormat {
-    pub(crate) const ALL: [Self; 4] = [Self::Lines, Self::Json, Self::Kcat, Self::Base64];
+    pub(crate) const ALL: [Self; 6] = [Self::Lines, Self::Json, Self::Kcat, Self::Base64, Self::Console, Self::Csv];
 
     /// As in a plan.
     pub(crate) fn name(self) -> &'static str {
@@ -42,6 +45,8 @@ impl FileFormat {
             Self::Json => "json",
             Self::Kcat => "kcat",
             Self::Base64 => "base64",
+            Self::Console => "console",
+            Self::Csv => "csv",
         }
     }
 }

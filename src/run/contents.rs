@@ -9,7 +9,6 @@ use crate::engine::{EngineError, contents};
 use crate::ids::ProducerIndex;
 use crate::load::content::{Content, Contents, PlanFiles, SAMPLE_UNIX_MS, Writer};
 use crate::load::payload;
-use crate::model::template::Template;
 use crate::model::{FileFormat, HelperRole, IdSource, ProducerSpec, ValueSpec};
 use crate::ordering::CollectTree;
 use crate::plan::Scenario;
@@ -108,14 +107,14 @@ pub(super) async fn resolve_schema_ids(plan: &Scenario, loaded: &Contents) -> Re
 pub(super) fn detected_formats(plan: &Scenario, loaded: &Contents) -> Vec<String> {
     let line = |(group, content): (&String, &Arc<Content>)| {
         let ValueSpec::File(path, None) = &plan.contents[group].value else { return None };
-        Some(format!("`{group}` reads {path:?} with format = {:?}", content.format()?.name()))
+        let remark = content.remark().map(|remark| format!(": {remark}")).unwrap_or_default();
+        Some(format!("`{group}` reads {path:?} with format = {:?}{remark}", content.format()?.name()))
     };
     loaded.iter().filter_map(line).collect()
 }
 
-/// Whether the file has placeholders, and is short enough for a template.
 pub(crate) fn is_template_file(path: &str) -> bool {
-    PlanFiles::default().text(path).is_ok_and(|text| Template::is_in(&text))
+    PlanFiles::default().is_template(path)
 }
 
 /// The first records of a group's first producer, before any encoding with a schema.
@@ -124,6 +123,9 @@ pub(crate) struct Samples {
     pub(crate) group: String,
     pub(crate) records: Option<u64>,
     pub(crate) format: Option<&'static str>,
+    /// What was assumed about a file whose format the plan does not state.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) remark: Option<&'static str>,
     pub(crate) samples: Vec<Sample>,
 }
 
@@ -145,6 +147,7 @@ pub(super) fn samples_of(loaded: &Contents, seed: u64) -> Vec<Samples> {
         group: group.clone(),
         records: content.records(),
         format: content.format().map(FileFormat::name),
+        remark: content.remark(),
         samples: first(content, seed),
     };
     loaded.iter().map(of_group).collect()

@@ -195,3 +195,17 @@ fn a_condition_or_a_source_that_cannot_work_is_rejected() {
         assert!(code == Some(2) && output.contains(expected), "{keys}: {output}");
     }
 }
+
+#[test]
+fn a_dry_run_says_what_it_assumed_about_a_file() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("r.csv"), "name,city\rann,oslo\r").unwrap();
+    for (format, records, has_remark) in [("auto", 1, true), ("csv", 1, false), ("lines", 2, false)] {
+        let record = format!("{{ file = 'r.csv', format = '{format}' }}");
+        let plan = format!("name = 'p'\ntopic = [{{ name = 'orders', partitions = 1, replication = 1 }}]\n{}", feeding(&record));
+        std::fs::write(folder.path().join("p.toml"), plan).unwrap();
+        let output = text(&chaos(&["run", "p.toml", "--dry-run"]).current_dir(&folder).output().unwrap());
+        assert!(output.contains(&format!("of {records} in the file")), "{output}");
+        assert_eq!(output.contains("its first row is a header"), has_remark, "{output}");
+    }
+}

@@ -52,7 +52,7 @@ pub(super) fn print(
 
 pub(in crate::cli) fn sample_lines(all: &[Samples]) -> Vec<String> {
     let mut lines = Vec::new();
-    for Samples { group, records, format, samples } in all {
+    for Samples { group, records, format, remark, samples } in all {
         let of_file = records.map(|records| format!(", of {} in the file", grouped(records))).unwrap_or_default();
         let format = format.map(|format| format!(" (format = \"{format}\")")).unwrap_or_default();
         lines.push(format!("The first records of `{group}`{of_file}{format}:"));
@@ -61,6 +61,7 @@ pub(in crate::cli) fn sample_lines(all: &[Samples]) -> Vec<String> {
             let before = String::from_iter(key.iter().map(|key| format!("key {key}  ")).chain(headers));
             lines.push(format!("  {before}{}", value.as_deref().unwrap_or("null")));
         }
+        lines.extend(remark.map(|remark| format!("About that file: {remark}.")));
     }
     lines
 }

@@ -26,7 +26,7 @@ impl Nesting {
 
 /// Puts a pretty-printed value on one line.
 pub(super) fn compact(json: &mut Vec<u8>) {
-    if json.contains(&b'\n') {
+    if memchr::memchr2(b'\n', b'\r', json).is_some() {
         let mut nesting = Nesting::default();
         json.retain(|byte| {
             nesting.take(*byte);

@@ -2,6 +2,7 @@
 
 mod avro;
 mod compression;
+mod console;
 mod encoder;
 mod files;
 #[cfg(any(test, fuzzing))]
@@ -10,6 +11,9 @@ mod imports;
 mod json;
 mod json_schema;
 mod kcat;
+mod layout;
+#[cfg(test)]
+mod layout_tests;
 mod pattern;
 mod protobuf;
 mod render;
@@ -17,6 +21,7 @@ mod replay;
 mod scan;
 #[cfg(test)]
 mod schema_tests;
+mod table;
 #[cfg(test)]
 mod tests;
 mod writer;
@@ -125,7 +130,12 @@ impl Content {
 
     /// The format of its file, whether the plan states it or not.
     pub(crate) fn format(&self) -> Option<FileFormat> {
-        if let ValueSource::Replay(replay) = &self.values { Some(replay.format) } else { None }
+        if let ValueSource::Replay(replay) = &self.values { Some(replay.layout.format) } else { None }
+    }
+
+    /// What was assumed about a file that can be read in two ways, and how to choose the other.
+    pub(crate) fn remark(&self) -> Option<&'static str> {
+        if let ValueSource::Replay(replay) = &self.values { replay.layout.remark } else { None }
     }
 
     /// The files that the schema refers to, and then the schema. Empty without one.

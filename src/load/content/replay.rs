@@ -5,9 +5,11 @@ use std::ops::Range;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
+use super::console::Line;
 use super::files::FileSource;
 use super::json::compact;
 use super::kcat::Dump;
+use super::layout::Layout;
 use super::scan::{ScanPosition, Scanner};
 use super::{ContentError, json_problem};
 use crate::kafka::wire::step_marker::STEP_HEADER;
@@ -30,7 +32,7 @@ pub(super) struct FileRecord {
 #[derive(Debug)]
 pub(super) struct Replay {
     source: FileSource,
-    pub(super) format: FileFormat,
+    pub(super) layout: Layout,
     index: Vec<ScanPosition>,
     /// At least 1.
     pub(super) records: u64,
@@ -39,47 +41,30 @@ pub(super) struct Replay {
 }
 
 impl FileFormat {
-    fn is_json(self) -> bool {
-        matches!(self, Self::Json | Self::Kcat)
-    }
-
     fn hint(self) -> &'static str {
         match self {
             Self::Json => "fix the record, or set `format = \"lines\"` to send each line as it is",
             Self::Kcat => "use the output of `kcat -J`, or set `format = \"json\"` to send each record whole",
+            Self::Console => "remove what is not a record, dump values that span lines with `kcat -J`, or set `format = \"lines\"`",
+            Self::Csv => "fix the row, or set `format = \"lines\"` to send each line as it is",
             Self::Lines | Self::Base64 => "write one value on each line",
         }
     }
 }
 
-fn detect(path: &str, source: &FileSource) -> FileFormat {
-    let first = |is_json| {
-        let mut record = Vec::new();
-        Scanner::new(source.clone(), is_json, ScanPosition::start_of(source)).next(&mut record).map_or(Vec::new(), |_| record)
-    };
-    let name = path.to_ascii_lowercase();
-    let name = [".gz", ".zst", ".lz4"].iter().find_map(|ending| name.strip_suffix(ending)).unwrap_or(&name);
-    let has_json_name = [".json", ".jsonl", ".ndjson"].iter().any(|ending| name.ends_with(ending));
-    // An array on one line can be longer than any record.
-    let is_array = Scanner::new(source.clone(), true, ScanPosition::default()).peek() == Ok(Some(b'['));
-    if !has_json_name && !is_array && !matches!(first(false).trim_ascii_start().first(), Some(b'{' | b'[')) {
-        return FileFormat::Lines;
-    }
-    if Dump::parse(&first(true)).is_some_and(|dump| dump.is_from_kcat()) { FileFormat::Kcat } else { FileFormat::Json }
-}
-
 /// Turns `stored.value` from the file's text into the record.
 fn decode(format: FileFormat, stored: &mut FileRecord) -> Result<(), String> {
     match format {
-        FileFormat::Lines => {}
+        FileFormat::Lines | FileFormat::Csv => {}
         FileFormat::Json => compact(&mut stored.value),
         FileFormat::Base64 => stored.value = BASE64.decode(stored.value.trim_ascii()).map_err(|_| "the line is not Base64")?,
-        FileFormat::Kcat => {
-            *stored = Dump::parse(&stored.value).ok_or(NOT_FROM_KCAT)?.record()?;
-            // The dump can be of an earlier run.
-            stored.headers.retain(|(name, _)| ![ID_HEADER, STEP_HEADER].iter().any(|own| own.as_bytes() == name));
+        FileFormat::Kcat => *stored = Dump::parse(&stored.value).ok_or(NOT_FROM_KCAT)?.record()?,
+        FileFormat::Console => {
+            *stored = Line::parse(&stored.value).ok_or("this line of a console consumer's dump has no tab after a key")?.record();
         }
     }
+    // A dump can be of an earlier run.
+    stored.headers.retain(|(name, _)| ![ID_HEADER, STEP_HEADER].iter().any(|own| own.as_bytes() == name));
     Ok(())
 }
 
@@ -94,9 +79,10 @@ fn check_json(text: &[u8]) -> Result<(), String> {
 impl Replay {
     /// Checks every record.
     pub(super) fn open(path: &str, stated: Option<FileFormat>, source: FileSource) -> Result<Self, ContentError> {
-        let format = stated.unwrap_or_else(|| detect(path, &source));
+        let layout = Layout::of(path, stated, &source)?;
+        let format = layout.format;
         let (mut index, mut records, mut bytes_max) = (Vec::new(), 0_u64, 0);
-        let replay = Self { source, format, index: Vec::new(), records, bytes_max };
+        let replay = Self { source, layout, index: Vec::new(), records, bytes_max };
         replay.scan(path, format.hint(), |position, stored| {
             match format {
                 FileFormat::Json => check_json(&stored.value)?,
@@ -123,7 +109,7 @@ impl Replay {
         mut check: impl FnMut(&[u8]) -> Result<(), String>,
     ) -> Result<(), ContentError> {
         self.scan(path, hint, |_, stored| {
-            decode(self.format, stored).and_then(|()| if stored.is_tombstone { Ok(()) } else { check(&stored.value) })
+            decode(self.layout.format, stored).and_then(|()| if stored.is_tombstone { Ok(()) } else { check(&stored.value) })
         })
     }
 
@@ -134,7 +120,7 @@ impl Replay {
         hint: &'static str,
         mut visit: impl FnMut(ScanPosition, &mut FileRecord) -> Result<(), String>,
     ) -> Result<(), ContentError> {
-        let mut scanner = Scanner::new(self.source.clone(), self.format.is_json(), ScanPosition::start_of(&self.source));
+        let mut scanner = Scanner::new(self.source.clone(), self.layout.framing.clone(), self.layout.start);
         let mut stored = FileRecord::default();
         loop {
             let position = scanner.position;
@@ -170,7 +156,7 @@ impl ReplayCursor {
             Some(scanner) if self.left > 0 => scanner,
             scanner => {
                 let position = self.start.unwrap_or(replay.index[(self.part.start / INDEX_EVERY) as usize]);
-                let scanner = scanner.insert(Scanner::new(replay.source.clone(), replay.format.is_json(), position));
+                let scanner = scanner.insert(Scanner::new(replay.source.clone(), replay.layout.framing.clone(), position));
                 for _ in (0..self.part.start % INDEX_EVERY).filter(|_| self.start.is_none()) {
                     scanner.next(&mut stored.value)?;
                 }
@@ -179,6 +165,6 @@ impl ReplayCursor {
             }
         };
         self.left -= 1;
-        if scanner.next(&mut stored.value)? { decode(replay.format, stored) } else { Err("the file has become shorter".to_owned()) }
+        if scanner.next(&mut stored.value)? { decode(replay.layout.format, stored) } else { Err("the file has become shorter".to_owned()) }
     }
 }

@@ -1,9 +1,11 @@
-//! Divides a file into its records: lines, or JSON values that follow each other or fill one array.
+//! Divides a file into its records: lines, rows of a table, or JSON values that follow each other or fill one array.
 
 use std::io::{BufRead, BufReader, Read};
+use std::sync::Arc;
 
 use super::files::{FileSource, Reader};
 use super::json::Nesting;
+use super::table::{Quoting, Table};
 
 pub(super) const RECORD_BYTES_MAX: usize = 16 << 20;
 
@@ -28,41 +30,86 @@ enum State {
 }
 
 impl ScanPosition {
-    /// If the first of several lines is a whole array, each array is a record. Otherwise, an array at the start holds the records.
-    pub(super) fn start_of(source: &FileSource) -> Self {
-        let (mut lines, mut line) = (Scanner::new(source.clone(), false, Self::default()), Vec::new());
-        let is_array = lines.next(&mut line) == Ok(true) && serde_json::from_slice::<Vec<serde::de::IgnoredAny>>(&line).is_ok();
-        let state = if is_array && lines.next(&mut line) != Ok(false) { State::Values } else { State::Start };
-        Self { state, ..Self::default() }
+    /// The start of a file in which an array is a record, and does not hold the records.
+    pub(super) fn outside_array() -> Self {
+        Self { state: State::Values, ..Self::default() }
     }
+}
+
+/// What makes one record.
+#[derive(Clone, Debug)]
+pub(super) enum Unit {
+    Line,
+    Row(Arc<Table>),
+    Json,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Framing {
+    /// The last byte of a line.
+    pub(super) line_end: u8,
+    pub(super) unit: Unit,
 }
 
 #[derive(Debug)]
 pub(super) struct Scanner {
     reader: BufReader<Reader>,
-    is_json: bool,
+    framing: Framing,
     pub(super) position: ScanPosition,
     /// The line on which the last record begins, from 1.
     pub(super) line: u64,
 }
 
 impl Scanner {
-    pub(super) fn new(source: FileSource, is_json: bool, position: ScanPosition) -> Self {
+    pub(super) fn new(source: FileSource, framing: Framing, position: ScanPosition) -> Self {
         let reader = BufReader::with_capacity(BUFFER_BYTES, Reader { source, offset: position.offset });
-        Self { reader, is_json, position, line: 0 }
+        Self { reader, framing, position, line: 0 }
     }
 
     /// Replaces `record` by the next one. Returns whether there was one.
     pub(super) fn next(&mut self, record: &mut Vec<u8>) -> Result<bool, String> {
         record.clear();
-        if self.is_json { self.next_value(record) } else { self.next_line(record) }
+        match &self.framing.unit {
+            Unit::Line => self.next_line(record),
+            Unit::Row(table) => self.next_row(&Arc::clone(table), record),
+            Unit::Json => self.next_value(record),
+        }
+    }
+
+    /// Outside quotes, either kind of line end ends a row: Excel for Mac writes one between rows, and the other within fields.
+    fn next_row(&mut self, table: &Table, record: &mut Vec<u8>) -> Result<bool, String> {
+        while self.peek()?.is_some() {
+            self.line = self.position.lines + 1;
+            let mut quoting = Quoting::default();
+            while let Some(byte) = self.peek()? {
+                self.advance(byte);
+                quoting.take(byte, table.delimiter);
+                if quoting != Quoting::Quoted && matches!(byte, b'\r' | b'\n') {
+                    break;
+                }
+                if record.len() == RECORD_BYTES_MAX {
+                    return Err(too_long());
+                }
+                record.push(byte);
+            }
+            if quoting == Quoting::Quoted {
+                return Err("the row that begins here has a field without its closing quote".to_owned());
+            }
+            if !table.skips(record) {
+                return Ok(true);
+            }
+            record.clear();
+        }
+        Ok(false)
     }
 
     fn next_line(&mut self, record: &mut Vec<u8>) -> Result<bool, String> {
         while record.iter().all(u8::is_ascii_whitespace) {
             record.clear();
-            let count =
-                (&mut self.reader).take(RECORD_BYTES_MAX as u64 + 1).read_until(b'\n', record).map_err(|error| error.to_string())?;
+            let count = (&mut self.reader)
+                .take(RECORD_BYTES_MAX as u64 + 1)
+                .read_until(self.framing.line_end, record)
+                .map_err(|error| error.to_string())?;
             self.position.offset += count as u64;
             self.position.lines += 1;
             self.line = self.position.lines;
@@ -78,14 +125,14 @@ impl Scanner {
         Ok(true)
     }
 
-    pub(super) fn peek(&mut self) -> Result<Option<u8>, String> {
+    fn peek(&mut self) -> Result<Option<u8>, String> {
         Ok(self.reader.fill_buf().map_err(|error| error.to_string())?.first().copied())
     }
 
     fn advance(&mut self, byte: u8) {
         self.reader.consume(1);
         self.position.offset += 1;
-        self.position.lines += u64::from(byte == b'\n');
+        self.position.lines += u64::from(byte == self.framing.line_end);
     }
 
     /// Skips what separates values. Returns whether one follows.
@@ -117,7 +164,7 @@ impl Scanner {
         while let Some(byte) = self.peek()? {
             let ends_scalar = nesting.is_outside() && !record.is_empty() && (byte.is_ascii_whitespace() || b",]".contains(&byte));
             // Leave it to the JSON parser to report a string that spans lines.
-            if ends_scalar || (nesting.is_in_string && byte == b'\n') {
+            if ends_scalar || (nesting.is_in_string && byte == self.framing.line_end) {
                 break;
             }
             if record.len() == RECORD_BYTES_MAX {

@@ -7,11 +7,11 @@ use super::*;
 use crate::kafka::wire::headers::Headers;
 use crate::model::SchemaSpec;
 
-fn spec(value: ValueSpec) -> ContentSpec {
+pub(super) fn spec(value: ValueSpec) -> ContentSpec {
     ContentSpec { value, key: None, headers: Vec::new(), schema: None, has_id_header: true }
 }
 
-fn load(spec: &ContentSpec, producers: u32, files: &[(&str, &[u8])]) -> Result<Content, String> {
+pub(super) fn load(spec: &ContentSpec, producers: u32, files: &[(&str, &[u8])]) -> Result<Content, String> {
     let folder = tempfile::tempdir().unwrap();
     files.iter().for_each(|(name, bytes)| std::fs::write(folder.path().join(name), bytes).unwrap());
     Content::load(&fuzz::group(producers), spec, &PlanFiles { directory: folder.path().to_owned(), ..PlanFiles::default() })

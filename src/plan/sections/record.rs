@@ -51,7 +51,7 @@ pub(super) static RECORD: Table = arguments(
         key("file", PATH, Optional, "file = \"orders.jsonl\"", "File of records, replayed in a loop."),
         key(
             "format",
-            Kind::Choice { words: &["auto", "lines", "json", "kcat", "base64"] },
+            Kind::Choice { words: &["auto", "lines", "json", "kcat", "base64", "console", "csv"] },
             Default("auto"),
             "format = \"base64\"",
             "Format of `file`. `auto` detects all but `base64`, which has one binary value on each line.",
