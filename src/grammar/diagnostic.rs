@@ -14,6 +14,9 @@ use crate::model::secret;
 /// A problem on a longer line is shown without an excerpt.
 const LINE_BYTES_MAX: usize = 10_000;
 
+/// A message can repeat a key or a value of any length. A longer one loses its middle.
+const MESSAGE_BYTES_MAX: usize = 1_000;
+
 /// The problems of one plan, in source order, with the source text.
 #[derive(Clone, Debug)]
 pub struct Problems {
@@ -34,6 +37,8 @@ impl Problems {
                 problem.message = problem.message.replace(&value, secret::MASK).replace(&format!("`{source}`"), secret::MASK);
                 problem.message = secret::mask_text(&problem.message);
             }
+            // Only now, because masking needs the whole value.
+            shorten(&mut problem.message);
         }
         Self { path: Arc::from(path), text: Arc::from(masked), list }
     }
@@ -122,6 +127,14 @@ impl fmt::Display for Problems {
 
 impl std::error::Error for Problems {}
 
+fn shorten(message: &mut String) {
+    if message.len() > MESSAGE_BYTES_MAX {
+        let boundary = |from: usize| (from..).find(|at| message.is_char_boundary(*at)).unwrap_or(from);
+        let middle = boundary(MESSAGE_BYTES_MAX / 5)..boundary(message.len() - MESSAGE_BYTES_MAX / 5);
+        message.replace_range(middle, "...");
+    }
+}
+
 /// The 1-based line and column (in characters) of a byte offset.
 pub(crate) fn position(text: &str, offset: usize) -> (usize, usize) {
     let before = text.get(..offset).unwrap_or(text);
@@ -155,6 +168,13 @@ mod tests {
         assert_eq!(position(text, 6), (2, 1));
         assert_eq!(position(text, text.find('#').unwrap()), (2, 9));
         assert_eq!(position(text, 999), (3, 1));
+    }
+
+    #[test]
+    fn a_message_with_a_long_key_keeps_only_its_ends() {
+        let problem = Problem::error(0..1, format!("`{}` is unknown", "ä".repeat(100_000)));
+        let message = Problems::new("p.toml", "a", vec![problem]).first_error();
+        assert_eq!(message, format!("`{}...{}` is unknown", "ä".repeat(100), "ä".repeat(94)));
     }
 
     #[test]
