@@ -8,9 +8,9 @@ use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartiti
 use kafka_protocol::protocol::StrBytes;
 
 use super::model::{Body, Commit, Fetch, Membership, ProxyView, partition};
-use super::reader::{FieldReader, millis};
 use super::request::Header;
 use crate::ids::{GroupProtocol, TopicName, TopicPartition};
+use crate::kafka::wire::field_reader::{self, FieldReader, millis};
 use crate::kafka::wire::names::STREAMS_GROUP_HEARTBEAT;
 
 /// Returns `None` for other APIs and for requests that cannot be parsed.
@@ -61,16 +61,8 @@ fn topic_names(reader: &mut FieldReader) -> Option<Vec<TopicName>> {
     reader.array(|reader| Some(reader.text()?.as_str().into()))
 }
 
-fn partitions_of(topic: &TopicName, reader: &mut FieldReader) -> Option<Vec<TopicPartition>> {
-    reader.array(|reader| Some(partition(topic, reader.i32()?)))
-}
-
-fn named_partitions(reader: &mut FieldReader, view: &ProxyView) -> Option<Vec<TopicPartition>> {
-    Some(reader.array(|reader| partitions_of(&view.embedded_topic(&reader.text()?), reader))?.concat())
-}
-
 fn partitions_by_id(reader: &mut FieldReader, view: &ProxyView) -> Option<Vec<TopicPartition>> {
-    Some(reader.structs(|reader| partitions_of(&view.topic("", reader.uuid()?), reader))?.concat())
+    Some(reader.structs(|reader| reader.uuid().and_then(|id| reader.partitions_of(&view.topic("", id))))?.concat())
 }
 
 /// Other kinds of groups, such as those of Connect workers, read no partitions.
@@ -86,13 +78,13 @@ fn join(reader: &mut FieldReader, version: i16, view: &ProxyView) -> Option<Memb
     subscription.skip(2)?;
     let topics = subscription.array(|reader| Some(view.embedded_topic(&reader.text()?)))?;
     // Only a cooperative member lists partitions here. Any other has given up all of them.
-    let owned = subscription.bytes().and_then(|_user_data| named_partitions(&mut subscription, view)).unwrap_or_default();
+    let owned =
+        subscription.bytes().and_then(|_user_data| subscription.named_partitions(|name| view.embedded_topic(name))).unwrap_or_default();
     Some(Membership { is_static, session_timeout, rebalance_timeout, topics, owned: Some(owned), ..member })
 }
 
 pub(super) fn assignment(bytes: Bytes, view: &ProxyView) -> Option<Vec<TopicPartition>> {
-    let mut reader = FieldReader::new(bytes, false)?;
-    reader.skip(2).map_or(Some(Vec::new()), |()| named_partitions(&mut reader, view))
+    field_reader::assignment(bytes, |name| view.embedded_topic(name))
 }
 
 /// The fields that the heartbeats of consumer, share and streams groups begin with.

@@ -14,11 +14,11 @@ use kafka_protocol::messages::{ApiKey, SaslAuthenticateResponse, SaslHandshakeRe
 use kafka_protocol::protocol::StrBytes;
 
 use super::model::Call;
-use super::reader::FieldReader;
 use super::request::{Header, has_version};
 use crate::clock::Moment;
 use crate::ids::AccessEvent;
 use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::field_reader::FieldReader;
 use crate::kafka::wire::frame::{encode_response, with_length};
 use crate::kafka::wire::names::api_name;
 use crate::kafka::wire::scram::{ScramHash, ScramKeys};

@@ -16,7 +16,6 @@ mod login;
 mod model;
 mod namespace;
 mod preconditions;
-mod reader;
 mod request;
 mod response;
 mod rules;

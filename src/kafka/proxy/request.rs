@@ -13,9 +13,9 @@ use rustc_hash::FxBuildHasher;
 
 use super::coordination;
 use super::model::{Body, Commit, Fetch, Produce, ProxyView, partition};
-use super::reader::millis;
 use crate::ids::TopicPartition;
 use crate::kafka::wire::batch_header::produced_batch;
+use crate::kafka::wire::field_reader::millis;
 use crate::kafka::wire::frame::request_body;
 use crate::kafka::wire::log::next_unpacked;
 

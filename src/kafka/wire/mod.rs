@@ -7,6 +7,7 @@ pub(crate) mod batch_header;
 mod cluster_layouts;
 pub mod compression;
 pub mod error;
+pub(super) mod field_reader;
 pub mod frame;
 mod group_layouts;
 pub(crate) mod headers;

@@ -4,9 +4,9 @@ use bytes::Bytes;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Encodable, HeaderVersion, StrBytes};
 
-use crate::kafka::proxy::reader::FieldReader;
 use crate::kafka::proxy::request::Header;
 use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::field_reader::FieldReader;
 use crate::kafka::wire::frame::encode_response;
 
 pub(super) const TOPIC: i16 = ErrorCode::TOPIC_AUTHORIZATION_FAILED.0;

@@ -21,8 +21,8 @@ use rustc_hash::FxHashSet;
 
 use self::apis::{Access, Names, Response};
 use super::model::{Call, ProxyOwner};
-use super::reader::FieldReader;
 use super::request::Header;
+use crate::kafka::wire::field_reader::FieldReader;
 use crate::kafka::wire::names::api_name;
 use crate::kafka::wire::validate::{FieldKind, Span, request_spans, response_spans};
 use crate::ordering::Tree;
