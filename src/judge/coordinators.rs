@@ -11,7 +11,8 @@ use super::reads::Committer;
 use super::timing::RESOLUTION;
 use super::tracker::{Tracker, instance_of};
 use crate::clock::Moment;
-use crate::ids::{GroupProtocol, TopicName};
+use crate::ids::{BrokerId, GroupProtocol, TopicName};
+use crate::kafka::admin::GroupView;
 use crate::kafka::proxy::{Body, Call, Commit, Content, Reply};
 use crate::model::Feature;
 use crate::record::apps::AppEvent;
@@ -102,7 +103,7 @@ impl Tracker {
                 if let (Body::Member(request), Some(partitions)) = (request, partitions)
                     && self.groups.protocol_of(&request.group).is_some()
                 {
-                    self.groups.assign(at, instance.process, &request.member, partitions, &mut self.outbox);
+                    self.groups.assign(at, instance.process, request, partitions, &mut self.outbox);
                     instance.reassigned(at, &mut self.outbox);
                 }
             }
@@ -130,7 +131,10 @@ impl Tracker {
         let protocol = self.groups.protocol_of(&commit.group);
         // A subscription by pattern or by topology does not name its topics in a form that the proxy reads.
         if protocol.is_some() {
-            commit.offsets.iter().for_each(|(partition, _)| self.reads.subscribe(&partition.topic));
+            for (partition, _) in &commit.offsets {
+                self.reads.subscribe(&partition.topic);
+                self.groups.subscribe(&commit.group, &partition.topic);
+            }
         }
         let by = Committer { member: protocol.map(|_| index), is_routine: self.instance(index).commits_routinely(at) };
         self.reads.commit_sent(at, commit, by.is_routine);
@@ -142,6 +146,17 @@ impl Tracker {
             && instance.committed_in_stall.replace(since) != Some(since)
         {
             self.outbox.event(at, AppEvent::CommittedUnacknowledged { instance: index, for_us: at.micros_from(since) });
+        }
+    }
+
+    pub(super) fn observe_group(&mut self, poll: (Moment, Moment), group: Option<&str>, found: Option<(BrokerId, Option<GroupView>)>) {
+        let fetched = self.reads.all.iter().filter(|(name, read)| read.reader.is_some() && self.is_input(name));
+        let own = Vec::from_iter(fetched.map(|(name, _)| name.clone()));
+        self.groups.observe(poll, (group, self.settings.namespace.as_deref()), found, &mut self.outbox);
+        for name in own.iter().filter(|name| self.groups.is_of_others(name)) {
+            if let Some(read) = self.reads.all.get_mut(name) {
+                read.hand_over(poll.1, name, &self.reads.profile, &mut self.outbox);
+            }
         }
     }
 

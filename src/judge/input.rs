@@ -45,6 +45,9 @@ pub(crate) enum Input {
     Group {
         #[serde(with = "as_micros")]
         requested_at: Moment,
+        /// `None`: the main group. Histories up to 1.0.0 describe no other.
+        #[serde(default)]
+        group: Option<String>,
         found: Option<(BrokerId, Option<GroupView>)>,
     },
     /// The number in this and the following inputs is that of the instance.
@@ -99,6 +102,9 @@ pub(crate) struct Settings {
     pub(crate) ignored_topics: Vec<TopicName>,
     /// `None` unless the application has rules, or is in a hunt.
     pub(crate) rules: Option<Vec<RuleSpec>>,
+    /// The prefix that the proxy adds to its topics and groups.
+    #[serde(default)]
+    pub(crate) namespace: Option<String>,
 }
 
 /// See [`ProxyEvent`].

@@ -5,10 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::other_members::OtherMembers;
 use super::outbox::Outbox;
 use super::timing::SESSION_TIMEOUT;
 use crate::clock::Moment;
-use crate::ids::{BrokerId, GroupProtocol, TopicPartition};
+use crate::ids::{BrokerId, GroupProtocol, TopicName, TopicPartition};
 use crate::kafka::admin::GroupView;
 use crate::kafka::proxy::Membership;
 use crate::ordering::{CollectTree, Order, Tree};
@@ -47,8 +48,7 @@ pub(super) struct Groups {
     generation: Option<i32>,
     view: Option<CoordinatorView>,
     polled_at: Option<Moment>,
-    has_other_members: bool,
-    has_own_members: bool,
+    others: OtherMembers,
 }
 
 impl Groups {
@@ -83,10 +83,20 @@ impl Groups {
         }
     }
 
-    /// Whether a member outside the application may own the partition. While the application is not in its group, the others
-    /// may subscribe to other topics, so only their commits show that.
-    pub(super) fn is_of_others(&self, partition: &TopicPartition, is_committed_outside: bool) -> bool {
-        self.has_other_members && !self.owners.contains_key(partition) && (self.has_own_members || is_committed_outside)
+    pub(super) fn subscribe(&mut self, group: &str, topic: &TopicName) {
+        if self.protocol_of(group).is_some() {
+            self.others.subscribe(group, topic);
+        }
+    }
+
+    /// Whether a member outside the application was seen to own the partition.
+    pub(super) fn is_of_others(&self, partition: &TopicPartition) -> bool {
+        self.others.own(partition)
+    }
+
+    /// The coordinator has commits that were not on the wire. On the application's own partitions, their responses were lost.
+    pub(super) fn committed_outside(&mut self, group: &str, partitions: &[TopicPartition]) {
+        partitions.iter().filter(|name| !self.owners.contains_key(*name)).for_each(|name| self.others.committed(group, name));
     }
 
     /// In the protocols without JoinGroup, a member has been through a rebalance when its heartbeat has a new epoch.
@@ -101,6 +111,7 @@ impl Groups {
             return false;
         }
         self.uses(&request.group, Some(request.protocol));
+        request.topics.iter().for_each(|topic| self.subscribe(&request.group, topic));
         self.is_static |= request.is_static;
         self.session_timeout = self.session_timeout.max(request.session_timeout);
         self.rebalance_timeout = self.rebalance_timeout.max(request.rebalance_timeout.unwrap_or_default());
@@ -110,7 +121,7 @@ impl Groups {
             self.generation(at, process, &request.group, epoch, outbox);
         }
         let owned = if request.is_leaving { Some(&[][..]) } else { request.owned.as_deref() };
-        owned.is_some_and(|owned| self.assign(at, process, &request.member, owned, outbox))
+        owned.is_some_and(|owned| self.assign(at, process, request, owned, outbox))
     }
 
     pub(super) fn joined(&mut self, at: Moment, process: usize, group: &str, (member, generation): (&str, i32), outbox: &mut Outbox) {
@@ -138,7 +149,9 @@ impl Groups {
     }
 
     /// The member now owns exactly these partitions. Returns whether it has given up any.
-    pub(super) fn assign(&mut self, at: Moment, process: usize, member: &str, owned: &[TopicPartition], outbox: &mut Outbox) -> bool {
+    pub(super) fn assign(&mut self, at: Moment, process: usize, of: &Membership, owned: &[TopicPartition], outbox: &mut Outbox) -> bool {
+        let member = of.member.as_str();
+        self.others.taken_over(&of.group, owned);
         let owned: BTreeSet<&TopicPartition> = owned.iter().collect_tree();
         // A member that was expelled returns under another ID, without having given up anything.
         let is_lost = |name, (owner, id): &(usize, String)| *owner == process && (id == member) != owned.contains(name);
@@ -186,16 +199,20 @@ impl Groups {
     pub(super) fn observe(
         &mut self,
         (requested_at, at): (Moment, Moment),
+        (group, namespace): (Option<&str>, Option<&str>),
         found: Option<(BrokerId, Option<GroupView>)>,
         outbox: &mut Outbox,
     ) {
+        let main = self.all.first().map(|main| main.id.as_str());
+        if let (Some(group), Some((_, Some(described)))) = (group.or(main), &found) {
+            self.others.described(group, described, namespace, |id| self.members.contains_key(id));
+        }
+        if group.is_some() && group != main {
+            return;
+        }
         let view = found.map(|(node, described)| {
-            let GroupView { state, epoch, members } = described.unwrap_or_else(|| self.view_from_wire(at));
+            let GroupView { state, epoch, members, .. } = described.unwrap_or_else(|| self.view_from_wire(at));
             let known: Vec<usize> = members.keys().filter_map(|id| Some(self.members.get(id)?.process)).collect();
-            if state == "Stable" || members.is_empty() {
-                self.has_other_members = known.len() < members.len();
-                self.has_own_members = !known.is_empty();
-            }
             CoordinatorView { node, state, epoch, processes: BTreeSet::of(known).into_iter().collect() }
         });
         let for_us = at.micros_from(self.polled_at.replace(requested_at).unwrap_or(requested_at));
@@ -207,6 +224,7 @@ impl Groups {
 
     fn view_from_wire(&self, now: Moment) -> GroupView {
         let listed = self.members.iter().filter(|(_, member)| member.seen_at.is_some_and(|at| now.since(at) < SESSION_TIMEOUT));
-        GroupView { state: "Stable".to_owned(), epoch: None, members: listed.map(|(id, _)| (id.clone(), String::new())).collect_tree() }
+        let members = listed.map(|(id, _)| (id.clone(), String::new())).collect_tree();
+        GroupView { state: "Stable".to_owned(), members, ..GroupView::default() }
     }
 }

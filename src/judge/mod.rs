@@ -22,6 +22,7 @@ mod input;
 mod instance;
 pub(crate) mod loops;
 mod membership;
+mod other_members;
 mod outbox;
 mod outputs;
 pub(crate) mod overload;

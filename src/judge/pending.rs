@@ -50,9 +50,7 @@ impl Tracker {
 
     /// Whether the records of a partition wait for this application.
     pub(super) fn is_input(&self, name: &TopicPartition) -> bool {
-        let is_of_others =
-            self.reads.is_subscribed(&name.topic) && self.groups.is_of_others(name, self.reads.committed_outside.contains(&name.topic));
-        !is_of_others && !self.is_ignored(&name.topic) && !self.is_own_state(&name.topic)
+        !self.groups.is_of_others(name) && !self.is_ignored(&name.topic) && !self.is_own_state(&name.topic)
     }
 
     /// Work that has not advanced since the last step or its last error, or for longer than usual.

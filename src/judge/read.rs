@@ -15,6 +15,7 @@ use crate::clock::Moment;
 use crate::ids::{BrokerId, TopicPartition};
 use crate::judge::Ending;
 use crate::record::apps::{AppEvent, StallKind};
+use crate::record::event::GAP_MIN;
 use crate::record::groups::{GroupEvent, Pause};
 
 /// A reader that still receives records this long into a stall has not stopped fetching.
@@ -119,6 +120,15 @@ impl PartitionRead {
             let stalls = self.wait.advanced(at, self.allowed(profile), false);
             self.report(at, name, stalls, outbox);
         }
+    }
+
+    /// A member outside the application has taken the partition over. The stall until then was the application's.
+    pub(super) fn hand_over(&mut self, at: Moment, name: &TopicPartition, profile: &ReadProfile, outbox: &mut Outbox) {
+        let from = self.wait.stalled_since(at, self.allowed(profile)).filter(|from| at.since(*from) >= GAP_MIN);
+        let mut stalls = self.wait.finish(from.unwrap_or(at));
+        stalls.extend(from.map(|from| from..at));
+        self.report(at, name, stalls, outbox);
+        self.is_exempt = true;
     }
 
     pub(super) fn served(&mut self, at: Moment, since: Moment, name: &TopicPartition, profile: &ReadProfile, outbox: &mut Outbox) {

@@ -38,8 +38,6 @@ pub(super) struct Reads {
     inputs: BTreeSet<TopicName>,
     /// The groups that commit each topic as they work.
     committers: BTreeMap<TopicName, BTreeSet<String>>,
-    /// The topics for which the coordinator has had commits that were not on the wire.
-    pub(super) committed_outside: BTreeSet<TopicName>,
     /// Every ID that each topic has had, the latest last.
     topic_ids: BTreeMap<TopicName, Vec<TopicId>>,
     /// From OffsetFetch, of partitions that it has not fetched.
@@ -356,18 +354,24 @@ impl Reads {
     }
 
     /// The coordinator also knows commits whose response was lost, and those of members outside the application. It can lag behind the wire.
-    pub(super) fn observe_committed(&mut self, poll: Range<Moment>, group: &str, offsets: &[(TopicPartition, i64)], outbox: &mut Outbox) {
+    /// Returns the partitions that have advanced by such commits.
+    pub(super) fn observe_committed(
+        &mut self,
+        poll: Range<Moment>,
+        group: &str,
+        offsets: &[(TopicPartition, i64)],
+        outbox: &mut Outbox,
+    ) -> Vec<TopicPartition> {
         let is_newer = |(name, offset): &&(TopicPartition, i64)| {
             let read = self.all.get(name).filter(|read| poll.start.since(read.commit_sent_at) > COMMIT_VISIBLE_AFTER);
             read.is_some_and(|read| read.backlog.committed_by(group) < Some(*offset))
         };
         let commit = Commit { group: group.to_owned(), offsets: offsets.iter().filter(is_newer).cloned().collect(), transaction: None };
-        for (name, offset) in &commit.offsets {
-            if self.all[name].backlog.committed.is_some_and(|before| before < *offset) {
-                self.committed_outside.insert(name.topic.clone());
-            }
-        }
+        let advanced =
+            commit.offsets.iter().filter(|(name, offset)| self.all[name].backlog.committed.is_some_and(|before| before < *offset));
+        let advanced = advanced.map(|(name, _)| name.clone()).collect();
         self.committed(poll.end, &commit, Committer::default(), outbox);
+        advanced
     }
 
     /// Positions belong to a topic ID. Returns whether this one is the latest; a broker can still report that of a deleted topic.

@@ -143,9 +143,10 @@ impl Tracker {
             Input::ResolverLost => self.outbox.event(at, AppEvent::ResolverLost),
             Input::Leader(poll) => self.reads.observe_leader(at, poll, &mut self.outbox),
             Input::Committed { requested_at, group, offsets } => {
-                self.reads.observe_committed(*requested_at..at, group, offsets, &mut self.outbox);
+                let outside = self.reads.observe_committed(*requested_at..at, group, offsets, &mut self.outbox);
+                self.groups.committed_outside(group, &outside);
             }
-            Input::Group { requested_at, found } => self.groups.observe((*requested_at, at), found.clone(), &mut self.outbox),
+            Input::Group { requested_at, group, found } => self.observe_group((*requested_at, at), group.as_deref(), found.clone()),
             Input::Process(instance, state) => self.set_state(at, *instance, *state),
             Input::Reported(instance, is_acknowledged) => self.reported(*instance, *is_acknowledged),
             Input::Output { instance, lines, error, error_at } => {

@@ -103,7 +103,7 @@ impl Witness {
         let mut coordinators = BTreeMap::new();
         loop {
             let groups = app.wire.tracker().polled_groups();
-            for (at, group) in groups.iter().enumerate() {
+            for group in &groups {
                 let requested_at = self.clock.now();
                 let coordinator = match coordinators.remove(&group.id) {
                     Some(known) => Some(known),
@@ -116,8 +116,8 @@ impl Witness {
                     let is_confirmed = found.is_some() && group.protocol != Some(GroupProtocol::Share);
                     coordinators.extend(is_confirmed.then(|| (group.id.clone(), (node, listener))));
                 }
-                if at == 0 && group.protocol.is_some() {
-                    app.wire.apply(Input::Group { requested_at, found });
+                if group.protocol.is_some() {
+                    app.wire.apply(Input::Group { requested_at, group: Some(group.id.clone()), found });
                 }
             }
             sleep(POLL_INTERVAL).await;
@@ -133,7 +133,7 @@ impl Witness {
     ) -> Result<Option<GroupView>, AdminError> {
         let view = match protocol {
             Some(GroupProtocol::Share) => return Ok(None),
-            Some(GroupProtocol::Classic) => Some(self.admin.describe_group(at, id, false).await?),
+            Some(GroupProtocol::Classic) => Some(self.admin.describe_group_of_classic_member(at, id).await?),
             Some(GroupProtocol::Consumer) => Some(self.admin.describe_group(at, id, true).await?),
             Some(GroupProtocol::Streams) | None => None,
         };

@@ -66,7 +66,10 @@ impl GroupTracker {
 
     fn lists(&mut self, ms: u64, members: &[(&str, &str)]) -> Result<(), String> {
         let members = members.iter().map(|(id, client)| ((*id).to_owned(), (*client).to_owned())).collect();
-        self.observe_group((at(ms), at(ms)), Some((BrokerId(1), GroupView { state: "Stable".to_owned(), epoch: None, members })));
+        self.observe_group(
+            (at(ms), at(ms)),
+            Some((BrokerId(1), GroupView { state: "Stable".to_owned(), members, ..GroupView::default() })),
+        );
         self.stable_since(at(0))
     }
 

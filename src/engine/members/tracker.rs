@@ -325,7 +325,7 @@ impl GroupTracker {
 
     /// `requested_at` and `at` are the times of the request and of its response or failure.
     pub(super) fn observe_group(&mut self, (requested_at, at): (Moment, Moment), described: Option<(BrokerId, GroupView)>) {
-        let view = described.map(|(node, GroupView { state, epoch, members })| {
+        let view = described.map(|(node, GroupView { state, epoch, members, .. })| {
             // A killed process and its successor have the same client ID, and can be listed together.
             let of_client = |client: &str| self.process_of(client.strip_prefix(&self.spec.name)?.strip_prefix('-')?.parse().ok()?);
             let known = |(id, client): (String, String)| Some((id.clone(), self.listed.get(&id).copied().or_else(|| of_client(&client))?));

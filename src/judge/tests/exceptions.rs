@@ -4,7 +4,6 @@ use super::pending::symptoms;
 use super::reading::input;
 use super::*;
 use crate::ids::GroupProtocol;
-use crate::kafka::admin::GroupView;
 use crate::kafka::proxy::Membership;
 use crate::record::apps::StallKind;
 
@@ -90,20 +89,6 @@ fn a_commit_on_giving_up_partitions_does_not_show_that_it_commits_as_it_works() 
         }
     });
     assert_eq!(outcome.stalls, []);
-}
-
-#[test]
-fn a_partition_may_belong_to_a_member_outside_the_application() {
-    for (members, expected) in [(&["member", "other"][..], vec![]), (&["member"], vec![StallKind::NeverFetched])] {
-        let members = members.iter().map(|id| ((*id).to_owned(), String::new())).collect();
-        let view = GroupView { state: "Stable".to_owned(), epoch: None, members };
-        let outcome = member().run(60_000, |script, ms| {
-            script.apply(ms, Input::Group { requested_at: at(ms), found: Some((BrokerId(1), Some(view.clone()))) });
-            script.poll_leader(ms, 2, input(ms));
-            script.read(ms, input(ms - 250)..input(ms));
-        });
-        assert_eq!(symptoms(&outcome), expected);
-    }
 }
 
 #[test]

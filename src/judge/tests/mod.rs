@@ -7,6 +7,7 @@ mod reading;
 mod restarts;
 mod retries;
 mod rules;
+mod shared_groups;
 mod writing;
 
 use std::time::Duration;

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use kafka_protocol::messages::consumer_group_describe_response::Member;
+use kafka_protocol::messages::describe_groups_response::DescribedGroupMember;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
@@ -14,7 +16,8 @@ use serde::{Deserialize, Serialize};
 
 use super::describe::wire_name;
 use super::{Admin, AdminError, AttemptError, ErrorCode, RpcError};
-use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicPartition};
+use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
+use crate::kafka::wire::field_reader;
 use crate::ordering::CollectTree;
 
 const UNKNOWN_MEMBER_ID: i16 = 25;
@@ -30,13 +33,16 @@ pub(crate) enum KeyType {
     Transaction = 1,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GroupView {
     pub(crate) state: String,
     /// Only the consumer protocol reports one.
     pub(crate) epoch: Option<i32>,
     /// Client IDs by member ID.
     pub(crate) members: BTreeMap<String, String>,
+    /// By member ID. A classic group reports them only while it is stable, and with the topic names that its leader used.
+    #[serde(default)]
+    pub(crate) assignments: BTreeMap<String, Vec<TopicPartition>>,
 }
 
 fn id(group: &str) -> GroupId {
@@ -67,15 +73,8 @@ impl Admin {
 
     /// A group that has only committed offsets is a classic group, whichever protocol its members will use.
     pub(crate) async fn describe_group(&self, coordinator: &HostPort, group: &str, is_kip_848: bool) -> Result<GroupView, AdminError> {
-        if is_kip_848 {
-            let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![id(group)]);
-            let found = only("ConsumerGroupDescribe", self.send(coordinator, &request).await?.groups)?;
-            if found.error_code != GROUP_ID_NOT_FOUND {
-                check("ConsumerGroupDescribe", found.error_code)?;
-                let members =
-                    found.members.iter().map(|member| (member.member_id.to_string(), member.client_id.to_string())).collect_tree();
-                return Ok(GroupView { state: found.group_state.to_string(), epoch: Some(found.group_epoch), members });
-            }
+        if is_kip_848 && let Some(view) = self.describe_consumer_group(coordinator, group).await? {
+            return Ok(view);
         }
         let request = DescribeGroupsRequest::default().with_groups(vec![id(group)]);
         let found = only("DescribeGroups", self.send(coordinator, &request).await?.groups)?;
@@ -83,7 +82,44 @@ impl Admin {
             check("DescribeGroups", found.error_code)?;
         }
         let members = found.members.iter().map(|member| (member.member_id.to_string(), member.client_id.to_string())).collect_tree();
-        Ok(GroupView { state: found.group_state.to_string(), epoch: None, members })
+        let assignment = |member: &DescribedGroupMember| {
+            Some((member.member_id.to_string(), field_reader::assignment(member.member_assignment.clone(), |name| name.into())?))
+        };
+        let has_assignments = found.group_state.as_str() == "Stable" && found.protocol_type.as_str() == "consumer";
+        let assignments = found.members.iter().filter(|_| has_assignments).filter_map(assignment).collect_tree();
+        Ok(GroupView { state: found.group_state.to_string(), epoch: None, members, assignments })
+    }
+
+    /// The group of a classic member becomes a consumer group when a KIP-848 member joins it. DescribeGroups then calls it dead.
+    pub(crate) async fn describe_group_of_classic_member(&self, coordinator: &HostPort, group: &str) -> Result<GroupView, AdminError> {
+        let classic = self.describe_group(coordinator, group, false).await?;
+        // A broker without the consumer protocol rejects the second request.
+        if classic.state == "Dead"
+            && let Ok(Some(converted)) = self.describe_consumer_group(coordinator, group).await
+        {
+            return Ok(converted);
+        }
+        Ok(classic)
+    }
+
+    /// `None`: there is no such group of the consumer protocol.
+    async fn describe_consumer_group(&self, coordinator: &HostPort, group: &str) -> Result<Option<GroupView>, AdminError> {
+        let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![id(group)]);
+        let found = only("ConsumerGroupDescribe", self.send(coordinator, &request).await?.groups)?;
+        if found.error_code == GROUP_ID_NOT_FOUND {
+            return Ok(None);
+        }
+        check("ConsumerGroupDescribe", found.error_code)?;
+        let members = found.members.iter().map(|member| (member.member_id.to_string(), member.client_id.to_string())).collect_tree();
+        let assignment = |member: &Member| {
+            let partitions = member.assignment.topic_partitions.iter().flat_map(|of_topic| {
+                let topic = TopicName::from(of_topic.topic_name.as_str());
+                of_topic.partitions.iter().map(move |index| TopicPartition { topic: topic.clone(), partition: PartitionIndex(*index) })
+            });
+            (member.member_id.to_string(), partitions.collect::<Vec<_>>())
+        };
+        let assignments = found.members.iter().map(assignment).collect_tree();
+        Ok(Some(GroupView { state: found.group_state.to_string(), epoch: Some(found.group_epoch), members, assignments }))
     }
 
     pub(crate) async fn groups_of(&self, broker: &HostPort) -> Result<Vec<String>, AdminError> {
