@@ -172,10 +172,20 @@ struct VerdictReason {
     clients: Vec<String>,
 }
 
+impl VerdictReason {
+    fn concerns(&self, client: &str) -> bool {
+        self.code.class.invalidates_run() || self.clients.iter().any(|own| own == client)
+    }
+}
+
 /// Sorts the reasons by precedence, keeping the order within a rank, and returns the verdict of the first.
 fn apply_precedence(reasons: &mut [VerdictReason]) -> Verdict {
-    let all: Vec<Class> = reasons.iter().map(|reason| reason.code.class).collect();
-    reasons.order_by_key(|reason| reason.code.class.rank(&all));
+    let doubts = Vec::from_iter(reasons.iter().filter(|reason| reason.code.class.invalidates()).cloned());
+    reasons.order_by_key(|reason| {
+        let applies =
+            |doubt: &&VerdictReason| doubt.code.class.invalidates_run() || reason.clients.iter().any(|client| doubt.concerns(client));
+        reason.code.class.rank(&Vec::from_iter(doubts.iter().filter(applies).map(|doubt| doubt.code.class)))
+    });
     reasons.first().map_or(Verdict::Pass, |reason| reason.code.class.verdict())
 }
 
@@ -217,8 +227,7 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
 /// An application is measured on the wire, so a late generator does not affect it. It cannot pass if a step failed or the run ended early,
 /// because it was not exposed to the whole plan.
 fn of_app(evidence: &Evidence<'_>, name: &str, all: &[VerdictReason]) -> Ruling {
-    let concerns = |reason: &&VerdictReason| reason.code.class.invalidates() || reason.clients.iter().any(|client| client == name);
-    let mut own = Ruling::of(all.iter().filter(concerns).cloned().collect());
+    let mut own = Ruling::of(all.iter().filter(|reason| reason.concerns(name)).cloned().collect());
     let is_cut_short = evidence.analysis.ending.early().is_some() || evidence.analysis.ending.time_us().is_none();
     if let Some(why) = apps::not_exposed(evidence)
         && (own.verdict == Verdict::Pass || (is_cut_short && own.verdict != Verdict::Fail))
@@ -228,4 +237,29 @@ fn of_app(evidence: &Evidence<'_>, name: &str, all: &[VerdictReason]) -> Ruling 
         own.reason_codes.insert(0, NOT_EXPOSED);
     }
     own
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_missing_measurements_of_one_application_cast_doubt_only_on_its_own_hang() {
+        let reason = |name, client: &str| VerdictReason {
+            code: ReasonCode { name, class: Class::of(name) },
+            text: String::new(),
+            clients: vec![client.to_owned()],
+        };
+        for (doubt, hanging, expected) in [
+            ("app_not_decoded", "legacy", Verdict::Unknown),
+            ("app_not_decoded", "billing", Verdict::Hang),
+            ("app_tls_failed", "legacy", Verdict::Unknown),
+            ("app_tls_failed", "billing", Verdict::Hang),
+            ("events_lost", "billing", Verdict::Unknown),
+        ] {
+            let doubt = reason(doubt, "legacy");
+            assert_eq!(doubt.concerns(hanging), expected == Verdict::Unknown);
+            assert_eq!(Ruling::of(vec![doubt, reason("not_recovered", hanging)]).verdict, expected, "{hanging}");
+        }
+    }
 }

@@ -16,6 +16,8 @@ pub(crate) enum Class {
     GeneratorLimit,
     /// The measurements are incomplete for another reason, or the experiment was not the planned one.
     Invalid,
+    /// The measurements of one application are incomplete. Other clients are not affected.
+    AppInvalid,
     /// The times of the plan's own clients cannot be trusted. Applications are measured on the wire, and are not affected.
     GeneratorLate,
     /// No client's times can be trusted.
@@ -70,7 +72,7 @@ impl Class {
             Self::Hang if all.iter().any(|class| class.invalidates()) => Rank::Unreliable,
             Self::Hang => Rank::Hang,
             Self::Damage(_) => Rank::Damage,
-            Self::GeneratorLimit | Self::Invalid => Rank::Invalid,
+            Self::GeneratorLimit | Self::Invalid | Self::AppInvalid => Rank::Invalid,
             Self::GeneratorLate | Self::Unreliable | Self::NotTested => Rank::Unreliable,
             Self::NotMet | Self::NotInjected => Rank::Fail,
             Self::NotMeasured | Self::NotCovered => Rank::Unmeasured,
@@ -87,8 +89,13 @@ impl Class {
         }
     }
 
-    /// Whether a run with such a reason proves nothing but damage.
+    /// Whether the run proves nothing but damage about the clients that such a reason concerns.
     pub(crate) fn invalidates(self) -> bool {
+        self.invalidates_run() || self == Self::AppInvalid
+    }
+
+    /// Whether such a reason concerns every client.
+    pub(crate) fn invalidates_run(self) -> bool {
         matches!(self, Self::GeneratorLimit | Self::Invalid)
     }
 
@@ -132,6 +139,7 @@ mod tests {
             ("events_lost", [true, false, false]),
             ("unplanned_fault", [true, false, false]),
             ("plan_unreadable", [true, false, false]),
+            ("app_not_decoded", [true, false, false]),
             ("a_code_of_a_later_version", [true, false, false]),
             ("generator_late", [true, true, false]),
             ("no_baseline", [true, true, false]),

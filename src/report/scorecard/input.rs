@@ -255,7 +255,7 @@ impl RunFile {
         if own.is_empty() && app.connections == 0 {
             own.push("the application never connected");
         }
-        let of_run = self.reasons.texts(|class| class.invalidates() || class == Class::Unreliable);
+        let of_run = self.reasons.texts(|class| class.invalidates_run() || class == Class::Unreliable);
         of_run.into_iter().chain(own).map(str::to_owned).collect()
     }
 
