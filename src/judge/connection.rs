@@ -41,6 +41,8 @@ pub(super) struct Connection {
     /// A Produce or Fetch request was overdue when it ended.
     was_overdue: bool,
     had_metadata_in_flight: bool,
+    /// It has had a request of a version that its broker does not support.
+    pub(super) rejection: Option<ConnectionProblem>,
     /// The partitions of its fetch session.
     pub(super) session: BTreeSet<TopicPartition>,
 }
@@ -109,6 +111,7 @@ impl Tracker {
             unanswered: 0,
             was_overdue: false,
             had_metadata_in_flight: false,
+            rejection: None,
             session: BTreeSet::new(),
         };
         self.connections.insert(connection, opened);
@@ -141,7 +144,6 @@ impl Tracker {
 
     fn unanswered(&mut self, at: Moment, index: u32, connection: &mut Connection, call: &Call) {
         connection.unanswered += 1;
-        self.check_version(at, (index, connection.node), call);
         if self.rules.is_on {
             self.trace(at, (index, connection.node), call, None);
         }
@@ -163,6 +165,9 @@ impl Tracker {
 
     fn closed(&mut self, at: Moment, index: u32, connection: &Connection, by_client: bool) {
         let Connection { node, unanswered, is_established, .. } = *connection;
+        if let Some(problem) = connection.rejection.clone() {
+            self.report_problem(at, (index, node), problem);
+        }
         let instance = instance_of(&mut self.instances, index);
         let is_overdue = connection.was_overdue || connection.in_flight.overdue_since(at).is_some();
         // A client may close a connection that it no longer needs, even during a long poll.

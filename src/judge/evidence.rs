@@ -137,14 +137,4 @@ impl Tracker {
             self.instance(index).lasting_problem.get_or_insert((at, connection.node, ConnectionProblem::Reauthentication));
         }
     }
-
-    /// A broker closes the connection at a request whose version it does not support.
-    pub(super) fn check_version(&mut self, at: Moment, (index, node): (u32, BrokerId), Call { api, version, .. }: &Call) {
-        let supported = self.versions.get(&node).and_then(|all| all.iter().find(|(key, ..)| key == api));
-        if let Some(&(_, lowest, highest)) = supported.filter(|(_, lowest, highest)| !(lowest..=highest).contains(&version))
-            && *api != ApiKey::ApiVersions as i16
-        {
-            self.report_problem(at, (index, node), ConnectionProblem::UnsupportedVersion { api: *api, version: *version, lowest, highest });
-        }
-    }
 }

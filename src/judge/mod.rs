@@ -42,6 +42,7 @@ pub(crate) mod timing;
 mod totals;
 mod tracker;
 mod transactions;
+mod versions;
 mod wait;
 mod writes;
 

@@ -23,6 +23,7 @@ use super::reads::{FetchedPartition, Reads};
 use super::rules::Rules;
 use super::seconds::WireMetrics;
 use super::transactions::{Transactions, is_for_transaction_coordinator};
+use super::versions::Versions;
 use crate::audit::apps::AppClaims;
 use crate::audit::service::GroupService;
 use crate::clock::Moment;
@@ -49,8 +50,7 @@ pub(crate) struct Tracker {
     pub(super) groups: Groups,
     pub(super) transactions: Transactions,
     pub(super) settings: Settings,
-    /// See [`Input::Versions`].
-    pub(super) versions: BTreeMap<BrokerId, Vec<(i16, i16, i16)>>,
+    pub(super) versions: Versions,
     /// The longest ones in its requests.
     pub(super) request_timeout: Duration,
     pub(super) transaction_timeout: Duration,
@@ -91,7 +91,7 @@ impl Tracker {
             groups: Groups::default(),
             transactions: Transactions::default(),
             settings: Settings::default(),
-            versions: BTreeMap::new(),
+            versions: Versions::default(),
             request_timeout: Duration::ZERO,
             transaction_timeout: Duration::ZERO,
             have_drivers_finished: false,
@@ -161,7 +161,7 @@ impl Tracker {
             Input::Concluded(ending) => super::checkers::conclude(self, at, *ending),
             Input::Closed => self.close(at),
             Input::Finished => self.finish(at),
-            Input::Versions(node, versions) => _ = self.versions.insert(*node, versions.clone()),
+            Input::Versions(node, versions) => _ = self.versions.0.insert(*node, versions.clone()),
             Input::GraceExpired(instance, grace) => {
                 let (grace_us, is_at_end) = (grace.as_micros() as i64, self.closed_at.is_some());
                 self.outbox.event(at, AppEvent::GraceExpired { instance: *instance, grace_us, is_at_end });
@@ -177,6 +177,10 @@ impl Tracker {
         self.metrics.count_request(index, call.api);
         self.reads.first_request.get_or_insert(at);
         connection.in_flight.sent(call, self.groups.rebalance_timeout);
+        match self.versions.rejection(connection.node, call) {
+            Some(problem) => _ = connection.rejection.get_or_insert(problem),
+            None => self.check_decoded(at, call),
+        }
         match &call.body {
             Body::ApiVersions(software) => self.client(at, connection, software.as_ref()),
             Body::Metadata(_) => {
@@ -186,9 +190,6 @@ impl Tracker {
             }
             Body::Produce(produce) => self.produce(at, index, connection, produce),
             Body::Fetch(fetch) => self.fetch(at, index, connection, fetch),
-            Body::Other if matches!(ApiKey::try_from(call.api), Ok(ApiKey::Produce | ApiKey::Fetch)) => {
-                self.emit_once(at, AppEvent::NotDecoded { api: api_name(call.api), version: call.version });
-            }
             _ => self.coordinator_request(index, call),
         }
         self.follow_authentication(index, connection, call);
@@ -257,6 +258,11 @@ impl Tracker {
 
     pub(super) fn response(&mut self, at: Moment, index: u32, connection: &mut Connection, (call, reply): (&Call, &Reply), bytes: usize) {
         connection.is_established = true;
+        // A broker that has been downgraded may serve more than it once advertised.
+        if self.versions.rejection(connection.node, call).is_some() {
+            connection.rejection = None;
+            self.check_decoded(at, call);
+        }
         self.follow_access(at, connection, call.api);
         let partitions = if let Content::Partitions(partitions) = &reply.content { partitions.as_slice() } else { &[] };
         let topics = if let Content::Metadata(topics) = &reply.content { topics.as_slice() } else { &[] };

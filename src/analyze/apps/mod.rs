@@ -5,6 +5,7 @@
 mod behaviour;
 mod commits;
 pub(crate) mod model;
+mod unsupported;
 mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +13,7 @@ use std::time::Duration;
 
 use self::behaviour::{StallEvidence, Unanswered};
 use self::model::{App, AppExit, AppImpact, AppWork, OffsetSample, OpenTransaction, RuleResult, Skip, Timed};
+use self::unsupported::UnsupportedRequest;
 use super::Analysis;
 use super::findings::Findings;
 use super::incident::model::Incident;
@@ -153,8 +155,10 @@ impl Apps {
                 if let ConnectionProblem::Tls(why) = &problem {
                     app.tls_failure = Some(Timed { at_ms, what: (node, why.clone()) });
                 }
-                if matches!(problem, ConnectionProblem::UnsupportedVersion { .. }) {
-                    app.unsupported.get_or_insert_with(|| Timed { at_ms, what: (node, problem.clone()) });
+                if let ConnectionProblem::UnsupportedVersion { api, version, lowest, highest } = problem
+                    && app.unsupported.iter().all(|known| known.api != api)
+                {
+                    app.unsupported.push(UnsupportedRequest { at_ms, node, api, version, lowest, highest });
                 }
                 waits.problems.push((time_us - for_us..*time_us, node, problem));
             }

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use serde::Serialize;
 
+use super::unsupported::UnsupportedRequest;
 use crate::analyze::findings::Verdict;
 use crate::analyze::incident::parts::Advice;
 use crate::analyze::verdict::class::ReasonCode;
@@ -16,8 +17,8 @@ use crate::judge::processes::ProcessFacts;
 use crate::judge::timing::COMMIT_INTERVAL;
 use crate::ordering::CollectTree;
 use crate::record::apps::{
-    AppAudit, AppKind, AppSecond, Capped, Client, ConnectionProblem, Exchange, Exit, Firing, GroupUse, Point, Progress, QUOTED_LINES,
-    Resumed, SkipReason, StallKind, WireCounts,
+    AppAudit, AppKind, AppSecond, Capped, Client, Exchange, Exit, Firing, GroupUse, Point, Progress, QUOTED_LINES, Resumed, SkipReason,
+    StallKind, WireCounts,
 };
 
 /// An application that requests a missing topic in this many seconds needs it.
@@ -76,12 +77,12 @@ pub(crate) struct App {
     /// The last reason why the proxy could not connect to a broker for it.
     #[serde(skip)]
     pub(crate) tls_failure: Option<Timed<(BrokerId, String)>>,
-    /// The first API with records, and its version, that the proxy could not decode.
+    /// The first API with records, and its version, that a broker may have served and the proxy could not decode.
     #[serde(skip)]
     pub(crate) not_decoded: Option<(String, i16)>,
-    /// The first request whose version a broker did not support.
+    /// The first request of each API whose version a broker did not support.
     #[serde(skip)]
-    pub(crate) unsupported: Option<Timed<(BrokerId, ConnectionProblem)>>,
+    pub(crate) unsupported: Vec<UnsupportedRequest>,
     /// The run ended before it was known whether the application hangs.
     #[serde(skip)]
     pub(crate) is_undecided: bool,
@@ -374,9 +375,9 @@ impl App {
             && Some(min_lag) > earlier.iter().filter_map(lag).max()
     }
 
-    /// Its records went through requests that the proxy could not decode. A request that the broker does not support moves no records.
+    /// Its records went through requests that the proxy could not decode.
     pub(crate) fn is_unmeasured(&self) -> bool {
-        self.not_decoded.is_some() && self.unsupported.is_none()
+        self.not_decoded.is_some()
     }
 
     /// A batch that is sent with `acks=0` can vanish without a trace, so the outages on the wire are only a lower bound.

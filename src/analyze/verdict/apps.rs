@@ -4,20 +4,23 @@ use super::checks::reason_if;
 use super::{Evidence, step_name};
 use crate::analyze::apps::model::{App, AppExit, OpenTransaction, Timed};
 use crate::digits::{counted, seconds};
-use crate::kafka::wire::names::api_name;
-use crate::record::apps::ConnectionProblem;
 use crate::record::course::EndCause;
 use crate::record::event::StepOutcome;
 
 pub(super) fn never_connected(app @ App { name, counts, .. }: &App) -> Vec<String> {
     let text = match app.protocol_errors.first() {
         Some(why) => format!("`{name}` connected, but the proxy closed the connection: {why}"),
-        None if counts.connections > 0 => format!("`{name}` connected, but no request of it got a response; see apps/{name}-0.log"),
+        None if counts.connections > 0 => format!("`{name}` connected, but no request of it got a response; {}", lead(app)),
         None => format!(
             "`{name}` never connected; make it read KAFKA_BOOTSTRAP_SERVERS, or pass {{bootstrap}} in its arguments, and see apps/{name}-0.log"
         ),
     };
     reason_if(counts.responses == 0, text)
+}
+
+/// Where to look for the reason that it did no work.
+fn lead(App { name, unsupported, .. }: &App) -> String {
+    unsupported.last().map_or_else(|| format!("see apps/{name}-0.log"), |request| request.describe(name))
 }
 
 pub(super) fn unknown_topic(app @ App { name, .. }: &App) -> Vec<String> {
@@ -32,9 +35,13 @@ pub(super) fn idle(app @ App { name, counts, .. }: &App) -> Vec<String> {
     let uncommitted = app.work.as_ref().and_then(|work| work.uncommitted).unwrap_or(0);
     let moved = counts.acknowledged.saturating_sub(uncommitted) + counts.sent_without_acks + counts.fetched;
     let is_unmeasured = app.is_unmeasured() || (!app.tracks_progress && counts.requests.contains_key("ShareFetch"));
-    let is_explained = counts.responses == 0 || app.lacks_topic() || app.has_crashed() || !app.stalls().is_empty();
-    let hint =
-        if app.reads() && !app.writes() { "give it input with a producer or --feed".to_owned() } else { format!("see apps/{name}-0.log") };
+    let is_explained = counts.responses == 0
+        || app.lacks_topic()
+        || app.has_crashed()
+        || !app.stalls().is_empty()
+        || app.obsolete_requests().next().is_some();
+    let lacks_input = app.reads() && !app.writes() && app.unsupported.is_empty();
+    let hint = if lacks_input { "give it input with a producer or --feed".to_owned() } else { lead(app) };
     reason_if(moved == 0 && !is_unmeasured && !is_explained, format!("`{name}` never read or wrote a record, so it was not tested; {hint}"))
 }
 
@@ -69,6 +76,15 @@ pub(super) fn not_decoded(app @ App { name, .. }: &App) -> Vec<String> {
          set its client's protocol version to Kafka 0.11 or later"
     );
     reason_if(app.is_unmeasured(), text)
+}
+
+/// The reason for a crash names the request itself.
+pub(super) fn unsupported_version(run: &Evidence<'_>, app @ App { name, .. }: &App) -> Vec<String> {
+    if app.has_crashed() || run.expects_hangs(name) {
+        return Vec::new();
+    }
+    let advice = "upgrade its client, or set its protocol version to Kafka 2.1 or later";
+    app.obsolete_requests().map(|request| format!("{}, and closed the connection; {advice}", request.describe(name))).collect()
 }
 
 pub(super) fn undecided(app @ App { name, .. }: &App) -> Vec<String> {
@@ -144,10 +160,7 @@ pub(super) fn crashed(_: &Evidence<'_>, app: &App) -> Vec<String> {
 
 /// A client's own error often says only that the connection was closed.
 fn unsupported_before(crash_ms: i64, app @ App { name, .. }: &App) -> Option<String> {
-    let (node, problem) = &app.unsupported.as_ref().filter(|first| first.at_ms <= crash_ms)?.what;
-    let ConnectionProblem::UnsupportedVersion { api, version, lowest, highest } = problem else { return None };
-    let api = api_name(*api);
-    Some(format!("before that, `{name}` sent a {api} request of version {version}; broker {node} supports versions {lowest} to {highest}"))
+    app.unsupported.first().filter(|first| first.at_ms <= crash_ms).map(|first| format!("before that, {}", first.describe(name)))
 }
 
 /// A process exited by itself with code 0: a writer after an error, or the last reader with input still unread.

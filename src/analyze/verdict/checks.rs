@@ -56,6 +56,7 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     ("app_undecided", NotMeasured, Rule::AppSetup(apps::undecided)),
     ("app_behind_transaction", NotMeasured, Rule::AppRecovery(apps::behind_transaction)),
     (NOT_EXPOSED.name, NOT_EXPOSED.class, Rule::OfAppOnly),
+    ("app_unsupported_version", Hang, Rule::AppRecovery(apps::unsupported_version)),
     ("transaction_left_open", Hang, Rule::AppRecovery(apps::left_transaction_open)),
     ("not_recovered", Hang, Rule::Producers(not_recovered)),
     ("nothing_acknowledged", Hang, Rule::Producers(nothing_acknowledged)),

@@ -8,6 +8,7 @@ mod restarts;
 mod retries;
 mod rules;
 mod shared_groups;
+mod versions;
 mod writing;
 
 use std::time::Duration;

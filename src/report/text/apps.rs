@@ -58,7 +58,7 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
     }
     parts.extend((app.restarts() > 0).then(|| format!("{} after an exit", counted(app.restarts(), "restart"))));
     parts.push(counted(counts.metadata_requests as usize, "Metadata request"));
-    let outage = match (app.longest_outage_ms, app.writes_without_acks()) {
+    let outage = match (app.longest_outage_ms, app.has_unseen_outages()) {
         (0, false) => "no outage".to_owned(),
         (0, true) => "outages unknown".to_owned(),
         (ms, false) => format!("longest outage {}", moment_ms(ms)),
@@ -130,7 +130,7 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
         let counted =
             [Some(counts.acknowledged), app.failed, audit.lost, audit.duplicated, audit.written_without_ack, Some(counts.fetched)];
         let counted = if app.is_unmeasured() { [None; 6] } else { counted };
-        let outage = if app.is_unmeasured() || app.writes_without_acks() { known(None) } else { span_ms(app.longest_outage_ms) };
+        let outage = if app.is_unmeasured() || app.has_unseen_outages() { known(None) } else { span_ms(app.longest_outage_ms) };
         records.row([name.clone()].into_iter().chain(counted.map(known)).chain([outage]));
         let first = [counts.connections, counts.lost_connections, counts.metadata_requests].map(grouped);
         let rest =
