@@ -41,7 +41,7 @@ pub enum Cause {
     UnknownPartition,
     /// Clients are directed to a broker that neither responds nor fetches the metadata log.
     Undetected,
-    /// Clients are directed to a broker that fetches the metadata log but does not respond to this host.
+    /// A live broker cannot be reached at its advertised address, which does not respond to this host or is also another broker's.
     OutOfReachFromHere,
     /// A broker responds, but no longer fetches the metadata log.
     NotFetching,

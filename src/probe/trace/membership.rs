@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::advertised::Advertised;
 use super::observation::{AddressResponses, FailureKind, Observation};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{BrokerView, ErrorCode, QuorumView, ReplicaView};
@@ -25,7 +26,7 @@ pub(super) const CAUGHT_UP_AGE_MS_MAX: i64 = 10_000;
 pub enum Responder {
     /// A broker at its own listener.
     Node(BrokerId),
-    /// An address that no broker advertises, such as a load balancer's.
+    /// An address that no broker advertises, such as a load balancer's, or that several do.
     Address(Arc<str>),
 }
 
@@ -71,8 +72,12 @@ pub(super) struct TracedNode<'a> {
     pub(super) id: BrokerId,
     /// Its advertised client listener, if any broker reports one.
     pub(super) address: Option<&'a HostPort>,
-    /// Its own responses. `None` if it was not queried.
+    /// The responses from its address. `None` if it was not queried, or has a `successor`.
     pub(super) responses: Option<&'a AddressResponses>,
+    /// The brokers that advertise its address, including itself, if there are several. A response does not show which of them sent it.
+    pub(super) sharing: Vec<BrokerId>,
+    /// It is fenced, and clients are directed to this other broker at its address.
+    pub(super) successor: Option<BrokerId>,
     /// The sources that list it in Metadata, including itself.
     pub(super) listed_by: Vec<Responder>,
     /// The sources that responded without listing it.
@@ -144,6 +149,8 @@ impl TracedNode<'_> {
 pub(super) struct ClusterMembers<'a> {
     nodes: Vec<TracedNode<'a>>,
     responders: HashMap<&'a HostPort, Responder>,
+    /// The addresses of all brokers, including fenced ones.
+    registered: HashSet<&'a HostPort>,
 }
 
 impl<'a> ClusterMembers<'a> {
@@ -151,9 +158,12 @@ impl<'a> ClusterMembers<'a> {
         let addresses = addresses(observation);
         let owners: HashMap<&HostPort, BrokerId> =
             addresses.iter().flat_map(|(id, of_node)| of_node.iter().map(|address| (*address, *id))).collect();
-        let responder = |address: &'a HostPort| match owners.get(address) {
-            Some(id) => (address, Responder::Node(*id)),
-            None => (address, Responder::Address(Arc::from(address.to_string()))),
+        let advertised = Advertised::of(observation);
+        let responder = |address: &'a HostPort| {
+            let owner = owners.get(address).filter(|_| advertised.sharing(address).is_empty());
+            // A fenced broker's registration keeps its address when another broker takes that over.
+            let owner = owner.map(|owner| advertised.listed_at(address).min_by_key(|id| id != owner).unwrap_or(*owner));
+            (address, owner.map_or_else(|| Responder::Address(Arc::from(address.to_string())), Responder::Node))
         };
         let responders: HashMap<_, _> = observation.voices.iter().map(|responses| responder(&responses.address)).collect();
         let replicas = replicas(observation);
@@ -167,9 +177,9 @@ impl<'a> ClusterMembers<'a> {
             is_replica: replicas.contains(&id),
             role: quorum.and_then(|quorum| role(quorum, id)),
             log: quorum.and_then(|quorum| log_progress(quorum, id)),
-            ..traced_node(observation, &responders, id, addresses.get(&id).map_or(&[][..], Vec::as_slice))
+            ..traced_node(observation, (&responders, &advertised), id, addresses.get(&id).map_or(&[][..], Vec::as_slice))
         };
-        Self { nodes: ids.into_iter().map(node).collect(), responders }
+        Self { nodes: ids.into_iter().map(node).collect(), responders, registered: owners.into_keys().collect() }
     }
 
     pub(super) fn nodes(&self) -> &[TracedNode<'a>] {
@@ -180,13 +190,13 @@ impl<'a> ClusterMembers<'a> {
         self.nodes.iter().find(|node| node.id == id)
     }
 
-    /// The broker that advertises an address, or else the address itself.
+    /// The only broker that advertises an address, or else the address itself.
     pub(super) fn responder(&self, address: &HostPort) -> Responder {
         self.responders.get(address).cloned().unwrap_or_else(|| Responder::Address(Arc::from(address.to_string())))
     }
 
     pub(super) fn is_unadvertised(&self, address: &HostPort) -> bool {
-        matches!(self.responder(address), Responder::Address(_))
+        !self.registered.contains(address)
     }
 }
 
@@ -214,7 +224,7 @@ fn replicas(observation: &Observation) -> HashSet<BrokerId> {
 /// A node's state from the brokers' responses, without quorum information.
 fn traced_node<'a>(
     observation: &'a Observation,
-    responders: &HashMap<&HostPort, Responder>,
+    (responders, advertised): (&HashMap<&HostPort, Responder>, &Advertised),
     id: BrokerId,
     addresses: &[&'a HostPort],
 ) -> TracedNode<'a> {
@@ -232,10 +242,15 @@ fn traced_node<'a>(
     // Fenced brokers are not listed to clients.
     let by_list = listed_by.iter().any(|responder| *responder != Responder::Node(id)).then_some(false);
     let is_fenced = registration.map(|registration| registration.is_fenced).or_else(|| is_fenced(observation, id, addresses)).or(by_list);
+    let sharing = address.map(|address| advertised.sharing(address)).filter(|sharing| sharing.contains(&id)).unwrap_or_default();
+    let others = address.filter(|_| is_fenced == Some(true) && sharing.is_empty()).map(|address| advertised.listed_at(address));
+    let successor = others.into_iter().flatten().find(|other| *other != id);
     TracedNode {
         id,
         address,
-        responses,
+        responses: responses.filter(|_| successor.is_none()),
+        sharing,
+        successor,
         listed_by,
         omitted_by: named(omitted_by),
         is_fenced,

@@ -3,6 +3,7 @@
 //!
 //! Only the queries use the network. Everything else is a pure function of the observation.
 
+mod advertised;
 mod changes;
 mod comparison;
 mod diagnose;

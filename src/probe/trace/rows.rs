@@ -47,9 +47,9 @@ pub struct NodeRow {
     pub is_broker: bool,
     /// Its listener for clients.
     pub address: Option<String>,
-    /// Whether it responds to Metadata. `None` if it was not queried.
+    /// Whether it responds to Metadata. `None` if it was not queried, or another broker has its address.
     pub answers: Option<bool>,
-    /// Why it does not respond.
+    /// Why it does not respond, or why that is unknown.
     pub why: Option<String>,
     /// That reason in a word or two.
     pub why_short: Option<String>,

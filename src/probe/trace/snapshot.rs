@@ -11,6 +11,7 @@ use super::diagnosis::{Diagnosis, Finding, Outcome};
 use super::membership::{ClusterMembers, TracedNode};
 use super::observation::{AddressResponses, FailureKind, Observation, ProbeFailure, ProbeResult};
 use super::rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
+use super::text::brokers;
 use crate::clock::millis;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{ErrorCode, PartitionView, QuorumView};
@@ -167,16 +168,26 @@ fn quorum_row(quorum: &QuorumView) -> QuorumRow {
 }
 
 fn node_row(node: &TracedNode<'_>, observation: &Observation, leads: usize, diagnosis: &Diagnosis) -> NodeRow {
-    let view = node.responses.and_then(|responses| responses.view.as_ref().ok());
-    let why = node.responses.and_then(|responses| responses.view.as_ref().err());
+    let is_own = |responses: &&AddressResponses| node.sharing.is_empty() || responses.view.is_err();
+    let responses = node.responses.filter(is_own);
+    let view = responses.and_then(|responses| responses.view.as_ref().ok());
+    let (why, why_short) = match (responses.map(|responses| &responses.view), node.successor) {
+        (Some(Err(failure)), _) => Some((failure.to_string(), failure.word())),
+        (None, Some(other)) => Some((format!("its address now belongs to broker {other}"), "address reused".to_owned())),
+        (None, None) if node.responds() => {
+            Some((format!("{} advertise this address", brokers(&node.sharing)), "shared address".to_owned()))
+        }
+        _ => None,
+    }
+    .unzip();
     let known = view.map(|view| view.topics.iter().filter(|topic| topic.error.is_none()));
     NodeRow {
         node: node.id,
         is_broker: node.is_broker(),
         address: node.address.map(ToString::to_string),
-        answers: node.responses.map(|responses| responses.view.is_ok()),
-        why: why.map(ToString::to_string),
-        why_short: why.map(ProbeFailure::word),
+        answers: responses.map(|responses| responses.view.is_ok()),
+        why,
+        why_short,
         listed_by: node.listed_by.clone(),
         listed_of: observation.views().count(),
         fenced: node.is_fenced,
@@ -187,7 +198,7 @@ fn node_row(node: &TracedNode<'_>, observation: &Observation, leads: usize, diag
         behind: node.log.and_then(|log| log.behind),
         fetched_ms_ago: node.log.and_then(|log| log.fetched_ms_ago),
         caught_up_ms_ago: node.log.and_then(|log| log.caught_up_ms_ago),
-        reaches_controller: node.reaches_controller(),
+        reaches_controller: responses.and(node.reaches_controller()),
         topics: known.clone().map(Iterator::count),
         partitions: known.map(|topics| topics.map(|topic| topic.partitions.len()).sum()),
         leads,

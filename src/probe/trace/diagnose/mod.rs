@@ -3,6 +3,7 @@
 //! Each submodule checks one kind of problem, and the order of [`Cause`] decides which is reported first. A missing response is never taken
 //! as evidence of anything else.
 
+mod addresses;
 mod controller;
 mod nodes;
 mod partitions;
@@ -54,6 +55,7 @@ pub(super) fn diagnose_with(observation: &Observation, znodes: Option<&Znodes>) 
     let case = Case { observation, members: ClusterMembers::of(observation), quorum: observation.quorum(), znodes };
     let mut findings = reachability::findings(&case);
     findings.extend(znodes.map_or_else(|| controller::findings(&case), |znodes| zookeeper::findings(&case, znodes)));
+    findings.extend(addresses::findings(&case));
     findings.extend(nodes::findings(&case));
     let (of_partitions, counts) = partitions::findings(&case);
     findings.extend(of_partitions);

@@ -42,6 +42,8 @@ fn cause_of(case: &Case<'_>, node: &TracedNode<'_>) -> Option<Cause> {
     let fetch_state = node.fetch_state(case.quorum.is_some());
     let is_in_service = node.is_listed() && node.is_fenced != Some(true);
     match (node.responds(), is_in_service) {
+        (false, _) if node.successor.is_some() && node.was_alive() => Some(Cause::Fenced),
+        (false, _) if node.successor.is_some() => (!is_retired(case, node)).then_some(Cause::Down),
         // A broker that was not queried is unknown, not silent. If no broker reports its address it is fenced, unless the log says
         // otherwise.
         (false, _) if !was_queried(node) && (node.address.is_some() || node.is_fenced == Some(false)) => None,
@@ -188,6 +190,7 @@ fn node_details(cause: Cause, node: &TracedNode<'_>, is_quorum_known: bool) -> S
         .responses
         .and_then(|responses| responses.view.as_ref().err())
         .map(|failure| format!("{} at {}", failure.summary(), address(node)));
+    let reused = node.successor.map(|other| format!("its address {} now belongs to broker {other}", address(node)));
     let fenced = match (node.is_fenced, node.is_listed()) {
         (Some(true), _) => Some("fenced".to_owned()),
         (_, false) => Some(if node.responds() { "no other broker lists it" } else { "no broker lists it" }.to_owned()),
@@ -198,8 +201,8 @@ fn node_details(cause: Cause, node: &TracedNode<'_>, is_quorum_known: bool) -> S
         Cause::Undetected | Cause::OutOfReachFromHere => vec![failure_text, is_quorum_known.then(|| fetch_summary(node.log))],
         Cause::NotFetching | Cause::Lagging => vec![Some(fetch_summary(node.log)), fenced],
         Cause::ControllerOutOfReach => vec![controller],
-        Cause::Fenced => vec![fenced.filter(|text| text != "fenced")],
-        _ => vec![failure_text, fenced],
+        Cause::Fenced => vec![reused, fenced.filter(|text| text != "fenced")],
+        _ => vec![failure_text, reused, fenced],
     };
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Case, PartitionCounts};
+use super::{Case, PartitionCounts, addresses};
 use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::{EligibleReplicas, ErrorCode, PartitionView};
 use crate::probe::trace::comparison::{self, ComparedPartition, PartitionVersion};
@@ -12,7 +12,7 @@ use crate::probe::trace::diagnosis::{Cause, Finding, NoLeader};
 use crate::probe::trace::membership::Responder;
 use crate::probe::trace::text::{self, brokers, ids, partitions};
 
-const NAMED_MAX: usize = 5;
+pub(super) const NAMED_MAX: usize = 5;
 
 struct PartitionProblem {
     first: Vec<TopicPartition>,
@@ -73,6 +73,8 @@ fn check_partition(case: &Case<'_>, compared: &ComparedPartition<'_>, problems: 
         }
         (Some(leader), _) => {
             match case.observation.served(leader, &compared.partition) {
+                // The finding about the address has this partition.
+                Some(Err(code)) if addresses::is_misrouted(case, leader, code) => {}
                 Some(Err(code)) => add(cause_of_error(code), &[leader], &|| describe_error(leader, view, code)),
                 Some(Ok(_)) => {}
                 None => counts.unreported += usize::from(case.observation.served.get(&leader).is_some_and(Result::is_ok)),
@@ -232,8 +234,8 @@ fn finding(case: &Case<'_>, cause: Cause, problem: PartitionProblem) -> Finding 
         Cause::NotLeader => (
             format!("{which} {is} unavailable: {example}, although metadata lists it as the leader."),
             format!(
-                "Retry in a second. If this persists, the election has not been applied on {who}; check the metadata log offset, \
-                 and the broker log for replica manager errors."
+                "Retry in a second. If this persists, check that the advertised address of {who} does not lead to another broker. \
+                 Then check the metadata log offset, and the broker log for replica manager errors."
             ),
         ),
         Cause::FencedEpoch => (

@@ -1,5 +1,6 @@
 //! Each test injects one fault into a healthy observation, and checks the first finding's cause, layer, nodes and text.
 
+mod addresses;
 mod causes;
 mod controllers;
 mod differences;
