@@ -92,7 +92,7 @@ impl TracePage {
     }
 
     fn nodes(&mut self, nodes: &[NodeRow]) {
-        let mut table = Table::new(&[
+        let mut table = uncut(&[
             "<",
             "node",
             "<address",
@@ -135,7 +135,7 @@ impl TracePage {
             zookeeper.controller_state(),
             zookeeper.address
         ));
-        let mut table = Table::new(&["<", "node", "<address", "<responds", "<listed by", "<registered", "partitions", "leads"]);
+        let mut table = uncut(&["<", "node", "<address", "<responds", "<listed by", "<registered", "partitions", "leads"]);
         for node in &snapshot.nodes {
             let registered = match (&zookeeper.why, node.broker_epoch) {
                 (Some(_), _) => "unknown",
@@ -157,7 +157,7 @@ impl TracePage {
     }
 
     fn addresses(&mut self, rows: &[AddressRow]) {
-        let mut table = Table::new(&["<", "<address", "<"]);
+        let mut table = uncut(&["<", "<address", "<"]);
         for row in rows {
             table.row([mark(!row.answers), row.address.clone(), row.why.clone().unwrap_or_else(|| "responds".to_owned())]);
         }
@@ -165,7 +165,7 @@ impl TracePage {
     }
 
     fn controllers(&mut self, rows: &[ControllerRow]) {
-        let mut table = Table::new(&["<", "<address", "<"]);
+        let mut table = uncut(&["<", "<address", "<"]);
         let state = |row: &ControllerRow| match (row.active, &row.why) {
             (Some(true), _) => "active controller".to_owned(),
             (Some(false), _) => "responds, not active".to_owned(),
@@ -178,8 +178,7 @@ impl TracePage {
     }
 
     fn partitions(&mut self, snapshot: &ClusterSnapshot, store: &str) {
-        let mut table =
-            Table::new(&["<", "<partition", "<reported by", "leader", "epoch", "<replicas", "<ISR", "<ELR", "<offline", "<serves"]);
+        let mut table = uncut(&["<", "<partition", "<reported by", "leader", "epoch", "<replicas", "<ISR", "<ELR", "<offline", "<serves"]);
         let mut marks = Vec::new();
         let limit = if snapshot.topic.is_some() { usize::MAX } else { PARTITIONS_MAX };
         for partition in snapshot.partitions.iter().take(limit) {
@@ -234,6 +233,11 @@ impl TracePage {
         let painted = lines.zip(marks).map(|(line, marked)| if marked { self.painter.paint(Tone::Bad, &line) } else { line });
         self.lines.extend(painted);
     }
+}
+
+/// Its lines may exceed the page's width, because part of an address, a topic name or a list of replicas would mislead.
+fn uncut(titles: &[&'static str]) -> Table {
+    Table::new(titles).within(usize::MAX)
 }
 
 fn partition_cells(partition: &PartitionRow, version: &VersionRow, is_newest: bool) -> Vec<String> {
@@ -400,6 +404,18 @@ mod tests {
         let mut observation = fixture::healthy();
         observation.scope.topic = Some("orders".into());
         insta::assert_snapshot!(page(&observation));
+    }
+
+    #[test]
+    fn long_addresses_are_shown_whole_in_every_table() {
+        let long = |name: &str| crate::ids::HostPort::new(&format!("{name}.{}example.com", "kafka-brokers.".repeat(8)), 9092);
+        let mut observation = with_every_row_kind();
+        (observation.voices[3].address, observation.controllers[0].0) = (long("lb"), long("controller"));
+        fixture::view_of(&mut observation, 1).brokers[2].listener = long("b3");
+        observation.voices[2].address = long("b3");
+        let text = page(&observation);
+        let (_, tables) = text.split_once("\nNodes\n").unwrap();
+        assert!(["b3", "lb", "controller"].iter().all(|name| tables.contains(&long(name).to_string())), "{text}");
     }
 
     #[test]
