@@ -1,6 +1,7 @@
 //! Whether there is an active controller that can commit.
 
 use super::Case;
+use super::remedies::bring_back;
 use crate::digits::{capitalize, counted, listed};
 use crate::ids::BrokerId;
 use crate::kafka::admin::QuorumView;
@@ -19,7 +20,7 @@ pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
     let Some(quorum) = case.quorum else { return no_active_controller(case).into_iter().collect() };
     let stale: Vec<BrokerId> = quorum.voters.iter().map(|voter| voter.id).filter(|id| is_stale(quorum, *id)).collect();
     match has_majority(quorum) {
-        Some(false) => vec![no_majority(quorum, stale)],
+        Some(false) => vec![no_majority(case, quorum, stale)],
         Some(true) if !stale.is_empty() => voter_down(case, quorum, &stale).into_iter().collect(),
         _ => vec![],
     }
@@ -91,13 +92,13 @@ fn no_active_controller(case: &Case<'_>) -> Option<Finding> {
     } else {
         ("There is no active controller", NOTHING_CHANGES)
     };
-    let next = "Check that a majority of the voters are running and can reach each other. Start any that are down, then check their logs \
+    let next = "Check that a majority of the voters are running and can reach each other. If one has stopped, start it, then check their logs \
              for an election, which takes 2 to 4 seconds. Use --controller to query each controller directly. If a gateway or managed service \
              drops DescribeQuorum requests, the controllers may be healthy.";
     Some(Finding::new(Cause::NoActiveController, format!("{none}: {}. {consequence}.", evidence.join("; ")), next))
 }
 
-fn no_majority(quorum: &QuorumView, stale: Vec<BrokerId>) -> Finding {
+fn no_majority(case: &Case<'_>, quorum: &QuorumView, stale: Vec<BrokerId>) -> Finding {
     let (all, left) = (quorum.voters.len(), quorum.voters.len() - stale.len());
     let sentence = format!(
         "Controller {} is active in epoch {} but has lost its majority: the quorum is down to {left} of {}, and {} not fetching. \
@@ -108,8 +109,8 @@ fn no_majority(quorum: &QuorumView, stale: Vec<BrokerId>) -> Finding {
         controllers(&stale) + if stale.len() == 1 { " is" } else { " are" },
     );
     let next = format!(
-        "Start {}, or restore the network between the controllers. The active controller will resign within seconds.",
-        controllers(&stale)
+        "{} Check the network between the controllers too. The active controller will resign within seconds.",
+        bring_back(case, &stale, controllers)
     );
     Finding { nodes: stale, ..Finding::new(Cause::NoMajority, sentence, &next) }
 }
@@ -125,6 +126,6 @@ fn voter_down(case: &Case<'_>, quorum: &QuorumView, stale: &[BrokerId]) -> Optio
         capitalize(&controllers(&only_voters)) + if only_voters.len() == 1 { " is" } else { " are" },
         quorum.leader,
     );
-    let next = "Start the controller, or check its log for fetch errors. Use --controller to query it directly.";
-    (!only_voters.is_empty()).then(|| Finding { nodes: only_voters, ..Finding::new(Cause::VoterDown, sentence, next) })
+    let next = format!("{} Use --controller to query each controller directly.", bring_back(case, &only_voters, controllers));
+    (!only_voters.is_empty()).then(|| Finding { nodes: only_voters, ..Finding::new(Cause::VoterDown, sentence, &next) })
 }

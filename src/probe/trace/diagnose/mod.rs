@@ -8,6 +8,7 @@ mod controller;
 mod nodes;
 mod partitions;
 mod reachability;
+mod remedies;
 mod zookeeper;
 
 use super::comparison::{hidden_topics, topic_error};
@@ -131,7 +132,10 @@ fn healthy_summary(case: &Case<'_>, counts: &PartitionCounts) -> String {
     let retired: Vec<BrokerId> = case.members.nodes().iter().filter(|node| nodes::is_retired(case, node)).map(|node| node.id).collect();
     let remark = match retired[..] {
         [] => String::new(),
-        _ => format!(" Registered but down, with no replicas: {}; if retired, use `kafka-cluster.sh unregister`.", brokers(&retired)),
+        _ if remedies::may_unregister(case, &retired) => {
+            format!(" Registered but down, with no replicas: {}; if retired, use `kafka-cluster.sh unregister`.", brokers(&retired))
+        }
+        _ => format!(" Registered but down, with no replicas in the topics that this user may describe: {}.", brokers(&retired)),
     };
     format!("Metadata is consistent on {who}{controller}, and {served}{reassigned}.{remark}")
 }

@@ -2,6 +2,7 @@
 
 use super::Case;
 use super::controller::{is_none_active, is_some_active};
+use super::remedies::bring_back;
 use crate::digits::capitalize;
 use crate::ids::BrokerId;
 use crate::probe::trace::comparison::hidden_topics;
@@ -94,7 +95,7 @@ fn finding(case: &Case<'_>, cause: Cause, nodes: &[&TracedNode<'_>]) -> Finding 
         ),
         Cause::Down if is_registration_known => (
             format!("{subject} {is} down or cut off from ZooKeeper; the cluster is operating without {it}."),
-            format!("Start {who} if stopped. Otherwise, check connectivity to ZooKeeper, and check the broker log for an expired session."),
+            format!("{} A running broker may have lost its ZooKeeper session.", bring_back(case, &ids, brokers)),
         ),
         Cause::Undetected if case.quorum.is_none() => (
             format!("{subject} {is} not responding to this host{details}, and clients are still routed to {it}."),
@@ -147,13 +148,13 @@ fn finding(case: &Case<'_>, cause: Cause, nodes: &[&TracedNode<'_>]) -> Finding 
         // Before Kafka 4.0, the address of a fenced broker is not reported, so it cannot be queried.
         _ if nodes.iter().any(|node| node.address.is_none()) => (
             format!("{subject} {is} either down or running but fenced{details}; the cluster is operating without {it}."),
-            format!("Start {who} if stopped. Otherwise, check the broker log for lost or rejected heartbeats."),
+            format!("{} A running broker stays fenced if its heartbeats are lost or rejected.", bring_back(case, &ids, brokers)),
         ),
         _ => (
             format!("{subject} {is} down{details}; the cluster has detected this and is operating without {it}."),
-            match nodes.iter().any(|node| node.is_replica) {
-                true => format!("Start {who}. While replicas are offline, another failure may leave partitions without a leader."),
-                false => format!("Start {who}, or if retired, remove {it} with `kafka-cluster.sh unregister`."),
+            match (nodes.iter().any(|node| node.is_replica), bring_back(case, &ids, brokers)) {
+                (true, remedy) => format!("{remedy} While replicas are offline, another failure may leave partitions without a leader."),
+                (false, remedy) => remedy,
             },
         ),
     };

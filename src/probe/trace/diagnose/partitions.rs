@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::remedies::{bring_back, is_view_complete};
 use super::{Case, PartitionCounts, addresses};
 use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::{EligibleReplicas, ErrorCode, PartitionView};
@@ -219,7 +220,7 @@ fn finding(case: &Case<'_>, cause: Cause, problem: PartitionProblem) -> Finding 
     let (sentence, next) = match cause {
         Cause::BrokersDisagree => (format!("Brokers disagree about {which}: {example}."), DISAGREE_ADVICE.to_owned()),
         Cause::BrokersBehind => (format!("All brokers lag behind {} for {which}: {example}.", case.store()), BEHIND_ADVICE.to_owned()),
-        Cause::NoLeader(why) => no_leader(why, &which, &nodes, has, &example),
+        Cause::NoLeader(why) => no_leader(case, why, (&which, has), &nodes, &example),
         Cause::ListenerNotFound => (
             format!(
                 "{which} {has} a leader that does not advertise the listener used for this request ({}).",
@@ -272,31 +273,34 @@ fn out_of_sync_advice(who: &str, is_log_read: bool) -> String {
     )
 }
 
-fn no_leader(why: NoLeader, which: &str, nodes: &[BrokerId], has: &str, example: &str) -> (String, String) {
-    let who = brokers(nodes);
+fn no_leader(case: &Case<'_>, why: NoLeader, (which, has): (&str, &str), nodes: &[BrokerId], example: &str) -> (String, String) {
+    let is_absent = |id: &BrokerId| case.members.node(*id).is_none_or(|node| !node.responds() || !node.is_listed());
+    let absent: Vec<BrokerId> = nodes.iter().copied().filter(|id| why == NoLeader::AllReplicasDown || is_absent(id)).collect();
+    let remedy = bring_back(case, &absent, brokers);
+    let advice = |text: &str| format!("{remedy} {text}").trim().to_owned();
+    // ZooKeeper mode has no eligible leader replicas.
+    let is_elr_known = case.znodes.is_some()
+        || case.observation.log.is_ok()
+        || (case.observation.eligible.is_ok() && case.observation.topics_left_out == 0);
     let (because, next) = match why {
-        NoLeader::AllReplicasDown if nodes.len() == 1 && has == "has" => ("its only replica is down", format!("Start {who}.")),
-        NoLeader::AllReplicasDown => {
-            ("all replicas are down", format!("Start {who}, beginning with the last leader, which has all acknowledged records."))
-        }
+        NoLeader::AllReplicasDown if nodes.len() == 1 && has == "has" => ("its only replica is down", advice("")),
+        NoLeader::AllReplicasDown => ("all replicas are down", advice("Begin with the last leader, which has all acknowledged records.")),
         NoLeader::IsrEmpty => (
             "the ISR is empty and there are no eligible leader replicas",
-            format!(
-                "Start the last leader among {who}. An unclean election of another replica loses the records that only the last \
-                 leader has."
-            ),
+            advice("The last leader must return, because the other replicas may lack some of its records."),
         ),
         NoLeader::IsrEmptyElrUnknown => (
             "the ISR is empty and the eligible leader replicas (ELR) could not be queried",
-            "Retry with --topic and start the offline replicas. Avoid an unclean election until the ELR is known, because an ELR member \
-             can become leader without data loss."
-                .to_owned(),
+            advice("Retry with --topic to query the ELR, whose members can become leader without data loss."),
         ),
         NoLeader::IsrDown => (
             "all eligible replicas are down, and the running replicas may lack committed records",
-            "Start a broker in the ISR. Use an unclean election (kafka-leader-election.sh) only if none can be recovered, because it \
-             loses records."
-                .to_owned(),
+            advice(if is_view_complete(case) && is_elr_known {
+                "A replica in the ISR or ELR must return. Use an unclean election (kafka-leader-election.sh) only if none can be \
+                 recovered, because it loses records."
+            } else {
+                "A replica in the ISR or ELR must return."
+            }),
         ),
         NoLeader::NotElected => (
             "an eligible replica is running but has not been elected",

@@ -74,7 +74,7 @@ fn unresponsive_bootstrap(case: &Case<'_>) -> Option<Finding> {
         Finding::new(
             Cause::BootstrapSilent,
             format!("{noun} {verb} not respond as a broker: {}.", reasons(&silent)),
-            "A client with only this address cannot bootstrap. Correct its bootstrap.servers, or start the broker at that address.",
+            "A client with only this address cannot bootstrap. Correct its bootstrap.servers, or check the broker at that address.",
         )
     })
 }

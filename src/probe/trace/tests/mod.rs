@@ -9,6 +9,7 @@ mod foreign;
 mod live;
 mod log;
 mod partitions;
+mod remedies;
 pub(crate) mod zookeeper;
 
 use super::diagnosis::{Cause, Outcome};
