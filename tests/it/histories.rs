@@ -3,6 +3,7 @@
 //! The expected results come from the programs' own logs, and from the public reports of their bugs.
 
 mod incidents;
+mod own_verdicts;
 mod referee;
 mod twins;
 
