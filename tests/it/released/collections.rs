@@ -112,13 +112,18 @@ fn stored_results_are_baselines_that_accept_their_own_problems() {
 
 #[test]
 fn a_hunt_resumes_and_its_plans_are_valid() {
-    let folder = unpack("0cbd7b34/hunt");
+    assert_hunt_resumes("0cbd7b34/hunt", &["finding-1.toml", "unconfirmed-1.toml"]);
+    assert_hunt_resumes("bd2a6543/hunt", &["unconfirmed-1.toml"]);
+}
+
+fn assert_hunt_resumes(archive: &str, plans: &[&str]) {
+    let folder = unpack(archive);
     let template = folder.path().canonicalize().unwrap().join("order.json");
     fs::write(&template, r#"{"id":"{id}","amount":{int:1..500}}"#).unwrap();
-    for file in ["state.json", "finding-1.toml", "unconfirmed-1.toml"].map(|file| folder.path().join(file)) {
+    for file in ["state.json"].iter().chain(plans).map(|file| folder.path().join(file)) {
         fs::write(&file, fs::read_to_string(&file).unwrap().replace("/srv/order.json", template.to_str().unwrap())).unwrap();
     }
-    let output = chaos_in(folder.path(), &["plan", "check", "finding-1.toml", "unconfirmed-1.toml"]);
+    let output = chaos_in(folder.path(), &[&["plan", "check"], plans].concat());
     assert!(output.status.success(), "{}", text(&output));
 
     let resume = "hunt --feed orders=order.json --flow orders:swallowing-bug --resume . -- python service.py swallowing bug";

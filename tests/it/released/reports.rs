@@ -1,7 +1,7 @@
 //! Every stored run gives the reports that `chaos report` of `0c850cb` gives for it, or of a later release that recorded it. Only the
 //! corrected throughput, two limits and a part of two outages differ, and `run.json` has more fields.
 //!
-//! A run with applications, or one before `0cbd7b34` with damage, keeps every value. Its text has snapshots.
+//! A run with applications before `bd2a6543`, or one before `0cbd7b34` with damage, keeps every value. Its text has snapshots.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,13 +9,14 @@ use std::path::{Path, PathBuf};
 use super::{CORRECTED, assert_stored, assert_superset, chaos_in, read_json, rewritten, runs_in, unpack};
 
 const THIRD_RELEASE: &str = "0cbd7b34";
+const FIFTH_RELEASE: &str = "bd2a6543";
 
 /// A part of an outage in these runs was charged to stale metadata, although the client had the right leader.
 const WITHOUT_STALE_METADATA: [&str; 2] = ["5fcbe246/history/", "0c850cb/runs/watch/"];
 
 /// The release whose reports are stored for an archive or a file in it, unless that is `0c850cb`.
 fn later_release(name: &str) -> Option<&'static str> {
-    [THIRD_RELEASE, "5fcbe246"].into_iter().find(|release| name.starts_with(release))
+    [THIRD_RELEASE, "5fcbe246", FIFTH_RELEASE].into_iter().find(|release| name.starts_with(release))
 }
 
 fn has_applications(run_json: &Path) -> bool {
@@ -45,10 +46,13 @@ fn assert_same(name: &str, stored: &Path, found: &[u8]) {
     const NO_PART: &str = " metadata.max.age.ms played no part.";
     let texts = || (fs::read_to_string(stored).unwrap(), str::from_utf8(found).unwrap());
     let run_json = stored.with_file_name("run.json");
-    let is_corrected = has_unproven_limit(&run_json);
+    let is_current = name.starts_with(FIFTH_RELEASE);
+    let is_corrected = !is_current && has_unproven_limit(&run_json);
     let has_new_breakdown = WITHOUT_STALE_METADATA.iter().any(|run| name.starts_with(run));
-    let is_reworded =
-        is_corrected || has_new_breakdown || has_applications(&run_json) || (later_release(name).is_none() && has_damage(&run_json));
+    let is_reworded = is_corrected
+        || has_new_breakdown
+        || (!is_current && has_applications(&run_json))
+        || (later_release(name).is_none() && has_damage(&run_json));
     match stored.extension().and_then(|end| end.to_str()).filter(|end| is_reworded || *end == "json") {
         Some("json") if is_corrected => {
             let found: serde_json::Value = serde_json::from_slice(found).unwrap();
@@ -245,4 +249,14 @@ fn a_benchmark_and_a_run_with_histories_of_the_fourth_release() {
         assert_files(archive);
     }
     assert!(chaos_in(unpack("5fcbe246/bench").path(), &["plan", "check", "plan.toml"]).status.success());
+}
+
+#[test]
+fn a_benchmark_and_a_hunt_of_the_fifth_release() {
+    for (name, count) in [("bench", 22), ("hunt", 4)] {
+        let archive = format!("{FIFTH_RELEASE}/{name}");
+        assert_reports(&archive, count);
+        assert_files(&archive);
+    }
+    assert!(chaos_in(unpack("bd2a6543/bench").path(), &["plan", "check", "plan.toml"]).status.success());
 }
