@@ -10,6 +10,7 @@
 //! through [`StepRunner`].
 
 mod event;
+pub(crate) mod footprint;
 mod guard;
 pub(crate) mod inject;
 mod lookup;

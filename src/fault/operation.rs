@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt};
 
+use super::footprint::{Change, Footprint};
 use super::{Attempt, Confirmed};
 use crate::cluster::runtime::Capability;
 use crate::compat::mirror::{Action, Primitive};
@@ -26,6 +27,7 @@ pub(crate) struct StepKind {
     /// Its key in plans, and its `action` in results.
     pub(crate) name: &'static str,
     pub(crate) effect: Effect,
+    pub(crate) footprint: Footprint,
 }
 
 #[derive(Clone, Debug)]
@@ -146,6 +148,11 @@ impl Operation {
 
     pub(crate) fn effect(&self) -> Effect {
         if self.is_repair { Effect::Repair(NodeEffect::Unchanged) } else { self.kind.effect }
+    }
+
+    /// Whether it sets a limit that stays in force.
+    pub(crate) fn sets_limit(&self) -> bool {
+        self.kind.footprint.change == Change::Limit && !self.is_repair && (self.length)(1).acknowledged.least.is_zero()
     }
 
     /// The kind's name with the details.

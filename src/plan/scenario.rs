@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::fault::operation::{Operation, Timed};
+use crate::fault::operation::Timed;
 use crate::ids::TopicName;
 use crate::model::{
     AppSpec, AuditSpec, ClientAccess, ClusterConfig, ConsumerGroup, ConsumerOptions, ContentSpec, ExistingSpec, Expectation,
@@ -96,11 +96,7 @@ impl Scenario {
 
     /// Whether it measures a cluster in one state: it has no application, and its steps only set limits that stay in force.
     pub(crate) fn is_load_test(&self) -> bool {
-        let sets_limit = |step: &Operation| {
-            let is_lasting = !step.is_repair && (step.length)(1).acknowledged.least.is_zero();
-            is_lasting && ["quota", "limit", "link"].contains(&step.kind.name)
-        };
-        self.apps.is_empty() && self.watch.is_none() && self.steps.iter().all(|step| sets_limit(&step.operation))
+        self.apps.is_empty() && self.watch.is_none() && self.steps.iter().all(|step| step.operation.sets_limit())
     }
 
     /// The first existing topic that a producer writes to.

@@ -1,6 +1,6 @@
 //! Runs on a cluster that chaos did not start: what the user has allowed there, what a plan needs, and each run's prefix.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::conductor::{ClusterSource, run_on};
 use super::disk::DiskBudget;
@@ -13,7 +13,7 @@ use crate::engine::workload;
 use crate::fault::operation::{Operation, Work, flatten};
 use crate::ids::BrokerId;
 use crate::model::{EngineKind, GroupSpec, NodeAction, NodeControl, ProducerSpec, PropertyChange, Target};
-use crate::ordering::CollectTree;
+use crate::ordering::{CollectTree, Tree};
 use crate::plan::Scenario;
 use crate::plan::existing::{Additions, with_prefix};
 use crate::record::course::Effect;
@@ -71,8 +71,9 @@ pub(super) async fn run_on_existing(
     run_on(ClusterSource::Runtime(&runtime), id, &RunOptions { plan, warnings, ..options.clone() }, screen, clock, stop).await
 }
 
-fn uses(plan: &Scenario) -> BTreeSet<ApiUse> {
-    let of_steps = flatten(&plan.steps).into_iter().filter_map(|step| ApiUse::of_step(step.operation.kind.name));
+fn uses(plan: &Scenario) -> Vec<ApiUse> {
+    let kinds = BTreeMap::of(flatten(&plan.steps).iter().map(|step| (step.operation.kind.name, step.operation.kind.footprint.apis)));
+    let of_steps = kinds.into_iter().map(|(name, apis)| ApiUse::Step { name, apis });
     let of_clients = [
         (ApiUse::Topics, !scope::topics(plan).is_empty()),
         (ApiUse::Idempotence, plan.producers.iter().any(ProducerSpec::is_idempotent)),
@@ -81,7 +82,7 @@ fn uses(plan: &Scenario) -> BTreeSet<ApiUse> {
         (ApiUse::ConsumerProtocol, plan.groups.iter().any(GroupSpec::uses_consumer_protocol)),
         (ApiUse::Apps, !plan.apps.is_empty()),
     ];
-    of_steps.chain(of_clients.into_iter().filter_map(|(purpose, is_used)| is_used.then_some(purpose))).collect_tree()
+    of_clients.into_iter().filter_map(|(purpose, is_used)| is_used.then_some(purpose)).chain(of_steps).collect()
 }
 
 /// Rejects a plan that cannot run where it is meant to, or not with the permissions that were given.
@@ -139,7 +140,7 @@ impl Existing {
         if plan.prefix() != prefix || topics.iter().any(|topic| !topic.as_str().starts_with(&prefix)) {
             return Err(ClusterError::misuse("the plan's topics cannot be given the run's prefix; remove its [existing] table".to_owned()));
         }
-        let deletes_topic = flatten(&plan.steps).iter().any(|step| ["delete-topic", "recreate-topic"].contains(&step.operation.kind.name));
+        let deletes_topic = flatten(&plan.steps).iter().any(|step| step.operation.subject.deleted_topic().is_some());
         let needs = ClusterNeeds {
             faults: self.faults(&plan),
             overlaps: overlaps::of(&plan.steps, &self.survey.broker_ids()),
@@ -230,7 +231,7 @@ impl Existing {
             Work::Resolve { targets, .. } => (&operation.parts[..], &targets[..]),
             _ => return Vec::new(),
         };
-        let actions = || NodeAction::ALL.into_iter().filter(|action| kinds.iter().any(|kind| kind.name == action.name()));
+        let actions = || kinds.iter().filter_map(|kind| kind.footprint.node_action());
         targets.iter().flat_map(|target| self.nodes_of(target)).flat_map(|node| actions().map(move |action| (node, action))).collect()
     }
 

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use crate::fault::operation::{Operation, Timed, Work, flatten};
 use crate::ids::BrokerId;
-use crate::model::{NodeAction, Target};
+use crate::model::Target;
 
 /// Each such node, with the nodes that are down by then.
 pub(super) type Overlaps = BTreeSet<(BrokerId, BTreeSet<BrokerId>)>;
@@ -41,7 +41,7 @@ impl Walk<'_> {
                 nodes.and_then(|nodes| then(nodes.concat()).ok()).iter().for_each(|work| self.visit(operation, work));
             }
             Work::EachNode(target, _) => {
-                let Some(action) = NodeAction::ALL.into_iter().find(|action| action.name() == operation.kind.name) else { return };
+                let Some(action) = operation.kind.footprint.node_action() else { return };
                 let is_fault = action.repair().is_some();
                 for node in self.fixed_nodes(target).into_iter().flatten() {
                     self.down.remove(&node);

@@ -23,8 +23,13 @@ static KEYS: Table = arguments(
     &[OneOf { keys: &["revoke", "grant"], required: true }, OneOf { keys: &["topic", "group"], required: true }],
 );
 
-pub(super) static KIND: Definition =
-    define(&KEYS, Effect::Fault(NodeEffect::Unchanged), read, "acl = { revoke = \"write\", topic = \"orders\", for = \"10s\" }");
+pub(super) static KIND: Definition = define(
+    &KEYS,
+    Effect::Fault(NodeEffect::Unchanged),
+    Footprint::OWN,
+    read,
+    "acl = { revoke = \"write\", topic = \"orders\", for = \"10s\" }",
+);
 
 /// Bounds the undo, and the wait for a broker that has just started.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(15);

@@ -6,7 +6,7 @@ use super::{node, process};
 static KEYS: Table = arguments("`add-broker`", "add-broker", "Adds a broker to the cluster.", &[], &[]);
 
 pub(super) static KIND: Definition =
-    define(&KEYS, Effect::AdminChange, read, "add-broker = {}").about("Adds a broker with the next free ID.");
+    define(&KEYS, Effect::AdminChange, Footprint::OWN, read, "add-broker = {}").about("Adds a broker with the next free ID.");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if scene.layout.is_some() {

@@ -11,7 +11,9 @@ static KEYS: Table = arguments(
     &[],
 );
 
-pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "add-partitions = { topic = \"orders\", to = 6 }");
+const FOOTPRINT: Footprint = Footprint::of(Change::NewReplicas).needs(&[(ApiKey::CreatePartitions, 0)]);
+
+pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, FOOTPRINT, read, "add-partitions = { topic = \"orders\", to = 6 }");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let to = arguments.integer("to").and_then(|to| u32::try_from(to).ok());

@@ -18,8 +18,13 @@ static KEYS: Table = arguments(
     &[OneOf { keys: &["replication", "assignment"], required: true }],
 );
 
-pub(super) static KIND: Definition =
-    define(&KEYS, Effect::AdminChange, read, "create-topic = { name = \"late\", partitions = 3, replication = 1 }");
+pub(super) static KIND: Definition = define(
+    &KEYS,
+    Effect::AdminChange,
+    Footprint::of(Change::NewReplicas),
+    read,
+    "create-topic = { name = \"late\", partitions = 3, replication = 1 }",
+);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let shape = topics::shape(arguments, Severity::Warning, scene);

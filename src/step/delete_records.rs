@@ -13,7 +13,9 @@ const OFFSET: Kind = Kind::Integer { min: 1, max: i64::MAX as u64 };
 const BEFORE: Key = key("before", OFFSET, Optional, "before = 100", "First offset to keep. Default: the high watermark.");
 const WHICH: Key = key("partition", Kind::PartitionOrAll, Default("all"), "partition = 0", "Partition to delete records from.");
 static KEYS: Table = arguments("`delete-records`", "delete-records", "Deletes a topic's oldest records.", &[TOPIC, WHICH, BEFORE], &[]);
-pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "delete-records = { topic = \"orders\" }");
+const FOOTPRINT: Footprint = Footprint::OWN.needs(&[(ApiKey::DeleteRecords, 0), TOPIC_IDS]);
+
+pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, FOOTPRINT, read, "delete-records = { topic = \"orders\" }");
 
 /// Retries outlast a leader election, and a dead follower that is not fenced yet.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);

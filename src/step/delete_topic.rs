@@ -4,7 +4,7 @@ use super::prelude::*;
 
 static KEYS: Table = arguments("`delete-topic`", "delete-topic", "Deletes a topic.", &[TOPIC], &[]);
 
-pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "delete-topic = { topic = \"orders\" }");
+pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, Footprint::OWN, read, "delete-topic = { topic = \"orders\" }");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let topic = arguments.text("topic")?;

@@ -29,8 +29,10 @@ static KEYS: Table = arguments(
     &[],
 );
 
+const FOOTPRINT: Footprint = Footprint::OWN.needs(&[(ApiKey::ElectLeaders, 1)]);
+
 pub(super) static KIND: Definition =
-    define(&KEYS, Effect::AdminChange, read, "elect-leaders = { topic = \"orders\", election = \"preferred\" }");
+    define(&KEYS, Effect::AdminChange, FOOTPRINT, read, "elect-leaders = { topic = \"orders\", election = \"preferred\" }");
 
 /// A partition, and its leader's epoch before an election.
 type Before = (PartitionIndex, Option<LeaderEpoch>);

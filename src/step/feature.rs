@@ -14,7 +14,7 @@ static KEYS: Table = arguments(
     ],
     &[],
 );
-pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "feature = { name = \"metadata.version\" }");
+pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, Footprint::OWN, read, "feature = { name = \"metadata.version\" }");
 
 /// A node that has just started may not respond yet.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);

@@ -8,14 +8,21 @@ type Read = fn(&Fields<'_>, &mut Scene<'_>) -> Option<Operation>;
 pub(crate) struct Definition {
     arguments: &'static Table,
     effect: Effect,
+    footprint: Footprint,
     pub(crate) read: Read,
     example: &'static str,
     about: &'static str,
 }
 
 /// Defines the kind that is named by the id of `arguments`.
-pub(super) const fn define(arguments: &'static Table, effect: Effect, read: Read, example: &'static str) -> Definition {
-    Definition { arguments, effect, read, example, about: arguments.about }
+pub(super) const fn define(
+    arguments: &'static Table,
+    effect: Effect,
+    footprint: Footprint,
+    read: Read,
+    example: &'static str,
+) -> Definition {
+    Definition { arguments, effect, footprint, read, example, about: arguments.about }
 }
 
 impl Definition {
@@ -25,7 +32,7 @@ impl Definition {
     }
 
     pub(crate) const fn kind(&self) -> StepKind {
-        StepKind { name: self.arguments.id, effect: self.effect }
+        StepKind { name: self.arguments.id, effect: self.effect, footprint: self.footprint }
     }
 
     pub(super) const fn key(&self) -> Key {

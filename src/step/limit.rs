@@ -24,8 +24,9 @@ static KEYS: Table = arguments(
     ONE_TARGET,
 );
 
-pub(super) static KIND: Definition = define(&KEYS, Effect::Fault(NodeEffect::Unchanged), read, "limit = { broker = 2, cpus = 0.5 }")
-    .about("Sets or removes a node's CPU, memory and disk limits.");
+pub(super) static KIND: Definition =
+    define(&KEYS, Effect::Fault(NodeEffect::Unchanged), Footprint::of(Change::Limit), read, "limit = { broker = 2, cpus = 0.5 }")
+        .about("Sets or removes a node's CPU, memory and disk limits.");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if arguments.has("disk") {

@@ -8,10 +8,10 @@ static DISCONNECT_KEYS: Table =
 static CONNECT_KEYS: Table = arguments("`connect`", "connect", "Reconnects a node to the network.", &[BROKER, NODE], ONE_TARGET);
 
 pub(super) static DISCONNECT: Definition =
-    define(&DISCONNECT_KEYS, Effect::Fault(NodeEffect::Disconnected), read_disconnect, "disconnect = { broker = 2 }")
+    define(&DISCONNECT_KEYS, Effect::Fault(NodeEffect::Disconnected), Footprint::OWN, read_disconnect, "disconnect = { broker = 2 }")
         .about("Isolates a node from all nodes and clients.");
 pub(super) static CONNECT: Definition =
-    define(&CONNECT_KEYS, Effect::Repair(NodeEffect::Connected), read_connect, "connect = { broker = 2 }")
+    define(&CONNECT_KEYS, Effect::Repair(NodeEffect::Connected), Footprint::OWN, read_connect, "connect = { broker = 2 }")
         .about("Reconnects a node at its previous address.");
 
 fn read_disconnect(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {

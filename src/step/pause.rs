@@ -8,11 +8,22 @@ use crate::member::control::Act;
 static PAUSE_KEYS: Table = arguments("`pause`", "pause", "Freezes a node or member.", &[BROKER, NODE, MEMBER], NODE_OR_MEMBER);
 static UNPAUSE_KEYS: Table = arguments("`unpause`", "unpause", "Resumes a paused node or member.", &[BROKER, NODE, MEMBER], NODE_OR_MEMBER);
 
-pub(super) static PAUSE: Definition = define(&PAUSE_KEYS, Effect::Fault(NodeEffect::Paused), read_pause, "pause = { broker = 2 }")
-    .about("Freezes a node or member without closing its connections.");
-pub(super) static UNPAUSE: Definition =
-    define(&UNPAUSE_KEYS, Effect::Repair(NodeEffect::Running), read_unpause, "unpause = { broker = 2 }")
-        .about("Resumes a paused node or member.");
+pub(super) static PAUSE: Definition = define(
+    &PAUSE_KEYS,
+    Effect::Fault(NodeEffect::Paused),
+    Footprint::of(Change::Node(NodeAction::Pause)),
+    read_pause,
+    "pause = { broker = 2 }",
+)
+.about("Freezes a node or member without closing its connections.");
+pub(super) static UNPAUSE: Definition = define(
+    &UNPAUSE_KEYS,
+    Effect::Repair(NodeEffect::Running),
+    Footprint::of(Change::Node(NodeAction::Unpause)),
+    read_unpause,
+    "unpause = { broker = 2 }",
+)
+.about("Resumes a paused node or member.");
 
 fn read_pause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if arguments.has("member") {

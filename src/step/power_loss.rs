@@ -16,7 +16,7 @@ static KEYS: Table = arguments(
     &[],
 );
 
-pub(super) static KIND: Definition = define(&KEYS, Effect::Fault(NodeEffect::Exited), read, "power-loss = { broker = 2 }");
+pub(super) static KIND: Definition = define(&KEYS, Effect::Fault(NodeEffect::Exited), Footprint::OWN, read, "power-loss = { broker = 2 }");
 
 const TRUNCATION_TIME: Duration = Duration::from_secs(1);
 

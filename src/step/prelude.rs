@@ -4,6 +4,7 @@ pub(super) use std::collections::{BTreeMap, BTreeSet};
 pub(super) use std::{ops::Range, sync::Arc, time::Duration};
 
 pub(super) use futures_util::future::{FutureExt, TryFutureExt, join_all};
+pub(super) use kafka_protocol::messages::ApiKey;
 
 pub(super) use super::kind::{Definition, define};
 pub(super) use super::scene::nodes::NodeChange;
@@ -12,6 +13,7 @@ pub(super) use super::text;
 pub(super) use crate::cluster::runtime::Capability;
 pub(super) use crate::cluster::{Node, NodeState};
 pub(super) use crate::compat::mirror::{Action, NodeAct, Primitive};
+pub(super) use crate::fault::footprint::{Change, Footprint, TOPIC_IDS};
 pub(super) use crate::fault::operation::{Call, Operation, Part, StepKind, Timed, Work};
 pub(super) use crate::fault::{Attempt, Confirmed, Heal, Injector, Outcome, PollResult, Poller, Undo};
 pub(super) use crate::grammar::Presence::*;

@@ -14,10 +14,27 @@ static STOP_KEYS: Table =
     arguments("`stop`", "stop", "Sends SIGTERM, then SIGKILL after the grace period.", &[BROKER, NODE, MEMBER, GRACE], NODE_OR_MEMBER);
 static START_KEYS: Table = arguments("`start`", "start", "Starts a node or member that is down.", &[BROKER, NODE, MEMBER], NODE_OR_MEMBER);
 
-pub(super) static KILL: Definition = define(&KILL_KEYS, Effect::Fault(NodeEffect::Exited), read_kill, "kill = { broker = 2 }");
-pub(super) static STOP: Definition =
-    define(&STOP_KEYS, Effect::Fault(NodeEffect::Exited), read_stop, "stop = { broker = 2, grace = \"30s\" }");
-pub(super) static START: Definition = define(&START_KEYS, Effect::Repair(NodeEffect::Running), read_start, "start = { broker = 2 }");
+pub(super) static KILL: Definition = define(
+    &KILL_KEYS,
+    Effect::Fault(NodeEffect::Exited),
+    Footprint::of(Change::Node(NodeAction::Kill)),
+    read_kill,
+    "kill = { broker = 2 }",
+);
+pub(super) static STOP: Definition = define(
+    &STOP_KEYS,
+    Effect::Fault(NodeEffect::Exited),
+    Footprint::of(Change::Node(NodeAction::Stop)),
+    read_stop,
+    "stop = { broker = 2, grace = \"30s\" }",
+);
+pub(super) static START: Definition = define(
+    &START_KEYS,
+    Effect::Repair(NodeEffect::Running),
+    Footprint::of(Change::Node(NodeAction::Start)),
+    read_start,
+    "start = { broker = 2 }",
+);
 
 const SHUTDOWN: Duration = Duration::from_secs(2);
 

@@ -23,7 +23,8 @@ static POISON_KEYS: Table = arguments(
     ],
     &[OneOf { keys: &["kind", "value"], required: false }],
 );
-pub(super) static POISON: Definition = define(&POISON_KEYS, Effect::AdminChange, read_poison, "poison = { topic = \"orders\" }");
+pub(super) static POISON: Definition =
+    define(&POISON_KEYS, Effect::AdminChange, Footprint::OWN, read_poison, "poison = { topic = \"orders\" }");
 
 static RESEND_KEYS: Table = arguments(
     "`resend`",
@@ -36,7 +37,8 @@ static RESEND_KEYS: Table = arguments(
     ],
     &[],
 );
-pub(super) static RESEND: Definition = define(&RESEND_KEYS, Effect::AdminChange, read_resend, "resend = { topic = \"orders\" }");
+pub(super) static RESEND: Definition =
+    define(&RESEND_KEYS, Effect::AdminChange, Footprint::OWN, read_resend, "resend = { topic = \"orders\" }");
 
 const MALFORMED: &[u8] = b"{\"poison\":\xff";
 

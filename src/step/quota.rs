@@ -21,8 +21,13 @@ static KEYS: Table = arguments(
     &[],
 );
 
-pub(super) static KIND: Definition =
-    define(&KEYS, Effect::Fault(NodeEffect::Unchanged), read, "quota = { produce = \"1 MB/s\", for = \"30s\" }");
+pub(super) static KIND: Definition = define(
+    &KEYS,
+    Effect::Fault(NodeEffect::Unchanged),
+    Footprint::of(Change::Limit),
+    read,
+    "quota = { produce = \"1 MB/s\", for = \"30s\" }",
+);
 
 const NONE: Quotas = [None, None];
 const UNDO_TIMEOUT: Duration = Duration::from_secs(15);

@@ -25,8 +25,11 @@ static KEYS: Table = arguments(
     &[OneOf { keys: &["to", "brokers"], required: true }, OneOf { keys: &["partition", "brokers"], required: false }],
 );
 
+const FOOTPRINT: Footprint =
+    Footprint::of(Change::MovedReplicas).needs(&[(ApiKey::AlterPartitionReassignments, 0), (ApiKey::ListPartitionReassignments, 0)]);
+
 pub(super) static KIND: Definition =
-    define(&KEYS, Effect::AdminChange, read, "reassign = { topic = \"orders\", partition = 0, to = [2, 1] }")
+    define(&KEYS, Effect::AdminChange, FOOTPRINT, read, "reassign = { topic = \"orders\", partition = 0, to = [2, 1] }")
         .about("Moves partitions to other brokers.");
 
 const MOVE: Duration = Duration::from_secs(3);

@@ -24,7 +24,9 @@ static KEYS: Table = arguments(
     &[OneOf { keys: &["replication", "assignment"], required: false }],
 );
 
-pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "recreate-topic = { topic = \"orders\" }")
+const FOOTPRINT: Footprint = Footprint::of(Change::NewReplicas).needs(&[(ApiKey::DescribeConfigs, 1), TOPIC_IDS]);
+
+pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, FOOTPRINT, read, "recreate-topic = { topic = \"orders\" }")
     .about("Deletes a topic and recreates it with a new topic ID.");
 
 /// The error returned while the old topic is still being deleted.

@@ -24,7 +24,7 @@ static KEYS: Table = arguments(
 );
 
 pub(super) static KIND: Definition =
-    define(&KEYS, Effect::Group, read, "repeat = { times = 3, steps = [{ at = \"0s\", kill = { broker = 2 } }] }");
+    define(&KEYS, Effect::Group, Footprint::OWN, read, "repeat = { times = 3, steps = [{ at = \"0s\", kill = { broker = 2 } }] }");
 
 /// Maximum nesting depth of `repeat`, limited because each level is checked twice.
 const REPEAT_DEPTH_MAX: usize = 3;

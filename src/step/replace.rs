@@ -23,7 +23,7 @@ static KEYS: Table = arguments(
     &[],
 );
 
-pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "replace = { broker = 2, address = \"new\" }");
+pub(super) static KIND: Definition = define(&KEYS, Effect::Group, Footprint::OWN, read, "replace = { broker = 2, address = \"new\" }");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let how = shutdown_method("how", arguments, scene);

@@ -28,7 +28,7 @@ static KEYS: Table = arguments(
     NODE_OR_MEMBER,
 );
 
-pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "restart = { broker = 2, down = \"4s\" }");
+pub(super) static KIND: Definition = define(&KEYS, Effect::Group, Footprint::OWN, read, "restart = { broker = 2, down = \"4s\" }");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let how = shutdown_method("how", arguments, scene);

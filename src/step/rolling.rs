@@ -22,7 +22,8 @@ static KEYS: Table = arguments(
     &[OneOf { keys: &["brokers", "group"], required: false }],
 );
 
-pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "rolling = { restart = \"kill\", then = \"isr-full\" }");
+pub(super) static KIND: Definition =
+    define(&KEYS, Effect::Group, Footprint::OWN, read, "rolling = { restart = \"kill\", then = \"isr-full\" }");
 
 /// Typical time from a broker's return to full ISRs, after a kill (which needs log recovery) and after a stop.
 const ISR_AFTER_KILL: Duration = Duration::from_secs(10);

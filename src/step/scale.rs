@@ -9,7 +9,7 @@ const GROUP: Key = key("group", NAME, Required, "group = \"billing\"", "Consumer
 const TO: Key = key("to", Kind::Integer { min: 0, max: MEMBERS_MAX }, Required, "to = 3", "New number of members.");
 static KEYS: Table =
     arguments("`scale`", "scale", "Adds group members, or stops those with the highest numbers.", &[GROUP, TO, GRACE], &[]);
-pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "scale = { group = \"billing\", to = 3 }");
+pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, Footprint::OWN, read, "scale = { group = \"billing\", to = 3 }");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let to = arguments.integer("to");

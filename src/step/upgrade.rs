@@ -24,7 +24,7 @@ static KEYS: Table = arguments(
     &[],
 );
 
-pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "upgrade = { kafka = \"4.3.0\" }");
+pub(super) static KIND: Definition = define(&KEYS, Effect::Group, Footprint::OWN, read, "upgrade = { kafka = \"4.3.0\" }");
 
 #[derive(Debug)]
 pub(crate) struct Releases {

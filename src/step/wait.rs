@@ -26,7 +26,7 @@ static KEYS: Table = arguments(
     &[],
 );
 
-pub(super) static KIND: Definition = define(&KEYS, Effect::Wait, read, "wait = { for = \"isr-full\" }");
+pub(super) static KIND: Definition = define(&KEYS, Effect::Wait, Footprint::OWN, read, "wait = { for = \"isr-full\" }");
 
 const CLIENTS_RECOVERED: &str = "clients-recovered";
 const APPS_RECOVERED: &str = "apps-recovered";

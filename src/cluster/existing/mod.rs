@@ -67,7 +67,7 @@ pub(crate) struct ClusterNeeds {
     /// Also true if one of its programs could create a group.
     pub(crate) has_groups: bool,
     pub(crate) has_client_containers: bool,
-    pub(crate) uses: BTreeSet<ApiUse>,
+    pub(crate) uses: Vec<ApiUse>,
 }
 
 impl ClusterNeeds {

@@ -10,7 +10,7 @@ use crate::ids::BrokerId;
 use crate::kafka::wire::versions::BrokerVersions;
 
 /// A feature that a plan uses. Its text is worded to follow "needed for".
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ApiUse {
     #[error("creating, auditing and deleting topics")]
     Topics,
@@ -24,35 +24,11 @@ pub(crate) enum ApiUse {
     ConsumerProtocol,
     #[error("deleting the groups of applications")]
     Apps,
-    #[error("`add-partitions`")]
-    AddPartitions,
-    #[error("`elect-leaders`")]
-    ElectLeaders,
-    #[error("`reassign`")]
-    Reassign,
-    #[error("`config`")]
-    Config,
-    #[error("`delete-records`")]
-    DeleteRecords,
-    #[error("`recreate-topic`")]
-    RecreateTopic,
+    #[error("`{name}`")]
+    Step { name: &'static str, apis: &'static [(ApiKey, i16)] },
 }
 
-const TOPIC_IDS: (ApiKey, i16) = (ApiKey::Metadata, 10);
-
 impl ApiUse {
-    pub(crate) fn of_step(kind: &str) -> Option<Self> {
-        Some(match kind {
-            "add-partitions" => Self::AddPartitions,
-            "elect-leaders" => Self::ElectLeaders,
-            "reassign" => Self::Reassign,
-            "config" => Self::Config,
-            "delete-records" => Self::DeleteRecords,
-            "recreate-topic" => Self::RecreateTopic,
-            _ => return None,
-        })
-    }
-
     fn apis(self) -> &'static [(ApiKey, i16)] {
         use ApiKey::*;
         match self {
@@ -64,12 +40,7 @@ impl ApiUse {
             }
             Self::ConsumerProtocol => &[(ConsumerGroupHeartbeat, 0), (ConsumerGroupDescribe, 0)],
             Self::Apps => &[(ListGroups, 0), (DeleteGroups, 0)],
-            Self::AddPartitions => &[(CreatePartitions, 0)],
-            Self::ElectLeaders => &[(ElectLeaders, 1)],
-            Self::Reassign => &[(AlterPartitionReassignments, 0), (ListPartitionReassignments, 0)],
-            Self::Config => &[(DescribeConfigs, 1), (IncrementalAlterConfigs, 0)],
-            Self::DeleteRecords => &[(DeleteRecords, 0), TOPIC_IDS],
-            Self::RecreateTopic => &[(DescribeConfigs, 1), TOPIC_IDS],
+            Self::Step { apis, .. } => apis,
         }
     }
 }
@@ -97,8 +68,9 @@ mod tests {
             (BrokerId(1), broker(&[(ApiKey::Metadata, 0, 12), (ApiKey::InitProducerId, 0, 0), (ApiKey::DeleteRecords, 0, 2)])),
             (BrokerId(2), broker(&[(ApiKey::Metadata, 0, 7), (ApiKey::InitProducerId, 0, 0)])),
         ];
+        let step = ApiUse::Step { name: "delete-records", apis: &[(ApiKey::DeleteRecords, 0), (ApiKey::Metadata, 10)] };
         assert_eq!(
-            missing([ApiUse::Idempotence, ApiUse::DeleteRecords], &brokers.into()),
+            missing([ApiUse::Idempotence, step], &brokers.into()),
             [
                 "DeleteRecords version 0 is needed for `delete-records`, and broker 2 does not have it",
                 "Metadata version 10 is needed for `delete-records`, and broker 2 has only version 7",

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::fault::footprint::Change;
 use crate::fault::operation::flatten;
 use crate::ids::{BrokerId, ProducerIndex, TopicName};
 use crate::load::content::{Content, Contents, SAMPLE_UNIX_MS, Writer};
@@ -135,7 +136,7 @@ impl Estimate {
         let existing = cluster.existing.iter().filter(|(name, _)| loads.contains_key(*name));
         this.topics = scope::sizes(plan).into_iter().chain(existing.map(|(name, rows)| (name.clone(), rows.len() as u32))).collect();
         let specs = BTreeMap::of(plan.topics.iter().map(|topic| (&topic.name, topic)));
-        let moves_replicas = flatten(&plan.steps).iter().any(|step| step.operation.kind.name == "reassign");
+        let moves_replicas = flatten(&plan.steps).iter().any(|step| step.operation.kind.footprint.change == Change::MovedReplicas);
         for (name, partitions) in this.topics.clone() {
             let (spec, load) = (specs.get(&name), loads.get(&name).copied().unwrap_or_default());
             let existing = cluster.existing.get(&name).map(|rows| Replication::Assignment(rows.clone()));

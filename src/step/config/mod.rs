@@ -37,8 +37,10 @@ static KEYS: Table = arguments(
     &[OneOf { keys: &["topic", "broker"], required: true }],
 );
 
+const FOOTPRINT: Footprint = Footprint::OWN.needs(&[(ApiKey::DescribeConfigs, 1), (ApiKey::IncrementalAlterConfigs, 0)]);
+
 pub(super) static KIND: Definition =
-    define(&KEYS, Effect::AdminChange, read, "config = { topic = \"orders\", set = { \"min.insync.replicas\" = 1 } }")
+    define(&KEYS, Effect::AdminChange, FOOTPRINT, read, "config = { topic = \"orders\", set = { \"min.insync.replicas\" = 1 } }")
         .about("Changes dynamic topic or broker properties.");
 
 type ReportedConfigs = BTreeMap<String, ConfigValue>;

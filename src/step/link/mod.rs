@@ -15,9 +15,14 @@ static LINK: Table = Table {
     choices: &[OneOf { keys: &["fault", "delay"], required: false }, OneOf { keys: &["fault", "rate"], required: false }],
 };
 
-pub(super) static KIND: Definition =
-    define(&LINK, Effect::Fault(NodeEffect::Unchanged), read, "link = { from = 2, to = 4, fault = \"black-hole\", for = \"12s\" }")
-        .about("Injects or removes a network fault.");
+pub(super) static KIND: Definition = define(
+    &LINK,
+    Effect::Fault(NodeEffect::Unchanged),
+    Footprint::of(Change::Limit),
+    read,
+    "link = { from = 2, to = 4, fault = \"black-hole\", for = \"12s\" }",
+)
+.about("Injects or removes a network fault.");
 
 const KEYS: &[Key] = &[
     key(

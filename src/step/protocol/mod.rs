@@ -58,8 +58,13 @@ static KEYS: Table = arguments(
     &[],
 );
 
-pub(super) static KIND: Definition =
-    define(&KEYS, Effect::Fault(NodeEffect::Unchanged), read, "protocol = { fault = \"drop-ack\", share = 0.1, for = \"10s\" }");
+pub(super) static KIND: Definition = define(
+    &KEYS,
+    Effect::Fault(NodeEffect::Unchanged),
+    Footprint::OWN,
+    read,
+    "protocol = { fault = \"drop-ack\", share = 0.1, for = \"10s\" }",
+);
 
 /// The target of a step without `group`.
 const ALL_CLIENTS: &str = "all clients";
