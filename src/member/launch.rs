@@ -1,7 +1,8 @@
 //! Starts and signals a member: a child process for librdkafka, here or on a worker, or a container for Java.
 //!
 //! Neither outlives chaos, even while paused. The child asks the kernel for SIGKILL when its parent thread ends. In the container, a shell
-//! (`clients/java/run`) forwards signals and kills the JVM when its input closes.
+//! (`clients/java/run`) forwards signals and kills the JVM when its input closes. A member that writes also depends on
+//! [heartbeats](super::heartbeat), which are empty lines on that input.
 
 use std::fmt::Debug;
 use std::io;
@@ -19,6 +20,7 @@ use tokio::process::{Child, Command};
 use tokio::sync::oneshot;
 use tokio_util::io::ReaderStream;
 
+use super::heartbeat;
 use super::protocol::Settings;
 use crate::bounded::OWN_PROGRAM;
 use crate::cluster::GuestHost;
@@ -63,6 +65,7 @@ pub(crate) struct Process {
     pub(crate) output: BoxStream<'static, io::Result<GuestOutput>>,
     input: Pin<Box<dyn AsyncWrite + Send>>,
     handle: MemberHandle,
+    needs_heartbeats: bool,
 }
 
 enum MemberHandle {
@@ -78,6 +81,7 @@ impl Launcher {
 
     /// `process` is unique in the group, so that a new container need not wait for the removal of its predecessor.
     pub(crate) async fn launch(&self, settings: &Settings, member: u32, process: usize) -> io::Result<Process> {
+        let needs_heartbeats = settings.output.is_some();
         let (mut launched, line) = match self {
             Self::Remote(workers) => return workers.launch(settings, member),
             Self::Local(program) => {
@@ -90,16 +94,18 @@ impl Launcher {
                     child.stdin.take().zip(child.stdout.take()).zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
                 let out = ReaderStream::with_capacity(out, READ_BYTES).map_ok(GuestOutput::Out);
                 let output = select(out, ReaderStream::new(err).map_ok(GuestOutput::Err)).boxed();
-                (Process { output, input: Box::pin(input), handle: MemberHandle::Local(child) }, serde_json::to_string(settings)?)
+                (
+                    Process { output, input: Box::pin(input), handle: MemberHandle::Local(child), needs_heartbeats },
+                    serde_json::to_string(settings)?,
+                )
             }
             Self::Container { host, image } => {
-                let environment = vec![JAVA_OPTIONS.to_owned(), "CHAOS_MEMBER=1".to_owned()];
+                let mut environment = vec![JAVA_OPTIONS.to_owned(), "CHAOS_MEMBER=1".to_owned()];
+                environment.extend(needs_heartbeats.then(|| format!("CHAOS_SILENCE_MAX={}", heartbeat::SILENCE_MAX.as_secs())));
                 let request = GuestRequest { group: format!("{}-{member}.{process}", settings.group), image: image.clone(), environment };
                 let Guest { input, output, end } = host.start(&request).await.map_err(io::Error::other)?;
-                (
-                    Process { output: output.map_err(io::Error::other).boxed(), input, handle: MemberHandle::Container(end) },
-                    settings.for_java(),
-                )
+                let output = output.map_err(io::Error::other).boxed();
+                (Process { output, input, handle: MemberHandle::Container(end), needs_heartbeats }, settings.for_java())
             }
         };
         // If it has already exited, its exit status and output explain more than the broken pipe.
@@ -131,12 +137,20 @@ impl Process {
         signal: SendSignal,
         exit: oneshot::Receiver<Option<i64>>,
     ) -> Self {
-        Self { output, input: Box::pin(tokio::io::sink()), handle: MemberHandle::Remote(signal, exit) }
+        Self { output, input: Box::pin(tokio::io::sink()), handle: MemberHandle::Remote(signal, exit), needs_heartbeats: false }
     }
 
     async fn write(&mut self, line: &str) -> io::Result<()> {
         self.input.write_all(format!("{line}\n").as_bytes()).await?;
         self.input.flush().await
+    }
+
+    /// Must be called at least once in each [`heartbeat::INTERVAL`].
+    pub(crate) async fn heartbeat(&mut self) {
+        if self.needs_heartbeats {
+            // The input of a paused member can be full, and one that has exited has none.
+            let _ = tokio::time::timeout(heartbeat::INTERVAL, self.write("")).await;
+        }
     }
 
     /// Signalling fails only if the process has exited, which its output shows.

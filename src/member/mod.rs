@@ -3,6 +3,7 @@
 //! `engine::members` interprets its events. The Java program is in `clients/java`.
 
 pub(crate) mod control;
+pub(crate) mod heartbeat;
 pub(crate) mod launch;
 #[cfg(feature = "librdkafka")]
 pub(crate) mod program;

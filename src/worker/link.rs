@@ -148,7 +148,7 @@ impl WorkerLink {
         let (mut line, mut is_prepared) = (Vec::new(), false);
         loop {
             let results = || self.results.get().ok_or_else(|| io::Error::other("it sent results before the load began"));
-            match protocol::receive(reader, &mut line).await? {
+            match protocol::receive(reader, &mut line, protocol::SILENCE_MAX).await? {
                 WorkerReport::Pong { ping, clock, unix_us } => {
                     let now = self.clock.now();
                     self.offset().add(ClockSample::new(Moment(ping), (clock, unix_us), (now, self.clock.unix_us_of(now))));

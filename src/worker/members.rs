@@ -9,9 +9,11 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use futures_util::StreamExt;
 use rustix::process::Signal;
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::{MissedTickBehavior, interval};
 
 use super::protocol::{MemberReport, WorkerReport};
 use crate::cluster::guest::GuestOutput;
+use crate::member::heartbeat;
 use crate::member::launch::{Launcher, Process, SIGNAL_CONFIRMED};
 use crate::member::protocol::Settings;
 
@@ -94,6 +96,8 @@ async fn follow(
     id: u64,
 ) -> io::Result<Option<i64>> {
     let mut awaits_signal = false;
+    let mut heartbeats = interval(heartbeat::INTERVAL);
+    heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let report = tokio::select! {
             chunk = process.output.next() => match chunk.transpose()? {
@@ -104,6 +108,10 @@ async fn follow(
             Some(signal) = signals.recv() => {
                 awaits_signal = signal == Signal::STOP || signal == Signal::CONT;
                 process.signal(signal).await;
+                continue;
+            }
+            _ = heartbeats.tick() => {
+                process.heartbeat().await;
                 continue;
             }
             () = tokio::time::sleep(Duration::from_millis(2)), if awaits_signal => {

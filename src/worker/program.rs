@@ -31,6 +31,7 @@ use crate::engine::generator::Generator;
 use crate::engine::{self, EngineContext};
 use crate::kafka::admin::Admin;
 use crate::kafka::net::security::ClientFiles;
+use crate::member::heartbeat;
 use crate::member::launch::signal_named;
 use crate::record::channel::{self, EventSource};
 use crate::record::event::{Event, TimedEvent};
@@ -133,13 +134,20 @@ impl Worker {
         let mut line = Vec::new();
         let mut proxies = JoinSet::new();
         let mut signals = BTreeMap::new();
+        let mut silence_max = protocol::SILENCE_MAX;
         loop {
-            match protocol::receive(reader, &mut line).await? {
+            match protocol::receive(reader, &mut line, silence_max).await? {
                 Command::Ping(ping) => {
                     let now = self.clock.now();
-                    let _ = self.urgent.send(WorkerReport::Pong { ping, clock: now.0, unix_us: self.clock.unix_us_of(now) }).await;
+                    // Waiting for room would hide the silence of a coordinator that has stopped reading.
+                    let _ = self.urgent.try_send(WorkerReport::Pong { ping, clock: now.0, unix_us: self.clock.unix_us_of(now) });
                 }
-                Command::Load(command) => _ = load.send(command),
+                Command::Load(command) => {
+                    if matches!(command, LoadCommand::Start { .. }) {
+                        silence_max = heartbeat::SILENCE_MAX;
+                    }
+                    let _ = load.send(command);
+                }
                 Command::Launch { id, member, mut settings } => {
                     for (name, value) in self.access.get().map(Access::librdkafka_properties).unwrap_or_default() {
                         settings.consumer.insert(name.to_owned(), value.expose().to_owned());

@@ -21,7 +21,8 @@ use crate::record::event::TimedEvent;
 /// A worker's first line. Increment the protocol number with any change to the messages.
 pub(super) const GREETING: &str = concat!("chaos ", env!("CARGO_PKG_VERSION"), " (worker protocol 2)");
 
-/// Either side gives up on the other after this much silence. The coordinator pings at least once a second.
+/// Either side gives up on the other after this much silence, and a worker sooner once its load has started. The coordinator pings at
+/// least once a second.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(15);
 
 const BUFFER_BYTES: usize = 64 << 10;
@@ -160,18 +161,18 @@ impl Connection {
     pub(super) async fn open(name: String, stream: Box<dyn Stream>) -> Result<Self, OpenError> {
         let mut stream = BufReader::with_capacity(BUFFER_BYTES, stream);
         let mut line = Vec::new();
-        read_line(&mut stream, &mut line).await?;
+        read_line(&mut stream, &mut line, SILENCE_MAX).await?;
         let greeting = super::last_line(&String::from_utf8_lossy(&line));
         if greeting == GREETING { Ok(Self { name, stream }) } else { Err(OpenError::OtherVersion(greeting)) }
     }
 }
 
 /// A long line may take any time, as long as it makes progress.
-async fn read_line(reader: &mut (dyn AsyncBufRead + Send + Unpin), line: &mut Vec<u8>) -> io::Result<()> {
+async fn read_line(reader: &mut (dyn AsyncBufRead + Send + Unpin), line: &mut Vec<u8>, silence_max: Duration) -> io::Result<()> {
     line.clear();
     while line.last() != Some(&b'\n') {
-        let silent = |_| io::Error::other(format!("no message for {} s", SILENCE_MAX.as_secs()));
-        let bytes = timeout(SILENCE_MAX, reader.fill_buf()).await.map_err(silent)??;
+        let silent = |_| io::Error::other(format!("no message for {} s", silence_max.as_secs()));
+        let bytes = timeout(silence_max, reader.fill_buf()).await.map_err(silent)??;
         let chunk = bytes.split_inclusive(|byte| *byte == b'\n').next().ok_or_else(|| io::Error::other("the connection was closed"))?;
         line.extend_from_slice(chunk);
         let length = chunk.len();
@@ -181,8 +182,12 @@ async fn read_line(reader: &mut (dyn AsyncBufRead + Send + Unpin), line: &mut Ve
 }
 
 /// `line` is a scratch buffer. The parser's error is discarded because it could quote a credential.
-pub(super) async fn receive<T: DeserializeOwned>(reader: &mut (dyn AsyncBufRead + Send + Unpin), line: &mut Vec<u8>) -> io::Result<T> {
-    read_line(reader, line).await?;
+pub(super) async fn receive<T: DeserializeOwned>(
+    reader: &mut (dyn AsyncBufRead + Send + Unpin),
+    line: &mut Vec<u8>,
+    silence_max: Duration,
+) -> io::Result<T> {
+    read_line(reader, line, silence_max).await?;
     serde_json::from_slice(line).map_err(|_| io::Error::other("a message was invalid; both sides must be the same build of chaos"))
 }
 

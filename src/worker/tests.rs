@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::io::{AsyncWriteExt, duplex};
 
 use super::program::serve;
-use super::protocol::{Connection, OpenError, ProducerReport, SILENCE_MAX};
+use super::protocol::{self, Command, Connection, LoadCommand, OpenError, ProducerReport, SILENCE_MAX};
 use crate::audit::ledger::{Outcomes, PairOutcomes, ProducerEntry};
 use crate::clock::Clock;
 use crate::engine::share::Division;
@@ -51,6 +51,16 @@ async fn a_worker_exits_when_its_coordinator_is_silent_or_gone() {
         let error = worker.await.unwrap().unwrap_err().to_string();
         assert_eq!((error, clock.now().since(began)), (format!("the coordinator is gone: {expected}"), lasts));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_worker_with_a_load_exits_after_four_seconds_of_silence() {
+    let ((mut ours, theirs), clock) = (duplex(1 << 16), Clock::real());
+    let (began, mut start) = (clock.now(), Vec::new());
+    protocol::encode(&Command::Load(LoadCommand::Start { load_start: 0, steady: 0 }), &mut start).unwrap();
+    ours.write_all(&start).await.unwrap();
+    let _ = serve(Box::new(theirs), None, clock.clone()).await;
+    assert_eq!(clock.now().since(began), Duration::from_secs(4));
 }
 
 #[tokio::test]

@@ -14,6 +14,7 @@ use crate::cluster::ClusterError;
 use crate::cluster::guest::{Guest, GuestEnd, GuestOutput};
 use crate::engine::java::clock_offset::{ClockOffset, RoundTrip};
 use crate::engine::java::line::{self, LINE_BYTES_MAX, Line};
+use crate::member::heartbeat;
 
 /// Time limit for the driver's first line. A JVM starts slowly on a busy machine.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -22,6 +23,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(30);
 /// Time limit for writing a command, which normally fits into the pipe's buffers.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The driver's exit code when heartbeats have stopped.
+const EXIT_SILENT: i64 = 4;
 const CLOCK_ROUNDS: u64 = 25;
 /// Limits on the retained standard error: number of lines, and bytes per line.
 const ERROR_LINES: usize = 20;
@@ -33,6 +36,8 @@ pub(super) enum DriverError {
     Rejected(String),
     #[error("the Java driver exited{}{}", code_words(*code), last_words(said))]
     Exited { code: Option<i64>, said: String },
+    #[error("the Java driver stopped writing, because no heartbeat of chaos reached it for {} s", heartbeat::SILENCE_MAX.as_secs())]
+    Unsupervised,
     #[error("the Java driver sent no data for {} s{}", within.as_secs(), last_words(said))]
     Silent { within: Duration, said: String },
     #[error(
@@ -152,7 +157,10 @@ impl DriverOutput {
             }),
             Ok(Ok(None)) => {
                 let code = tokio::time::timeout(EXIT_TIMEOUT, end.exit_code()).await.ok().flatten();
-                Err(DriverError::Exited { code, said: self.errors.text() })
+                Err(match code {
+                    Some(EXIT_SILENT) => DriverError::Unsupervised,
+                    _ => DriverError::Exited { code, said: self.errors.text() },
+                })
             }
             Ok(Err(error)) => Err(error),
         }

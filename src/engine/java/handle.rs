@@ -15,6 +15,7 @@ use crate::engine::java::driver::{DriverError, DriverInput, DriverOutput, JavaDr
 use crate::engine::java::supply::Supply;
 use crate::engine::recorder::lock;
 use crate::engine::{EngineError, GroupHandle};
+use crate::member::heartbeat;
 use crate::record::bulk;
 use crate::record::channel::EventSink;
 
@@ -71,11 +72,12 @@ impl JavaHandle {
         let failure = Arc::new(FailureReporter { group: start.group.clone(), sender: Mutex::new(Some(sender)) });
         let (commands, queued) = mpsc::channel(COMMANDS_MAX);
         let first = format!(
-            "{profile}{}start {} {} {}\n",
+            "{profile}{}start {} {} {}\n{}",
             if supply.is_some() { "supplied\n" } else { "" },
             driver.offset.nanos_of(start.active_from),
             start.active_from.micros_from(start.steady),
-            start.end.map_or(i64::MAX, |end| end.micros_from(start.active_from))
+            start.end.map_or(i64::MAX, |end| end.micros_from(start.active_from)),
+            heartbeat_command()
         );
         let remover = driver.end.remover();
         let writer = tokio::spawn(write(driver.writer, first, queued, supply, Arc::clone(&failure)));
@@ -152,12 +154,20 @@ async fn write(
             tokio::time::sleep(CLOSE_TIMEOUT).await;
             return failure.report(error);
         }
-        command = tokio::select! {
-            biased;
-            command = commands.recv() => command,
-            lines = next_records(supply.as_mut()) => Some(lines),
+        command = loop {
+            tokio::select! {
+                biased;
+                command = commands.recv() => break command,
+                lines = next_records(supply.as_mut()) => break Some(lines),
+                // This fails once the driver has exited, and the reader knows whether that is a failure.
+                () = tokio::time::sleep(heartbeat::INTERVAL / 2) => drop(writer.send(&heartbeat_command()).await),
+            }
         };
     }
+}
+
+fn heartbeat_command() -> String {
+    format!("heartbeat {}\n", heartbeat::SILENCE_MAX.as_millis())
 }
 
 /// Cancel-safe.

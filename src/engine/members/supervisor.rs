@@ -101,6 +101,8 @@ impl Supervisor {
                 _ = ticks.tick() => if self.must_kill() {
                     self.group.tracker().set_state(self.group.clock.now(), self.process, ProcessState::Killed);
                     child.signal(Signal::KILL).await;
+                } else {
+                    child.heartbeat().await;
                 },
             }
             if let Some((reply, state)) = self.on_signal.take_if(|_| is_confirmed || child.has_changed_state()) {

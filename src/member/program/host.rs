@@ -1,8 +1,8 @@
 //! A member's connection to chaos: settings, events, heartbeats, SIGTERM, and exiting when chaos is gone.
 
 use std::io::{self, Write};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::Duration;
 
@@ -12,12 +12,15 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::ranges::positions;
 use crate::clock::Clock;
+use crate::member::heartbeat;
 use crate::member::protocol::{Line, MemberEvent, Settings};
 
 const HEARTBEAT: Duration = Duration::from_secs(1);
 
 /// How soon a sleeping member notices SIGTERM.
 const SLEEP_SLICE: Duration = Duration::from_millis(50);
+
+const SILENCE_TICK: Duration = Duration::from_millis(100);
 
 const EXIT_ORPHANED: i32 = 3;
 
@@ -38,8 +41,11 @@ impl Host {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let mut terminate = runtime.block_on(async { signal(SignalKind::terminate()) })?;
         // The parser's message could quote a credential.
-        let settings = serde_json::from_str(&io::stdin().lines().next().transpose()?.unwrap_or_default())
+        let settings: Settings = serde_json::from_str(&io::stdin().lines().next().transpose()?.unwrap_or_default())
             .map_err(|_| io::Error::other("invalid settings; this command is started by `chaos run` of the same version"))?;
+        if settings.output.is_some() {
+            exit_without_heartbeats()?;
+        }
         let watcher = host.clone();
         thread::Builder::new().spawn(move || {
             loop {
@@ -91,6 +97,23 @@ impl Host {
         self.commit_began.store(0, Ordering::Relaxed);
         self.report(MemberEvent::OffsetsCommitted { success: error.is_none(), error, offsets: positions(offsets), duration_us });
     }
+}
+
+/// Silence is counted in ticks, so that it does not grow while this process is paused.
+fn exit_without_heartbeats() -> io::Result<()> {
+    let (sender, heartbeats) = mpsc::channel();
+    thread::Builder::new().spawn(move || io::stdin().lines().map_while(Result::ok).try_for_each(|_| sender.send(())))?;
+    thread::Builder::new().spawn(move || {
+        let mut silence = Duration::ZERO;
+        while silence < heartbeat::SILENCE_MAX {
+            silence = if heartbeats.recv_timeout(SILENCE_TICK).is_ok() { Duration::ZERO } else { silence + SILENCE_TICK };
+        }
+        // Standard error can be full, because chaos is not reading it.
+        let _ = thread::Builder::new().spawn(|| writeln!(io::stderr(), "chaos sent no heartbeat, so this member stopped writing"));
+        thread::sleep(SILENCE_TICK);
+        let _ = rustix::process::kill_process(rustix::process::getpid(), rustix::process::Signal::KILL);
+    })?;
+    Ok(())
 }
 
 pub(super) fn name_of(error: &KafkaError) -> String {

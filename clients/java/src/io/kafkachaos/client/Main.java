@@ -22,6 +22,7 @@ import org.slf4j.impl.StaticLoggerBinder;
  *   supplied                                       precedes start: records come as lines, instead of being made here
  *   record PRODUCER ...                            the next {@link SuppliedRecord} of a producer
  *   start ACTIVE_FROM_NANOS SINCE_STEADY END       the group becomes active then; END as below
+ *   heartbeat WITHIN_MILLIS                        from now on, the program ends if no line comes in this time
  *   stop END                                       no record is due END microseconds after the group became active, or later
  *   finish DRAIN_MILLIS                            stops now, waits for outcomes, closes the clients, tells what is left, ends
  * </pre>
@@ -36,6 +37,7 @@ public final class Main {
 
     private final Output output = new Output();
     private final BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+    private final Heartbeats heartbeats = new Heartbeats();
     private boolean isSupplied;
     private Group group;
     private Reporter reporter;
@@ -76,12 +78,13 @@ public final class Main {
         }
         output.write(ready.close());
         for (String line = input.readLine(); line != null; line = input.readLine()) {
+            heartbeats.received();
             obey(line.split(" ", -1));
         }
         Runtime.getRuntime().halt(NOBODY_LISTENS);
     }
 
-    private void obey(String[] words) throws InterruptedException {
+    private void obey(String[] words) {
         switch (words[0]) {
             case "clock" -> output.write(new Json().name("clock").open().number(number(words, 1)).number(System.nanoTime()).close());
             case "profile" -> settings.profile = Profile.of(words);
@@ -101,15 +104,23 @@ public final class Main {
                 group.start();
             }
             case "stop" -> group.stopAt(number(words, 1));
-            case "finish" -> {
-                group.finish(number(words, 1));
-                reporter.stop();
-                reporting.join();
-                reporter.tellLast();
-                Runtime.getRuntime().halt(0);
-            }
+            case "heartbeat" -> heartbeats.require(number(words, 1));
+            // The drain can take long, and this thread must go on reading heartbeats.
+            case "finish" -> new Thread(() -> finish(number(words, 1)), "finish").start();
             default -> throw new IllegalArgumentException("no such command: " + String.join(" ", words));
         }
+    }
+
+    private void finish(long drainMillis) {
+        try {
+            group.finish(drainMillis);
+            reporter.stop();
+            reporting.join();
+        } catch (InterruptedException interrupted) {
+            throw new IllegalStateException(interrupted);
+        }
+        reporter.tellLast();
+        Runtime.getRuntime().halt(0);
     }
 
     private static long number(String[] words, int place) {
