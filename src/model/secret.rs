@@ -1,6 +1,7 @@
 //! Masks secrets in plan text and property values. Pure.
 //!
-//! Secrets are recognized by key name, and by content for PEM private keys and passwords in URLs. Called wherever a plan is printed or stored.
+//! Secrets are recognized by key name, and by content for PEM private keys and passwords in URLs. A node command can hold one in any form, so all
+//! its words count. Called wherever a plan is printed or stored.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -8,13 +9,17 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
+use super::NodeAction;
+use crate::digits::counted;
 use crate::ordering::{CollectTree, Order};
 
 /// Replaces a value whose length need not be preserved.
 pub(crate) const MASK: &str = "********";
 
 /// Endings of secret names, without separators. Broker plugins define their own properties, so a list of full names is not enough.
-const ENDINGS: [&str; 16] = [
+const ENDINGS: [&str; 18] = [
+    "authorization",
+    "sshpass",
     "password",
     "passwd",
     "passphrase",
@@ -58,7 +63,44 @@ pub(crate) fn has_secret_ending(name: &str) -> bool {
 /// Whether the value of this property or dotted key is a secret. `password.env` and `password.file` only locate one.
 pub(crate) fn is_secret(name: &str) -> bool {
     let dotted = if name.contains("KAFKA_") { &name.replace('_', ".") } else { name };
-    has_secret_ending(name) || holds_secret(dotted) && !name.ends_with("password.env") && !name.ends_with("password.file")
+    let is_pass = name.rsplit_once(['_', '-', '.']).is_some_and(|(_, last)| last.eq_ignore_ascii_case("pass"));
+    is_pass || has_secret_ending(name) || holds_secret(dotted) && !name.ends_with("password.env") && !name.ends_with("password.file")
+}
+
+fn is_command_key(key: &str) -> bool {
+    key == "shell" || NodeAction::ALL.iter().any(|action| action.name() == key)
+}
+
+fn is_node_command(path: &str) -> bool {
+    path.strip_prefix("node.").is_some_and(is_command_key)
+}
+
+/// A node command as it may be printed: its program, and the number of its arguments.
+pub(crate) fn describe_node_command(words: &[String]) -> String {
+    let is_program = |word: &&String| !word.contains(['=', ':', ' ']);
+    format!("{} with {}", words.first().filter(is_program).map_or(MASK, String::as_str), counted(words.len().saturating_sub(1), "argument"))
+}
+
+/// The output of a node command without the `secrets`, and without any part of an argument that is not a plain word.
+pub(crate) fn mask_node_output(output: &str, words: &[String], secrets: &[String]) -> String {
+    const SHORTEST: usize = 4;
+    let parts = words.iter().skip(1).flat_map(|word| word.split(|c: char| c.is_whitespace() || "=:@;'\"".contains(c)));
+    let parts = parts.filter(|part| part.len() >= SHORTEST && !part.bytes().all(|byte| byte.is_ascii_lowercase()));
+    let hidden = secrets.iter().map(String::as_str).filter(|secret| !secret.is_empty()).chain(parts);
+    hidden.fold(output.to_owned(), |text, secret| text.replace(secret, MASK))
+}
+
+/// Puts the node commands of `source` back into a masked plan. `None`: `source` has other commands.
+pub(crate) fn restore_node_commands(masked: &str, source: &str) -> Option<String> {
+    let spans =
+        |text| Some(Vec::from_iter(scalars(text, is_node_command)?.into_iter().filter_map(|(span, is_word)| is_word.then_some(span))));
+    let (targets, words) = (spans(masked)?, spans(source)?);
+    if !targets.iter().map(Range::len).eq(words.iter().map(Range::len)) {
+        return None;
+    }
+    let mut restored = masked.to_owned();
+    targets.into_iter().zip(words).for_each(|(target, word)| restored.replace_range(target, &source[word]));
+    Some(restored)
 }
 
 /// Whether the next argument of a command is a secret, as after `--password`.
@@ -103,13 +145,8 @@ pub(crate) fn mask_comments(text: &str) -> String {
 
 /// `None` if the text is not valid TOML.
 fn mask_toml(text: &str, with_values: bool) -> Option<String> {
-    let mut scalars = Vec::new();
-    for (key, value) in DeTable::parse(text).ok()?.get_ref() {
-        collect_scalars(key.get_ref(), value, &mut scalars);
-    }
-    scalars.order_by_key(|(span, _)| span.start);
     let mut masked = String::new();
-    for (span, is_secret) in scalars {
+    for (span, is_secret) in scalars(text, |path| is_secret(path) || is_node_command(path))? {
         masked += &mask_between_values(&text[masked.len()..span.start]);
         masked += &if with_values { mask_scalar(&text[span], is_secret) } else { text[span].to_owned() };
     }
@@ -117,19 +154,34 @@ fn mask_toml(text: &str, with_values: bool) -> Option<String> {
     Some(masked)
 }
 
-fn collect_scalars(path: &str, value: &Spanned<DeValue<'_>>, scalars: &mut Vec<(Range<usize>, bool)>) {
+/// The place of each value, in order, and whether its path is selected. `None` if the text is not valid TOML.
+fn scalars(text: &str, is_selected: fn(&str) -> bool) -> Option<Vec<(Range<usize>, bool)>> {
+    let mut scalars = Vec::new();
+    for (key, value) in DeTable::parse(text).ok()?.get_ref() {
+        collect_scalars(key.get_ref(), value, is_selected, &mut scalars);
+    }
+    scalars.order_by_key(|(span, _)| span.start);
+    Some(scalars)
+}
+
+fn collect_scalars(path: &str, value: &Spanned<DeValue<'_>>, is_selected: fn(&str) -> bool, scalars: &mut Vec<(Range<usize>, bool)>) {
     let path = if path.len() > PATH_BYTES_MAX { SECRETS[0] } else { path };
     match value.get_ref() {
         DeValue::Table(table) => {
-            table.iter().for_each(|(key, value)| collect_scalars(&format!("{path}.{}", key.get_ref()), value, scalars));
+            table.iter().for_each(|(key, value)| collect_scalars(&format!("{path}.{}", key.get_ref()), value, is_selected, scalars));
         }
         DeValue::Array(items) => {
             let previous = std::iter::once(None).chain(items.iter().map(|item| item.get_ref().as_str()));
             for (item, previous) in items.iter().zip(previous) {
-                collect_scalars(previous.filter(|word| is_secret_option(word)).unwrap_or(path), item, scalars);
+                collect_scalars(
+                    previous.filter(|word| !is_selected(path) && is_secret_option(word)).unwrap_or(path),
+                    item,
+                    is_selected,
+                    scalars,
+                );
             }
         }
-        _ => scalars.push((value.span(), is_secret(path))),
+        _ => scalars.push((value.span(), is_selected(path))),
     }
 }
 
@@ -180,10 +232,15 @@ fn secret_after(word: &str, after: &str, starts_line: bool) -> Option<Range<usiz
     let separator = after.trim_start_matches(['\\', '"', '\'']).trim_start_matches([' ', '\t']);
     // Prose also has colons and quotes, so they count only after something that looks like a key.
     let is_key = starts_line || word.contains('.') || after.starts_with('"');
-    if !(separator.starts_with('=') || is_key && separator.starts_with([':', '"', '\''])) || !is_secret(word) {
+    if !(separator.starts_with('=') || is_key && separator.starts_with([':', '"', '\''])) {
         return None;
     }
     let value = separator.trim_start_matches(['=', ':']).trim_start();
+    // The steps with these names take tables.
+    let is_command = word.rsplit('.').next().is_some_and(is_command_key) && value.starts_with(['[', '"', '\'']);
+    if !is_command && !is_secret(word) {
+        return None;
+    }
     if value.strip_prefix('{').is_some_and(|table| ["env", "file"].iter().any(|key| table.trim_start().starts_with(key))) {
         return None;
     }
@@ -251,6 +308,37 @@ mod tests {
         let env = BTreeMap::from([("DB_PASSWORD".to_owned(), "four".to_owned()), ("MODE".to_owned(), "fast".to_owned())]);
         assert_eq!(of_invocation(&command, &env), ["one", "two", "three", "four"]);
         assert_eq!(mask_plan("command = ['--sasl-password', 'one', 'two']"), "command = ['--sasl-password', '***', 'two']");
+    }
+
+    #[test]
+    fn no_word_of_a_node_command_is_stored_and_its_source_restores_them() {
+        let nodes =
+            "[[node]]\nid = 1\nstop = ['curl', '-u', 'me:ab', '--token', \"c\"]\nshell = ['sh']\n[[node]]\nid = 2\ncontainer = 'k'\n";
+        let masked =
+            "[[node]]\nid = 1\nstop = ['****', '**', '*****', '*******', \"*\"]\nshell = ['**']\n[[node]]\nid = 2\ncontainer = 'k'\n";
+        let steps = "[[step]]\nstop = { broker = 'all' }\n";
+        assert_eq!(mask_plan(&format!("{steps}{nodes}")), format!("{steps}{masked}"));
+        assert_eq!(restore_node_commands(&format!("{steps}{masked}"), nodes), Some(format!("{steps}{nodes}")));
+        assert_eq!(restore_node_commands(masked, &nodes.replace("curl", "ssh")), None);
+        for text in
+            ["node = [{ kill = ['ab'] }]", "# stop = ['x',\n# 'ab']", "stop = ['x' 'ab']", "stop = 'x ab", "# --set node.0.start=['ab']"]
+        {
+            assert!(!mask_plan(text).contains("ab"), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_node_command_is_shown_and_quoted_without_its_arguments() {
+        let words = ["curl", "-u", "me:S3cret", "restart"].map(str::to_owned);
+        assert_eq!(describe_node_command(&words), "curl with 3 arguments");
+        assert_eq!(describe_node_command(&["DB=S3cret".to_owned()]), "******** with 0 arguments");
+        assert_eq!(mask_node_output("curl: restart denied for me:S3cret", &words, &[]), "curl: restart denied for me:********");
+    }
+
+    #[test]
+    fn short_names_of_passwords_and_authorization_headers_are_secrets() {
+        let command = ["env", "DB_PASS=one", "SSHPASS=two", "BYPASS=1", "curl", "-H", "Authorization: Bearer three"].map(str::to_owned);
+        assert_eq!(of_invocation(&command, &BTreeMap::new()), ["one", "two", "Bearer three"]);
     }
 
     proptest! {

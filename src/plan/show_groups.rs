@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::show::properties;
 use crate::clock::millis;
 use crate::model::describe::join;
-use crate::model::secret::{mask_command, mask_properties};
+use crate::model::secret::{describe_node_command, mask_command, mask_properties};
 use crate::model::units::show_duration;
 use crate::model::{AppSecurity, AppSpec, BootstrapServer, ComposeService, GroupSpec, NodeControl, NodeMap, TransactionSpec};
 
@@ -112,8 +112,10 @@ pub(crate) fn node_text(map: &NodeMap) -> Vec<String> {
         match control {
             NodeControl::Container(name) | NodeControl::Pod(name) => lines.push(format!("node {node}: the container {name}")),
             NodeControl::Commands { commands, shell, .. } => {
-                lines.extend((!shell.is_empty()).then(|| format!("node {node}, shell: {:?}", mask_command(shell))));
-                lines.extend(commands.iter().map(|(action, words)| format!("node {node}, {}: {:?}", action.name(), mask_command(words))));
+                lines.extend((!shell.is_empty()).then(|| format!("node {node}, shell: {}", describe_node_command(shell))));
+                lines.extend(
+                    commands.iter().map(|(action, words)| format!("node {node}, {}: {}", action.name(), describe_node_command(words))),
+                );
             }
         }
     }

@@ -31,7 +31,7 @@ struct RunFile<'a> {
     diagnosis: Option<&'a Diagnosis>,
     #[serde(flatten)]
     left_out: LeftOut,
-    plan_text: &'a str,
+    plan_text: String,
 }
 
 /// Rows omitted from the CSV files because too many arrived in one second.
@@ -73,7 +73,8 @@ pub(super) fn document(
         findings,
         diagnosis,
         left_out,
-        plan_text: &run.plan_text,
+        // Earlier releases stored node commands.
+        plan_text: crate::model::secret::mask_plan(&run.plan_text),
     };
     Ok(serde_json::to_string_pretty(&file)? + "\n")
 }

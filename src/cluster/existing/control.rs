@@ -14,7 +14,7 @@ use crate::cluster::docker::ContainerHandle;
 use crate::cluster::kubernetes::brokers::BrokerPods;
 use crate::cluster::{ClusterError, NodeState};
 use crate::ids::BrokerId;
-use crate::model::{NodeAction, NodeControl, NodeMap};
+use crate::model::{NodeAction, NodeControl, NodeMap, secret};
 
 /// Timeout of a command, in addition to the grace period of a stop.
 pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
@@ -209,7 +209,7 @@ async fn run(words: &[String], input: &str, directory: &Path, within: Duration, 
     let _ = output.rewind().and_then(|()| output.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes));
     let text = String::from_utf8_lossy(&bytes).into_owned();
     let Some(problem) = problem else { return Ok(text) };
-    let text = secrets.iter().filter(|secret| !secret.is_empty()).fold(text, |text, secret| text.replace(secret, "********"));
+    let text = secret::mask_node_output(&text, words, secrets);
     let last = text.lines().rfind(|line| !line.trim().is_empty());
     let printable = |line: &str| line.chars().filter(|one| !one.is_control()).take(300).collect::<String>();
     Err(last.map_or_else(|| problem.clone(), |line| format!("{problem}: {}", printable(line))))

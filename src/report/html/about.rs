@@ -24,7 +24,9 @@ pub(crate) fn section(content: Content<'_>) -> Markup {
 pub(crate) fn of_run(run: &RunStarted, ended: Option<&str>) -> Markup {
     let machine = run.machine.iter().map(|(name, value)| (name.as_str(), machine_value(name, value)));
     let versions = run.versions.iter().map(|(name, value)| (name.as_str(), value.clone()));
-    let end = run.plan_text.char_indices().nth(PLAN_MAX).map(|(end, _)| end);
+    // Earlier releases stored node commands.
+    let plan = crate::model::secret::mask_plan(&run.plan_text);
+    let end = plan.char_indices().nth(PLAN_MAX).map(|(end, _)| end);
     html! {
         dl class="about" {
             dt { "run" } dd { (run.run_id) }
@@ -37,7 +39,7 @@ pub(crate) fn of_run(run: &RunStarted, ended: Option<&str>) -> Markup {
             @for (name, value) in machine { dt { "machine: " (name) } dd { (value) } }
         }
         h3 { "Plan" }
-        pre class="plan" { code { (run.plan_text[..end.unwrap_or(run.plan_text.len())]) } }
+        pre class="plan" { code { (plan[..end.unwrap_or(plan.len())]) } }
         @if end.is_some() { p class="note" { "The rest of the plan is in run.json." } }
     }
 }

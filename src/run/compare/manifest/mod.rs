@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use self::flaw::flaw;
 use super::CompareError;
 use super::order::{Role, Slot, order};
+use crate::model::secret;
 use crate::plan::vary::{Change, Setting, Variant, VaryError};
 use crate::plan::{self, Scenario, vary};
 use crate::record::files::replace;
@@ -105,7 +106,7 @@ impl Manifest {
                 })
                 .collect(),
             runs: order(variants.len(), repeats, seed).into_iter().map(run).collect(),
-            plan_text: crate::model::secret::mask_plan(&plan.source.text),
+            plan_text: secret::mask_plan(&plan.source.text),
         }
     }
 
@@ -141,6 +142,13 @@ impl Manifest {
         let path = folder.join(MANIFEST);
         let text = serde_json::to_string_pretty(self).map_err(|source| CompareError::Manifest { path: path.clone(), source })? + "\n";
         Ok(replace(&path, text.as_bytes())?)
+    }
+
+    /// This manifest with the node commands of one of these texts in its plan, if that gives the plan that it was started with.
+    pub(crate) fn with_node_commands(&self, sources: impl IntoIterator<Item = String>) -> Self {
+        let is_original = |text: &String| plan::read(&self.plan_path, text).is_ok_and(|read| read.plan.source.sha256 == self.plan_sha256);
+        let restored = sources.into_iter().filter_map(|source| secret::restore_node_commands(&self.plan_text, &source)).find(is_original);
+        Self { plan_text: restored.unwrap_or_else(|| self.plan_text.clone()), ..self.clone() }
     }
 
     /// Rebuilds the variants from the stored plan. Fails if the plan was changed, or if this version would vary it differently.
