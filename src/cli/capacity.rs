@@ -7,15 +7,20 @@ use super::plan_args::PlanArgs;
 use super::{Exit, Globals, Output, UsageError, count};
 use crate::analyze::capacity::{Axis, Outcome, Search};
 use crate::clock::Clock;
+use crate::cluster::ClusterError;
 use crate::plan::Scenario;
 use crate::plan::scaling::Scaling;
 use crate::report::capacity as report;
 use crate::report::text::style::Style as TextStyle;
 use crate::run::compare::RUNS;
 use crate::run::{self, DryRun, Prepared, Series, results_folder};
+use crate::ui::colour::Tone;
 
 /// Without `--to`, the load is doubled at most ten times.
 const GROWTH_MAX: u64 = 1_024;
+
+/// Without `--to`, a run on an existing cluster may fill this share of the space above the reserve. Near the reserve, the watch stops it.
+const DISK_SHARE: f64 = 0.5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Raise {
@@ -45,7 +50,7 @@ pub(super) struct Arguments {
     /// The first load [default: the plan's]
     #[arg(long, value_name = "N", value_parser = count::between(1, u64::MAX))]
     from: Option<u64>,
-    /// The highest load [default: 1,024 times the first]
+    /// The highest load [default: 1,024 times the first, or what fits on the brokers' disks]
     #[arg(long, value_name = "N", value_parser = count::between(1, u64::MAX))]
     to: Option<u64>,
     /// Stop when the limit is known to this many percent
@@ -94,13 +99,18 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let Prepared { checked, existing, permissions } = arguments.plan.load(&[]).await?;
     let scaling = Scaling::of(&checked.plan, arguments.raise == Raise::Rate, &arguments.groups).map_err(UsageError)?;
     let mut search = arguments.search(&checked.plan, &scaling)?;
+    let first = arguments.plan.load(&scaling.assignments(search.from)).await?;
+    let disk = run::disk_use(&first.checked.plan, first.site(workers.as_ref())).await?;
+    let fitting = disk.headroom().map(|factor| (search.from as f64 * factor) as u64);
+    let limit = fitting.map(|load| limit_to_disks(&mut search, load, arguments.to.is_some(), existing.is_some())).transpose();
     if arguments.dry_run {
-        return dry_run(&arguments, &search, &scaling, globals).await;
+        return dry_run(&arguments, &search, &first, limit.map(Option::flatten), globals).await;
     }
     permissions.check_programs(&checked.plan)?;
     run::check_cluster(existing.as_ref(), permissions, &checked.plan)?;
     let clock = Clock::real();
     let series = Series::with_signals(globals.screen(arguments.quiet, &clock), &clock)?;
+    limit?.flatten().iter().for_each(|warning| series.screen.note(Tone::Warning, warning));
     let folder = results_folder(arguments.out.as_deref(), &format!("capacity-{}", search.plan), &clock)?.path().to_owned();
     let prepare = async |load| arguments.plan.load(&scaling.assignments(load)).await;
     let outcome = run::find_capacity(&series, prepare, workers.as_ref(), &folder, &mut search).await;
@@ -122,24 +132,38 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     })
 }
 
-async fn dry_run(arguments: &Arguments, search: &Search, scaling: &Scaling, globals: Globals) -> anyhow::Result<Exit> {
-    let prepared = arguments.plan.load(&scaling.assignments(search.from)).await?;
-    let mut found = DryRun::of(&prepared.checked.plan, prepared.existing.as_ref(), prepared.permissions).await?;
+/// Keeps the search of an existing cluster below the load that would fill a disk, and returns a warning. The first run has its own check.
+fn limit_to_disks(search: &mut Search, fitting: u64, is_given: bool, is_existing: bool) -> Result<Option<String>, ClusterError> {
+    let filling = format!("above about {}, a run would fill the brokers' disks", search.raised.describe(fitting));
+    let limit = ((fitting as f64 * DISK_SHARE) as u64).max(search.from);
+    if is_existing && !is_given && limit < search.to {
+        search.to = limit;
+        return Ok(Some(format!("{filling}, so the search ends at {}", search.raised.describe(limit))));
+    }
+    match (search.from..search.to).contains(&fitting) {
+        true if is_existing => Err(ClusterError::unusable(format!("{filling}; lower or omit --to, shorten the plan, or free some space"))),
+        is_reached => Ok(is_reached.then_some(filling)),
+    }
+}
+
+async fn dry_run(
+    arguments: &Arguments,
+    search: &Search,
+    prepared: &Prepared,
+    disk_limit: Result<Option<String>, ClusterError>,
+    globals: Globals,
+) -> anyhow::Result<Exit> {
+    let workers = arguments.plan.workers(true)?;
+    let mut found = DryRun::of(&prepared.checked.plan, prepared.site(workers.as_ref()), prepared.permissions).await?;
     let (from, to) = (search.raised.describe(search.from), search.raised.describe(search.to));
     found.notes.push(format!("This is the first run of the search, at {from}."));
     found.notes.push(format!("The load doubles until a run does not pass, up to {to}. --to lowers that limit."));
     if prepared.existing.is_some() {
         found.warnings.push("the search overloads the cluster on purpose, which affects all its users".to_owned());
     }
-    let fitting = found.disk.headroom().map(|factor| (search.from as f64 * factor) as u64);
-    let filling = fitting.filter(|load| (search.from..search.to).contains(load)).map(|load| search.raised.describe(load));
-    found.warnings.extend(filling.map(|load| format!("above about {load}, a run would fill the brokers' disks")));
-    super::run::print_dry_run(
-        arguments.plan.workers(true)?.as_ref(),
-        &arguments.plan.cluster.kubernetes.target(),
-        &prepared,
-        found,
-        arguments.json,
-        globals,
-    )
+    match disk_limit {
+        Ok(warning) => found.warnings.extend(warning),
+        Err(error) => _ = found.rejection.get_or_insert(error.into()),
+    }
+    super::run::print_dry_run(workers.as_ref(), &arguments.plan.cluster.kubernetes.target(), prepared, found, arguments.json, globals)
 }

@@ -12,7 +12,7 @@ use crate::cluster::kubernetes::KubeTarget;
 use crate::ids::HostPort;
 use crate::model::{ClusterConfig, ExistingSpec, PodSelector};
 use crate::plan::existing::{Additions, node_tables};
-use crate::plan::{self, PlanError};
+use crate::plan::{self, Parsed, PlanError};
 use crate::run::{DiskBudget, Existing, Permissions};
 
 /// How the cluster is reached.
@@ -48,6 +48,9 @@ pub(super) struct ExistingArgs {
     /// Allow producers to write to topics that the cluster already has
     #[arg(long, requires = "bootstrap")]
     allow_writes: bool,
+    /// Start a load whose estimated size exceeds the brokers' free space; their disks are still watched
+    #[arg(long, requires = "bootstrap")]
+    no_disk_estimate: bool,
     /// Apply node faults to the containers of this Compose project
     #[arg(long, value_name = "PROJECT", requires = "bootstrap")]
     compose: Option<String>,
@@ -94,13 +97,18 @@ impl ObservedArgs {
             survey.brokers.iter().map(|broker| broker.rack.clone().filter(|rack| !rack.contains(','))).collect();
         let config = ClusterConfig { racks: racks.unwrap_or_default(), ..survey.config.clone() };
         let additions = Additions { cluster, config, ..Additions::default() };
-        Ok(Some(Existing { endpoint, survey, additions, kubernetes: KubeTarget::default(), disk_budget: DiskBudget::default() }))
+        let (kubernetes, disk_budget) = (KubeTarget::default(), DiskBudget::default());
+        Ok(Some(Existing { endpoint, survey, additions, kubernetes, disk_budget, skips_disk_estimate: false }))
     }
 }
 
 impl ExistingArgs {
     pub(super) fn is_given(&self) -> bool {
         !self.observed.brokers.bootstrap.is_empty()
+    }
+
+    pub(super) fn node_map(&self) -> Option<&Path> {
+        self.nodes.as_deref()
     }
 
     /// `allows_exec` is the user's `--allow-exec`.
@@ -125,8 +133,18 @@ impl ExistingArgs {
         ]));
         let pods = self.broker_pods.clone().map(|selector| PodSelector { selector, namespace: self.broker_namespace.clone() });
         let additions = Additions { compose: self.compose.clone(), pods, nodes, ..existing.additions };
-        Ok(Some(Existing { additions, kubernetes, ..existing }))
+        Ok(Some(Existing { additions, kubernetes, skips_disk_estimate: self.no_disk_estimate, ..existing }))
     }
+}
+
+/// Checks a plan, with what an existing cluster adds to it. A plan that lacks only the cluster's missing brokers is not at fault.
+pub(super) fn read_plan(existing: Option<&Existing>, path: &str, text: &str) -> anyhow::Result<Parsed> {
+    let Some(Existing { additions, survey, .. }) = existing else { return Ok(plan::read(path, text).map_err(PlanError::from)?) };
+    let read = plan::read(path, &additions.apply(text));
+    if read.is_err() && plan::read(path, &additions.with_brokers(&survey.missing).apply(text)).is_ok() {
+        survey.require_all_brokers("the cluster lacks brokers that the plan needs")?;
+    }
+    Ok(read.map_err(PlanError::from)?)
 }
 
 fn path_text(path: &Path) -> String {

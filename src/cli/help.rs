@@ -18,7 +18,7 @@ const HEADINGS: [(&str, &str); 8] = [
     ("Plan", "set kafka seed strict create-topic auto-create-topics allow-exec dry-run"),
     ("Application", "security certificate restart job irregular listen apps reset"),
     ("Records and flows", "feed flow when guarantee source sink id output-id check"),
-    ("Existing cluster", "bootstrap command-config controller zookeeper allow-faults allow-writes compose node-map"),
+    ("Existing cluster", "bootstrap command-config controller zookeeper allow-faults allow-writes no-disk-estimate compose node-map"),
     ("Kubernetes", "broker-pods broker-namespace kubeconfig context namespace"),
     (
         "Workers",

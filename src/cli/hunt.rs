@@ -132,7 +132,7 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let existing = arguments.cluster.connect().await?;
     let existing = existing.as_ref();
     let base = arguments.plan(existing, None, None, "")?;
-    let found = DryRun::of(&base.plan, existing, Permissions::default()).await?;
+    let found = DryRun::of(&base.plan, crate::run::Site::of(existing), Permissions::default()).await?;
     if arguments.dry_run {
         let shown = arguments.plan(existing, None, existing.map(|_| NAMESPACE), "")?.plan;
         return super::run::print_generated_plan(&mask_plan(&shown.source.text), found);
@@ -211,7 +211,9 @@ fn resumed(folder: &Path, plan: &str) -> Result<Search, UsageError> {
     if state.format != STATE_FORMAT || !state.search.is_consistent() {
         return Err(unusable("it is damaged, or from a later release; start a new hunt".to_owned()));
     }
-    if let Some((stored, given)) = state.plan.lines().chain([""]).zip(plan.lines().chain([""])).find(|(stored, given)| stored != given) {
+    if let Some((stored, given)) =
+        mask_plan(&state.plan).lines().chain([""]).zip(plan.lines().chain([""])).find(|(stored, given)| stored != given)
+    {
         return Err(unusable(format!("that hunt had `{stored}` where this one has `{given}`; repeat its options and its command")));
     }
     Ok(state.search)

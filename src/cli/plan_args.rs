@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::UsageError;
 use super::apps::{AppArgs, planned_brokers};
-use super::existing::ExistingArgs;
+use super::existing::{ExistingArgs, read_plan};
 use super::kubernetes::WorkerArgs;
 use crate::plan::{self, PlanError, config_files, vary};
 use crate::run::Prepared;
@@ -74,9 +74,7 @@ impl PlanArgs {
         if !set.is_empty() {
             text = config_files::embed(path, &text).map_err(PlanError::from)?;
         }
-        let text = existing.iter().fold(text, |text, existing| existing.additions.apply(&text));
-        let mut checked =
-            plan::read(&if set.is_empty() { name.clone() } else { format!("{name} with --set") }, &text).map_err(PlanError::from)?;
+        let mut checked = read_plan(existing.as_ref(), &if set.is_empty() { name.clone() } else { format!("{name} with --set") }, &text)?;
         checked.plan.source.path = name;
         let mut permissions = self.cluster.permissions(self.apps.allow_exec);
         permissions.programs |= self.apps.is_only_program(&checked.plan);

@@ -91,7 +91,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     if !output.quiet {
         super::plan::print_notes(&prepared.checked.warnings);
     }
-    let found = DryRun::of(&prepared.checked.plan, prepared.existing.as_ref(), prepared.permissions).await?;
+    let found = DryRun::of(&prepared.checked.plan, prepared.site(workers.as_ref()), prepared.permissions).await?;
     print_dry_run(workers.as_ref(), &plan.cluster.kubernetes.target(), &prepared, found, output.json, globals)
 }
 

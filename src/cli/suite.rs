@@ -123,7 +123,9 @@ fn baseline(gate: &GateArgs) -> Result<Option<Baseline>, UsageError> {
 async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Globals) -> anyhow::Result<Exit> {
     let apps = read_apps(arguments)?;
     let existing = arguments.cluster.connect().await?;
-    if let Some(brokers) = existing.as_ref().map(|existing| existing.survey.brokers.len()).filter(|brokers| *brokers < 3) {
+    if let Some(survey) = existing.as_ref().map(|existing| &existing.survey).filter(|survey| survey.brokers.len() < 3) {
+        survey.require_all_brokers("the cluster lacks the three brokers that the suite needs")?;
+        let brokers = survey.brokers.len();
         return Err(UsageError(format!("the suite needs three brokers, but the cluster has {brokers}; use `chaos run` with a plan")).into());
     }
     let app_keys = arguments.app.keys(None);
@@ -150,7 +152,7 @@ async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Gl
     let text = mask_plan(&plan.source.text);
     if arguments.dry_run {
         let permissions = arguments.cluster.permissions(arguments.allow_exec);
-        return super::run::print_generated_plan(&text, DryRun::of(&plan, existing.as_ref(), permissions).await?);
+        return super::run::print_generated_plan(&text, DryRun::of(&plan, Site::of(existing.as_ref()), permissions).await?);
     }
     crate::run::samples(&plan)?;
     crate::run::warnings(&plan)?;
@@ -164,7 +166,7 @@ async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Gl
     let series = Series::with_signals(globals.screen(arguments.quiet, &clock), &clock)?;
     // The command was typed by the user, or `--apps` has already required `--allow-exec`.
     let permissions = Permissions { programs: true, ..arguments.cluster.permissions(arguments.allow_exec) };
-    let first = RunOptions::new(&checked, Site { existing: existing.as_ref(), workers: None }, permissions, None);
+    let first = RunOptions::new(&checked, Site::of(existing.as_ref()), permissions, None);
     let outcome = run_suite(&series, &first, arguments.repeat, folder, &mut runs).await;
     if runs.is_empty() && outcome.is_err() {
         // Nothing was measured, so the same --out should work on the next attempt. A directory with other files stays.

@@ -46,7 +46,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     };
     if arguments.dry_run {
         let prepared = prepare.await?;
-        let found = DryRun::of(&prepared.checked.plan, prepared.existing.as_ref(), prepared.permissions).await?;
+        let found = DryRun::of(&prepared.checked.plan, prepared.site(None), prepared.permissions).await?;
         return print_dry_run(None, &KubeTarget::default(), &prepared, found, arguments.output.json, globals);
     }
     execute(NAME, prepare, &arguments.output, None, |_| {}, globals).await

@@ -29,6 +29,15 @@ pub(crate) struct Additions {
 }
 
 impl Additions {
+    /// For a cluster that also has these brokers, whose racks are unknown.
+    pub(crate) fn with_brokers(&self, more: &[BrokerId]) -> Self {
+        let mut this = self.clone();
+        this.cluster.brokers.extend(more);
+        this.cluster.brokers.sort();
+        this.config.racks.clear();
+        this
+    }
+
     /// The text with the additions. An `[existing]` table that it already has is dropped, since a plan must not choose its prefix.
     pub(crate) fn apply(&self, text: &str) -> String {
         let [compose, pods, nodes] = [self.compose.is_some(), self.pods.is_some(), self.nodes.is_some()];

@@ -10,7 +10,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio_util::sync::CancellationToken;
 
 use super::compare::RUNS;
-use super::disk::DiskUse;
+use super::disk::disk_use;
 use super::handover::Handover;
 use super::{Ended, MetricsEndpoints, Permissions, RunError, RunOptions, Series, Site, capabilities, check_cluster};
 use crate::analyze::bench::{Bench, BenchRun, Purpose, Variation};
@@ -72,8 +72,10 @@ impl BenchRunner<'_> {
 
     /// The number of records that a run may write without filling the brokers' disks, if their free space is known.
     pub(crate) async fn records_that_fit(plan: &Scenario, site: Site<'_>) -> Result<Option<u64>, RunError> {
-        let disk = DiskUse::of(plan, &super::contents::load(plan)?, site.existing).await;
-        Ok(disk.records_that_fit().map(|records| ((DISK_SHARE * records) as u64).max(1)))
+        if site.existing.is_some_and(|existing| existing.skips_disk_estimate) {
+            return Ok(None);
+        }
+        Ok(disk_use(plan, site).await?.records_that_fit().map(|records| ((DISK_SHARE * records) as u64).max(1)))
     }
 
     /// Returns when the benchmark is complete, or a signal has come. The cluster is removed in any case.

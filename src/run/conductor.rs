@@ -105,9 +105,9 @@ pub(super) async fn run_on(
     }
     notes.iter().for_each(|note| screen.note(Tone::Plain, note));
     let mut disk = disk::DiskUse::default();
-    if let Some(existing) = options.site.existing {
+    if options.site.existing.is_some() {
         tokio::select! {
-            admitted = disk::admit(&options.plan, &contents, existing, screen) => disk = admitted?,
+            admitted = disk::admit(&options.plan, &contents, options.site, screen, clock) => disk = admitted?,
             () = stop.requested() => {}
         }
     }

@@ -1,10 +1,12 @@
-//! Makes the checks of a run's start without starting or changing anything, for every command with `--dry-run`.
+//! Makes the checks of a run's start without starting or changing anything, for every command with `--dry-run`, and for a command that would
+//! otherwise put load on the cluster before it comes to that run.
 
 use super::contents::{self, Samples};
 use super::disk::DiskUse;
-use super::{Existing, Permissions, RunError, check_cluster, started};
-use crate::cluster::existing::Topology;
+use super::{Permissions, RunError, Site, check_cluster, started};
+use crate::cluster::existing::{Topology, Waiting};
 use crate::plan::Scenario;
+use crate::ui::Screen;
 
 #[derive(Debug, Default)]
 pub(crate) struct DryRun {
@@ -19,19 +21,30 @@ pub(crate) struct DryRun {
 }
 
 impl DryRun {
-    /// It does not need `--allow-exec`, because it is how the user reviews the commands.
+    /// It does not need `--allow-exec`, because it is how the user reviews the programs.
     ///
     /// # Errors
     /// The plan is invalid, wherever it runs.
-    pub(crate) async fn of(plan: &Scenario, existing: Option<&Existing>, permissions: Permissions) -> Result<Self, RunError> {
+    pub(crate) async fn of(plan: &Scenario, site: Site<'_>, permissions: Permissions) -> Result<Self, RunError> {
+        Self::check(plan, site, permissions, None).await
+    }
+
+    /// Fails if a run of this plan would not start. Like that run, it waits for replicas to catch up.
+    pub(crate) async fn require(plan: &Scenario, site: Site<'_>, permissions: Permissions, screen: &Screen) -> Result<(), RunError> {
+        let found = Self::check(plan, site, permissions, Some(&|why| screen.stage(&format!("waiting: {why}")))).await;
+        screen.clear();
+        found?.rejection.map_or(Ok(()), Err)
+    }
+
+    async fn check(plan: &Scenario, site: Site<'_>, permissions: Permissions, waiting: Option<Waiting<'_>>) -> Result<Self, RunError> {
         let mut found = Self::default();
         let workloads = started::workloads(plan, &mut found.warnings)?;
         let contents = contents::load(plan)?;
         found.samples = contents::samples_of(&contents, plan.seed);
-        found.disk = DiskUse::of(plan, &contents, existing).await;
+        found.disk = DiskUse::of(plan, &contents, site).await;
         found.warnings.extend(found.disk.warnings());
-        if let Some(existing) = existing {
-            let preflight = existing.preflight(plan).await?;
+        if let Some(existing) = site.existing {
+            let preflight = existing.preflight(plan, waiting).await?;
             found.warnings.extend(preflight.warnings);
             found.topology = Some(preflight.topology);
             let forbidden = check_cluster(Some(existing), Permissions { node_commands: true, ..permissions }, plan).err();

@@ -6,7 +6,7 @@ use super::conductor::{ClusterSource, run_on};
 use super::disk::DiskBudget;
 use super::{Ended, Permissions, RunError, RunOptions, Stop, capabilities, overlaps, scope, topics};
 use crate::clock::Clock;
-use crate::cluster::existing::{self, ApiUse, ClusterEndpoint, ClusterNeeds, ExistingRuntime, Preflight, Survey};
+use crate::cluster::existing::{self, ApiUse, ClusterEndpoint, ClusterNeeds, ExistingRuntime, Preflight, Survey, Waiting};
 use crate::cluster::runtime::{self, Capability};
 use crate::cluster::{ClusterError, RunId, kubernetes};
 use crate::engine::workload;
@@ -30,6 +30,8 @@ pub(crate) struct Existing {
     /// Where the plan's `[pods]` are.
     pub(crate) kubernetes: kubernetes::KubeTarget,
     pub(crate) disk_budget: DiskBudget,
+    /// The user knows that the brokers do not keep the records on the disks that they report.
+    pub(crate) skips_disk_estimate: bool,
 }
 
 /// Runs a plan on the existing cluster, or else on one that it starts.
@@ -140,6 +142,9 @@ impl Existing {
         if plan.prefix() != prefix || topics.iter().any(|topic| !topic.as_str().starts_with(&prefix)) {
             return Err(ClusterError::misuse("the plan's topics cannot be given the run's prefix; remove its [existing] table".to_owned()));
         }
+        if !self.survey.missing.is_empty() {
+            topics::assign_to(&mut plan.topics, &self.survey.broker_ids());
+        }
         let deletes_topic = flatten(&plan.steps).iter().any(|step| step.operation.subject.deleted_topic().is_some());
         let needs = ClusterNeeds {
             faults: self.faults(&plan),
@@ -160,11 +165,11 @@ impl Existing {
         ))
     }
 
-    /// The checks at the start of a run, for a dry run. It changes nothing.
-    pub(crate) async fn preflight(&self, plan: &Scenario) -> Result<Preflight, ClusterError> {
+    /// The checks at the start of a run. It changes nothing.
+    pub(super) async fn preflight(&self, plan: &Scenario, waiting: Option<Waiting<'_>>) -> Result<Preflight, ClusterError> {
         self.check(plan)?;
         let id = self.run_id()?;
-        Ok(self.runtime(plan, &id)?.1.preflight(&id).await)
+        Ok(self.runtime(plan, &id)?.1.preflight(&id, waiting).await)
     }
 
     /// What a run finds out while it creates its topics, for a dry run. It changes nothing.
@@ -213,7 +218,7 @@ impl Existing {
         self.check(plan)?;
         let has_commands = |(node, _): &(BrokerId, _)| matches!(plan.node_map.nodes.get(node), Some(NodeControl::Commands { .. }));
         if faults.iter().any(has_commands) && !permissions.node_commands {
-            let reason = "[[node]] runs commands on this machine; review them with --dry-run, then add --allow-exec";
+            let reason = "[[node]] runs commands on this machine; review them in their file, then add --allow-exec";
             return Err(ClusterError::misuse(reason.to_owned()));
         }
         Ok(())
@@ -268,7 +273,14 @@ mod tests {
             Additions { cluster: ExistingSpec { cluster_id, brokers, controllers, ..Default::default() }, ..Default::default() };
         let endpoint =
             ClusterEndpoint { bootstrap: Vec::new(), controllers: Vec::new(), security: Default::default(), clock: Clock::real() };
-        Existing { endpoint, survey, additions, kubernetes: Default::default(), disk_budget: Default::default() }
+        Existing {
+            endpoint,
+            survey,
+            additions,
+            kubernetes: Default::default(),
+            disk_budget: Default::default(),
+            skips_disk_estimate: false,
+        }
     }
 
     #[test]

@@ -63,7 +63,7 @@ pub(crate) use capacity::find_capacity;
 pub use conductor::Ended;
 pub(crate) use conductor::results_folder;
 pub(crate) use contents::{Sample, Samples, is_template_file, samples, validate_records};
-pub(crate) use disk::DiskBudget;
+pub(crate) use disk::{DiskBudget, disk_use};
 pub(crate) use dry_run::DryRun;
 pub use error::RunError;
 pub(crate) use existing::{Existing, check as check_cluster, run_at};

@@ -9,7 +9,7 @@ use super::{Existing, RunError};
 use crate::cluster::ClusterError;
 use crate::cluster::runtime::Deployment;
 use crate::engine::EngineError;
-use crate::model::ClusterConfig;
+use crate::model::{ClusterConfig, EngineKind};
 use crate::plan::{Parsed, Scenario};
 use crate::worker::Workers;
 
@@ -62,7 +62,11 @@ pub(crate) struct Prepared {
 
 impl Prepared {
     pub(crate) fn options<'a>(&'a self, workers: Option<&'a Workers>, out: Option<PathBuf>) -> RunOptions<'a> {
-        RunOptions::new(&self.checked, Site { existing: self.existing.as_ref(), workers }, self.permissions, out)
+        RunOptions::new(&self.checked, self.site(workers), self.permissions, out)
+    }
+
+    pub(crate) fn site<'a>(&'a self, workers: Option<&'a Workers>) -> Site<'a> {
+        Site { existing: self.existing.as_ref(), workers }
     }
 }
 
@@ -71,6 +75,20 @@ impl Prepared {
 pub(crate) struct Site<'a> {
     pub(crate) existing: Option<&'a Existing>,
     pub(crate) workers: Option<&'a Workers>,
+}
+
+impl<'a> Site<'a> {
+    /// All clients run in this process.
+    pub(crate) fn of(existing: Option<&'a Existing>) -> Self {
+        Self { existing, workers: None }
+    }
+
+    /// Whether another process writes to the brokers. The user's programs do not count, because they depend on this process's proxy.
+    pub(super) fn writes_elsewhere(self, plan: &Scenario) -> bool {
+        self.workers.is_some()
+            || plan.producers.iter().any(|group| group.engine == EngineKind::Java)
+            || plan.groups.iter().any(|group| group.output.is_some())
+    }
 }
 
 /// What the user has allowed. Plans get shared, so this never comes from a plan. The default allows nothing.

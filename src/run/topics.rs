@@ -16,7 +16,7 @@ use crate::fault::operation;
 use crate::fault::operation::Timed;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, ClusterView, End, NewTopic};
-use crate::model::TopicSpec;
+use crate::model::{Replication, TopicSpec};
 use crate::ordering::{CollectTree, Tree};
 use crate::plan::Scenario;
 use crate::record::course::{Subject, TopicChange};
@@ -47,6 +47,20 @@ pub(super) async fn create(admin: &Admin, nodes: &[Node], topics: &[TopicSpec]) 
         missing => missing,
     })
     .await
+}
+
+/// Places the replicas on these brokers in turn. To use every rack, the controller would also choose a broker that is fenced.
+pub(super) fn assign_to(topics: &mut [TopicSpec], brokers: &[BrokerId]) {
+    let mut first = 0;
+    for topic in topics {
+        let Replication::Factor(factor) = topic.replication else { continue };
+        let replicas = |_| {
+            let chosen = brokers.iter().cycle().skip(first).take(factor.into()).copied().collect();
+            first = (first + 1) % brokers.len();
+            chosen
+        };
+        topic.replication = Replication::Assignment((0..topic.partitions).map(replicas).collect());
+    }
 }
 
 /// Asks the controller whether it would create the topics. One of those that differ only in their names stands for all.

@@ -93,7 +93,7 @@ const ALLOWED: [(&str, &[&str]); 34] = [
         ],
     ),
     ("hunt", &["analyze", "judge", "record", "model", "kafka::proxy::errors", "plan::suite"]),
-    ("report", &["analyze", "hunt", "record", "model::suite", "judge"]),
+    ("report", &["analyze", "hunt", "record", "model::secret", "model::suite", "judge"]),
     ("ui", &["analyze"]),
     (
         "run",
@@ -116,6 +116,7 @@ const ALLOWED: [(&str, &[&str]); 34] = [
             "report",
             "ui",
             "member::control",
+            "member::heartbeat",
             "worker",
         ],
     ),

@@ -122,10 +122,10 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     if let Some(plan) = with_fault.as_ref().filter(|_| !arguments.dry_run) {
         // The guards' answer comes now, and not after minutes of load.
         BenchRunner::check(plan, site, permissions)?;
-        DryRun::of(plan, site.existing, permissions).await?.rejection.map_or(Ok(()), Err)?;
+        DryRun::require(plan, site, permissions, &screen).await?;
     }
     if arguments.dry_run {
-        let found = DryRun::of(&with_fault.unwrap_or(plans.parsed(&Variation::PLAN, None)?.plan), site.existing, permissions).await?;
+        let found = DryRun::of(&with_fault.unwrap_or(plans.parsed(&Variation::PLAN, None)?.plan), site, permissions).await?;
         super::plan::print_notes(&first.warnings);
         found.topology.iter().flat_map(Topology::lines).try_for_each(|line| writeln!(&stderr, "{line}"))?;
         first.warnings.lines().iter().chain(&found.warnings).try_for_each(|warning| writeln!(&stderr, "warning: {warning}"))?;
@@ -185,11 +185,15 @@ async fn metrics_endpoints(arguments: &[String], existing: Option<&Existing>) ->
 /// A plan that stops the broker, for the checks before the benchmark.
 fn plan_without(broker: BrokerId, goal: Goal, plans: &Plans<'_>, permissions: Permissions) -> anyhow::Result<Scenario> {
     let plan = plans.parsed(&Variation::PLAN, None)?.plan;
+    if let Some(existing) = plans.existing {
+        existing.survey.require_all_brokers("--broker-down is refused")?;
+    }
+    let brokers = plans.existing.map_or_else(|| plan.cluster.layout.brokers(), |existing| existing.survey.broker_ids());
     let reason = if goal != Goal::SustainedRate || !plan.steps.is_empty() {
         "it is part of the search for the sustained rate; remove --rate, --records, --backlog and any steps".to_owned()
-    } else if !plan.cluster.layout.brokers().contains(&broker) {
-        format!("the cluster has no broker {broker}; choose one of {}", listed(&plan.cluster.layout.brokers()))
-    } else if plan.cluster.layout.brokers().len() < 2 || plan.topics.iter().any(|topic| topic.replication.count() < 2) {
+    } else if !brokers.contains(&broker) {
+        format!("the cluster has no broker {broker}; choose one of {}", listed(&brokers))
+    } else if brokers.len() < 2 || plan.topics.iter().any(|topic| topic.replication.count() < 2) {
         "its partitions would be offline; it needs several brokers, and a topic with several replicas".to_owned()
     } else if plans.existing.is_some() && !permissions.faults {
         format!("it stops broker {broker} two to four times, which affects every user of the cluster; to allow that, add --allow-faults")

@@ -5,9 +5,10 @@ use std::time::Duration;
 use crate::analyze::bench::{Purpose, Tuning, Variation};
 use crate::analyze::load_test::model::LimitKind;
 use crate::cli::apps::planned_brokers;
+use crate::cli::existing::read_plan;
 use crate::plan::bench::{TotalRate, Workload, broker_down, total_rate};
 use crate::plan::command::SET_MARK;
-use crate::plan::{self, Parsed, PlanError, vary};
+use crate::plan::{Parsed, vary};
 use crate::run::Existing;
 
 /// For new clients on a cluster that is under load already.
@@ -44,18 +45,17 @@ impl Plans<'_> {
             .collect())
     }
 
-    fn read(&self, text: String) -> anyhow::Result<Parsed> {
-        let text = self.existing.iter().fold(text, |text, existing| existing.additions.apply(&text));
-        Ok(plan::read(&self.path, &text).map_err(PlanError::from)?)
+    fn read(&self, text: &str) -> anyhow::Result<Parsed> {
+        read_plan(self.existing, &self.path, text)
     }
 
     pub(super) fn parsed(&self, variation: &Variation, namespace: Option<&str>) -> anyhow::Result<Parsed> {
-        let Some(measurement) = variation.measurement else { return self.read(self.text()?) };
+        let Some(measurement) = variation.measurement else { return self.read(&self.text()?) };
         let longest = Duration::from_secs(measurement.longest().unsigned_abs());
         let phases = [if variation.purpose == Purpose::Plan { self.workload.phases()[0] } else { WARMUP }, longest + HANDOVER_MAX];
         let mut sets = [&self.sets[..], &variation.changes].concat();
         if let Some(rate) = variation.rate {
-            sets.extend(total_rate(&self.read(self.text_with(phases, &sets)?)?.plan, rate));
+            sets.extend(total_rate(&self.read(&self.text_with(phases, &sets)?)?.plan, rate));
         }
         if let Purpose::BrokerDown(broker) = variation.purpose {
             sets.extend(broker_down(broker, longest, variation.rate.map(|_| CATCH_UP_MAX)));
@@ -63,7 +63,7 @@ impl Plans<'_> {
         sets.extend(namespace.map(|namespace| format!("namespace={namespace}")));
         // The saved plan lacks these changes, so a suggested comparison must repeat them.
         let marks = String::from_iter(variation.changes.iter().map(|change| format!("{SET_MARK}{change}\n")));
-        self.read(self.text_with(phases, &sets)? + &marks)
+        self.read(&(self.text_with(phases, &sets)? + &marks))
     }
 
     /// The client settings that neither an option nor `--set` has chosen, with the values that the plan accepts.
@@ -77,7 +77,7 @@ impl Plans<'_> {
             _ => false,
         };
         let is_open = |change: &String| {
-            before_sets(std::slice::from_ref(change)).is_some_and(|text| table(&text) != unchanged && self.read(text).is_ok())
+            before_sets(std::slice::from_ref(change)).is_some_and(|text| table(&text) != unchanged && self.read(&text).is_ok())
         };
         let tuning = |(kind, mut values): (LimitKind, Vec<Vec<String>>)| {
             values.iter_mut().for_each(|changes| changes.retain(is_open));

@@ -16,7 +16,7 @@ pub(super) use self::error::ArgumentsError;
 use self::kafka::KafkaArg;
 use self::output::{Destination, Format, OutputOptions, print_report};
 use super::apps::AppArgs;
-use super::existing::ExistingArgs;
+use super::existing::{ExistingArgs, read_plan};
 use super::gate::{Baseline, GateArgs};
 use super::kubernetes::WorkerArgs;
 use super::plan_args::with_assignments;
@@ -167,8 +167,7 @@ async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyho
     if !set.is_empty() {
         text = config_files::embed(path, &text).map_err(PlanError::from)?;
     }
-    let text = existing.iter().fold(text, |text, existing| existing.additions.apply(&text));
-    let loaded = plan::read(&path.display().to_string(), &text).map_err(PlanError::from)?;
+    let loaded = read_plan(existing.as_ref(), &path.display().to_string(), &text)?;
     let mut permissions = arguments.cluster.permissions(arguments.apps.allow_exec);
     permissions.programs |= arguments.apps.is_only_program(&loaded.plan);
     if !arguments.quiet {
@@ -197,7 +196,7 @@ async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyho
     if arguments.dry_run {
         let started = arguments.out.as_deref().map(|out| compare::begun(out, &manifest)).transpose()?;
         let finished = dry_run(&manifest, &variants, &started.unwrap_or_default(), false)?;
-        return check_variants(&variants, existing.as_ref(), permissions).await.map(|()| finished);
+        return check_variants(&variants, existing.as_ref(), permissions, arguments).await.map(|()| finished);
     }
     variants.iter().try_for_each(|variant| permissions.check_programs(&variant.checked.plan))?;
     variants.iter().try_for_each(|variant| crate::run::check_cluster(existing.as_ref(), permissions, &variant.checked.plan))?;
@@ -210,26 +209,42 @@ async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyho
     if arguments.dry_run {
         // Do not lock or write to the directory: another process may be using it.
         let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison { folder: folder.to_owned() })?;
-        let variants = manifest.variants(folder)?;
+        let variants = stored_variants(&manifest, folder, arguments)?;
         let finished = dry_run(&manifest, &variants, &compare::states(folder, &manifest)?, arguments.again)?;
         if let Some(existing) = arguments.cluster.connect().await? {
-            check_variants(&variants, Some(&existing), arguments.cluster.permissions(false)).await?;
+            check_variants(&variants, Some(&existing), arguments.cluster.permissions(false), arguments).await?;
         }
         return Ok(finished);
     }
     let opened = Opened::resume(folder)?;
-    let variants = opened.manifest.variants(&opened.path)?;
+    let variants = stored_variants(&opened.manifest, &opened.path, arguments)?;
     let permissions = arguments.cluster.permissions(arguments.apps.allow_exec);
     variants.iter().try_for_each(|variant| permissions.check_programs(&variant.checked.plan))?;
     let existing = arguments.cluster.connect().await?;
     execute(opened, &variants, existing, permissions, &Clock::real(), arguments, globals).await
 }
 
+/// Node commands are not stored. They are read again from `--node-map`, from the one that the comparison began with, or from its plan's file.
+fn stored_variants(manifest: &Manifest, folder: &Path, arguments: &Arguments) -> Result<Vec<Variant>, CompareError> {
+    let existing = plan::read(&manifest.plan_path, &manifest.plan_text).ok().and_then(|read| read.plan.existing);
+    let Some(existing) = existing else { return manifest.variants(folder) };
+    let first_map = existing.options.iter().skip_while(|option| *option != "--node-map").nth(1);
+    let files = arguments.cluster.node_map().into_iter().chain(first_map.into_iter().chain([&manifest.plan_path]).map(Path::new));
+    // If none has them, the error says that the plan is masked.
+    manifest.with_node_commands(files.filter_map(|file| plan::read_text(file).ok())).variants(folder)
+}
+
 /// Prints each remark of the variants' dry runs once.
-async fn check_variants(variants: &[Variant], existing: Option<&Existing>, permissions: Permissions) -> anyhow::Result<()> {
+async fn check_variants(
+    variants: &[Variant],
+    existing: Option<&Existing>,
+    permissions: Permissions,
+    arguments: &Arguments,
+) -> anyhow::Result<()> {
+    let workers = arguments.workers()?;
     let mut printed = std::collections::BTreeSet::new();
     for variant in variants {
-        let found = crate::run::DryRun::of(&variant.checked.plan, existing, permissions).await?;
+        let found = crate::run::DryRun::of(&variant.checked.plan, Site { existing, workers: workers.as_ref() }, permissions).await?;
         let lines = found.notes.into_iter().chain(found.warnings.iter().map(|warning| format!("warning: {warning}")));
         lines.filter(|line| printed.insert(line.clone())).try_for_each(|line| writeln!(Output::stdout(), "{line}"))?;
         found.rejection.map_or(Ok(()), Err)?;
@@ -262,10 +277,15 @@ async fn execute(
     let workers = arguments.workers()?;
     let site = Site { existing: existing.as_ref(), workers: workers.as_ref() };
     let runs = ComparisonRunner { folder: path, manifest, variants, repeat_unusable: arguments.again, site, permissions, series: &series };
-    if let Err(error) = runs.execute().await {
+    if let Err(error) = async {
+        runs.admit().await?;
+        anyhow::Ok(runs.execute().await?)
+    }
+    .await
+    {
         // The error message says whether any results remain.
         let _ = opened.remove_if_empty();
-        return Err(error.into());
+        return Err(error);
     }
     screen.stage("reading the runs");
     let loaded = compare::load(&opened.path, &opened.manifest)?;

@@ -52,9 +52,22 @@ pub(super) struct SafetyCheck<'a> {
 /// The nodes that have a fault of this run, and whether one of them is being repaired.
 pub(super) type ActiveFaults = (BTreeSet<BrokerId>, bool);
 
+/// Receives the reason for which a fault cannot be admitted yet.
+pub(crate) type Waiting<'a> = &'a (dyn Fn(String) + Sync);
+
 impl SafetyCheck<'_> {
+    /// For a dry run, which does not wait.
+    pub(super) async fn check_now(self, candidates: &[Candidate]) -> Result<(), ClusterError> {
+        self.check(candidates, &BTreeSet::new()).await.map_err(|blocker| {
+            ClusterError::unusable(match blocker {
+                Blocker::Passing(why) => format!("{why}\n  a run would wait up to {} s for this to change", SAFETY_TIMEOUT.as_secs()),
+                Blocker::Final(why) => why,
+            })
+        })
+    }
+
     /// Checks that the cluster can tolerate a fault on each candidate, one at a time.
-    pub(super) async fn check(self, candidates: &[Candidate], down: &BTreeSet<BrokerId>) -> Result<(), Blocker> {
+    async fn check(self, candidates: &[Candidate], down: &BTreeSet<BrokerId>) -> Result<(), Blocker> {
         let health = health(self, down).await.map_err(|obstacle| obstacle.with_context("node faults are refused"))?;
         let check =
             |one: &Candidate| health.check(one, down).map_err(|why| why.with_context(&format!("a fault on node {} is refused", one.node)));
@@ -66,7 +79,7 @@ impl SafetyCheck<'_> {
         self,
         candidates: &[Candidate],
         faults: &(dyn Fn() -> ActiveFaults + Sync),
-        waiting: &(dyn Fn(String) + Sync),
+        waiting: Waiting<'_>,
     ) -> Result<(), ClusterError> {
         let deadline = self.endpoint.clock.now() + SAFETY_TIMEOUT;
         loop {
@@ -88,11 +101,13 @@ impl SafetyCheck<'_> {
 
 async fn health(SafetyCheck { endpoint, survey, prefix }: SafetyCheck<'_>, down: &BTreeSet<BrokerId>) -> Result<Health, Blocker> {
     let up = Vec::from_iter(survey.brokers.iter().filter(|broker| !down.contains(&broker.id)));
-    // Allowing faults on the only broker implies accepting an outage. If no broker is up, the last one passed this check earlier.
-    if survey.brokers.len() == 1 || up.is_empty() {
+    // Allowing faults on the only broker implies accepting an outage. Without the registrations, a hidden topic could have another broker.
+    let is_only_broker = survey.brokers.len() == 1 && survey.missing.is_empty();
+    // If no broker is up, the last one passed this check earlier.
+    if (is_only_broker && survey.lists_fenced) || up.is_empty() {
         return Ok(Health::default());
     }
-    if survey.cluster_id.starts_with(REDPANDA) {
+    if survey.cluster_id.starts_with(REDPANDA) && !is_only_broker {
         return Err(Blocker::Final("Redpanda reports every replica as in sync, so a replica that lags cannot be seen".to_owned()));
     }
     let admin = endpoint.admin(up.iter().map(|broker| broker.listener.clone()).collect()).with_patience(RETRY_TIMEOUT);
@@ -106,7 +121,7 @@ async fn health(SafetyCheck { endpoint, survey, prefix }: SafetyCheck<'_>, down:
     view.brokers.retain(|broker| !down.contains(&broker.id));
     check_visibility(&admin, &view, prefix).await?;
     view.topics.retain(|topic| !topic.name.as_str().starts_with(prefix));
-    if view.topics.is_empty() {
+    if view.topics.is_empty() || is_only_broker {
         return Ok(Health::default());
     }
     let min_isr = min_isr(&admin, &view).await?;

@@ -34,13 +34,14 @@ use self::control::RuntimeClients;
 use self::deployment::ExistingCluster;
 pub(crate) use self::deployment::GroupJournal;
 use self::guard::SafetyCheck;
+pub(crate) use self::guard::Waiting;
 use self::journal::Journal;
 pub(crate) use self::journal::directory as journal_directory;
 use self::mapping::Mapping;
 pub(crate) use self::mapping::Topology;
 pub(crate) use self::ownership::{prefix_of, with_checksum};
-pub(crate) use self::survey::{ClusterEndpoint, Survey};
-use self::tolerance::{Blocker, Candidate};
+pub(crate) use self::survey::{ClusterEndpoint, Survey, refused_without};
+use self::tolerance::Candidate;
 pub(crate) use self::versions::ApiUse;
 use super::daemon::Daemon;
 use super::kubernetes::{self, brokers::BrokerPods};
@@ -130,6 +131,9 @@ pub(crate) fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &Nod
                 "it is not mapped; use --compose PROJECT or --broker-pods SELECTOR, or map it with [[node]] in the plan or in --node-map FILE"
             }
             Some(NodeControl::Commands { commands, .. }) if !commands.contains_key(action) => "its [[node]] has no such command; add one",
+            Some(NodeControl::Commands { commands, .. }) if commands[action].concat().trim_matches('*').is_empty() => {
+                "this is a stored plan, whose commands are masked; add --node-map FILE"
+            }
             Some(NodeControl::Commands { .. }) if !brokers.contains(node) => {
                 "a command on a dedicated controller cannot be confirmed; map it to a container"
             }
@@ -142,7 +146,7 @@ pub(crate) fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &Nod
 
 /// Risks that the checks before node faults cannot rule out.
 fn warnings(mapping: &Mapping, survey: &Survey, needs: &ClusterNeeds) -> Vec<String> {
-    let mut warnings = Vec::from_iter(mapping.clients.pods.iter().filter_map(BrokerPods::warning));
+    let mut warnings = Vec::from_iter(mapping.clients.pods.iter().filter_map(BrokerPods::warning).chain(survey.warning()));
     let unverified = mapping.unverified(&needs.targets());
     if !unverified.is_empty() {
         let nodes = join(&unverified);
@@ -164,6 +168,32 @@ impl ExistingRuntime<'_> {
             None => None,
         };
         Ok(RuntimeClients { daemon, pods })
+    }
+
+    /// What the loss or reconfiguration of another broker would do cannot be checked on one that is missing.
+    fn check_missing_brokers(&self, survey: &Survey) -> Result<(), ClusterError> {
+        if self.needs.faults.is_empty() && self.needs.property_changes.is_empty() {
+            return Ok(());
+        }
+        survey.require_all_brokers("node faults and changes of broker properties are refused")
+    }
+
+    /// With `waiting`, replicas get time to catch up.
+    async fn check_faults(
+        &self,
+        survey: &Survey,
+        mapping: &Mapping,
+        run: &RunId,
+        waiting: Option<Waiting<'_>>,
+    ) -> Result<(), ClusterError> {
+        if self.needs.faults.is_empty() {
+            return Ok(());
+        }
+        let guard = SafetyCheck { endpoint: self.endpoint, survey, prefix: &prefix_of(run.as_str()) };
+        match waiting {
+            Some(waiting) => guard.wait_until_safe(&self.needs.candidates(mapping), &Default::default, waiting).await,
+            None => guard.check_now(&self.needs.candidates(mapping)).await,
+        }
     }
 
     async fn check_access(&self, survey: &Survey) -> Result<(), ClusterError> {
@@ -189,28 +219,22 @@ impl ExistingRuntime<'_> {
         Ok(mapping)
     }
 
-    /// Runs the startup checks without waiting. Missing access to containers or pods is only a warning, since a dry run prints the Role for
-    /// it.
-    pub(crate) async fn preflight(&self, run: &RunId) -> Preflight {
+    /// Runs the startup checks. A dry run has no `waiting`. For it, missing access to containers or pods is only a warning, since it prints
+    /// the Role for that.
+    pub(crate) async fn preflight(&self, run: &RunId, waiting: Option<Waiting<'_>>) -> Preflight {
         let survey = self.expected;
         let mut mapping = Mapping::default();
         let mut warnings = Vec::new();
         let checks = async {
+            self.check_missing_brokers(survey)?;
             match self.clients().await {
                 Ok(clients) => mapping = self.map(clients, survey).await?,
+                Err(error) if waiting.is_some() => return Err(error),
                 Err(error) => warnings.push(format!("the node mapping was not checked: {error}")),
             }
             warnings.extend(self::warnings(&mapping, survey, &self.needs));
             self.check_access(survey).await?;
-            if !self.needs.faults.is_empty() {
-                let guard = SafetyCheck { endpoint: self.endpoint, survey, prefix: &prefix_of(run.as_str()) };
-                match guard.check(&self.needs.candidates(&mapping), &BTreeSet::new()).await {
-                    Ok(()) => {}
-                    Err(Blocker::Passing(why)) => warnings.push(format!("{why}; a run would wait for that to pass")),
-                    Err(Blocker::Final(why)) => return Err(ClusterError::unusable(why)),
-                }
-            }
-            Ok(())
+            self.check_faults(survey, &mapping, run, waiting).await
         };
         let rejection = checks.await.err();
         Preflight { topology: mapping.topology(self.endpoint, survey), warnings, rejection }
@@ -223,13 +247,10 @@ impl ExistingRuntime<'_> {
         if (&survey.cluster_id, survey.broker_ids()) != (&expected.cluster_id, expected.broker_ids()) {
             return Err(ClusterError::unusable("the cluster's brokers have changed since the plan was checked; run it again".to_owned()));
         }
+        self.check_missing_brokers(&survey)?;
         let mapping = self.map(self.clients().await?, &survey).await?;
         self.check_access(&survey).await?;
-        if !needs.faults.is_empty() {
-            let guard = SafetyCheck { endpoint, survey: &survey, prefix: &prefix_of(run.as_str()) };
-            let waiting = |missing| (options.progress)(Progress::Waiting { missing });
-            guard.wait_until_safe(&needs.candidates(&mapping), &Default::default, &waiting).await?;
-        }
+        self.check_faults(&survey, &mapping, run, Some(&|missing| (options.progress)(Progress::Waiting { missing }))).await?;
         let proxy = spec.links.clients.then(|| LinkProxy::start(&[], &endpoint.clock, options.seed)).transpose();
         let proxy = proxy.map_err(|source| ClusterError::Relay { source })?;
         let addresses = [endpoint.bootstrap.clone(), survey.listeners()].concat();

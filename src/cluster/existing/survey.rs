@@ -2,7 +2,7 @@
 //!
 //! Every check has a short timeout, so that a wrong address, credential or ACL is reported within seconds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -11,6 +11,7 @@ use futures_util::{FutureExt, StreamExt};
 
 use crate::clock::Clock;
 use crate::cluster::{ClusterError, Node};
+use crate::digits::listed;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{Admin, AdminError, BrokerView, ClusterView, ConfigResource, RpcError, Security};
 use crate::kafka::wire::versions::BrokerVersions;
@@ -18,6 +19,9 @@ use crate::model::ClusterConfig;
 use crate::ordering::CollectTree;
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The metadata of all topics can have many megabytes.
+const ALL_TOPICS_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A bootstrap server that is down must not hold up a command.
 const OTHER_SERVER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -49,7 +53,12 @@ pub(crate) struct ClusterEndpoint {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Survey {
     pub(crate) cluster_id: String,
+    /// Those that the cluster lists as live. All of them have responded.
     pub(crate) brokers: Vec<BrokerView>,
+    /// The other brokers that should exist, because they are registered or a partition has a replica on them.
+    pub(crate) missing: Vec<BrokerId>,
+    /// Whether the cluster reports the registrations of fenced brokers, as it does from Kafka 4.0.
+    pub(crate) lists_fenced: bool,
     /// Empty under ZooKeeper, or without the Describe ACL on the cluster.
     pub(crate) voters: Vec<BrokerId>,
     /// Empty without the DescribeConfigs ACL on the cluster.
@@ -143,7 +152,26 @@ impl ClusterEndpoint {
             return Err(failures("the active controller cannot be used", &errors, hint));
         }
         self.check_one_cluster(server, &cluster_id, &view.brokers).await?;
-        Ok(Survey { cluster_id, brokers: view.brokers, voters, config, versions, connect_time })
+        let (expected, lists_fenced) = self
+            .expected_brokers(&view.brokers[0].listener)
+            .await
+            .map_err(|error| failures("cannot find out which brokers the cluster should have", &[error], "check that broker"))?;
+        let missing = expected.into_iter().filter(|id| view.brokers.iter().all(|broker| broker.id != *id)).collect();
+        Ok(Survey { cluster_id, brokers: view.brokers, missing, lists_fenced, voters, config, versions, connect_time })
+    }
+
+    /// The brokers that are registered or have a replica, and whether the registrations include those of fenced brokers.
+    async fn expected_brokers(&self, broker: &HostPort) -> Result<(BTreeSet<BrokerId>, bool), AdminError> {
+        let admin = self.admin(Vec::new()).with_call_timeout(ALL_TOPICS_TIMEOUT);
+        let (registered, lists_fenced) = match admin.cluster_of(broker).await {
+            Ok(cluster) => (cluster.brokers, cluster.includes_fenced),
+            Err(error) if error.is_authorization() => (Vec::new(), false),
+            Err(AdminError::Rpc(RpcError::Unsupported { .. })) => (Vec::new(), false),
+            Err(error) => return Err(error),
+        };
+        let topics = admin.metadata_of(broker, None).await?.topics;
+        let replicas = topics.iter().flat_map(|topic| &topic.partitions).flat_map(|partition| partition.replicas.iter().copied());
+        Ok((registered.iter().map(|broker| broker.id).chain(replicas).filter(|id| id.0 >= 0).collect_tree(), lists_fenced))
     }
 }
 
@@ -168,7 +196,28 @@ async fn settings(admin: &Admin, server: &HostPort, brokers: &[BrokerView]) -> (
     (voters, ClusterConfig { uses_zookeeper, config, ..ClusterConfig::default() })
 }
 
+/// Such as `broker 2 is down or fenced`.
+fn describe_missing(brokers: &[BrokerId]) -> String {
+    let (noun, verb) = if brokers.len() == 1 { ("broker", "is") } else { ("brokers", "are") };
+    format!("{noun} {} {verb} down or fenced", listed(brokers))
+}
+
+/// The error for something that cannot be done without these brokers.
+pub(crate) fn refused_without(brokers: &[BrokerId], consequence: &str) -> ClusterError {
+    let hint = "repair the cluster first; `chaos trace` shows what is wrong with it";
+    ClusterError::unusable(format!("{}, so {consequence}\n  {hint}", describe_missing(brokers)))
+}
+
 impl Survey {
+    /// Fails with this consequence if a broker is missing.
+    pub(crate) fn require_all_brokers(&self, consequence: &str) -> Result<(), ClusterError> {
+        if self.missing.is_empty() { Ok(()) } else { Err(refused_without(&self.missing, consequence)) }
+    }
+
+    pub(super) fn warning(&self) -> Option<String> {
+        (!self.missing.is_empty()).then(|| format!("{}; the run uses only the other brokers", describe_missing(&self.missing)))
+    }
+
     pub(crate) fn broker_ids(&self) -> Vec<BrokerId> {
         self.brokers.iter().map(|broker| broker.id).collect()
     }

@@ -17,7 +17,7 @@ use super::pace::{self, Pace};
 use super::state::{State, set_aside, state_of, states};
 use crate::cluster::runtime;
 use crate::plan::vary::Variant;
-use crate::run::{Ended, Permissions, RunError, RunOptions, Series, Site, capabilities, existing};
+use crate::run::{DryRun, Ended, Permissions, RunError, RunOptions, Series, Site, capabilities, existing};
 use crate::ui::colour::Tone;
 
 const ATTEMPTS: u32 = 2;
@@ -38,6 +38,22 @@ impl ComparisonRunner<'_> {
     /// Executes all unfinished runs, unless stopped, and then removes the shared cluster.
     pub(crate) async fn execute(&self) -> Result<(), CompareError> {
         self.series.execute(self.runs()).await
+    }
+
+    /// On an existing cluster, no variant may put load on it if a later one would be refused.
+    pub(crate) async fn admit(&self) -> anyhow::Result<()> {
+        let states = states(self.folder, self.manifest)?;
+        let has_runs =
+            |index| self.manifest.runs.iter().zip(&states).any(|(run, state)| run.cell == index && state.is_missing(self.repeat_unusable));
+        for (index, variant) in self.variants.iter().enumerate() {
+            if self.site.existing.is_some() && has_runs(index) {
+                tokio::select! {
+                    admitted = DryRun::require(&variant.checked.plan, self.site, self.permissions, &self.series.screen) => admitted?,
+                    () = self.series.stop.requested() => break,
+                }
+            }
+        }
+        Ok(())
     }
 
     async fn runs(&self) -> Result<(), CompareError> {

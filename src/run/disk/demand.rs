@@ -1,6 +1,7 @@
 //! Estimates what a plan's load puts on each broker's disk. Pure.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::fault::footprint::Change;
 use crate::fault::operation::flatten;
@@ -54,6 +55,8 @@ pub(super) struct Demand {
     pub(super) bytes_per_second_max: f64,
     /// The segments that the logs roll, beside their first ones.
     pub(super) segments: f64,
+    /// For how long other processes go on writing when chaos is suspended.
+    pub(super) unsupervised: Duration,
 }
 
 #[derive(Debug, Default)]
@@ -98,7 +101,9 @@ impl ClusterLayout {
         let bytes_per_ms = bytes / (seconds * 1e3).max(1.0);
         let segment_bytes = number(config, "segment.ms").map_or(segment_bytes, |ms| segment_bytes.min(ms * bytes_per_ms));
         let policy = config.get("cleanup.policy").map_or("delete", String::as_str);
-        let retained = [number(config, "retention.bytes"), number(config, "retention.ms").map(|ms| ms * bytes_per_ms)];
+        let is_tiered = config.get("remote.storage.enable").is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
+        let limit = |name: &str| number(config, &format!("local.{name}")).filter(|_| is_tiered).or(number(config, name));
+        let retained = [limit("retention.bytes"), limit("retention.ms").map(|ms| ms * bytes_per_ms)];
         // What compaction leaves depends on the keys, so only the watch can judge it.
         let limits = retained.into_iter().flatten().filter(|_| policy.contains("delete")).chain(policy.contains("compact").then_some(0.0));
         let kept = limits.fold(f64::INFINITY, f64::min) + segment_bytes + (delete_delay_ms + check_interval_ms) * bytes_per_ms;
@@ -119,7 +124,7 @@ impl ClusterLayout {
     }
 }
 
-/// `None` for -1, which means no limit.
+/// `None` for a negative value, which means no limit of its own.
 fn number(config: &BTreeMap<String, String>, name: &str) -> Option<f64> {
     config.get(name)?.trim().parse().ok().filter(|value| *value >= 0.0)
 }
@@ -166,6 +171,11 @@ impl Estimate {
             }
         }
         this
+    }
+
+    /// Leaves the rates, so that the watch still stops the load in time.
+    pub(super) fn forget_amounts(&mut self) {
+        self.brokers.values_mut().for_each(|demand| demand.expected_bytes = 0.0);
     }
 
     fn add_group(

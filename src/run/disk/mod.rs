@@ -1,6 +1,7 @@
 //! Keeps a load from filling a broker's disk: an estimate before it starts, and a watch while it runs.
 
 mod demand;
+mod missing;
 mod space;
 #[cfg(test)]
 mod tests;
@@ -14,13 +15,15 @@ use futures_util::future::join_all;
 use self::demand::{ClusterLayout, Demand, Estimate, LOG_PROPERTIES};
 pub(crate) use self::space::DiskBudget;
 use self::space::Space;
-use super::Existing;
+use super::{Existing, RunError, Site};
 use crate::clock::Clock;
+use crate::cluster::existing::refused_without;
 use crate::cluster::{Cluster, ClusterError, runtime};
 use crate::digits::{bytes, grouped, listed};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{Admin, ConfigResource, TopicView};
 use crate::load::content::Contents;
+use crate::member::heartbeat;
 use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 use crate::ui::Screen;
@@ -46,6 +49,8 @@ pub(crate) struct DiskUse {
     /// Of all brokers of a running cluster.
     free_bytes: Option<u64>,
     delete_delay: Duration,
+    /// The missing brokers that the load can reach, and how.
+    unchecked: Option<(Vec<BrokerId>, String)>,
 }
 
 #[derive(Debug)]
@@ -61,10 +66,17 @@ struct BrokerDisk {
 
 impl DiskUse {
     /// The brokers that a run starts use the container engine's disk, unless they have one of a fixed size.
-    pub(super) async fn of(plan: &Scenario, contents: &Contents, existing: Option<&Existing>) -> Self {
-        if let Some(Existing { endpoint, survey, disk_budget, .. }) = existing {
-            let brokers = survey.brokers.iter().map(|broker| (broker.id, broker.listener.clone())).collect();
-            return Self::on(&endpoint.admin(survey.listeners()), brokers, plan, contents, disk_budget).await;
+    pub(super) async fn of(plan: &Scenario, contents: &Contents, site: Site<'_>) -> Self {
+        if let Some(Existing { endpoint, survey, disk_budget, skips_disk_estimate, .. }) = site.existing {
+            let admin = endpoint.admin(survey.listeners());
+            let brokers = Vec::from_iter(survey.brokers.iter().map(|broker| (broker.id, broker.listener.clone())));
+            let layout = layout(&admin, &brokers, plan).await;
+            let mut estimate = estimate(plan, contents, &layout, site);
+            if *skips_disk_estimate {
+                estimate.forget_amounts();
+            }
+            let unchecked = missing::reached(plan, &layout, &survey.missing);
+            return Self { unchecked, ..Self::on(&admin, brokers, &layout, estimate, disk_budget).await };
         }
         let volume = if plan.cluster.disk.is_some() { None } else { runtime::DEFAULT.volume().await };
         let layout =
@@ -73,8 +85,13 @@ impl DiskUse {
         Self { estimate: Estimate::of(plan, contents, &layout), engine_space, ..Self::default() }
     }
 
-    async fn on(admin: &Admin, brokers: Vec<(BrokerId, HostPort)>, plan: &Scenario, contents: &Contents, budget: &DiskBudget) -> Self {
-        let layout = layout(admin, &brokers, plan).await;
+    async fn on(
+        admin: &Admin,
+        brokers: Vec<(BrokerId, HostPort)>,
+        layout: &ClusterLayout,
+        estimate: Estimate,
+        budget: &DiskBudget,
+    ) -> Self {
         let responses = join_all(Vec::from_iter(brokers.iter().map(|(_, listener)| admin.log_dirs_of(listener, false)))).await;
         let spaces = brokers.into_iter().zip(responses).map(|((id, listener), response)| {
             let space = match response {
@@ -85,7 +102,7 @@ impl DiskUse {
             (id, listener, space)
         });
         let delete_delay = Duration::from_millis(layout.log_properties(&BTreeMap::new())[1] as u64);
-        Self { delete_delay, ..Self::new(Estimate::of(plan, contents, &layout), &Vec::from_iter(spaces)) }
+        Self { delete_delay, ..Self::new(estimate, &Vec::from_iter(spaces)) }
     }
 
     fn new(estimate: Estimate, spaces: &[(BrokerId, HostPort, Result<Space, String>)]) -> Self {
@@ -131,12 +148,25 @@ impl DiskUse {
         volumes.map(|(space, sharers)| space.available() as f64 / sharers as f64 / self.estimate.record_bytes_max).reduce(f64::min)
     }
 
+    /// Whether the records that fall due in this time could be sent at once, in addition to the whole load.
+    pub(super) fn has_room_for(&self, overdue: Duration) -> bool {
+        self.reported().all(|(BrokerDisk { demand, .. }, space)| {
+            let bytes = demand.expected_bytes + demand.bytes_per_second_max * overdue.as_secs_f64();
+            bytes.min(demand.bytes_max) <= space.available() as f64
+        })
+    }
+
     /// Why the load must not start on an existing cluster.
     pub(super) fn rejection(&self) -> Option<ClusterError> {
+        if let Some((brokers, how)) = &self.unchecked {
+            return Some(refused_without(brokers, &format!("the load could fill a disk that cannot be checked: {how}")));
+        }
         let excess = self.brokers.iter().find_map(|broker| too_many_segments(broker.id, broker.demand.segments as u64));
         let rolling = excess.map(|excess| format!("the load would create {excess}"));
         let filling = |(broker, space): (&BrokerDisk, Space)| {
-            Some(format!("the load could fill the disk of broker {}: {}", broker.id, space.shortage(broker.demand)?))
+            let is_estimate = broker.demand.expected_bytes as u64 > space.available();
+            let hint = if is_estimate { "\n  if the brokers move records to object storage, add --no-disk-estimate" } else { "" };
+            Some(format!("the load could fill the disk of broker {}: {}{hint}", broker.id, space.shortage(broker.demand)?))
         };
         self.reported().find_map(filling).or(rolling).map(ClusterError::unusable)
     }
@@ -179,6 +209,19 @@ impl DiskUse {
     }
 }
 
+/// What a run of this plan would put on the brokers' disks.
+pub(crate) async fn disk_use(plan: &Scenario, site: Site<'_>) -> Result<DiskUse, RunError> {
+    Ok(DiskUse::of(plan, &super::contents::load(plan)?, site).await)
+}
+
+fn estimate(plan: &Scenario, contents: &Contents, layout: &ClusterLayout, site: Site<'_>) -> Estimate {
+    let mut estimate = Estimate::of(plan, contents, layout);
+    if site.writes_elsewhere(plan) {
+        estimate.brokers.values_mut().for_each(|demand| demand.unsupervised = heartbeat::STOP_TIME);
+    }
+    estimate
+}
+
 fn too_many_segments(broker: BrokerId, segments: u64) -> Option<String> {
     const HINT: &str = "raise the topic's `segment.ms`, `segment.bytes` or `segment.index.bytes`";
     (segments > SEGMENTS_MAX)
@@ -202,11 +245,16 @@ async fn layout(admin: &Admin, brokers: &[(BrokerId, HostPort)], plan: &Scenario
 }
 
 /// Checks that the load fits on an existing cluster.
-pub(super) async fn admit(plan: &Scenario, contents: &Contents, existing: &Existing, screen: &Screen) -> Result<DiskUse, ClusterError> {
-    let clock = &existing.endpoint.clock;
+pub(super) async fn admit(
+    plan: &Scenario,
+    contents: &Contents,
+    site: Site<'_>,
+    screen: &Screen,
+    clock: &Clock,
+) -> Result<DiskUse, ClusterError> {
     let (began, mut is_announced) = (clock.now(), false);
     loop {
-        let disk = DiskUse::of(plan, contents, Some(existing)).await;
+        let disk = DiskUse::of(plan, contents, site).await;
         let timeout = disk.delete_delay + DELETION_TIMEOUT;
         if !disk.awaits_deletion() || plan.topics.is_empty() || clock.now().since(began) > timeout {
             return disk.rejection().map_or(Ok(disk), Err);
@@ -221,24 +269,24 @@ pub(super) async fn admit(plan: &Scenario, contents: &Contents, existing: &Exist
     }
 }
 
-/// Returns why the load must stop. `None`: there is nothing to watch.
+/// Returns why the load must stop. `None`: there is nothing to watch. `admitted` counts only on an existing cluster.
 pub(super) async fn watch(
     plan: &Scenario,
     contents: &Contents,
     cluster: &dyn Cluster,
-    existing: Option<(&Existing, &DiskUse)>,
+    (site, admitted): (Site<'_>, &DiskUse),
     clock: &Clock,
 ) -> Option<String> {
     // Such a plan fills its brokers on purpose.
-    if plan.cluster.disk.is_some() && existing.is_none() {
+    if plan.cluster.disk.is_some() && site.existing.is_none() {
         return None;
     }
     let admin = Admin::new(Vec::new(), cluster.access().clients.named("chaos-admin"), clock.clone()).with_call_timeout(POLL_TIMEOUT);
-    if let Some((existing, admitted)) = existing {
+    if let Some(existing) = site.existing {
         return admitted.watch(&admin, &existing.disk_budget, clock).await;
     }
-    let brokers =
+    let brokers: Vec<_> =
         cluster.nodes().iter().filter(|node| !node.joins_later).filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect();
-    let budget = DiskBudget::default();
-    DiskUse::on(&admin, brokers, plan, contents, &budget).await.watch(&admin, &budget, clock).await
+    let (budget, layout) = (DiskBudget::default(), layout(&admin, &brokers, plan).await);
+    DiskUse::on(&admin, brokers, &layout, estimate(plan, contents, &layout, site), &budget).await.watch(&admin, &budget, clock).await
 }

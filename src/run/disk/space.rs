@@ -59,7 +59,7 @@ impl Space {
 
     /// Whether a load that has written this much could still be stopped in time at its highest rate.
     pub(super) fn can_stop(self, demand: Demand, written: u64) -> bool {
-        let burst = demand.bytes_per_second_max.min(UNLIMITED_BYTES_PER_SECOND) * STOP_TIME.as_secs_f64();
+        let burst = demand.bytes_per_second_max.min(UNLIMITED_BYTES_PER_SECOND) * STOP_TIME.max(demand.unsupervised).as_secs_f64();
         self.free >= RESERVE_BYTES_MIN + burst.min(demand.bytes_max - written as f64) as u64
     }
 

@@ -42,6 +42,10 @@ fn retention_counts_only_as_far_as_it_bounds_the_size() {
         ("compression.type = 'gzip'", 36_000),
         ("retention.ms = 600000", 600 + 100 + 360),
         ("retention.bytes = 5000000", 5 + 100 + 360),
+        ("remote.storage.enable = true, local.retention.ms = 60000", 60 + 100 + 360),
+        ("remote.storage.enable = true, local.retention.bytes = 5000000, retention.ms = -1", 5 + 100 + 360),
+        ("remote.storage.enable = true, local.retention.ms = -2, retention.ms = 600000", 600 + 100 + 360),
+        ("local.retention.ms = 60000", 36_000),
         ("cleanup.policy = 'compact'", 100 + 360),
     ] {
         let needed = disk(&format!("{TOPIC}\nconfig = {{ segment.bytes = 100000000, {config} }}"), LOAD, [GB; 3]).needed_bytes();
@@ -132,7 +136,8 @@ fn a_command_keeps_the_reserve_of_the_fullest_volume() {
     assert_eq!([8 * GB, 5 * GB, 4 * GB].map(available), [4 * GB, GB, 0]);
 }
 
-const SLOW: Demand = Demand { expected_bytes: 0.0, bytes_max: f64::INFINITY, bytes_per_second_max: 1e6, segments: 0.0 };
+const SLOW: Demand =
+    Demand { expected_bytes: 0.0, bytes_max: f64::INFINITY, bytes_per_second_max: 1e6, segments: 0.0, unsupervised: Duration::ZERO };
 
 #[test]
 fn the_watch_stops_a_load_before_the_reserve_unless_its_end_is_known_to_come_first() {
@@ -145,6 +150,47 @@ fn the_watch_stops_a_load_before_the_reserve_unless_its_end_is_known_to_come_fir
             watch.reason_to_stop().is_some()
         });
         assert_eq!(stopped, expected);
+    }
+}
+
+#[test]
+fn a_load_in_another_process_needs_room_for_five_seconds() {
+    // 1 MB/s, above the last 16 MB.
+    let elsewhere = Demand { unsupervised: heartbeat::STOP_TIME, ..SLOW };
+    for (demand, needed_mb) in [(SLOW, 18), (elsewhere, 21)] {
+        assert_eq!([needed_mb - 1, needed_mb].map(|free| empty(free * MB).can_stop(demand, 0)), [false, true]);
+    }
+}
+
+#[test]
+fn overdue_records_must_fit_beside_the_load() {
+    // 36.9 GB are available for 36 GB, and the load is at most 1.1 MB/s.
+    let disk = disk(TOPIC, LOAD, [41 * GB; 3]);
+    assert_eq!([800, 830].map(|seconds| disk.has_room_for(Duration::from_secs(seconds))), [true, false]);
+}
+
+#[test]
+fn a_load_reaches_a_missing_broker_through_its_replicas_and_through_new_topics() {
+    let ids = |ids: &[i32]| Vec::from_iter(ids.iter().copied().map(BrokerId));
+    let existing = [("there".into(), vec![ids(&[1]), ids(&[1, 3])]), ("here".into(), vec![ids(&[1, 2])])].into();
+    let layout = ClusterLayout { brokers: ids(&[1, 2]), existing, ..ClusterLayout::default() };
+    for (written, more, expected) in [
+        ("t", "", None),
+        ("here", "", None),
+        ("t", "[[consumers]]\nname = 'c'\nexisting-topics = ['there']", None),
+        ("t", "[[step]]\nat = '0s'\nreassign = { topic = 't', brokers = [2] }", None),
+        ("there", "", Some("`there` has replicas there")),
+        ("t", "[[step]]\nat = '0s'\nadd-partitions = { topic = 't', to = 2 }", Some("the step on line 10 can create replicas there")),
+        ("t", "[[apps]]\nname = 'a'\ncommand = ['sh']", Some("`a` can create topics there")),
+    ] {
+        let key = if written == "t" { "topics" } else { "existing-topics" };
+        let text = format!(
+            "name = 'p'\n[[topic]]\nname = 't'\npartitions = 1\nreplication = 1\n\
+             [[producers]]\nname = 'g'\n{key} = ['{written}']\nrate = '1/s'\n{more}"
+        );
+        let plan = crate::plan::read("p.toml", &text).unwrap_or_else(|problems| panic!("{problems}")).plan;
+        assert_eq!(missing::reached(&plan, &layout, &ids(&[3])), expected.map(|how| (ids(&[3]), how.to_owned())), "{written} {more}");
+        assert_eq!(missing::reached(&plan, &layout, &[]).is_some(), written == "there");
     }
 }
 
