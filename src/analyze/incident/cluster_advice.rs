@@ -42,8 +42,9 @@ pub(in crate::analyze) fn more_replicas(topic: InternalTopic) -> Advice {
 
 /// The rack of a partition with several replicas, if they share one although the cluster has others.
 fn only_rack<'a>(analysis: &'a Analysis, partition: &TopicPartition) -> Option<&'a String> {
-    let (cluster, replicas) = (&analysis.settings.plan.as_ref()?.cluster, analysis.layers.replicas_of(partition));
-    let racks = || cluster.layout.brokers().into_iter().zip(cluster.racks.iter().cycle());
+    let (plan, replicas) = (analysis.settings.plan.as_ref()?, analysis.layers.replicas_of(partition));
+    let brokers = plan.existing.as_ref().map_or_else(|| plan.cluster.layout.brokers(), |existing| existing.brokers.clone());
+    let racks = || brokers.iter().copied().zip(plan.cluster.racks.iter().cycle());
     let used = BTreeSet::of(racks().filter(|(node, _)| replicas.contains(node)).map(|(_, rack)| rack));
     if replicas.len() > 1 && used.len() == 1 && racks().any(|(_, rack)| !used.contains(rack)) { used.first().copied() } else { None }
 }
