@@ -13,10 +13,13 @@ mod compare;
 mod damage;
 mod documents;
 mod extreme_files;
+#[path = "../support/fake_broker/mod.rs"]
+mod fake_broker;
 mod figures;
 mod fleet;
 mod flows;
 mod groups;
+mod guards;
 mod histories;
 mod inherited_settings;
 mod installed;

@@ -1,9 +1,6 @@
 //! Fake brokers that send garbage, never respond, or close the connection at once.
 
-#[path = "../../support/fake_broker/mod.rs"]
-mod fake_broker;
-
-use self::fake_broker::{Call, Reply, listen_on_thread, prefixed};
+use crate::fake_broker::{Call, Reply, listen_on_thread, prefixed};
 
 /// How a fake broker handles a request.
 type Behaviour = fn(Call) -> Reply;

@@ -23,6 +23,9 @@ const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/security
 /// The broker advertises `BEHIND` at the port of `FRONT`, where a test can start a proxy.
 const LISTENERS: [&str; 5] = ["OPEN", "CLIENT", "CONTROLLER", "BEHIND", "FRONT"];
 
+/// The ID of a dedicated controller.
+const CONTROLLER: usize = 9;
+
 /// Removes its containers when dropped.
 pub(crate) struct Project {
     pub(crate) name: String,
@@ -32,6 +35,8 @@ pub(crate) struct Project {
     bootstrap: &'static str,
     /// The size of the last node's log directory, which is then a tmpfs.
     small_disk: Option<&'static str>,
+    /// Whether the nodes are only brokers. The controller then has the first one's `CONTROLLER` port.
+    has_dedicated_controller: bool,
     /// Holds plans, results and journals.
     pub(crate) folder: TempDir,
 }
@@ -46,7 +51,8 @@ impl Project {
     fn new(nodes: usize) -> Self {
         let sockets: Vec<_> = (0..nodes).map(|_| LISTENERS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap())).collect();
         let ports = sockets.into_iter().map(|of_node| of_node.map(|socket| socket.local_addr().unwrap().port())).collect();
-        Self { name: run_id("compose").to_string(), ports, bootstrap: "CLIENT", small_disk: None, folder: tempfile::tempdir().unwrap() }
+        let (name, folder) = (run_id("compose").to_string(), tempfile::tempdir().unwrap());
+        Self { name, ports, bootstrap: "CLIENT", small_disk: None, has_dedicated_controller: false, folder }
     }
 
     /// Starts a project with a topic `orders` that chaos does not own.
@@ -59,6 +65,15 @@ impl Project {
         project.small_disk = size;
         (0..nodes).for_each(|node| project.create(node));
         project.write("client.properties", &Self::properties("app", "pencil", "truststore.jks"));
+        project.when_ready().await
+    }
+
+    /// Three plaintext brokers, which can all stop without the quorum being lost.
+    pub(crate) async fn with_dedicated_controller(small_disk: Option<&'static str>) -> Self {
+        let mut project = Self::new(3);
+        (project.bootstrap, project.small_disk, project.has_dedicated_controller) = ("OPEN", small_disk, true);
+        [CONTROLLER, 0, 1, 2].into_iter().for_each(|node| project.create(node));
+        project.write("client.properties", "");
         project.when_ready().await
     }
 
@@ -97,15 +112,26 @@ impl Project {
 
     fn create(&self, node: usize) {
         let pem = |name: &str| std::fs::read_to_string(format!("{FIXTURES}/{name}")).unwrap().replace('\n', " ");
-        let common = ["OPEN", "CLIENT", "CONTROLLER"].map(|name| format!("{name}://{}", self.listener(node, name))).join(",");
-        let [listeners, advertised] = ["BEHIND", "FRONT"].map(|name| format!("{common},BEHIND://{}", self.listener(node, name)));
-        let voters: Vec<String> = (0..self.ports.len()).map(|voter| format!("{voter}@{}", self.listener(voter, "CONTROLLER"))).collect();
+        let named = |node, name: &str| format!("{name}://{}", self.listener(node, name));
+        let of_broker = |names: &[&str]| {
+            let common = Vec::from_iter(names.iter().map(|name| named(node, name))).join(",");
+            ["BEHIND", "FRONT"].map(|name| format!("{common},BEHIND://{}", self.listener(node, name)))
+        };
+        let (roles, [listeners, advertised]) = match node {
+            CONTROLLER => ("controller", [named(0, "CONTROLLER"), String::new()]),
+            _ if self.has_dedicated_controller => ("broker", of_broker(&["OPEN", "CLIENT"])),
+            _ => ("broker,controller", of_broker(&["OPEN", "CLIENT", "CONTROLLER"])),
+        };
+        let voters = match self.has_dedicated_controller {
+            true => vec![format!("{CONTROLLER}@{}", self.listener(0, "CONTROLLER"))],
+            false => (0..self.ports.len()).map(|voter| format!("{voter}@{}", self.listener(voter, "CONTROLLER"))).collect(),
+        };
         let users = "org.apache.kafka.common.security.plain.PlainLoginModule required username=app password=pencil user_app=pencil \
                      user_stranger=pencil;";
         let replicas = self.ports.len().to_string();
         let properties = [
             ("node.id", &*node.to_string()),
-            ("process.roles", "broker,controller"),
+            ("process.roles", roles),
             ("heap.opts", "-Xmx384m"),
             ("listeners", &listeners),
             ("advertised.listeners", &advertised),
@@ -132,6 +158,7 @@ impl Project {
         ]
         .into_iter()
         .chain(LIGHT_BROKER)
+        .filter(|(_, value)| !value.is_empty())
         .map(|(name, value)| format!("KAFKA_{}={value}\n", name.to_uppercase().replace('.', "_")))
         .collect::<String>();
         self.run(&self.container(node), KAFKA, &properties, &[]);
@@ -240,7 +267,8 @@ impl Project {
 
 impl Drop for Project {
     fn drop(&mut self) {
-        let containers = (0..self.ports.len()).map(|node| self.container(node)).chain([format!("{}-zookeeper", self.name)]);
+        let containers =
+            (0..self.ports.len()).chain([CONTROLLER]).map(|node| self.container(node)).chain([format!("{}-zookeeper", self.name)]);
         let _ = Command::new("docker").args(["rm", "--force", "--volumes"]).args(containers).output();
         self.folder.disable_cleanup(std::thread::panicking());
     }

@@ -9,6 +9,7 @@ mod engine;
 mod existing;
 mod flows;
 mod groups;
+mod guards;
 mod hunt;
 mod idempotence;
 mod layouts;

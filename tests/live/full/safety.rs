@@ -49,7 +49,23 @@ impl Project {
         self.admin().create_topics(&[NewTopic { name: name.into(), placement, config: change(config).set }]).await.unwrap();
     }
 
-    async fn is_in_sync(&self) -> bool {
+    /// Adds broker 2 to the replicas of a new topic `payments`. It does not catch up until the [`Self::throttle`] is raised.
+    pub(super) async fn start_slow_reassignment(&self) {
+        self.create_topic("payments", &[0, 1], &[("leader.replication.throttled.replicas", "*")]).await;
+        let fill = "/opt/kafka/bin/kafka-producer-perf-test.sh --topic payments --num-records 1000 --record-size 100000 --throughput -1";
+        let fill = format!("unset KAFKA_OPTS; {fill} --producer-props bootstrap.servers={}", self.listener(0, "OPEN"));
+        docker(&["exec", &self.container(0), "sh", "-c", &fill]);
+        self.throttle("1").await;
+        let third = (PartitionIndex(0), [0, 1, 2].map(BrokerId).into());
+        self.admin().reassign(&"payments".into(), &[third]).await.unwrap();
+    }
+
+    pub(super) async fn throttle(&self, rate: &str) {
+        let rate = change(&[("leader.replication.throttled.rate", rate)]);
+        self.admin().alter_broker_configs(BrokerId(0), &self.listener(0, "OPEN"), &rate).await.unwrap();
+    }
+
+    pub(super) async fn is_in_sync(&self) -> bool {
         let view = self.admin().metadata(None).await.unwrap();
         view.topics.iter().flat_map(|topic| &topic.partitions).all(PartitionView::is_full)
     }
@@ -73,7 +89,7 @@ impl Project {
         assert!(output.status.code() == Some(code) && text(&output).contains(expected), "{expected}: {}", text(&output));
     }
 
-    fn clean(&self) -> String {
+    pub(super) fn clean(&self) -> String {
         let output = self.chaos("clean").output().unwrap();
         assert!(output.status.success(), "{}", text(&output));
         text(&output)
@@ -85,17 +101,7 @@ async fn a_rolling_restart_is_rejected_unless_every_topic_can_spare_each_broker(
     let _turn = support::turn(3).await;
     let project = Project::start(3).await;
     let (admin, starts) = (project.admin(), project.starts());
-    project.create_topic("payments", &[0, 1], &[("leader.replication.throttled.replicas", "*")]).await;
-    let fill = "/opt/kafka/bin/kafka-producer-perf-test.sh --topic payments --num-records 1000 --record-size 100000 --throughput -1";
-    let fill = format!("unset KAFKA_OPTS; {fill} --producer-props bootstrap.servers={}", project.listener(0, "OPEN"));
-    docker(&["exec", &project.container(0), "sh", "-c", &fill]);
-    let throttle = async |rate| {
-        let rate = change(&[("leader.replication.throttled.rate", rate)]);
-        admin.alter_broker_configs(BrokerId(0), &project.listener(0, "OPEN"), &rate).await.unwrap();
-    };
-    throttle("1").await;
-    let third = (PartitionIndex(0), [0, 1, 2].map(BrokerId).into());
-    admin.reassign(&"payments".into(), &[third]).await.unwrap();
+    project.start_slow_reassignment().await;
 
     project.write("client.properties", &Project::properties("stranger", "pencil", "truststore.jks"));
     project.write("roll.toml", &plan(&steps(&["rolling = { down = '0s', restart = 'stop' }"])));
@@ -110,7 +116,7 @@ async fn a_rolling_restart_is_rejected_unless_every_topic_can_spare_each_broker(
         project.allow_stranger(resource, operation).await;
         project.assert_rejected(&roll, 3, expected).await;
     }
-    throttle("1000000000").await;
+    project.throttle("1000000000").await;
     assert!(support::eventually(async || project.is_in_sync().await, |is_in_sync| *is_in_sync).await);
     project.create_topic("single", &[1], &[]).await;
     project.assert_rejected(&roll, 3, "a fault on node 1 is refused: single/0 would go offline").await;

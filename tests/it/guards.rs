@@ -1,0 +1,121 @@
+//! The guards of an existing cluster, on a fake one. `tests/live/full/guards.rs` has the same cases on real brokers.
+
+mod cluster;
+#[path = "../support/guards.rs"]
+mod matrix;
+
+use std::process::Command;
+
+use kafka_chaos::ids::HostPort;
+use tempfile::TempDir;
+
+use self::matrix::State;
+use crate::program::{chaos, text};
+use crate::released::files;
+
+const FAULT_OPTIONS: &str = "--allow-faults --allow-exec --node-map nodes.toml";
+
+/// Every node command has it, under a name that does not look like that of a secret.
+const SECRET: &str = "made-up-4711";
+
+struct Fake {
+    folder: TempDir,
+    listeners: Vec<HostPort>,
+}
+
+impl Fake {
+    fn start(state: State) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let node = |id| {
+            let [down, up] = ["'touch'", "'rm', '-f'"].map(|words| format!("['env', 'CODE={SECRET}', {words}, 'down-{id}']"));
+            format!("[[node]]\nid = {id}\nkill = {down}\nstop = {down}\nstart = {up}\n")
+        };
+        std::fs::write(folder.path().join("nodes.toml"), [0, 1, 2].map(node).concat()).unwrap();
+        Self { listeners: cluster::start(state, folder.path().to_owned()), folder }
+    }
+
+    fn chaos(&self, arguments: &str) -> Command {
+        let (own, script) = arguments.split_once(" -- ").map_or((arguments, None), |(own, script)| (own, Some(script)));
+        let mut command = chaos(&Vec::from_iter(own.split(' ')));
+        command.args(["--bootstrap", &self.listeners[0].to_string()]).args(script.iter().flat_map(|script| ["--", "sh", "-c", script]));
+        command.current_dir(&self.folder).env("XDG_STATE_HOME", self.folder.path());
+        command
+    }
+
+    /// Asserts the exit code, and returns the output.
+    fn output(&self, arguments: &str, code: i32) -> String {
+        let output = self.chaos(arguments).output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{arguments}: {}", text(&output));
+        text(&output)
+    }
+}
+
+async fn check(state: State) -> Fake {
+    let fake = Fake::start(state);
+    let (listeners, folder) = (&fake.listeners[..], fake.folder.path());
+    let chaos = &|arguments: &str| fake.chaos(arguments);
+    matrix::Cluster { state, listeners, folder, fault_options: FAULT_OPTIONS, chaos }.check_every_command().await;
+    fake
+}
+
+#[tokio::test]
+async fn on_a_healthy_cluster_every_command_runs_and_stores_no_node_command() {
+    let fake = check(State::Healthy).await;
+    let results = files(&fake.folder.path().join("results"));
+    let with = |part: &str| {
+        Vec::from_iter(results.iter().filter(|(_, bytes)| String::from_utf8_lossy(bytes).contains(part)).map(|(path, _)| path))
+    };
+    assert!(with("[[node]]").len() > 4 && with(SECRET).is_empty(), "{:?}", with(SECRET));
+
+    let dry_run = fake.output(&format!("run restart.toml --dry-run {FAULT_OPTIONS}"), 0);
+    assert!(dry_run.contains("node 0, stop: env with 3 arguments") && !dry_run.contains(SECRET), "{dry_run}");
+    let stored = |name: &str| results.keys().filter(|path| path.ends_with(name)).find(|path| with("[[node]]").contains(path)).unwrap();
+    // It finds the node map that it began with.
+    fake.output(&format!("compare --dry-run --allow-faults --resume {}", stored("comparison.json").parent().unwrap().display()), 0);
+}
+
+#[tokio::test]
+async fn a_stopped_broker() {
+    let fake = check(State::Stopped).await;
+    // The plan is valid for the whole cluster.
+    assert!(fake.output("run rolling-restart --dry-run --allow-faults", 3).contains("broker 2 is down or fenced"));
+    fake.output("run load.toml --dry-run --set topic.t.replication=4", 2);
+}
+
+#[tokio::test]
+async fn a_fenced_broker() {
+    check(State::Fenced).await;
+}
+
+#[tokio::test]
+async fn a_fenced_broker_without_replicas() {
+    check(State::FencedWithoutReplicas).await;
+}
+
+#[tokio::test]
+async fn all_but_one_broker_down() {
+    check(State::AllButOneDown).await;
+}
+
+#[tokio::test]
+async fn a_running_reassignment() {
+    check(State::Reassigning).await;
+}
+
+#[tokio::test]
+async fn a_small_disk() {
+    let fake = check(State::SmallDisk).await;
+    assert!(fake.output("capacity write.toml --allow-writes --from 1 --dry-run", 0).contains("so the search ends at"));
+    // 1 MB/s for 100 s. Without the estimate, only the watch stops it.
+    let long = "run write.toml --allow-writes --set producers.g.rate=10/s --set phases.steady=100s --dry-run";
+    assert!(fake.output(long, 3).contains("--no-disk-estimate"));
+    fake.output(&format!("{long} --no-disk-estimate"), 0);
+    let watched = fake.output("run write.toml --allow-writes --set producers.g.rate=50/s --set phases.steady=1h --no-disk-estimate", 3);
+    assert!(watched.contains("stopped to protect the disk of broker 2"), "{watched}");
+}
+
+#[tokio::test]
+async fn a_small_disk_on_a_fenced_broker() {
+    let fake = check(State::FencedWithSmallDisk).await;
+    assert!(fake.output("run write.toml --allow-writes --no-disk-estimate", 3).contains("`orders` has replicas there"));
+}

@@ -1,0 +1,213 @@
+//! Three fake brokers that keep topics and count the bytes written to them. A broker is down while the file `down-ID` exists.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+
+use kafka_chaos::ids::HostPort;
+use kafka_protocol::messages::create_topics_request::CreatableTopic;
+use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
+use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
+use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
+use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
+use kafka_protocol::messages::describe_log_dirs_response::{DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic};
+use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
+use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
+use kafka_protocol::messages::*;
+
+use super::matrix::{SMALL_DISK_BYTES, State};
+use crate::fake_broker::messages::{self, text};
+use crate::fake_broker::{Call, Reply, listen_on_thread};
+
+const CONTROLLER: BrokerId = BrokerId(9);
+const UNKNOWN_TOPIC: i16 = 3;
+const TOPIC_RESOURCE: i8 = 2;
+
+struct Partition {
+    replicas: Vec<i32>,
+    bytes: i64,
+}
+
+struct Cluster {
+    state: State,
+    folder: PathBuf,
+    ports: Vec<u16>,
+    topics: BTreeMap<String, Vec<Partition>>,
+}
+
+/// Returns the listeners.
+pub(super) fn start(state: State, folder: PathBuf) -> Vec<HostPort> {
+    let topics = [("orders".to_owned(), vec![Partition { replicas: vec![0, 1, 2], bytes: 0 }])].into();
+    let cluster = Arc::new(Mutex::new(Cluster { state, folder, ports: Vec::new(), topics }));
+    let listen = |id| {
+        let cluster = Arc::clone(&cluster);
+        listen_on_thread(move || {
+            let cluster = Arc::clone(&cluster);
+            move |call: Call| cluster.lock().unwrap().reply(id, &call)
+        })
+    };
+    let addresses = [0, 1, 2].map(listen);
+    cluster.lock().unwrap().ports = addresses.iter().map(std::net::SocketAddr::port).collect();
+    addresses.map(HostPort::from).into()
+}
+
+impl Cluster {
+    fn is_up(&self, broker: i32) -> bool {
+        self.state.live().contains(&broker) && !self.folder.join(format!("down-{broker}")).exists()
+    }
+
+    fn registered(&self) -> std::ops::Range<i32> {
+        0..if self.state == State::FencedWithoutReplicas { 4 } else { 3 }
+    }
+
+    fn port(&self, broker: i32) -> u16 {
+        self.ports.get(broker as usize).copied().unwrap_or(1)
+    }
+
+    fn reply(&mut self, broker: i32, call: &Call) -> Reply {
+        match call.api {
+            _ if !self.is_up(broker) => Reply::close(),
+            ApiKey::ApiVersions => call.negotiate(&self.versions()),
+            ApiKey::Metadata => call.respond(|request| self.metadata(request)),
+            ApiKey::DescribeCluster => call.respond(|request| self.describe(&request)),
+            ApiKey::DescribeQuorum => call.respond::<DescribeQuorumRequest>(|_| quorum()),
+            ApiKey::DescribeLogDirs => call.respond::<DescribeLogDirsRequest>(|_| self.log_dirs(broker)),
+            ApiKey::DescribeConfigs => call.respond(configs),
+            ApiKey::CreateTopics => call.respond(|request| self.create(request)),
+            ApiKey::DeleteTopics => call.respond(|request| self.delete(request)),
+            ApiKey::ListOffsets => call.respond(offsets),
+            ApiKey::ListGroups => call.reply(&ListGroupsResponse::default()),
+            ApiKey::InitProducerId => call.reply(&InitProducerIdResponse::default().with_producer_id(ProducerId(1)).with_producer_epoch(0)),
+            ApiKey::Produce => call.produce(|request| self.append(request)),
+            // The commands are interrupted before they depend on any other.
+            _ => Reply::close(),
+        }
+    }
+
+    /// Two states have brokers that cannot list fenced ones, as before Kafka 4.0. There, only the replicas show what is missing.
+    fn versions(&self) -> ApiVersionsResponse {
+        let lists_fenced = !matches!(self.state, State::Stopped | State::AllButOneDown);
+        messages::api_versions(&[
+            (ApiKey::ApiVersions, 0, 4),
+            (ApiKey::Metadata, 0, 12),
+            (ApiKey::DescribeCluster, 0, if lists_fenced { 2 } else { 1 }),
+            (ApiKey::DescribeQuorum, 0, 1),
+            (ApiKey::DescribeLogDirs, 1, 4),
+            (ApiKey::DescribeConfigs, 1, 4),
+            (ApiKey::IncrementalAlterConfigs, 0, 1),
+            (ApiKey::CreateTopics, 2, 7),
+            (ApiKey::CreatePartitions, 0, 3),
+            (ApiKey::DeleteTopics, 6, 6),
+            (ApiKey::ListOffsets, 1, 7),
+            (ApiKey::ListGroups, 0, 4),
+            (ApiKey::DeleteGroups, 0, 2),
+            (ApiKey::InitProducerId, 0, 4),
+            (ApiKey::Produce, 3, 9),
+            (ApiKey::Fetch, 4, 12),
+        ])
+    }
+
+    fn metadata(&self, request: MetadataRequest) -> MetadataResponse {
+        let requested = request.topics.map(|topics| topics.into_iter().map(|topic| topic.name.unwrap().to_string()).collect());
+        let names: Vec<String> = requested.unwrap_or_else(|| self.topics.keys().cloned().collect());
+        let topic = |name: &String| {
+            let Some(partitions) = self.topics.get(name) else { return messages::topic(name).with_error_code(UNKNOWN_TOPIC) };
+            let is_being_added = |replica| self.state == State::Reassigning && name == "orders" && replica == 2;
+            let partition = |(Partition { replicas, .. }, index): (&Partition, _)| {
+                let isr = replicas.iter().copied().filter(|replica| self.is_up(*replica) && !is_being_added(*replica));
+                messages::partition(index, isr.clone().next().unwrap_or(-1), 0, replicas).with_isr_nodes(isr.map(BrokerId).collect())
+            };
+            messages::topic(name).with_partitions(partitions.iter().zip(0..).map(partition).collect())
+        };
+        let brokers = self.registered().filter(|id| self.is_up(*id)).map(|id| messages::broker(id, "127.0.0.1", self.port(id)));
+        MetadataResponse::default()
+            .with_cluster_id(Some(text("fake")))
+            .with_brokers(brokers.collect())
+            .with_topics(names.iter().map(topic).collect())
+    }
+
+    fn describe(&self, request: &DescribeClusterRequest) -> DescribeClusterResponse {
+        let broker = |id| {
+            let broker = DescribeClusterBroker::default().with_broker_id(BrokerId(id)).with_is_fenced(!self.is_up(id));
+            broker.with_host(text("127.0.0.1")).with_port(self.port(id).into())
+        };
+        let listed = self.registered().filter(|id| self.is_up(*id) || request.include_fenced_brokers);
+        DescribeClusterResponse::default().with_cluster_id(text("fake")).with_brokers(listed.map(broker).collect())
+    }
+
+    fn log_dirs(&self, broker: i32) -> DescribeLogDirsResponse {
+        let topic = |(name, partitions): (&String, &Vec<Partition>)| {
+            let own = partitions.iter().zip(0..).filter(|(partition, _)| partition.replicas.contains(&broker));
+            let own = own.map(|(of, index)| DescribeLogDirsPartition::default().with_partition_index(index).with_partition_size(of.bytes));
+            DescribeLogDirsTopic::default().with_name(TopicName(text(name))).with_partitions(own.collect())
+        };
+        let topics = Vec::from_iter(self.topics.iter().map(topic));
+        let used: i64 = topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.partition_size).sum();
+        let total = if broker == 2 && self.state.has_small_disk() { SMALL_DISK_BYTES } else { 1 << 40 };
+        let directory = DescribeLogDirsResult::default().with_total_bytes(total).with_usable_bytes(total - used);
+        DescribeLogDirsResponse::default().with_results(vec![directory.with_log_dir(text("/data")).with_topics(topics)])
+    }
+
+    /// Like a controller with a rack for each broker, it chooses fenced brokers as followers.
+    fn place(&self, topic: &CreatableTopic) -> Vec<Vec<i32>> {
+        if !topic.assignments.is_empty() {
+            return topic.assignments.iter().map(|partition| partition.broker_ids.iter().map(|id| id.0).collect()).collect();
+        }
+        let leaders = self.state.live().iter().copied().cycle().take(topic.num_partitions as usize);
+        let replicas = |leader| self.registered().cycle().skip(leader as usize).take(topic.replication_factor as usize).collect();
+        leaders.map(replicas).collect()
+    }
+
+    fn create(&mut self, request: CreateTopicsRequest) -> CreateTopicsResponse {
+        for topic in request.topics.iter().filter(|_| !request.validate_only) {
+            let partitions = self.place(topic).into_iter().map(|replicas| Partition { replicas, bytes: 0 }).collect();
+            self.topics.insert(topic.name.to_string(), partitions);
+        }
+        let results = request.topics.into_iter().map(|topic| CreatableTopicResult::default().with_name(topic.name));
+        CreateTopicsResponse::default().with_topics(results.collect())
+    }
+
+    fn delete(&mut self, request: DeleteTopicsRequest) -> DeleteTopicsResponse {
+        let results = request.topics.into_iter().map(|topic| {
+            let code = self.topics.remove(topic.name.as_ref().unwrap().as_str()).map_or(UNKNOWN_TOPIC, |_| 0);
+            DeletableTopicResult::default().with_name(topic.name).with_error_code(code)
+        });
+        DeleteTopicsResponse::default().with_responses(results.collect())
+    }
+
+    fn append(&mut self, request: &ProduceRequest) -> ProduceResponse {
+        messages::produced(request, |topic, data, response| {
+            let Some(partitions) = self.topics.get_mut(topic.name.as_str()) else { return response.with_error_code(UNKNOWN_TOPIC) };
+            partitions[data.index as usize].bytes += data.records.as_ref().map_or(0, |records| records.len() as i64);
+            response
+        })
+    }
+}
+
+fn quorum() -> DescribeQuorumResponse {
+    let voters = vec![ReplicaState::default().with_replica_id(CONTROLLER)];
+    let partition = PartitionData::default().with_leader_id(CONTROLLER).with_current_voters(voters);
+    let topic = TopicData::default().with_topic_name(TopicName(text("__cluster_metadata"))).with_partitions(vec![partition]);
+    DescribeQuorumResponse::default().with_topics(vec![topic])
+}
+
+fn configs(request: DescribeConfigsRequest) -> DescribeConfigsResponse {
+    let results = request.resources.into_iter().map(|resource| {
+        let min_isr = DescribeConfigsResourceResult::default().with_name(text("min.insync.replicas")).with_value(Some(text("2")));
+        let configs = if resource.resource_type == TOPIC_RESOURCE { vec![min_isr] } else { Vec::new() };
+        DescribeConfigsResult::default()
+            .with_resource_type(resource.resource_type)
+            .with_resource_name(resource.resource_name)
+            .with_configs(configs)
+    });
+    DescribeConfigsResponse::default().with_results(results.collect())
+}
+
+fn offsets(request: ListOffsetsRequest) -> ListOffsetsResponse {
+    let topics = request.topics.into_iter().map(|topic| {
+        let empty = |index| ListOffsetsPartitionResponse::default().with_partition_index(index).with_offset(0);
+        let partitions = topic.partitions.iter().map(|partition| empty(partition.partition_index)).collect();
+        ListOffsetsTopicResponse::default().with_name(topic.name).with_partitions(partitions)
+    });
+    ListOffsetsResponse::default().with_topics(topics.collect())
+}

@@ -1,0 +1,145 @@
+//! The guards of an existing cluster on real brokers, and the load of a `chaos` that is suspended or killed.
+
+#[path = "../../support/guards.rs"]
+mod matrix;
+
+use std::time::Duration;
+
+use kafka_chaos::clock::Clock;
+use kafka_chaos::kafka::admin::{ConfigChange, Traffic};
+use kafka_chaos::kafka::net::rpc::Rpc;
+use kafka_protocol::messages::DescribeLogDirsRequest;
+
+use self::matrix::State;
+use crate::existing::project::{Project, docker};
+use crate::support::{self, TIMEOUT};
+
+impl Project {
+    async fn for_guards(small_disk: Option<&'static str>) -> Self {
+        let project = Self::with_dedicated_controller(small_disk).await;
+        let min_isr = ConfigChange { set: [("min.insync.replicas".to_owned(), "2".to_owned())].into(), unset: [].into() };
+        project.admin().alter_topic_configs(&"orders".into(), &min_isr).await.unwrap();
+        project
+    }
+
+    /// Waits until the cluster lists the live brokers of the state, and only those are in the ISR of `orders`.
+    async fn check(&self, state: State) {
+        let listeners = [0, 1, 2].map(|node| self.listener(node, "OPEN"));
+        let counts = async || {
+            let view = self.admin().metadata_of(&listeners[0], None).await.ok()?;
+            Some([view.brokers.len(), view.topic(&"orders".into())?.partitions[0].isr.len()])
+        };
+        let expected = Some([state.live().len(); 2]);
+        assert_eq!(support::eventually(counts, |counts| *counts == expected).await, expected, "{state:?}");
+        support::progress(&format!("guards: {state:?}"));
+        let fault_options = &format!("--allow-faults --compose {}", self.name);
+        let chaos = &|arguments: &str| self.chaos(arguments);
+        matrix::Cluster { state, listeners: &listeners, folder: self.folder.path(), fault_options, chaos }.check_every_command().await;
+    }
+
+    async fn until_in_sync(&self) {
+        assert!(support::eventually(async || self.is_in_sync().await, |is_in_sync| *is_in_sync).await);
+    }
+
+    /// The size of the topics of runs on the first broker.
+    async fn written_bytes(&self) -> i64 {
+        let mut rpc = Rpc::connect(&self.listener(0, "OPEN"), &"test".into(), TIMEOUT, &Clock::real(), &Traffic::default()).await.unwrap();
+        let directories = rpc.call(&DescribeLogDirsRequest::default().with_topics(None), TIMEOUT).await.unwrap().results;
+        let topics = directories.iter().flat_map(|directory| &directory.topics).filter(|topic| topic.name.ends_with("-out"));
+        topics.flat_map(|topic| &topic.partitions).map(|partition| partition.partition_size).sum()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_command_makes_a_degraded_cluster_worse() {
+    let _turn = support::alone().await;
+    let project = Project::for_guards(None).await;
+    project.check(State::Healthy).await;
+    project.until_in_sync().await;
+    project.start_slow_reassignment().await;
+    project.check(State::Reassigning).await;
+    project.throttle("1000000000").await;
+    project.until_in_sync().await;
+    docker(&["pause", &project.container(2)]);
+    project.check(State::Fenced).await;
+    docker(&["unpause", &project.container(2)]);
+    project.until_in_sync().await;
+    docker(&["stop", &project.container(2)]);
+    project.check(State::Stopped).await;
+    docker(&["stop", &project.container(1)]);
+    project.check(State::AllButOneDown).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_command_fills_a_small_disk_whether_its_broker_is_there_or_not() {
+    let _turn = support::alone().await;
+    let project = Project::for_guards(Some("64m")).await;
+    project.until_in_sync().await;
+    docker(&["pause", &project.container(2)]);
+    project.check(State::FencedWithSmallDisk).await;
+    docker(&["unpause", &project.container(2)]);
+    project.check(State::SmallDisk).await;
+}
+
+/// Each writer puts about 500 kB/s into `out`. A member has a backlog, which it would copy for minutes.
+#[tokio::test(flavor = "multi_thread")]
+async fn no_load_outlives_a_chaos_that_is_suspended_or_killed() {
+    /// The manual's 5 s, and 2 s for the broker and for this test's own polls.
+    const STOP_TIME: Duration = Duration::from_secs(7);
+    const OBSERVED: Duration = Duration::from_secs(12);
+    let _turn = support::alone().await;
+    let project = Project::with_small_disk(1, Some("100m")).await;
+    let before = support::eventually(async || project.state().await, |state| state.len() == 2).await;
+    let producer = |engine, topic| {
+        format!("[[producers]]\nname = 'g'\nengine = '{engine}'\ntopics = ['{topic}']\nrate = '500/s'\nrecord.size = '1 kB'\n")
+    };
+    let member = |engine| {
+        let group = format!("[[consumer-groups]]\nname = 'copy'\nengine = '{engine}'\ntopics = ['in']\noutput = 'out'\nprocess = '50ms'\n");
+        producer("native", "in") + &group + "config.max.poll.records = 2\n"
+    };
+    let writers = [
+        (producer("native", "out"), ""),
+        (producer("librdkafka", "out"), ""),
+        (producer("java", "out"), ""),
+        (producer("native", "out"), " --workers 1"),
+        (producer("librdkafka", "out"), " --workers 1"),
+        (member("librdkafka"), ""),
+        (member("java"), ""),
+        (member("librdkafka"), " --workers 1"),
+    ];
+    let clock = Clock::real();
+    for (number, ((writer, options), signal)) in writers.iter().flat_map(|writer| [(writer, "STOP"), (writer, "KILL")]).enumerate() {
+        // 46 MB of the 52 MB above the reserve, so that the records of a suspension do not fit as well.
+        let head = "name = 'p'\nphases = { warmup = '0s', steady = '92s', recovery = '0s' }\n\
+                    topic = [{ name = 'in', partitions = 1, replication = 1, config.file.delete.delay.ms = 0 }, \
+                    { name = 'out', partitions = 1, replication = 1, config.file.delete.delay.ms = 0 }]\n";
+        project.write("p.toml", &format!("{head}{writer}"));
+        let mut running = project.spawn(&format!("run p.toml --out {number}{options}"));
+        assert!(support::eventually(async || project.written_bytes().await, |bytes| *bytes > 20_000).await > 20_000, "{writer}");
+        running.signal(signal);
+        let (signalled, mut bytes, mut wrote_for) = (clock.now(), 0, Duration::ZERO);
+        while clock.now().since(signalled) < OBSERVED {
+            let now = project.written_bytes().await;
+            if std::mem::replace(&mut bytes, now) != now {
+                wrote_for = clock.now().since(signalled);
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        support::progress(&format!("guards: {signal}{options}, {:?}: wrote for {wrote_for:.1?}", writer.rsplit("engine").next().unwrap()));
+        assert!(wrote_for < STOP_TIME, "{signal}{options}: {wrote_for:?}\n{writer}");
+        if signal == "STOP" {
+            running.signal("CONT");
+            assert_eq!(running.end().0.code(), Some(3), "{writer}");
+            let result = std::fs::read_to_string(project.folder.path().join(format!("{number}/run.json"))).unwrap();
+            assert!(running.stderr.contains("chaos was suspended for") && result.contains("chaos was suspended for"), "{writer}");
+        } else {
+            running.end();
+            project.clean();
+        }
+        project.assert_state(&before).await;
+        let free_kib = async || {
+            docker(&["exec", &project.container(0), "df", "-Pk", "/small"]).split_whitespace().nth_back(2).unwrap().parse::<u64>().unwrap()
+        };
+        support::eventually(free_kib, |free| *free > 100_000).await;
+    }
+}
