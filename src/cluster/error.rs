@@ -255,9 +255,6 @@ pub enum ClusterError {
     /// ZooKeeper mode was requested for a version without it, for example through `--kafka`. Exit code 2.
     #[error("Kafka {0} has no ZooKeeper mode; use Kafka 3.9, or remove `metadata` from [cluster]")]
     NoZooKeeperMode(String),
-    /// The plan limits a disk, and this machine cannot.
-    #[error("the plan's `limit` with `disk` cannot run on this machine: {0}")]
-    NoDiskLimits(String),
 }
 
 fn engine_hint(reason: &str) -> &'static str {

@@ -54,7 +54,9 @@ pub(super) async fn check_disk_limits() -> Result<(), ClusterError> {
     // If chaos runs in a container, it may not see the engine's directory.
     let root = info.docker_root_dir.and_then(|root| Path::new(&root).canonicalize().ok());
     let checked = check_cgroups(Path::new("/sys/fs/cgroup"), may_write).and_then(|()| root.map(|root| disk_of("self", &root)).transpose());
-    checked.map(drop).map_err(|error| ClusterError::NoDiskLimits(format!("{error}; {NEEDS}")))
+    checked
+        .map(drop)
+        .map_err(|error| ClusterError::unusable(format!("the plan's `limit` with `disk` cannot run on this machine: {error}; {NEEDS}")))
 }
 
 fn check_cgroups(root: &Path, may_write: bool) -> io::Result<()> {
