@@ -35,6 +35,9 @@ pub(super) struct ObservedArgs {
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = super::host_port)]
     #[arg(requires = "bootstrap")]
     controller: Vec<HostPort>,
+    /// Start a load whose estimated size exceeds the brokers' free space; their disks are still watched
+    #[arg(long, requires = "bootstrap")]
+    no_disk_estimate: bool,
 }
 
 /// The same, and what steps may do there.
@@ -48,9 +51,6 @@ pub(super) struct ExistingArgs {
     /// Allow producers to write to topics that the cluster already has
     #[arg(long, requires = "bootstrap")]
     allow_writes: bool,
-    /// Start a load whose estimated size exceeds the brokers' free space; their disks are still watched
-    #[arg(long, requires = "bootstrap")]
-    no_disk_estimate: bool,
     /// Apply node faults to the containers of this Compose project
     #[arg(long, value_name = "PROJECT", requires = "bootstrap")]
     compose: Option<String>,
@@ -98,7 +98,7 @@ impl ObservedArgs {
         let config = ClusterConfig { racks: racks.unwrap_or_default(), ..survey.config.clone() };
         let additions = Additions { cluster, config, ..Additions::default() };
         let (kubernetes, disk_budget) = (KubeTarget::default(), DiskBudget::default());
-        Ok(Some(Existing { endpoint, survey, additions, kubernetes, disk_budget, skips_disk_estimate: false }))
+        Ok(Some(Existing { endpoint, survey, additions, kubernetes, disk_budget, skips_disk_estimate: self.no_disk_estimate }))
     }
 }
 
@@ -133,7 +133,7 @@ impl ExistingArgs {
         ]));
         let pods = self.broker_pods.clone().map(|selector| PodSelector { selector, namespace: self.broker_namespace.clone() });
         let additions = Additions { compose: self.compose.clone(), pods, nodes, ..existing.additions };
-        Ok(Some(Existing { additions, kubernetes, skips_disk_estimate: self.no_disk_estimate, ..existing }))
+        Ok(Some(Existing { additions, kubernetes, ..existing }))
     }
 }
 

@@ -186,7 +186,7 @@ fn a_load_reaches_a_missing_broker_through_its_replicas_and_through_new_topics()
         let key = if written == "t" { "topics" } else { "existing-topics" };
         let text = format!(
             "name = 'p'\n[[topic]]\nname = 't'\npartitions = 1\nreplication = 1\n\
-             [[producers]]\nname = 'g'\n{key} = ['{written}']\nrate = '1/s'\n{more}"
+             [[producers]]\nname = 'g'\n{key} = ['{written}']\nrate = '1/s'\n{more}\n[audit]\nread = 'none'"
         );
         let plan = crate::plan::read("p.toml", &text).unwrap_or_else(|problems| panic!("{problems}")).plan;
         assert_eq!(missing::reached(&plan, &layout, &ids(&[3])), expected.map(|how| (ids(&[3]), how.to_owned())), "{written} {more}");

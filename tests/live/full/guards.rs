@@ -81,7 +81,7 @@ async fn no_command_fills_a_small_disk_whether_its_broker_is_there_or_not() {
     project.check(State::SmallDisk).await;
 }
 
-/// Each writer puts about 500 kB/s into `out`. A member has a backlog, which it would copy for minutes.
+/// A producer writes 500 kB/s. A member has a backlog, which it would copy for minutes.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_load_outlives_a_chaos_that_is_suspended_or_killed() {
     /// The manual's 5 s, and 2 s for the broker and for this test's own polls.
@@ -125,7 +125,7 @@ async fn no_load_outlives_a_chaos_that_is_suspended_or_killed() {
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
-        support::progress(&format!("guards: {signal}{options}, {:?}: wrote for {wrote_for:.1?}", writer.rsplit("engine").next().unwrap()));
+        support::progress(&format!("guards: writer {} wrote for {wrote_for:.1?} after SIG{signal}", number / 2 + 1));
         assert!(wrote_for < STOP_TIME, "{signal}{options}: {wrote_for:?}\n{writer}");
         if signal == "STOP" {
             running.signal("CONT");
