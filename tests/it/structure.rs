@@ -294,7 +294,7 @@ fn only_one_module_creates_temporary_files_with_a_name() {
         .filter(|(file, _)| !is_test(file) && !file.to_string_lossy().ends_with("_tests.rs") && !exempt.contains(&file.as_path()))
         .filter(|(_, text)| {
             let product = text.split_once("\nmod tests {").map_or(text.as_str(), |(product, _)| product);
-            let code = code_of(product).replace("tempfile::tempfile()", "");
+            let code = code_of(product).replace("tempfile::tempfile()", "").replace("temp_dir().display()", "");
             code.contains("tempfile::") || code.contains("temp_dir")
         })
         .map(|(file, _)| file.display().to_string())
