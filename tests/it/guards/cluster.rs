@@ -77,6 +77,8 @@ impl Cluster {
             ApiKey::DeleteTopics => call.respond(|request| self.delete(request)),
             ApiKey::ListOffsets => call.respond(offsets),
             ApiKey::ListGroups => call.reply(&ListGroupsResponse::default()),
+            ApiKey::FindCoordinator => call.reply(&FindCoordinatorResponse::default().with_node_id(BrokerId(broker))),
+            ApiKey::OffsetFetch => call.reply(&OffsetFetchResponse::default()),
             ApiKey::InitProducerId => call.reply(&InitProducerIdResponse::default().with_producer_id(ProducerId(1)).with_producer_epoch(0)),
             ApiKey::Produce => call.produce(|request| self.append(request)),
             // The commands are interrupted before they depend on any other.
@@ -101,6 +103,8 @@ impl Cluster {
             (ApiKey::ListOffsets, 1, 7),
             (ApiKey::ListGroups, 0, 4),
             (ApiKey::DeleteGroups, 0, 2),
+            (ApiKey::FindCoordinator, 0, 3),
+            (ApiKey::OffsetFetch, 2, 7),
             (ApiKey::InitProducerId, 0, 4),
             (ApiKey::Produce, 3, 9),
             (ApiKey::Fetch, 4, 12),
