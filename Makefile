@@ -168,7 +168,7 @@ dist: c-toolchain ## pack a static binary and its licences into target/dist; nee
 .PHONY: bench
 bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka and franz-go; rewrites results/bench (50 minutes)
 	scripts/setup examples
-	examples/build franz-go-bench
+	examples/build franz-go-bench java
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
 	$(BENCH) about --command 'make bench' --out $(BENCH_OUT)
 	$(BENCH) paired --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_PAIRED_FLAGS)
@@ -185,8 +185,8 @@ bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka 
 .PHONY: bench-sink
 bench-sink: setup ## benchmark the generator, the other clients and the floor against a sink; rewrites results/bench/sink.csv (11 minutes)
 	scripts/setup examples
-	examples/build franz-go-bench
-	cargo build --release $(LOCKED) --all-features --example bench
+	examples/build franz-go-bench java
+	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
 	$(BENCH) sink --kafka $(KAFKA) --out $(BENCH_OUT)
 
 .PHONY: bench-observers

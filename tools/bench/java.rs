@@ -4,19 +4,23 @@
 //! CPU time is that of the shell's children. It includes JVM startup and compilation, as it includes startup for the other clients, and a
 //! few milliseconds per second for sampling the JVM's memory.
 //!
-//! The payload is an ASCII file of one line, because `--record-size` spends CPU time on a random number per byte. The tool records latencies
+//! The payload is an ASCII file, because `--record-size` spends CPU time on a random number per byte. The tool records latencies
 //! in whole milliseconds. From a million records on, it keeps only a sample, whose size it does not report.
 
+use std::path::Path;
 use std::process::Stdio;
 
 use anyhow::{Context, ensure};
 use tokio::process::Command;
 
 use crate::measured::{Latency, Measurement};
-use crate::subject::{Destination, Job, Subject};
+use crate::subject::{Destination, Job};
 
 const HEAP: &str = "-Xmx512M";
 const COLLECTOR: &str = "-server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 -XX:+ExplicitGCInvokesConcurrent -Djava.awt.headless=true";
+
+/// It has the interceptor that adds keys.
+const CLASSES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/out/java/classes");
 
 /// The payload's path in the container.
 const RECORD_FILE: &str = "/tmp/record";
@@ -29,7 +33,7 @@ shift 2
 
 /// Prints the tool's output, then `peak KIB`, `threads N` and the two lines of `times`.
 const RUN_TOOL: &str = r#"
-/opt/kafka/bin/kafka-run-class.sh org.apache.kafka.tools.ProducerPerformance "$@" &
+/opt/kafka/bin/kafka-run-class.sh -cp '/opt/kafka/libs/*:/classes' org.apache.kafka.tools.ProducerPerformance "$@" &
 java=$!
 peak=
 threads=
@@ -65,18 +69,19 @@ pub(crate) fn version(destination: Destination<'_>) -> &str {
 
 pub(crate) async fn run(job: Job<'_>) -> anyhow::Result<Measurement> {
     let mut command = container(job.destination);
+    command.args(job.files.map(|files| format!("--volume={0}:{0}:ro", files.display())));
+    if job.keys.is_some() {
+        ensure!(Path::new(CLASSES).join("BenchKeys.class").exists(), "the Java examples are not built: run examples/build java");
+        command.arg(format!("--volume={CLASSES}:/classes:ro"));
+    }
     command.args(["--entrypoint", "sh", job.destination.image, "-c", &format!("{WRITE_RECORD}{RUN_TOOL}"), "sh"]);
     command.args([&job.record_bytes.to_string(), RECORD_FILE]);
     command.args(["--topic", job.topic, "--num-records", &job.records.to_string()]);
-    command.args([
-        "--payload-file",
-        RECORD_FILE,
-        "--throughput",
-        &job.rate.map_or_else(|| "-1".to_owned(), |rate| rate.to_string()),
-        "--producer-props",
-    ]);
+    command.arg("--payload-file").arg(job.values.unwrap_or(Path::new(RECORD_FILE)));
+    command.args(["--throughput", &job.rate.map_or_else(|| "-1".to_owned(), |rate| rate.to_string()), "--producer-props"]);
     command.arg(format!("bootstrap.servers={}", job.destination.bootstrap));
-    command.args(job.setting.properties(Subject::Java));
+    command.args(job.properties);
+    command.args(job.keys.iter().flat_map(|keys| ["interceptor.classes=BenchKeys".to_owned(), format!("bench.keys={keys}")]));
     let output = command.output().await.context("cannot run docker")?;
     let text = String::from_utf8_lossy(&output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);

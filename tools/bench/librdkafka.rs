@@ -62,7 +62,28 @@ impl ProducerContext for Observer {
     }
 }
 
-pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measurement> {
+#[derive(clap::Args, Debug)]
+pub(crate) struct ContentArgs {
+    /// The number of keys, which the records get in turn
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    keys: u32,
+    /// A file whose lines are the values
+    #[arg(long, value_name = "FILE")]
+    values: Option<std::path::PathBuf>,
+}
+
+struct Content {
+    keys: Vec<String>,
+    lines: Vec<String>,
+    /// The value if there are no lines.
+    value: Vec<u8>,
+}
+
+fn in_turn(all: &[String], sequence: u64) -> Option<&[u8]> {
+    Some(all[(sequence as usize).checked_rem(all.len())?].as_bytes())
+}
+
+pub(crate) fn run(load: &LoadArgs, content: &ContentArgs) -> anyhow::Result<Measurement> {
     let clock = Clock::real();
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", &load.bootstrap).set("client.id", "bench-librdkafka");
@@ -71,8 +92,10 @@ pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measurement> {
     }
     let producer: BaseProducer<Observer> =
         config.create_with_context(Observer { clock: clock.clone() }).context("librdkafka rejected its configuration")?;
-    let mut value = load.value();
-    send(&producer, &clock, load, &mut value, 0, 1)?;
+    let text = content.values.as_ref().map(std::fs::read_to_string).transpose()?.unwrap_or_default();
+    let keys = (0..content.keys).map(|index| format!("key-{index}")).collect();
+    let mut content = Content { keys, lines: text.lines().map(str::to_owned).collect(), value: load.value() };
+    send(&producer, &clock, load, &mut content, 0, 1)?;
     await_first_ack(&producer, &clock)?;
 
     let started = clock.now();
@@ -83,7 +106,7 @@ pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measurement> {
             continue;
         }
         let burst = RECORDS_PER_BURST.min(load.records - sent);
-        send(&producer, &clock, load, &mut value, sent, burst)?;
+        send(&producer, &clock, load, &mut content, sent, burst)?;
         poll(&producer);
         sent += burst;
     }
@@ -107,11 +130,20 @@ pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measurement> {
 }
 
 /// Sends a burst of records with a single clock read, as `native` does.
-fn send(producer: &BaseProducer<Observer>, clock: &Clock, load: &LoadArgs, value: &mut [u8], first: u64, count: u64) -> anyhow::Result<()> {
+fn send(
+    producer: &BaseProducer<Observer>,
+    clock: &Clock,
+    load: &LoadArgs,
+    content: &mut Content,
+    first: u64,
+    count: u64,
+) -> anyhow::Result<()> {
     let now_us = usize::try_from(clock.now().0)?;
     for sequence in first..first + count {
-        write_sequence(value, sequence);
-        let mut record = BaseRecord::<(), [u8], usize>::with_opaque_to(&load.topic, now_us).payload(value);
+        write_sequence(&mut content.value, sequence);
+        let value = in_turn(&content.lines, sequence).unwrap_or(&content.value);
+        let mut record = BaseRecord::<[u8], [u8], usize>::with_opaque_to(&load.topic, now_us).payload(value);
+        record.key = in_turn(&content.keys, sequence);
         loop {
             match producer.send(record) {
                 Ok(()) => break,

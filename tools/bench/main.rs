@@ -80,7 +80,14 @@ enum Command {
     /// Measures each client on one core against a sink, beside the floor; writes sink.csv
     Sink(SinkArgs),
     /// Runs the sink until it is killed; prints its listeners
-    SinkServer,
+    SinkServer {
+        /// The load that it serves
+        #[arg(long)]
+        case: sink::Case,
+        /// The directory for its certificate
+        #[arg(long, value_name = "DIR")]
+        files: PathBuf,
+    },
     /// Measures the engine of `chaos run` against a sink; prints one line of JSON
     Generator(CaseArgs),
     /// Measures the floor in the same way
@@ -105,6 +112,8 @@ enum Command {
         #[arg(long)]
         read: bool,
         #[command(flatten)]
+        content: librdkafka::ContentArgs,
+        #[command(flatten)]
         load: LoadArgs,
     },
 }
@@ -116,7 +125,7 @@ fn main() -> anyhow::Result<()> {
         Command::Many(args) => run_until_signal(async { many::run(&args, &mut std::io::stdout()).await }),
         Command::Scale(args) => run_until_signal(async { scale::run(&args, &mut std::io::stdout()).await }),
         Command::Sink(args) => run_until_signal(async { sink::run(&args, &mut std::io::stdout()).await }),
-        Command::SinkServer => run_until_signal(async { sink::server::run(&mut std::io::stdout()).await }),
+        Command::SinkServer { case, files } => run_until_signal(async { sink::server::run(case, &files, &mut std::io::stdout()).await }),
         Command::Generator(args) => print(&sink::generator::run(&args)?),
         Command::Floor(args) => print(&sink::floor::run(&args)?),
         Command::Worker { number } => replay::serve(number),
@@ -124,7 +133,9 @@ fn main() -> anyhow::Result<()> {
         Command::Paired(args) => run_until_signal(async { paired::run(&args, &mut std::io::stdout()).await }),
         Command::Native(load) => print(&native::run(&load)?),
         #[cfg(feature = "librdkafka")]
-        Command::Librdkafka { read, load } => print(&if read { sink::readers::librdkafka(&load)? } else { librdkafka::run(&load)? }),
+        Command::Librdkafka { read, content, load } => {
+            print(&if read { sink::readers::librdkafka(&load)? } else { librdkafka::run(&load, &content)? })
+        }
     }
 }
 

@@ -43,6 +43,10 @@ impl Latency {
 }
 
 impl Measurement {
+    pub(crate) fn records_per_second(&self) -> f64 {
+        self.records as f64 / self.seconds
+    }
+
     /// Adds this process's CPU time and peak memory. Call it after the load.
     pub(crate) fn with_own_usage(mut self) -> Self {
         self.cpu_seconds = Some(own_cpu_seconds());

@@ -92,7 +92,7 @@ impl Row {
             setting: setting.name().to_owned(),
             round,
             place: place as u32,
-            records_per_second: measured.records as f64 / measured.seconds,
+            records_per_second: measured.records_per_second(),
             cpu_seconds_per_million: measured.cpu_seconds.map(|seconds| seconds * 1e6 / measured.records as f64),
             short_records: short.map(|short| short.records),
             further_cpu_seconds_per_million: short.and_then(|short| marginal_cpu(&measured, short)),
@@ -159,7 +159,8 @@ async fn measure(
 ) -> anyhow::Result<Measurement> {
     let topic = cluster.fresh_topic().await?;
     let destination = Destination { bootstrap: &cluster.bootstrap(), image: cluster.image(), run_id: cluster.run_id(), core: None };
-    let job = Job { destination, topic: topic.as_str(), records, record_bytes: args.record_bytes, setting, rate };
+    let properties = Vec::from_iter(setting.properties(subject));
+    let job = Job { rate, ..Job::new(destination, topic.as_str(), records, args.record_bytes, &properties) };
     let measured = subject::measure(subject, job).await?;
     cluster.delete_topic(topic).await?;
     Ok(measured)

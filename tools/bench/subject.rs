@@ -130,9 +130,23 @@ pub(crate) struct Job<'a> {
     pub(crate) topic: &'a str,
     pub(crate) records: u64,
     pub(crate) record_bytes: u64,
-    pub(crate) setting: Setting,
+    /// As `NAME=VALUE`.
+    pub(crate) properties: &'a [String],
+    /// The number of keys. The native subject supports neither keys nor a file of values.
+    pub(crate) keys: Option<u32>,
+    /// A file whose lines replace the values of `record_bytes`.
+    pub(crate) values: Option<&'a Path>,
+    /// The directory of that file, and of those that the properties name.
+    pub(crate) files: Option<&'a Path>,
     /// Records per second; `None`: as fast as possible.
     pub(crate) rate: Option<u64>,
+}
+
+impl<'a> Job<'a> {
+    /// Records without keys, at the maximum rate.
+    pub(crate) fn new(destination: Destination<'a>, topic: &'a str, records: u64, record_bytes: u64, properties: &'a [String]) -> Self {
+        Self { destination, topic, records, record_bytes, properties, keys: None, values: None, files: None, rate: None }
+    }
 }
 
 /// Runs a subject in a process of its own.
@@ -163,8 +177,10 @@ async fn run_process(subject: Subject, job: Job<'_>) -> anyhow::Result<Measureme
     command.args(job.rate.map(|rate| format!("--rate={rate}")));
     command.args(["--bootstrap", job.destination.bootstrap, "--topic", job.topic]);
     command.args(["--records", &job.records.to_string(), "--record-bytes", &job.record_bytes.to_string()]);
-    for property in job.setting.properties(subject) {
-        command.args(["--set", &property]);
+    command.args(job.keys.map(|keys| format!("--keys={keys}")));
+    command.args(job.values.map(|file| format!("--values={}", file.display())));
+    for property in job.properties {
+        command.args(["--set", property]);
     }
     results_of(subject.name(), command).await
 }

@@ -5,6 +5,8 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/binary"
 	"encoding/json"
 	"flag"
@@ -36,6 +38,18 @@ func option(property string) (kgo.Opt, error) {
 		return kgo.DisableIdempotentWrite(), nil
 	case "compression.type=none":
 		return kgo.ProducerBatchCompression(kgo.NoCompression()), nil
+	case "compression.type=snappy":
+		return kgo.ProducerBatchCompression(kgo.SnappyCompression()), nil
+	case "compression.type=lz4":
+		return kgo.ProducerBatchCompression(kgo.Lz4Compression()), nil
+	case "compression.type=zstd":
+		return kgo.ProducerBatchCompression(kgo.ZstdCompression()), nil
+	}
+	if name == "ssl.ca.location" {
+		certificate, err := os.ReadFile(value)
+		trusted := x509.NewCertPool()
+		trusted.AppendCertsFromPEM(certificate)
+		return kgo.DialTLSConfig(&tls.Config{RootCAs: trusted}), err
 	}
 	number, err := strconv.Atoi(value)
 	options := map[string]kgo.Opt{
@@ -99,6 +113,13 @@ func main() {
 	size := flag.Int("record-bytes", 100, "size of a record's value, at least 8")
 	rate := flag.Int64("rate", 0, "records per second; 0 is as fast as possible")
 	reads := flag.Bool("read", false, "read the records instead")
+	keyCount := flag.Int("keys", 0, "the number of keys, which the records get in turn")
+	var values [][]byte
+	flag.Func("values", "a file whose lines are the values", func(path string) error {
+		text, err := os.ReadFile(path)
+		values = bytes.Split(bytes.TrimSpace(text), []byte{'\n'})
+		return err
+	})
 	var options []kgo.Opt
 	flag.Func("set", "a client property as NAME=VALUE; repeatable", func(property string) error {
 		translated, err := option(property)
@@ -113,6 +134,10 @@ func main() {
 	}
 	client, err := kgo.NewClient(append(options, seeds, kgo.DefaultProduceTopic(*topic))...)
 	check(err)
+	keys := make([][]byte, *keyCount)
+	for index := range keys {
+		keys[index] = fmt.Appendf(nil, "key-%d", index)
+	}
 	ctx := context.Background()
 	pool := sync.Pool{New: func() any { return kgo.SliceRecord(bytes.Repeat([]byte{'x'}, *size)) }}
 	check(client.ProduceSync(ctx, pool.Get().(*kgo.Record)).FirstErr())
@@ -122,6 +147,9 @@ func main() {
 	promise := func(record *kgo.Record, err error) {
 		if err != nil {
 			failed++
+		} else if values != nil {
+			// Such a value has no room for the time of its send, and the client rounds the timestamp to milliseconds.
+			latencies = append(latencies, uint32(time.Since(record.Timestamp).Microseconds()))
 		} else {
 			latencies = append(latencies, uint32(time.Since(started).Microseconds()-int64(binary.BigEndian.Uint64(record.Value))))
 		}
@@ -132,9 +160,16 @@ func main() {
 			time.Sleep(time.Duration(int64(sent)*int64(time.Second) / *rate) - time.Since(started))
 		}
 		now := time.Now()
-		for range min(burst, *records-sent) {
+		for index := range min(burst, *records-sent) {
 			record := pool.Get().(*kgo.Record)
-			binary.BigEndian.PutUint64(record.Value, uint64(now.Sub(started).Microseconds()))
+			if values != nil {
+				record.Value = values[(sent+index)%len(values)]
+			} else {
+				binary.BigEndian.PutUint64(record.Value, uint64(now.Sub(started).Microseconds()))
+			}
+			if len(keys) > 0 {
+				record.Key = keys[(sent+index)%len(keys)]
+			}
 			record.Timestamp = now
 			client.Produce(ctx, record, promise)
 		}

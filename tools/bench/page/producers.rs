@@ -14,6 +14,9 @@ use crate::subject::{Setting, Subject};
 
 const CHART: &str = "producers.svg";
 const PEERS: [Subject; 3] = [Subject::Librdkafka, Subject::FranzGo, Subject::Java];
+const DEFAULTS: &str = "each client's defaults. All have `acks=all`. chaos and Java have 16 KiB batches, a linger of 5 ms and idempotence; \
+    librdkafka has 1 MB, 5 ms and no idempotence; franz-go has 1 MB, 10 ms, idempotence and snappy, which removes most of each value, \
+    because 92 of its 100 bytes are equal";
 const MIB: f64 = 1_048_576.0;
 
 /// Extracts a metric from a row.
@@ -69,6 +72,9 @@ fn of_setting(measured: &[Row], setting: Setting) -> String {
     columns.extend(metrics.iter().map(|(name, _)| *name));
     let mut text = format!("With {}:\n\n", describe_setting(setting));
     text.push_str(&table(&columns, &Subject::ALL.map(of_subject)));
+    if setting == Setting::Paced {
+        text.push_str("One stall can decide a run's p99, so do not rank the clients by it.\n\n");
+    }
     let of_other = |other: Subject| {
         let ratio = |metric| ranged(ratios(measured, setting, other, metric), three_digits);
         vec![format!("chaos / {}", other.title()), ratio(RATE), ratio(CPU), ratio(MARGINAL_CPU)]
@@ -83,7 +89,7 @@ fn describe_setting(setting: Setting) -> String {
         |properties: &[(&str, &str)]| properties.iter().map(|(name, value)| format!("`{name}={value}`")).collect::<Vec<_>>().join(", ");
     let shared = text(&setting.shared_properties());
     if shared.is_empty() {
-        return "each client's defaults".to_owned();
+        return DEFAULTS.to_owned();
     }
     let [ours, c, go] = [Subject::Native, Subject::Librdkafka, Subject::FranzGo].map(|subject| text(setting.own_properties(subject)));
     let rate = if setting == Setting::Paced { "half the top rate of the round's slowest client, and " } else { "" };
@@ -95,20 +101,20 @@ fn spread(measured: &[Row], setting: Setting, subject: Subject, metric: Metric) 
 }
 
 fn main_ratios(measured: &[Row]) -> Vec<Ratio> {
-    let ratio = |other, metric: Metric| ratios(measured, Setting::Same, other, metric).map(|spread| spread.median);
-    let named = |what: &str, measured| Ratio { what: what.to_owned(), measured };
-    let to_best = |setting, metric: Metric, worst: fn(f64, f64) -> f64| {
-        let medians: Option<Vec<f64>> = PEERS.iter().map(|other| Some(ratios(measured, setting, *other, metric)?.median)).collect();
-        medians?.into_iter().reduce(worst)
+    let ratio = |what: &str, setting, is_cpu_time, caveat| {
+        let (metric, worse): (Metric, fn(f64, f64) -> f64) = if is_cpu_time { (CPU, f64::max) } else { (RATE, f64::min) };
+        let of_round = |round: &[Row]| {
+            let all: Option<Vec<f64>> = PEERS.iter().map(|other| Some(ratios(round, setting, *other, metric)?.median)).collect();
+            all?.into_iter().reduce(worse)
+        };
+        let measured = Spread::of(measured.chunk_by(|one, other| one.round == other.round).filter_map(of_round));
+        Ratio { what: format!("three brokers, {what}"), is_cpu_time, measured, caveat }
     };
+    let of_defaults = "`chaos` has Java's 16 KiB batches. librdkafka and franz-go have 1 MB, and franz-go compresses the values";
     vec![
-        named("CPU per record relative to librdkafka", ratio(Subject::Librdkafka, CPU)),
-        named("CPU per record relative to franz-go", ratio(Subject::FranzGo, CPU)),
-        named("records/s relative to the fastest peer, 1 MB batches", to_best(Setting::Same, RATE, f64::min)),
-        named("records/s relative to the fastest peer, 16 KiB batches", to_best(Setting::Small, RATE, f64::min)),
-        named("p99 latency relative to the best peer, at a fixed rate", to_best(Setting::Paced, P99, f64::max)),
-        named("CPU per record relative to Java", ratio(Subject::Java, CPU)),
-        named("marginal CPU per record relative to Java", ratio(Subject::Java, MARGINAL_CPU)),
+        ratio("1 MB batches", Setting::Same, false, "The brokers share the cores, and limit every client"),
+        ratio("1 MB batches", Setting::Same, true, "The whole process, with its startup"),
+        ratio("each client's defaults", Setting::Defaults, false, of_defaults),
     ]
 }
 

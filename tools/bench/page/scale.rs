@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use crate::page::ratios::Ratio;
 use crate::page::{Section, rows, table, three_digits};
 use crate::scale::{Case, FILE, Row};
 
@@ -37,13 +36,5 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     if let Some(delay) = of(Case::Replay, DELAY) {
         body += &format!("The coordinator read each worker's events with a delay of at most {} s.\n\n", three_digits(delay));
     }
-    let growth = |case, what, metric| Ratio {
-        what: format!("{}: {what}", title(case)),
-        measured: of(case, metric).zip(of(Case::Base, metric)).map(|(of, base)| of / base),
-    };
-    let mut ratios = Vec::new();
-    for case in [Case::Producers, Case::Partitions, Case::Duration] {
-        ratios.extend([growth(case, "CPU", CPU), growth(case, "memory", MEMORY)]);
-    }
-    Ok(Section { text: format!("## Scaling of `chaos run`\n\n{body}"), ratios })
+    Ok(Section { text: format!("## Scaling of `chaos run`\n\n{body}"), ratios: Vec::new() })
 }

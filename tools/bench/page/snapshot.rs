@@ -8,7 +8,6 @@ use kafka_chaos::digits::grouped;
 
 use crate::bars;
 use crate::page::micro::time;
-use crate::page::ratios::Ratio;
 use crate::page::{Section, rows, table, three_digits};
 use crate::stats::Spread;
 use crate::swap_rows::{DROP, FILE, OURS, READERS, READERS_MAX, READS, RW_LOCK, Row, SEEN, SWAPS_PER_SECOND_MAX, UNIT};
@@ -23,7 +22,7 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     let mut text = String::from("## Metadata snapshot reads during updates\n\n");
     if measured.is_empty() {
         text.push_str("Not measured.\n\n");
-        return Ok(Section { text, ratios: main_ratios(&measured) });
+        return Ok(Section { text, ratios: Vec::new() });
     }
     fs::write(folder.join(CHART), chart(&measured))?;
     let unit = Spread::of(measured.iter().filter(|row| row.way == UNIT).filter_map(|row| row.cpu_ns));
@@ -40,10 +39,12 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
         "With {READERS_MAX} readers, `swaps/s` is the achieved rate and `swap` is the writer's time per swap. `seen` is the median and\n\
          maximum time until all readers have the new snapshot; it depends on the scheduler when readers outnumber cores.\n\
          An asterisk marks cases that achieved under 90% of the target rate in every round, and so had less contention.\n\
-         Such `snapshot_cell` cases count as not measured in the table of ratios.\n\n"
+         Such `snapshot_cell` cases count as not measured in the ratios below.\n\n"
     ));
+    let cells = |(what, ratio): (String, Option<f64>)| vec![what, ratio.map_or_else(|| "not measured".to_owned(), super::three_digits)];
+    text.push_str(&table(&["`snapshot_cell` in its worst case", "ratio"], &main_ratios(&measured).map(cells)));
     text.push_str(&drop_table(&measured));
-    Ok(Section { text, ratios: main_ratios(&measured) })
+    Ok(Section { text, ratios: Vec::new() })
 }
 
 fn strategies(measured: &[Row]) -> Vec<String> {
@@ -110,20 +111,17 @@ fn drop_table(measured: &[Row]) -> String {
     table(&["partitions in the snapshot", "time for the last reader to free it"], &rows)
 }
 
-fn main_ratios(measured: &[Row]) -> Vec<Ratio> {
+fn main_ratios(measured: &[Row]) -> [(String, Option<f64>); 2] {
     let is_most = |row: &Row| row.readers == READERS_MAX && row.swaps_per_second == SWAPS_PER_SECOND_MAX;
     let cpu = |ours: &Row, unit: &Row| Some(ours.cpu_ns? / unit.cpu_ns?);
     let faster = |ours: &Row, other: &Row| Some(other.wall_ns / ours.wall_ns);
     let swaps = grouped(SWAPS_PER_SECOND_MAX.into());
-    vec![
-        Ratio {
-            what: "snapshot: CPU per read relative to an uncontended load, worst case".to_owned(),
-            measured: worst(measured, |_| true, |row| row.way == UNIT, cpu, f64::max),
-        },
-        Ratio {
-            what: format!("snapshot: {READERS_MAX} readers, {swaps} swaps/s, speedup over `RwLock<Arc>`, worst case"),
-            measured: worst(measured, is_most, |row| row.way == RW_LOCK && is_most(row), faster, f64::min),
-        },
+    [
+        ("CPU per read relative to an uncontended load".to_owned(), worst(measured, |_| true, |row| row.way == UNIT, cpu, f64::max)),
+        (
+            format!("speedup over `RwLock<Arc>`, with {READERS_MAX} readers and {swaps} swaps/s"),
+            worst(measured, is_most, |row| row.way == RW_LOCK && is_most(row), faster, f64::min),
+        ),
     ]
 }
 
@@ -191,7 +189,7 @@ mod tests {
 
     #[test]
     fn a_snapshot_cell_case_below_its_swap_rate_is_not_measured() {
-        let of_ratios = |rows: &[Row]| main_ratios(rows).into_iter().map(|bar| bar.measured).collect::<Vec<_>>();
+        let of_ratios = |rows: &[Row]| main_ratios(rows).map(|(_, ratio)| ratio);
         let unit = Row { swaps_per_second: 0, ..row(UNIT, 1, 10.0, 0.0) };
         let rows = [unit, row(OURS, 1, 11.0, 9_990.0), row(OURS, 8, 12.0, 9_000.0), row(RW_LOCK, 8, 240.0, 9_500.0)];
         assert_eq!(of_ratios(&rows), [Some(1.2), Some(20.0)]);

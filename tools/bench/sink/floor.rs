@@ -23,22 +23,22 @@ const IN_FLIGHT_MAX: u32 = 5;
 /// The position of the batch in a request.
 const BATCH_AT: usize = 40 + TOPIC.len();
 /// Positions in a record batch.
-const BATCH_LENGTH_AT: usize = 8;
-const CRC_AT: usize = 17;
-const ATTRIBUTES_AT: usize = 21;
-const BATCH_HEADER_BYTES: usize = 61;
+pub(super) const BATCH_LENGTH_AT: usize = 8;
+pub(super) const CRC_AT: usize = 17;
+pub(super) const ATTRIBUTES_AT: usize = 21;
+pub(super) const BATCH_HEADER_BYTES: usize = 61;
 
 /// The length, attributes, deltas, null key, value length and header count, at their largest in a batch of 1 MB.
 const RECORD_OVERHEAD_BYTES: usize = 11;
 
 pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measurement> {
     let listeners: Vec<String> = args.bootstrap.split(',').map(str::to_owned).collect();
-    let (warm_up, duration) = args.case.durations();
+    let (warm_up, duration) = (args.case.warm_up(), Duration::from_secs(args.seconds));
     match args.case {
         Case::Large => saturate(&listeners, 1_000_000, duration),
         Case::Small => saturate(&listeners, 16_384, duration),
-        Case::Read => anyhow::bail!("reading has no floor"),
         Case::Many => tokio::runtime::Runtime::new()?.block_on(pace(listeners.into(), warm_up, duration)),
+        _ => anyhow::bail!("this load has no floor"),
     }
 }
 
@@ -102,7 +102,7 @@ fn put_record(frame: &mut Vec<u8>, offset: u32, value: &[u8]) {
     frame.push(0);
 }
 
-fn put_varint(frame: &mut Vec<u8>, value: u32) {
+pub(super) fn put_varint(frame: &mut Vec<u8>, value: u32) {
     let mut zigzag = value << 1;
     while zigzag >= 0x80 {
         frame.push(zigzag as u8 | 0x80);

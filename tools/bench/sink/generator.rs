@@ -18,26 +18,54 @@ use kafka_chaos::record::folder::RunFolder;
 use kafka_chaos::record::sink::{self, FactSource};
 use kafka_chaos::report::results::Results;
 
-use super::{Case, CaseArgs, RAMP, RECORD_BYTES, TOPIC};
+use super::{CLIENT_CORE, Case, CaseArgs, RAMP, RECORD_BYTES, TOPIC, orders, tls};
 use crate::measured::{Measurement, own_cpu_seconds};
 use crate::native::bootstrap;
-use crate::subject::Subject;
+use crate::plan_run::{FinishedRun, program};
+use crate::subject::{Subject, command_on};
 
 const DRAIN: Duration = Duration::from_secs(10);
 
 pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measurement> {
-    let (warm_up, duration) = args.case.durations();
-    tokio::runtime::Runtime::new()?.block_on(measure(args.case, &args.bootstrap, warm_up, duration))
+    tokio::runtime::Runtime::new()?.block_on(measure(args))
 }
 
-fn group_of(case: Case) -> anyhow::Result<ProducerGroup> {
-    let (load, keys) = match case {
-        Case::Large | Case::Small | Case::Read => ("rate = 'max'".to_owned(), ""),
-        Case::Many => (format!("count = {}\nrate = '1/s'\nramp = '{}s'", Case::MANY_PRODUCERS, RAMP.as_secs()), ", keys = 1000"),
+/// The library's public API cannot replay a file, so this is `chaos run` itself.
+pub(super) async fn run_with_file(args: &CaseArgs) -> anyhow::Result<Measurement> {
+    let file = toml::Value::from(args.files.join(orders::FILE).display().to_string());
+    let plan = format!(
+        "name = 'bench'\nphases = {{ warmup = '0s', steady = '{}s', recovery = '0s' }}\naudit = {{ read = 'none' }}\n\
+         [[producers]]\nname = 'chaos'\nexisting-topics = ['{TOPIC}']\nrate = 'max'\nrecord = {{ file = {file} }}\n[producers.config]\n{}",
+        args.seconds,
+        config_of(args)
+    );
+    let command = command_on(Some(CLIENT_CORE), program(None)?).into_std();
+    let run = FinishedRun::run(command, &plan, &["--bootstrap", &args.bootstrap, "--allow-writes"]).await?;
+    let (test, seconds) = (&run.json["load_test"], args.seconds as f64);
+    Ok(Measurement {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        records: (seconds * test["written_per_second"].as_f64().context("run.json has no rate")?) as u64,
+        failed: test["unacknowledged"].as_u64().context("run.json has no count of failures")?,
+        seconds,
+        cpu_seconds: run.json["generator"]["baseline_cpu_percent"].as_f64().map(|percent| seconds * percent / 100.0),
+        ..Measurement::default()
+    })
+}
+
+/// The lines of the producers' `config` table.
+fn config_of(args: &CaseArgs) -> String {
+    let properties = args.case.properties(Subject::Native, &args.files);
+    properties.iter().filter_map(|property| property.split_once('=')).map(|(name, value)| format!("'{name}' = '{value}'\n")).collect()
+}
+
+fn group_of(args: &CaseArgs) -> anyhow::Result<ProducerGroup> {
+    anyhow::ensure!(args.case.codec().is_none(), "only `bench sink` sends the JSON records");
+    let load = match args.case {
+        Case::Many => format!("count = {}\nrate = '1/s'\nramp = '{}s'", Case::MANY_PRODUCERS, RAMP.as_secs()),
+        _ => "rate = 'max'".to_owned(),
     };
-    let setting = case.setting();
-    let properties = setting.shared_properties().into_iter().chain(setting.own_properties(Subject::Native).iter().copied());
-    let config: String = properties.map(|(name, value)| format!("'{name}' = '{value}'\n")).collect();
+    let keys = args.case.keys().map(|keys| format!(", keys = {keys}")).unwrap_or_default();
+    let config = config_of(args);
     let text = format!(
         "name = 'bench'\ntopic = [{{ name = '{TOPIC}', partitions = 6, replication = 1 }}]\n\
          [[producers]]\nname = 'chaos'\ntopics = ['{TOPIC}']\n{load}\nrecord = {{ size = '{RECORD_BYTES} B'{keys} }}\n\
@@ -48,17 +76,18 @@ fn group_of(case: Case) -> anyhow::Result<ProducerGroup> {
 }
 
 /// Records in flight at the end are not counted, and neither is the drain's time.
-async fn measure(case: Case, listeners: &str, warm_up: Duration, duration: Duration) -> anyhow::Result<Measurement> {
+async fn measure(args: &CaseArgs) -> anyhow::Result<Measurement> {
+    let (case, duration) = (args.case, Duration::from_secs(args.seconds));
     let clock = Clock::real();
     let load_start = clock.now();
-    let steady = load_start + warm_up;
+    let steady = load_start + case.warm_up();
     let (events, source) = sink::channel(steady, 0, sink::CAPACITY);
     let measured_seconds = 0..duration.as_secs().cast_signed();
     let recording = std::thread::spawn(move || record(source, measured_seconds));
     let context = EngineContext {
         clock: clock.clone(),
-        bootstrap: bootstrap(listeners)?,
-        security: Security::plaintext(),
+        bootstrap: bootstrap(&args.bootstrap)?,
+        security: if case == Case::Tls { tls::security(&args.files)? } else { Security::plaintext() },
         load_start,
         steady,
         seed: 1,
@@ -67,17 +96,17 @@ async fn measure(case: Case, listeners: &str, warm_up: Duration, duration: Durat
         worker: 0,
         generator: Arc::new(Generator::new()),
     };
-    let handle = if case == Case::Read {
+    let handle = if case.reads() {
         let brokers = Vec::from_iter((0..).map(BrokerId).zip(context.bootstrap.clone()));
         consumers::start(&[ConsumerGroup { name: "chaos".to_owned(), topics: vec![TOPIC.into()] }], &brokers, &context)?
     } else {
-        NativeEngine.start(&group_of(case)?, &context).await?
+        NativeEngine.start(&group_of(args)?, &context).await?
     };
     tokio::time::sleep_until(clock.instant_of(steady)).await;
     let cpu_before = own_cpu_seconds();
     tokio::time::sleep_until(clock.instant_of(steady + duration)).await;
     let cpu_seconds = own_cpu_seconds() - cpu_before;
-    handle.finish(if case == Case::Read { Duration::ZERO } else { DRAIN }).await;
+    handle.finish(if case.reads() { Duration::ZERO } else { DRAIN }).await;
     drop(context);
     let totals = tokio::task::spawn_blocking(|| recording.join()).await?.map_err(|_| anyhow!("the recording thread panicked"))??;
     Ok(Measurement {
@@ -114,10 +143,12 @@ fn record(mut source: FactSource, seconds: std::ops::Range<i64>) -> anyhow::Resu
 
 #[tokio::test]
 async fn the_engine_writes_to_the_sink_and_reads_from_it() {
-    assert_eq!(group_of(Case::Many).unwrap().count, Case::MANY_PRODUCERS);
-    let listeners = super::server::start().unwrap();
-    for case in [Case::Small, Case::Read] {
-        let measured = measure(case, &listeners, Duration::ZERO, Duration::from_secs(2)).await.unwrap();
+    let files = tempfile::tempdir().unwrap();
+    let args =
+        |case| CaseArgs { bootstrap: super::server::start(case, files.path()).unwrap(), case, files: files.path().into(), seconds: 2 };
+    assert_eq!(group_of(&args(Case::Many)).unwrap().count, Case::MANY_PRODUCERS);
+    for case in [Case::Small, Case::Keyed, Case::Tls, Case::Read, Case::ReadLz4] {
+        let measured = measure(&args(case)).await.unwrap();
         assert!(measured.records > 0 && measured.failed == 0, "{case:?}: {measured:?}");
     }
 }

@@ -1,14 +1,19 @@
 //! Measures the generator without brokers. The sink runs on core 1, and each client in turn on core 0, beside a floor that does only the
 //! unavoidable work.
 
+mod cases;
 pub(crate) mod floor;
 pub(crate) mod generator;
+mod orders;
 pub(crate) mod readers;
 pub(crate) mod server;
 mod source;
+mod tls;
 
+use std::collections::BTreeMap;
 use std::io::Write;
-use std::path::PathBuf;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -20,11 +25,12 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Child;
 
+pub(crate) use self::cases::Case;
 use crate::measured::Measurement;
 use crate::paired::order;
 use crate::plan_run::write_rows;
 use crate::stats::Spread;
-use crate::subject::{self, Destination, Job, Setting, Subject, command_on};
+use crate::subject::{self, Destination, Job, Subject, command_on};
 
 pub(crate) const FILE: &str = "sink.csv";
 
@@ -36,8 +42,11 @@ const RECORD_BYTES: u64 = 100;
 /// Many producers start within this time.
 const RAMP: Duration = Duration::from_secs(2);
 
-/// Not measured. It is long because a producer connects to a broker only when a record's key first leads there.
-const WARM_UP: Duration = Duration::from_secs(20);
+/// The other clients stop after a number of records. A run with this many shows how many they need for the measured time.
+const PILOT_RECORDS: u64 = 300_000;
+
+/// A JVM on one core spends its first seconds compiling, so its runs are this many times as long.
+const JAVA_TIME_FACTOR: f64 = 2.0;
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct SinkArgs {
@@ -50,9 +59,9 @@ pub(crate) struct SinkArgs {
     /// Clients to measure; with many producers, only chaos and the floor run [default: all]
     #[arg(long, value_delimiter = ',', value_name = "CLIENT,...")]
     clients: Vec<Client>,
-    /// Records per run of librdkafka, franz-go and Java
-    #[arg(long, value_name = "N", default_value_t = 10_000_000, value_parser = clap::value_parser!(u64).range(1..))]
-    records: u64,
+    /// The length of a run
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
+    seconds: u64,
     /// Kafka's version, for the Java client
     #[arg(long, value_name = "VERSION", default_value = "4.3.0")]
     kafka: String,
@@ -70,42 +79,15 @@ pub(crate) struct CaseArgs {
     /// The load
     #[arg(long)]
     case: Case,
+    /// The directory with the sink's certificate
+    #[arg(long, value_name = "DIR")]
+    files: PathBuf,
+    /// The measured time
+    #[arg(long, value_name = "N", default_value_t = 5)]
+    seconds: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Case {
-    /// One producer at its maximum rate, with 1 MB batches
-    Large,
-    /// The same with 16 KiB batches
-    Small,
-    /// 4,000 producers at one keyed record per second each
-    Many,
-    /// One consumer that reads batches of 16 KiB
-    Read,
-}
-
-impl Case {
-    const MANY_PRODUCERS: u32 = 4_000;
-
-    fn setting(self) -> Setting {
-        match self {
-            Self::Large => Setting::Same,
-            Self::Small => Setting::Small,
-            Self::Many | Self::Read => Setting::Defaults,
-        }
-    }
-
-    /// The warm-up, and the measured time after it.
-    fn durations(self) -> (Duration, Duration) {
-        match self {
-            Self::Large | Self::Small | Self::Read => (Duration::ZERO, Duration::from_secs(3)),
-            Self::Many => (WARM_UP, Duration::from_secs(8)),
-        }
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Client {
     Chaos,
@@ -120,7 +102,7 @@ impl Client {
         match case {
             Case::Large | Case::Small => true,
             Case::Many => self.peer().is_none(),
-            Case::Read => self != Self::Floor,
+            _ => self != Self::Floor,
         }
     }
 
@@ -147,6 +129,7 @@ pub(crate) struct Row {
     pub(crate) version: String,
     pub(crate) records_per_second: f64,
     pub(crate) cpu_ns_per_record: Option<f64>,
+    pub(crate) seconds: Option<f64>,
 }
 
 /// The throughput of chaos over that of each round's fastest peer. Rounds that lack a peer are left out.
@@ -175,19 +158,26 @@ pub(crate) async fn run(args: &SinkArgs, out: &mut impl Write) -> anyhow::Result
     std::fs::create_dir_all(&args.out)?;
     let cases = if args.cases.is_empty() { Case::value_variants() } else { &args.cases };
     let clients = if args.clients.is_empty() { Client::value_variants() } else { &args.clients };
-    let (_sink, bootstrap) = start_sink().await?;
+    // The Java client's container has another user.
+    let files = tempfile::Builder::new().permissions(std::fs::Permissions::from_mode(0o755)).tempdir()?;
+    std::fs::write(files.path().join(orders::FILE), String::from_iter(orders::values().map(|value| value + "\n")))?;
     let image = if clients.contains(&Client::Java) { local_image(&args.kafka).await? } else { String::new() };
     let run_id = RunId::fresh(&Clock::real());
-    let destination = Destination { bootstrap: &bootstrap, image: &image, run_id: run_id.as_str(), core: Some(CLIENT_CORE) };
-    let mut rows = Vec::new();
+    let (mut rows, mut latest_rates) = (Vec::new(), BTreeMap::new());
     for round in 1..=args.rounds {
         for &case in cases {
+            let (_sink, bootstrap) = start_sink(case, files.path()).await?;
+            let destination = Destination { bootstrap: &bootstrap, image: &image, run_id: run_id.as_str(), core: Some(CLIENT_CORE) };
+            let load = CaseArgs { bootstrap: bootstrap.clone(), case, files: files.path().to_owned(), seconds: args.seconds };
             for client in order(clients, round).into_iter().filter(|client| client.runs(case)) {
-                let measured = measure(client, case, destination, args.records).await?;
-                let records = measured.records as f64;
-                let cpu_ns_per_record = measured.cpu_seconds.map(|seconds| seconds * 1e9 / records);
-                let records_per_second = records / measured.seconds;
-                let row = Row { case, round, client, version: measured.version, records_per_second, cpu_ns_per_record };
+                let measured = match client.peer() {
+                    Some(peer) => measure_peer(peer, &load, destination, latest_rates.get(&(case, client)).copied()).await?,
+                    None => measure_own(client, &load).await?,
+                };
+                let cpu_ns_per_record = measured.cpu_seconds.map(|seconds| seconds * 1e9 / measured.records as f64);
+                let (records_per_second, seconds) = (measured.records_per_second(), Some(measured.seconds));
+                latest_rates.insert((case, client), records_per_second);
+                let row = Row { case, round, client, version: measured.version, records_per_second, cpu_ns_per_record, seconds };
                 writeln!(out, "{}", serde_json::to_string(&row)?)?;
                 rows.push(row);
                 write_rows(&args.out.join(FILE), &rows)?;
@@ -203,25 +193,43 @@ pub(crate) async fn run(args: &SinkArgs, out: &mut impl Write) -> anyhow::Result
     Ok(())
 }
 
-async fn measure(client: Client, case: Case, destination: Destination<'_>, records: u64) -> anyhow::Result<Measurement> {
-    if let Some(peer) = client.peer().filter(|_| case == Case::Read) {
-        return readers::measure(peer, destination, records).await;
-    } else if let Some(peer) = client.peer() {
-        let job = Job { destination, topic: TOPIC, records, record_bytes: RECORD_BYTES, setting: case.setting(), rate: None };
-        return subject::measure(peer, job).await;
-    }
-    let mut command = command_on(destination.core, std::env::current_exe()?);
-    command.arg(if client == Client::Floor { "floor" } else { "generator" });
-    command.args(["--bootstrap", destination.bootstrap, "--case", &name(&case)]);
-    let measured = subject::results_of(&name(&client), command).await?;
+async fn measure_peer(peer: Subject, load: &CaseArgs, destination: Destination<'_>, rate: Option<f64>) -> anyhow::Result<Measurement> {
+    let CaseArgs { case, files, seconds, .. } = load;
+    let (properties, values) = (case.properties(peer, files), case.codec().map(|_| files.join(orders::FILE)));
+    let run = async |records| {
+        if case.reads() {
+            return readers::measure(peer, destination, records).await;
+        }
+        let (keys, values, files) = (case.keys(), values.as_deref(), Some(&**files));
+        subject::measure(peer, Job { keys, values, files, ..Job::new(destination, TOPIC, records, RECORD_BYTES, &properties) }).await
+    };
+    let rate = match rate {
+        Some(rate) => rate,
+        None => run(PILOT_RECORDS).await?.records_per_second(),
+    };
+    let factor = if peer == Subject::Java { JAVA_TIME_FACTOR } else { 1.0 };
+    run((factor * rate) as u64 * seconds).await
+}
+
+async fn measure_own(client: Client, load: &CaseArgs) -> anyhow::Result<Measurement> {
+    let measured = if load.case.codec().is_some() && !load.case.reads() {
+        generator::run_with_file(load).await?
+    } else {
+        let mut command = command_on(Some(CLIENT_CORE), std::env::current_exe()?);
+        command.arg(if client == Client::Floor { "floor" } else { "generator" });
+        command.args(["--bootstrap", &load.bootstrap, "--case", &name(&load.case), "--seconds", &load.seconds.to_string()]);
+        command.arg("--files").arg(&load.files);
+        subject::results_of(&name(&client), command).await?
+    };
     ensure!(measured.records > 0 && measured.failed == 0, "{}: {} records were not acknowledged", name(&client), measured.failed);
     Ok(measured)
 }
 
 /// Returns the process, which ends when it is dropped, and its listeners.
-async fn start_sink() -> anyhow::Result<(Child, String)> {
+async fn start_sink(case: Case, files: &Path) -> anyhow::Result<(Child, String)> {
     let mut command = command_on(Some(SINK_CORE), std::env::current_exe()?);
-    let mut sink = command.arg("sink-server").stdout(Stdio::piped()).spawn().context("cannot run taskset")?;
+    command.args(["sink-server", "--case", &name(&case), "--files"]).arg(files);
+    let mut sink = command.stdout(Stdio::piped()).spawn().context("cannot run taskset")?;
     let output = sink.stdout.take().context("the sink has no output")?;
     let listeners = BufReader::new(output).lines().next_line().await?.context("the sink did not start")?;
     Ok((sink, listeners))
@@ -246,6 +254,7 @@ fn ratios_are_taken_within_a_round_and_against_its_fastest_peer() {
         version: String::new(),
         records_per_second,
         cpu_ns_per_record: Some(1e3 / records_per_second),
+        seconds: None,
     };
     let complete = Client::value_variants().iter().zip([8.0, 16.0, 1.0, 2.0, 0.5]).map(|(client, rate)| row(1, *client, rate));
     let rows: Vec<Row> = complete.chain([row(2, Client::Chaos, 9.0), row(2, Client::Java, 1.0)]).collect();
