@@ -49,11 +49,13 @@ impl Tracker {
             self.instance(index).joining_since.get_or_insert(at);
         }
         if let Body::Commit(commit) = &call.body {
+            self.resume_group(at, &commit.group);
             let is_routine = self.instance(index).commits_routinely(at);
             self.reads.commit_sent(at, commit, is_routine);
         }
         let Body::Member(member) = &call.body else { return self.transaction_request(index, call) };
         self.begin_reading(at, index);
+        self.resume_group(at, &member.group);
         member.topics.iter().for_each(|topic| self.reads.subscribe(topic));
         let instance = instance_of(&mut self.instances, index);
         if member.owned.is_some() {
@@ -162,6 +164,13 @@ impl Tracker {
             if self.reads.replace_group(former, group) {
                 self.outbox.event(at, AppEvent::GroupReplaced { from: one_line(former), to: one_line(group) });
             }
+        }
+    }
+
+    /// After a restart, one of several groups can commit before another has rejoined.
+    fn resume_group(&mut self, at: Moment, group: &str) {
+        if self.reads.resume_group(group) {
+            self.outbox.event(at, AppEvent::GroupResumed { group: one_line(group) });
         }
     }
 

@@ -13,7 +13,7 @@ use crate::ids::{BrokerId, GroupProtocol, TopicName, TopicPartition};
 use crate::kafka::admin::GroupView;
 use crate::kafka::proxy::Membership;
 use crate::ordering::{CollectTree, Order, Tree};
-use crate::record::apps::GroupUse;
+use crate::record::apps::{AppEvent, GroupUse};
 use crate::record::groups::{CoordinatorView, GroupEvent};
 
 const GROUPS_MAX: usize = 20;
@@ -43,6 +43,7 @@ pub(super) struct Groups {
     /// The main group first.
     pub(super) all: Vec<Group>,
     is_static: bool,
+    has_joined_several: bool,
     session_timeout: Option<Duration>,
     pub(super) rebalance_timeout: Duration,
     /// By member ID.
@@ -63,8 +64,9 @@ impl Groups {
             self.all.push(Group { id: id.to_owned(), protocol, formed: None, processes: BTreeSet::new() });
         }
         let Some(group) = self.all.iter_mut().find(|group| group.id == id) else { return };
+        let is_newly_joined = group.protocol.is_none() && protocol.is_some();
         group.protocol = group.protocol.or(protocol);
-        if group.processes.insert(process) || protocol.is_some() {
+        if group.processes.insert(process) || is_newly_joined {
             self.all.order_by_key(|group| group.protocol.is_none());
         }
     }
@@ -165,6 +167,12 @@ impl Groups {
     }
 
     fn generation(&mut self, at: Moment, process: usize, group: &str, generation: i32, outbox: &mut Outbox) {
+        if self.all.first().is_some_and(|main| main.id != group)
+            && self.protocol_of(group).is_some()
+            && !std::mem::replace(&mut self.has_joined_several, true)
+        {
+            outbox.event(at, AppEvent::SecondGroup);
+        }
         if self.all.first().is_some_and(|main| main.id == group) && self.generation < Some(generation) {
             self.generation = Some(generation);
             outbox.group(at, GroupEvent::Joined { process, generation });

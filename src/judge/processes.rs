@@ -46,6 +46,7 @@ pub(crate) struct ProcessFacts {
     pub(crate) changes_us: Vec<i64>,
     /// When a step or a rule stopped an instance.
     pub(super) stops: Vec<(i64, u32)>,
+    /// When a member got its assignment, also without a new generation.
     pub(crate) rebalances_us: Vec<i64>,
     /// The end of the load.
     pub(crate) end_us: Option<i64>,
@@ -89,7 +90,7 @@ impl ProcessFacts {
                 self.changes_us.push(at_us);
             }
             AppEvent::Process { .. } | AppEvent::Fired(_) => self.changes_us.push(at_us),
-            AppEvent::Rebalance { .. } => self.rebalances_us.push(at_us),
+            AppEvent::Rebalance { .. } | AppEvent::Rejoined => self.rebalances_us.push(at_us),
             _ => {}
         }
     }

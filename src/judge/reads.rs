@@ -1,5 +1,7 @@
 //! The partitions that an application reads: passes the proxy's and the leaders' observations to each, and learns the application's rhythm.
 
+mod replaced_groups;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
@@ -38,6 +40,8 @@ pub(super) struct Reads {
     inputs: BTreeSet<TopicName>,
     /// The groups that commit each topic as they work.
     committers: BTreeMap<TopicName, BTreeSet<String>>,
+    /// The topics from which each group was removed there.
+    replaced: BTreeMap<String, Vec<TopicName>>,
     /// Every ID that each topic has had, the latest last.
     topic_ids: BTreeMap<TopicName, Vec<TopicId>>,
     /// From OffsetFetch, of partitions that it has not fetched.
@@ -329,20 +333,6 @@ impl Reads {
             read.backlog.follow_commits(group);
             self.recounted += counted.saturating_sub(read.backlog.done());
         }
-    }
-
-    /// Stops following a group on the topics that its successor commits. Returns whether there were any.
-    pub(super) fn replace_group(&mut self, former: &str, successor: &str) -> bool {
-        let mut has_replaced = false;
-        for (topic, groups) in &mut self.committers {
-            if groups.contains(successor) && groups.remove(former) {
-                has_replaced = true;
-                for (_, read) in self.all.iter_mut().filter(|(name, _)| name.topic == *topic) {
-                    read.backlog.forget_commits(former);
-                }
-            }
-        }
-        has_replaced
     }
 
     /// The request shows that the application commits as it works, even if no commit ever succeeds.

@@ -99,6 +99,12 @@ pub(crate) enum AppEvent {
     },
     /// A member has received its assignment again without a rebalance, as when it replaces a static member.
     Rejoined,
+    /// It has joined a second group. Only the generations of the first are recorded.
+    SecondGroup,
+    /// It uses a group again that had seemed to be replaced.
+    GroupResumed {
+        group: String,
+    },
     /// A new process commits a topic under another group ID than the processes before it.
     GroupReplaced {
         from: String,

@@ -61,6 +61,9 @@ impl Headline {
         let mut qualifier = if parts.is_empty() { "the plan has no expectations".to_owned() } else { parts.join(", ") };
         if findings.verdict == Verdict::Pass {
             qualifier.extend([Harm::Lost, Harm::Skipped].into_iter().filter_map(|harm| unexpected(diagnosis, harm)));
+            let rejected = diagnosis.apps.iter().flat_map(|app| &app.rejected_records).filter(|one| !one.is_retriable);
+            let rejected = rejected.map(|one| one.records).reduce(u64::saturating_add);
+            qualifier.extend(rejected.map(|records| format!("; {} rejected", counted(records as usize, "record"))));
         }
         let is_damaged = |counts: crate::record::event::AuditCounts| counts.lost + counts.duplicated + counts.out_of_order > 0;
         let is_incomplete = findings.groups.iter().any(|group| group.engine != APP_ENGINE && group.totals.ok < group.totals.due);

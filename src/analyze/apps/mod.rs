@@ -170,6 +170,8 @@ impl Apps {
             }
             AppEvent::NotDecoded { api, version } => _ = app.not_decoded.get_or_insert((api, version)),
             AppEvent::GroupReplaced { from, to } => _ = app.replaced_group.get_or_insert((from, to)),
+            AppEvent::GroupResumed { group } => _ = app.replaced_group.take_if(|(former, _)| *former == group),
+            AppEvent::SecondGroup => app.has_joined_several_groups = true,
             AppEvent::Undecided => app.is_undecided = true,
             AppEvent::OffsetHeld { partition, offset } => _ = app.held_offset.get_or_insert((partition, offset)),
             AppEvent::TransactionalId { id } => _ = app.transactional_ids.insert(id),
@@ -307,7 +309,9 @@ impl Analysis {
                     app.audit = AppAudit { found, lost, duplicated, out_of_order, ..AppAudit::default() };
                 }
             }
-            app.rebalances = self.consumer_groups().iter().find(|group| group.name == app.name).map(|group| group.totals.rebalances);
+            if !app.has_joined_several_groups {
+                app.rebalances = self.consumer_groups().iter().find(|group| group.name == app.name).map(|group| group.totals.rebalances);
+            }
             let faults = self.faults_of(known);
             let waits = &self.apps.waits[&app.name];
             let steps_us: Vec<i64> = self.steps.steps().map(|step| step.requested_us).collect();

@@ -102,6 +102,8 @@ pub(crate) struct App {
     /// Its group IDs before and after the first restart that changed them.
     #[serde(skip)]
     pub(crate) replaced_group: Option<(String, String)>,
+    #[serde(skip)]
+    pub(crate) has_joined_several_groups: bool,
     /// The first offset that it did not commit while it processed later records.
     #[serde(skip)]
     pub(crate) held_offset: Option<(TopicPartition, i64)>,

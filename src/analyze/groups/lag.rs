@@ -22,23 +22,25 @@ pub(super) fn describe(spec: &GroupSpec, timeline: &Timeline, history: &History)
     let (earlier_us, earlier) = lags().rfind(|(at_us, _)| peak_us - at_us >= GROWING_US)?;
     let processed: u64 = behind().filter(|(at_us, _)| (earlier_us + 1..=peak_us).contains(at_us)).map(|(_, sample)| sample.processed).sum();
     let per_second = |records: u64| records as f64 * 1e6 / (peak_us - earlier_us) as f64;
-    let (rate, input) = (per_second(processed), per_second(processed + peak - earlier));
+    let (rate, growth) = (per_second(processed), per_second(peak - earlier));
     let owners = history.owners.values().flatten().filter(|(_, during)| during.contains(&peak_us));
     let owners = owners.map(|(member, _)| *member).collect_tree::<BTreeSet<_>>().len();
     // A rebalance moves positions back, which would count as input.
     let has_rebalanced = history.rebalances.iter().any(|(_, one)| one.during.start <= peak_us && earlier_us <= one.during.end);
-    if has_rebalanced || processed == 0 || owners == 0 || ((peak - first) as f64) < 2.0 * input {
+    if has_rebalanced || processed == 0 || owners == 0 || ((peak - first) as f64) < 2.0 * (rate + growth) {
         return None;
     }
     let mut text = format!(
-        "`{}` fell behind from {} s, to a lag of {} at {} s, when it processed {rate:.0} of {input:.0} records/s",
+        "`{}` fell behind from {} s, to a lag of {} at {} s, when it processed {rate:.0} records/s and its lag grew by {growth:.0} offsets/s",
         spec.name,
         seconds(first_us),
         grouped(peak),
         seconds(peak_us)
     );
-    let busy = rate * spec.process.as_secs_f64() / owners as f64;
-    text += &format!("; processing took {:.0} % of the time of {}", 100.0 * busy.min(1.0), counted(owners, "member"));
+    if !spec.process.is_zero() {
+        let most = owners as f64 / spec.process.as_secs_f64();
+        text += &format!("; with the plan's `process` time, {} can process at most {most:.0} records/s", counted(owners, "member"));
+    }
     let idle = timeline.view(peak_us).map_or(0, |view| view.processes.len()).saturating_sub(owners);
     if idle > 0 {
         let remedy = if history.owners.len() > owners { "use another assignor" } else { "add partitions" };

@@ -362,6 +362,7 @@ impl IncidentBuilder<'_> {
             let Some(main) = main_segment(&incident, &segments) else { continue };
             let subject = match symptom {
                 StallKind::NotResumed => format!("`{app}`"),
+                StallKind::Unacknowledged => format!("A request of `{app}`"),
                 _ if symptom.is_of_reads() => format!("Reads of `{app}`"),
                 _ => format!("Writes of `{app}`"),
             };

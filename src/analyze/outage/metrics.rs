@@ -9,7 +9,7 @@ use super::{GroupBasis, OutageIntervals, Pair, StepOutage, is_in_use};
 use crate::analyze::spread::Spread;
 use crate::analyze::window::StepWindow;
 use crate::ids::{PartitionIndex, ProducerIndex, StepNumber, TopicName};
-use crate::ordering::{CollectTree, Order};
+use crate::ordering::Order;
 use crate::record::files::{RecoveryRow, millis};
 use crate::record::step::StepLedger;
 
@@ -89,12 +89,6 @@ pub(crate) fn report(
     basis: &[GroupBasis],
 ) -> OutageReport {
     let mut report = OutageReport::default();
-    for step_outage in step_outages {
-        let interval = &all.intervals[step_outage.interval];
-        if interval.first_ok_us.is_none() {
-            report.never.entry(interval.pair.group).or_default().insert(interval.pair);
-        }
-    }
     let mut by_window = vec![Impacts::new(); windows.len()];
     let mut outside = Impacts::new();
     let mut warm_up = Impacts::new();
@@ -105,7 +99,13 @@ pub(crate) fn report(
             None if interval.first_due_us < 0 => &mut warm_up,
             None => &mut outside,
         };
-        merge_into(impacts, interval.pair, PairImpact::of(*step_outage, all, step_outage.window.map(|at| &windows[at])));
+        let impact = PairImpact::of(*step_outage, all, step_outage.window.map(|at| &windows[at]));
+        for pair in all.affected(std::iter::once(interval.pair), interval.first_ok_us.unwrap_or(i64::MAX)) {
+            merge_into(impacts, pair, impact);
+            if impact.never {
+                report.never.entry(pair.group).or_default().insert(pair);
+            }
+        }
     }
     for step in steps.steps() {
         let mut totals = ImpactsByGroup::default();
@@ -205,7 +205,7 @@ pub(crate) fn rows<'a>(
         let of_window = step_outages.iter().filter(|step_outage| step_outage.window == at);
         let mut listed: Vec<_> = of_window.map(|step_outage| (all.intervals[step_outage.interval].pair, Some(step_outage))).collect();
         if let Some(window) = window.filter(|_| zeros) {
-            let affected: BTreeSet<Pair> = listed.iter().map(|(pair, _)| *pair).collect_tree();
+            let affected = all.affected(listed.iter().map(|(pair, _)| *pair), window.until_us);
             let unaffected = all.in_use(window.requested_us, window.until_us, basis).filter(|pair| !affected.contains(pair));
             listed.extend(unaffected.map(|pair| (pair, None)));
         }

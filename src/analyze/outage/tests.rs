@@ -199,3 +199,11 @@ fn a_longer_warm_up_is_advised_only_if_the_start_was_slow() {
         assert!(warnings.concat().contains(remedy), "{warnings:?}");
     }
 }
+
+#[test]
+fn rejected_sends_stall_each_partition_of_their_producer() {
+    let findings = findings(&quiet().step(1, "kill", "2", 14_000).gap(Pair("steady", 0, -1), 14_000, None).end(40_000));
+    let OutageMetrics { pairs, stalled, never_recovered, .. } = *outage(&findings, 1);
+    assert_eq!((pairs, stalled, never_recovered), (4, 2, 2));
+    assert_eq!(findings.reasons, ["2 producer-partition pairs of group `steady` had not recovered by the end"]);
+}

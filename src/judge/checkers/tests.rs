@@ -214,6 +214,8 @@ fn a_group_must_settle_but_may_take_several_rebalances_to_do_so() {
     for (times, is_loop) in rows {
         let rebalances = Vec::from_iter(times.iter().map(|second| (*second, AppEvent::Rebalance { instance: 0, took_us: 0 })));
         assert_eq!(of_process(|_| (USUAL, true), &rebalances), Vec::from_iter(is_loop.then_some(BugKind::RebalanceLoop)), "{times:?}");
+        let rejoins = Vec::from_iter(times.iter().map(|second| (*second, AppEvent::Rejoined)));
+        assert_eq!(of_process(|_| (USUAL, true), &rejoins).contains(&BugKind::RebalanceLoop), is_loop, "{times:?}");
     }
 }
 

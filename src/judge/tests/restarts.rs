@@ -24,3 +24,35 @@ fn only_exits_that_go_on_after_the_faults_are_a_crash_loop() {
     assert_eq!(judged(|second| second % 2 == 0), (true, 26));
     assert_eq!(judged(|second| second % 6 == 0), (true, 30));
 }
+
+#[test]
+fn a_group_that_rejoins_after_another_has_committed_was_not_replaced() {
+    use super::reading::input;
+    use crate::ids::GroupProtocol;
+    use crate::kafka::proxy::Membership;
+
+    let hangs = |rejoins: bool, commits_again: bool| {
+        let mut position = 0;
+        let outcome = Script::new(Role::App).run(60_000, |script, ms| {
+            if ms == 20_000 {
+                script.kill(ms);
+                script.start(ms);
+            }
+            if ms == 23_000 && rejoins {
+                let member = Membership::new(GroupProtocol::Consumer, "billing".to_owned(), "member".to_owned());
+                script.exchange(ms, ApiKey::ConsumerGroupHeartbeat, Body::Member(member), None);
+            }
+            script.poll_leader(ms, 1, input(ms));
+            script.read(ms, std::mem::replace(&mut position, input(ms))..input(ms));
+            for (group, commits) in [("billing", ms < 20_000 || (ms > 23_000 && commits_again)), ("other", ms > 20_000)] {
+                if commits && ms % 1_000 == 0 {
+                    let commit = Commit { group: group.to_owned(), offsets: vec![(partition(), position)], transaction: None };
+                    script.exchange(ms, ApiKey::OffsetCommit, Body::Commit(commit), None);
+                }
+            }
+        });
+        assert_eq!(outcome.events.contains(&AppEvent::GroupResumed { group: "billing".to_owned() }), rejoins);
+        !outcome.stalls.is_empty()
+    };
+    assert_eq!([hangs(false, false), hangs(true, true), hangs(true, false)], [false, false, true]);
+}

@@ -51,8 +51,9 @@ fn a_group_that_falls_behind_has_its_rates() {
     // The input is 90 records/s. One member has all partitions, and needs 20 ms for a record.
     let text = summary("idle-members", &[]);
     let words = Vec::from_iter(text.split_once("when it processed ").unwrap().1.split(' '));
-    let [processed, input] = [words[0], words[2]].map(|rate| rate.parse::<u64>().unwrap());
-    assert!((45..=50).contains(&processed) && input.abs_diff(90) <= 5, "{text}");
+    let [processed, growth] = [words[0], words[7]].map(|rate| rate.parse::<u64>().unwrap());
+    assert!((45..=50).contains(&processed) && (processed + growth).abs_diff(90) <= 5, "{text}");
+    assert!(text.contains("1 member can process at most 50 records/s"), "{text}");
     assert!(!summary("fetch-minimum", &[]).contains("fell behind"));
 }
 
@@ -71,6 +72,7 @@ fn advice_fits_what_the_client_did() {
         ("shared-queue", "`service` waited for the response to its Produce request to broker 2", "CPU"),
         ("never-polls", "Queue full", "irregular"),
         ("generated-group-id", "Advice group.id: Keep it across restarts", "held the committed offset"),
+        ("generated-group-id", " assignment", "0 rebalances"),
         ("socket-limit", "its connections there kept being closed", "got NETWORK_EXCEPTION"),
         ("socket-limit", "Look for the reason in the broker's log", "request.timeout.ms"),
         ("changed-assignor", "got INCONSISTENT_GROUP_PROTOCOL", "unknown reason"),
