@@ -103,8 +103,10 @@ fn checksum(header: &[u8; HEADER_BYTES], value: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(value), &header[..DUE_END])
 }
 
+/// Of up to 16 digits.
+#[inline]
 fn hex(digits: &[u8]) -> Option<u64> {
-    u64::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()
+    digits.iter().try_fold(0, |value, digit| Some(value << 4 | u64::from(char::from(*digit).to_digit(16)?)))
 }
 
 pub(super) fn due_us(header: &[u8]) -> Option<i64> {

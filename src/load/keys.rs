@@ -9,17 +9,19 @@ pub struct Keys {
     count: NonZeroU32,
     first: u32,
     hot_ratio: f64,
-    text: Vec<u8>,
+    /// The next position in the cycle, and its key's number. They save a division for each record.
+    next: (u64, u32),
+    text: [u8; 16],
 }
 
-const PREFIX: &[u8] = b"key-";
+const PREFIX: [u8; 4] = *b"key-";
 
 impl Keys {
     /// Keys for one producer. `producer_seed` selects the first.
     #[must_use]
     pub fn new(count: NonZeroU32, producer_seed: u64) -> Self {
         let first = u32::try_from(producer_seed % u64::from(count.get())).unwrap_or(0);
-        Self { count, first, hot_ratio: 0.0, text: Vec::with_capacity(PREFIX.len() + 10) }
+        Self { count, first, hot_ratio: 0.0, next: (0, first), text: [0; 16] }
     }
 
     /// This share of the records gets `key-0`, evenly spaced. The others go on cycling.
@@ -28,26 +30,36 @@ impl Keys {
     }
 
     /// The key of the `round`-th record that the producer sends to a topic.
+    #[inline]
     pub fn key(&mut self, round: u64) -> &[u8] {
-        let count = u64::from(self.count.get());
-        let hot_before = |round: u64| (round as f64 * self.hot_ratio) as u64;
-        let is_hot = hot_before(round.saturating_add(1)) > hot_before(round);
-        let mut number = if is_hot { 0 } else { (u64::from(self.first) + round.saturating_sub(hot_before(round)) % count) % count };
-        // Write the digits directly, because `format!` is too slow to call for every record.
-        let mut digits = [0_u8; 20];
-        let mut at = digits.len();
+        let mut number = if self.hot_ratio == 0.0 { self.number_at(round) } else { self.number_with_hot_key(round) };
+        // The text is built in registers. Reading bytes that were just stored one by one would stall the CPU.
+        let (mut digits, mut length) = (0_u128, PREFIX.len());
         loop {
-            at -= 1;
-            digits[at] = b'0' + (number % 10) as u8;
+            digits = digits << 8 | u128::from(b'0' + (number % 10) as u8);
+            length += 1;
             number /= 10;
             if number == 0 {
                 break;
             }
         }
-        self.text.clear();
-        self.text.extend_from_slice(PREFIX);
-        self.text.extend_from_slice(&digits[at..]);
-        &self.text
+        self.text = (digits << 32 | u128::from(u32::from_le_bytes(PREFIX))).to_le_bytes();
+        &self.text[..length]
+    }
+
+    fn number_with_hot_key(&mut self, round: u64) -> u32 {
+        let [before, after] = [round, round.saturating_add(1)].map(|round| (round as f64 * self.hot_ratio) as u64);
+        if after > before { 0 } else { self.number_at(round.saturating_sub(before)) }
+    }
+
+    #[inline]
+    fn number_at(&mut self, position: u64) -> u32 {
+        let count = u64::from(self.count.get());
+        let number = if position == self.next.0 { self.next.1 } else { ((u64::from(self.first) + position % count) % count) as u32 };
+        if let Some(next) = position.checked_add(1) {
+            self.next = (next, if number + 1 == self.count.get() { 0 } else { number + 1 });
+        }
+        number
     }
 }
 

@@ -18,7 +18,7 @@
 
 use crate::ids::ProducerIndex;
 use crate::kafka::wire::log::RecordEntry;
-use crate::kafka::wire::step_marker::StepMarker;
+use crate::kafka::wire::step_marker::{STEP_HEADER, StepMarker};
 use crate::load::id;
 use crate::load::seed::group_hash;
 
@@ -134,13 +134,19 @@ pub(super) fn mix(mut word: u64) -> u64 {
 fn fill(bytes: &mut [u8], mut state: u64) {
     let mut next = || {
         state = state.wrapping_add(GOLDEN);
-        mix(state).to_le_bytes()
+        mix(state)
     };
     let (words, rest) = bytes.as_chunks_mut::<8>();
     for word in words {
-        *word = next();
+        *word = next().to_le_bytes();
+        // This prevents vectorisation, which is slower: SSE2 has no 64-bit multiplication.
+        std::hint::black_box(());
     }
-    rest.iter_mut().zip(next()).for_each(|(byte, value)| *byte = value);
+    let mut last = next();
+    for byte in rest {
+        *byte = last as u8;
+        last >>= 8;
+    }
 }
 
 /// The identity in a record's value. Fields that do not fit in the value are `None`.
@@ -190,7 +196,19 @@ pub(crate) fn identity(entry: &RecordEntry<'_>) -> Option<Identity> {
 /// The scheduled send time alone. The checksum of the record's batch has shown that the record is intact.
 #[inline]
 pub(crate) fn due_us_of(entry: &RecordEntry<'_>) -> Option<i64> {
-    if entry.headers.is_empty() { due_us_in(entry.value()) } else { identity(entry)?.due_us }
+    if entry.headers.is_empty() { due_us_in(entry.value()) } else { due_us_with_headers(entry) }
+}
+
+fn due_us_with_headers(entry: &RecordEntry<'_>) -> Option<i64> {
+    let mut id = None;
+    for (name, value) in entry.headers.iter() {
+        if name == id::ID_HEADER.as_bytes() {
+            id = value;
+        } else if name == STEP_HEADER.as_bytes() {
+            return None;
+        }
+    }
+    id.map_or_else(|| due_us_in(entry.value()), id::due_us)
 }
 
 #[inline]
@@ -202,7 +220,7 @@ fn due_us_in(value: &[u8]) -> Option<i64> {
 /// Reads only the scheduled send time, without computing the checksum.
 #[cfg(feature = "librdkafka")]
 pub(crate) fn due_us<'a>(value: &[u8], headers: impl Iterator<Item = (&'a str, Option<&'a [u8]>)>) -> Option<i64> {
-    match headers.filter(|(name, _)| [id::ID_HEADER, crate::kafka::wire::step_marker::STEP_HEADER].contains(name)).last() {
+    match headers.filter(|(name, _)| [id::ID_HEADER, STEP_HEADER].contains(name)).last() {
         Some((_, header)) => id::due_us(header?),
         None => due_us_in(value),
     }

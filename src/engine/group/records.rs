@@ -72,8 +72,9 @@ impl Records {
         let due_us = due.micros_from(self.steady);
         let (key, value, extras) = match &mut self.source {
             RecordSource::Binary(payload, keys) => {
-                let key =
-                    keys.as_mut().map(|keys| keys.key(self.sequence / if self.own_topic.is_some() { 1 } else { topics.len() as u64 }));
+                // Most producers have one topic, and a division is slow.
+                let round = if self.own_topic.is_some() || topics.len() <= 1 { self.sequence } else { self.sequence / topics.len() as u64 };
+                let key = keys.as_mut().map(|keys| keys.key(round));
                 (key, payload.write(self.sequence, due_us), Extras::default())
             }
             RecordSource::Content(writer, is_written) => {

@@ -225,6 +225,9 @@ impl Accumulator {
         let mut batch = Batch::new(topic.name.clone(), partition, bytes, expected, reserved_bytes, now);
         if let Some(codec) = self.codec {
             batch.pack_with(Packing { codec, expected_ratio: topic.ratio.estimate() });
+            if let Some((builder, _)) = batch.open_parts() {
+                builder.reserve(expected.bytes);
+            }
         }
         batch.try_append_with(record.timestamp_ms, record.key, record.value, extras, record.tag);
         Ok(topic.push_batch(batch))

@@ -132,6 +132,11 @@ impl BatchBuilder {
         self.packing = Some(packing);
     }
 
+    /// A batch that will be compressed holds more than its limit. Growing the buffer would copy its records.
+    pub(crate) fn reserve(&mut self, expected_bytes: usize) {
+        self.buffer.reserve_exact(expected_bytes + expected_bytes / 8);
+    }
+
     /// Whether its records will be compressed.
     #[must_use]
     pub fn is_packed(&self) -> bool {
@@ -264,6 +269,8 @@ fn compressed(plain: &[u8], packing: Packing) -> Vec<u8> {
     let mut buffer = Vec::with_capacity(packing.estimate(plain.len()));
     buffer.resize(HEADER_BYTES, 0);
     packing.codec.compress(&plain[HEADER_BYTES..], &mut buffer);
+    // A codec reserves room for its worst case, and the batch may wait for a long time.
+    buffer.shrink_to_fit();
     buffer
 }
 

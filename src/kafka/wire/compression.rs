@@ -3,7 +3,10 @@
 //! Java's counterparts are `GzipCompression`, `SnappyCompression`, `Lz4Compression` and `ZstdCompression`. zstd is a C library and requires
 //! the cargo feature `zstd`. The others are pure Rust.
 
-use std::io::{self, Read, Write};
+#[cfg(feature = "zstd")]
+mod zstandard;
+
+use std::io::{self, BufRead, Read};
 
 use crate::gzip;
 
@@ -33,6 +36,14 @@ const SNAPPY_BLOCK_BYTES: usize = 32 * 1024;
 /// Magic, version and lowest compatible version of the framing that the Java library puts around snappy blocks.
 const SNAPPY_HEADER: &[u8; 16] = b"\x82SNAPPY\x00\x00\x00\x00\x01\x00\x00\x00\x01";
 
+const LZ4_BLOCK_BYTES: usize = 64 * 1024;
+
+/// The magic number; version 1 with independent blocks; 64 KiB blocks; the checksum of those two bytes.
+const LZ4_HEADER: [u8; 7] = [0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82];
+
+/// In the length of a block.
+const LZ4_UNCOMPRESSED_BIT: u32 = 1 << 31;
+
 impl Codec {
     /// The codec's ID in the batch attributes.
     #[must_use]
@@ -53,7 +64,7 @@ impl Codec {
             Self::Snappy => snappy(plain, target),
             Self::Lz4 => lz4(plain, target),
             #[cfg(feature = "zstd")]
-            Self::Zstd { level } => zstd::stream::copy_encode(plain, target, level),
+            Self::Zstd { level } => zstandard::compress(plain, level, target),
         };
         written.expect("a vector takes every byte");
     }
@@ -74,12 +85,25 @@ fn snappy(plain: &[u8], target: &mut Vec<u8>) -> io::Result<()> {
 }
 
 /// Independent 64 KiB blocks with only a header checksum: what Java writes, and the only form that brokers accept.
+/// The library's frame encoder would allocate two blocks for each batch, and copy everything twice.
 fn lz4(plain: &[u8], target: &mut Vec<u8>) -> io::Result<()> {
-    use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
-    let info = FrameInfo::new().block_size(BlockSize::Max64KB).block_mode(BlockMode::Independent);
-    let mut encoder = FrameEncoder::with_frame_info(info, target);
-    encoder.write_all(plain)?;
-    encoder.finish().map(|_| ()).map_err(io::Error::from)
+    target.extend_from_slice(&LZ4_HEADER);
+    for block in plain.chunks(LZ4_BLOCK_BYTES) {
+        let block_at = target.len() + 4;
+        target.resize(block_at + lz4_flex::block::get_maximum_output_size(block.len()), 0);
+        let written = lz4_flex::block::compress_into(block, &mut target[block_at..]).map_err(io::Error::other)?;
+        let length = if written < block.len() {
+            target.truncate(block_at + written);
+            written as u32
+        } else {
+            target.truncate(block_at);
+            target.extend_from_slice(block);
+            block.len() as u32 | LZ4_UNCOMPRESSED_BIT
+        };
+        target[block_at - 4..block_at].copy_from_slice(&length.to_le_bytes());
+    }
+    target.extend_from_slice(&[0; 4]);
+    Ok(())
 }
 
 /// Reverses [`Codec::compress`] for the codec with this ID, where 0 means uncompressed.
@@ -91,9 +115,9 @@ pub fn decompress(id: u8, compressed: &[u8], bytes_max: usize) -> io::Result<Vec
         0 => limited(compressed, bytes_max),
         1 => limited(flate2::read::GzDecoder::new(compressed), bytes_max),
         2 => unsnappy(compressed, bytes_max),
-        3 => limited(lz4_flex::frame::FrameDecoder::new(compressed), bytes_max),
+        3 => unlz4(compressed, bytes_max),
         #[cfg(feature = "zstd")]
-        4 => limited(zstd::stream::Decoder::new(compressed)?, bytes_max),
+        4 => zstandard::decompress(compressed, bytes_max),
         other => Err(io::Error::new(io::ErrorKind::Unsupported, format!("codec {other} is not built in"))),
     }
 }
@@ -108,26 +132,40 @@ fn limited(from: impl Read, bytes_max: usize) -> io::Result<Vec<u8>> {
     if plain.len() > bytes_max { Err(too_long(bytes_max)) } else { Ok(plain) }
 }
 
-fn unsnappy(compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
-    let truncated = || io::Error::new(io::ErrorKind::UnexpectedEof, "a snappy block is truncated");
-    let mut plain = Vec::new();
-    let mut unpack = |block: &[u8]| {
-        if plain.len() + snap::raw::decompress_len(block)? > bytes_max {
+fn unlz4(compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
+    let (mut decoder, mut plain) = (lz4_flex::frame::FrameDecoder::new(compressed), Vec::new());
+    while let block @ [_, ..] = decoder.fill_buf()? {
+        let length = block.len();
+        if plain.len() + length > bytes_max {
             return Err(too_long(bytes_max));
         }
-        plain.extend(snap::raw::Decoder::new().decompress_vec(block)?);
-        Ok(())
-    };
-    // librdkafka and franz-go write one block without Java's frame. Of the frame's header, only the magic number is fixed.
-    if !compressed.starts_with(&SNAPPY_HEADER[..8]) {
-        return unpack(compressed).map(|()| plain);
+        plain.extend_from_slice(block);
+        decoder.consume(length);
     }
-    let mut rest = compressed.get(SNAPPY_HEADER.len()..).ok_or_else(truncated)?;
-    while !rest.is_empty() {
-        let (length, after) = rest.split_first_chunk::<4>().ok_or_else(truncated)?;
-        let length = u32::from_be_bytes(*length) as usize;
-        unpack(after.get(..length).ok_or_else(truncated)?)?;
-        rest = &after[length..];
+    Ok(plain)
+}
+
+fn unsnappy(compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
+    let truncated = || io::Error::new(io::ErrorKind::UnexpectedEof, "a snappy block is truncated");
+    let mut blocks = Vec::new();
+    // librdkafka and franz-go write one block without Java's frame. Of the frame's header, only the magic number is fixed.
+    if compressed.starts_with(&SNAPPY_HEADER[..8]) {
+        let mut rest = compressed.get(SNAPPY_HEADER.len()..).ok_or_else(truncated)?;
+        while !rest.is_empty() {
+            let (length, mut after) = rest.split_first_chunk::<4>().ok_or_else(truncated)?;
+            blocks.push(after.split_off(..u32::from_be_bytes(*length) as usize).ok_or_else(truncated)?);
+            rest = after;
+        }
+    } else {
+        blocks.push(compressed);
+    }
+    let bytes = blocks.iter().map(|block| snap::raw::decompress_len(block)).sum::<Result<usize, _>>()?;
+    if bytes > bytes_max {
+        return Err(too_long(bytes_max));
+    }
+    let (mut plain, mut written) = (vec![0; bytes], 0);
+    for block in blocks {
+        written += snap::raw::Decoder::new().decompress(block, &mut plain[written..])?;
     }
     Ok(plain)
 }
@@ -179,6 +217,17 @@ mod tests {
             codec.compress(&vec![0; 1_000_000], &mut compressed);
             let error = decompress(codec.id(), &compressed, 999_999).unwrap_err();
             assert_eq!(error.to_string(), "the decompressed size exceeds 999999 bytes", "{codec:?}");
+        }
+    }
+
+    #[test]
+    fn random_blocks_round_trip_after_a_truncated_batch() {
+        let plain = Vec::from_iter((0..50_000_u32).flat_map(|index| crc32c::crc32c(&index.wrapping_pow(3).to_le_bytes()).to_le_bytes()));
+        for codec in codecs() {
+            let mut compressed = Vec::new();
+            codec.compress(&plain, &mut compressed);
+            assert!(decompress(codec.id(), &compressed[..100_000], plain.len()).is_err(), "{codec:?}");
+            assert!(decompress(codec.id(), &compressed, plain.len()).unwrap() == plain, "{codec:?}");
         }
     }
 

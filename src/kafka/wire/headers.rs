@@ -14,6 +14,7 @@ pub(crate) struct Extras<'a> {
 
 impl<'a> Headers<'a> {
     /// Each name with its value, which may be null.
+    #[inline]
     pub(crate) fn iter(self) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> {
         let mut rest = self.0;
         let count = varint(&mut rest).unwrap_or(0);
@@ -37,6 +38,7 @@ impl<'a> Headers<'a> {
     }
 }
 
+#[inline]
 fn nullable<'a>(rest: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     let Ok(length) = usize::try_from(varint(rest)?) else { return Some(None) };
     rest.split_off(..length).map(Some)
@@ -71,11 +73,13 @@ pub(crate) struct HeaderBuffer(Vec<u8>);
 
 impl HeaderBuffer {
     /// Exactly `count` calls of [`Self::push`] must follow.
+    #[inline]
     pub(crate) fn begin(&mut self, count: usize) {
         self.0.clear();
         self.put_length(Some(count));
     }
 
+    #[inline]
     pub(crate) fn push(&mut self, name: &[u8], value: Option<&[u8]>) {
         for part in [Some(name), value] {
             self.put_length(part.map(<[u8]>::len));
@@ -87,6 +91,7 @@ impl HeaderBuffer {
         Headers(&self.0)
     }
 
+    #[inline]
     fn put_length(&mut self, length: Option<usize>) {
         let zigzag = length.map_or(1, |length| length << 1);
         crate::varint::encode(zigzag as u64, |byte| self.0.push(byte));

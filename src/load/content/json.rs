@@ -8,6 +8,7 @@ pub(super) struct Nesting {
 }
 
 impl Nesting {
+    #[inline]
     pub(super) fn take(&mut self, byte: u8) {
         match (self.is_in_string, byte) {
             (true, _) if self.is_escaped => self.is_escaped = false,

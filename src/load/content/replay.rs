@@ -1,4 +1,6 @@
-//! Replays the records of a file. Each producer repeats its own contiguous part, and holds only a small buffer.
+//! Replays the records of a file. Each producer repeats its own contiguous part.
+//!
+//! The records of a small file are decoded once, and shared. With a larger one, each producer holds only a small buffer.
 
 use std::ops::Range;
 
@@ -19,9 +21,12 @@ use crate::model::FileFormat;
 /// The index holds the position of every record whose number is a multiple of this.
 const INDEX_EVERY: u64 = 1_024;
 
+/// The memory for the decoded records of one file.
+const DECODED_BYTES_MAX: usize = 32 << 20;
+
 const NOT_FROM_KCAT: &str = "this is not a record of a kcat dump";
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct FileRecord {
     pub(super) key: Option<Vec<u8>>,
     pub(super) value: Vec<u8>,
@@ -29,8 +34,28 @@ pub(super) struct FileRecord {
     pub(super) headers: Vec<(Vec<u8>, Option<Vec<u8>>)>,
 }
 
+impl FileRecord {
+    /// An estimate, with the overhead of its allocations.
+    fn memory_bytes(&self) -> usize {
+        let headers = self.headers.iter().flat_map(|(name, value)| std::iter::once(name).chain(value));
+        size_of::<Self>() + self.key.iter().chain([&self.value]).chain(headers).map(|part| part.len() + 48).sum::<usize>()
+    }
+
+    /// Reuses the buffers.
+    #[inline]
+    fn copy_from(&mut self, Self { key, value, is_tombstone, headers }: &Self) {
+        self.key.clone_from(key);
+        self.value.clear();
+        self.value.extend_from_slice(value);
+        self.is_tombstone = *is_tombstone;
+        self.headers.clone_from(headers);
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Replay {
+    /// All records, or none if they need more than [`DECODED_BYTES_MAX`].
+    pub(super) decoded: Vec<FileRecord>,
     source: FileSource,
     pub(super) layout: Layout,
     index: Vec<ScanPosition>,
@@ -82,7 +107,8 @@ impl Replay {
         let layout = Layout::of(path, stated, &source)?;
         let format = layout.format;
         let (mut index, mut records, mut bytes_max) = (Vec::new(), 0_u64, 0);
-        let replay = Self { source, layout, index: Vec::new(), records, bytes_max };
+        let (mut decoded, mut decoded_bytes) = (Vec::new(), 0);
+        let replay = Self { decoded: Vec::new(), source, layout, index: Vec::new(), records, bytes_max };
         replay.scan(path, format.hint(), |position, stored| {
             match format {
                 FileFormat::Json => check_json(&stored.value)?,
@@ -92,12 +118,19 @@ impl Replay {
             index.extend(records.is_multiple_of(INDEX_EVERY).then_some(position));
             records += 1;
             bytes_max = bytes_max.max(stored.value.len());
-            decode(format, stored)
+            decode(format, stored)?;
+            decoded_bytes += stored.memory_bytes();
+            if decoded_bytes <= DECODED_BYTES_MAX {
+                decoded.push(stored.clone());
+            } else {
+                decoded = Vec::new();
+            }
+            Ok(())
         })?;
         if records == 0 {
             Err(ContentError::new(path, "the file has no records", "add at least one"))
         } else {
-            Ok(Self { index, records, bytes_max, ..replay })
+            Ok(Self { decoded, index, records, bytes_max, ..replay })
         }
     }
 
@@ -152,6 +185,11 @@ pub(super) struct ReplayCursor {
 
 impl ReplayCursor {
     pub(super) fn next(&mut self, replay: &Replay, stored: &mut FileRecord) -> Result<(), String> {
+        if !replay.decoded.is_empty() {
+            self.left = self.left.checked_sub(1).unwrap_or(self.part.end - self.part.start - 1);
+            stored.copy_from(&replay.decoded[(self.part.end - 1 - self.left) as usize]);
+            return Ok(());
+        }
         let scanner = match &mut self.scanner {
             Some(scanner) if self.left > 0 => scanner,
             scanner => {

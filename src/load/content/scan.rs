@@ -161,21 +161,30 @@ impl Scanner {
             return Ok(false);
         }
         let mut nesting = Nesting::default();
-        while let Some(byte) = self.peek()? {
-            let ends_scalar = nesting.is_outside() && !record.is_empty() && (byte.is_ascii_whitespace() || b",]".contains(&byte));
-            // Leave it to the JSON parser to report a string that spans lines.
-            if ends_scalar || (nesting.is_in_string && byte == self.framing.line_end) {
-                break;
+        let mut has_ended = false;
+        while !has_ended && let buffer @ [_, ..] = self.reader.fill_buf().map_err(|error| error.to_string())? {
+            let mut taken = 0;
+            for &byte in buffer {
+                let is_line_end = byte == self.framing.line_end;
+                let ends_scalar = nesting.is_outside() && record.len() + taken > 0 && (byte.is_ascii_whitespace() || b",]".contains(&byte));
+                // Leave it to the JSON parser to report a string that spans lines.
+                has_ended = ends_scalar || (is_line_end && nesting.is_in_string);
+                if !has_ended {
+                    nesting.take(byte);
+                    taken += 1;
+                    self.position.lines += u64::from(is_line_end);
+                    has_ended = nesting.is_outside() && b"}]\"".contains(&byte);
+                }
+                if has_ended {
+                    break;
+                }
             }
-            if record.len() == RECORD_BYTES_MAX {
+            if record.len() + taken > RECORD_BYTES_MAX {
                 return Err(too_long());
             }
-            nesting.take(byte);
-            record.push(byte);
-            self.advance(byte);
-            if nesting.is_outside() && b"}]\"".contains(&byte) {
-                break;
-            }
+            record.extend_from_slice(&buffer[..taken]);
+            self.reader.consume(taken);
+            self.position.offset += taken as u64;
         }
         Ok(true)
     }

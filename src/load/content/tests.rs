@@ -236,3 +236,14 @@ proptest! {
         prop_assert!([0, 4].contains(&fuzz::fuzz(&data)));
     }
 }
+
+#[test]
+fn a_producer_repeats_the_same_part_of_a_streamed_file_and_of_a_decoded_one() {
+    let lines = Vec::from_iter((0..3_300).map(|number| format!("{{\"n\":{number}}}")));
+    let mut content = load(&spec(ValueSpec::File("f.jsonl".to_owned(), None)), 3, &[("f.jsonl", lines.join("\n").as_bytes())]).unwrap();
+    let expected = Vec::from_iter(lines[1_100..2_200].iter().cycle().take(2_500).cloned());
+    assert_eq!(values(&content, 1, 1, 2_500), expected);
+    let ValueSource::Replay(replay) = &mut content.values else { panic!("not a file") };
+    assert_eq!(std::mem::take(&mut replay.decoded).len(), 3_300);
+    assert_eq!(values(&content, 1, 1, 2_500), expected);
+}
