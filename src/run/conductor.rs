@@ -339,7 +339,13 @@ impl Run<'_> {
             topics::delete_leftovers(&admin, cluster.nodes(), plan).await?;
         }
         topics::require_existing(&admin, plan).await?;
-        topics::create(&admin, cluster.nodes(), &plan.topics).await?;
+        tokio::select! {
+            created = topics::create(&admin, cluster.nodes(), &plan.topics) => created?,
+            never = topics::show_throttling(&admin, self.screen) => match never {},
+        }
+        if let Some(handover) = &self.options.handover {
+            handover.controller_wait.get_or_init(|| admin.throttled());
+        }
         let first_topic = plan.topics.first().map(|topic| &topic.name).or(plan.existing_topics.first());
         if let Some(existing) = self.options.site.existing {
             existing.endpoint.check_lists(&existing.survey, first_topic).await?;

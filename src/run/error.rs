@@ -58,6 +58,7 @@ fn topics_hint(error: &AdminError) -> &'static str {
         Some("POLICY_VIOLATION" | "INVALID_REPLICATION_FACTOR") => {
             "\n  if the cluster requires another replication factor, as Confluent Cloud does, add --set 'topic.*.replication=3'"
         }
+        Some("THROTTLING_QUOTA_EXCEEDED") => "\n  use fewer partitions or an existing topic, or raise the quota controller_mutation_rate",
         Some("TOPIC_AUTHORIZATION_FAILED") => "\n  an ACL is missing: Create on topics with the prefix `chaos-`",
         _ => "",
     }

@@ -25,6 +25,8 @@ pub(crate) struct Handover {
     pub(super) end: CancellationToken,
     /// The end of the warm-up, and whether the previous load was still on at its start.
     pub(super) started: OnceLock<(Moment, bool)>,
+    /// How long the controller's quota delayed the creation of the topics.
+    pub(super) controller_wait: OnceLock<Duration>,
     pub(super) result: OnceLock<LoadTest>,
     /// Cancelled when the measured time is over.
     pub(super) measured: CancellationToken,

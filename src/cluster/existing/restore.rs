@@ -55,7 +55,9 @@ impl<'a> Restorer<'a> {
         loop {
             match attempt().await {
                 Ok(value) => return Ok(value),
-                Err(Failure(_, true)) if self.endpoint.clock.now() < deadline => tokio::time::sleep(RETRY_BACKOFF).await,
+                Err(Failure(_, true)) if self.endpoint.clock.now() < deadline + self.admin.throttled() => {
+                    tokio::time::sleep(RETRY_BACKOFF).await;
+                }
                 Err(Failure(why, _)) => return Err(ClusterError::unusable(format!("cannot {doing}: {why}"))),
             }
         }

@@ -331,7 +331,8 @@ fn create_topics(request: CreateTopicsRequest, state: &mut FakeState) -> CreateT
     if std::mem::take(&mut state.omits_topic) {
         results.pop();
     }
-    CreateTopicsResponse::default().with_topics(results)
+    let is_throttled = results.iter().any(|result| result.error_code == 89);
+    CreateTopicsResponse::default().with_topics(results).with_throttle_time_ms(if is_throttled { 45_000 } else { 0 })
 }
 
 fn delete_topics(request: DeleteTopicsRequest, state: &mut FakeState) -> DeleteTopicsResponse {

@@ -31,7 +31,7 @@ mod topics;
 mod view;
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -82,6 +82,8 @@ pub struct Admin {
     retry_timeout: Duration,
     /// Index of the bootstrap address that responded last.
     preferred: AtomicUsize,
+    /// The sum of the throttle times that it has waited for, or is waiting for, before changing topics.
+    throttled_ms: AtomicU64,
     idle: Mutex<HashMap<HostPort, Vec<Rpc>>>,
 }
 
@@ -103,6 +105,7 @@ impl Admin {
             call_timeout: CALL_TIMEOUT,
             retry_timeout: RETRY_TIMEOUT,
             preferred: AtomicUsize::new(0),
+            throttled_ms: AtomicU64::new(0),
             idle: Mutex::default(),
         }
     }

@@ -150,6 +150,19 @@ async fn only_transient_errors_are_retried() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_throttled_change_waits_beyond_the_retry_timeout_but_not_forever() {
+    // The fake's throttle time is 45 s, and the 14th would exceed ten minutes.
+    for (rejections, is_created, requests) in [(2, true, 3), (100, false, 14)] {
+        let (state, broker) = one_broker().await;
+        state.lock().unwrap().errors.extend(vec![89; rejections]);
+        let admin = admin(&[&broker]).with_patience(Duration::from_secs(30));
+        assert_eq!(admin.create_topics(&[topic("a", 1)]).await.is_ok(), is_created);
+        assert_eq!(request_versions(&state.lock().unwrap(), ApiKey::CreateTopics).len(), requests);
+        assert_eq!(admin.throttled().as_secs(), 45 * (requests as u64 - 1));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_change_reaches_the_only_broker_that_is_the_controller() {
     let states = [shared(3), shared(3), shared(3)];
     states[..2].iter().for_each(|state| state.lock().unwrap().errors.extend([41; 200]));

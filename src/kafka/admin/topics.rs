@@ -4,8 +4,10 @@
 //! the first attempt they are failures.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
@@ -26,6 +28,9 @@ use crate::kafka::wire::error::ErrorCode;
 
 /// A controller rejects a request that would write over 10,000 metadata records. Far fewer keep its response within the call timeout.
 const RECORDS_PER_REQUEST: usize = 1_000;
+
+/// The longest wait for the controller's quota (KIP-599): twice the period of MSK Serverless's limit on partition changes.
+const THROTTLE_MAX: Duration = Duration::from_secs(600);
 
 /// A topic to create.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,6 +70,7 @@ trait TopicOperation: Sync {
     fn topic(&self) -> &TopicName;
     fn request(changes: &[&Self], timeout_ms: i32, version: i16) -> Self::Message;
     fn results(response: <Self::Message as Request>::Response) -> Vec<TopicOutcome>;
+    fn throttle_ms(response: &<Self::Message as Request>::Response) -> i32;
 }
 
 struct TopicOutcome {
@@ -121,6 +127,11 @@ impl Admin {
         self.change(&[PartitionIncrease { topic: topic.clone(), to }]).await.map(|_| ())
     }
 
+    /// How long the controller's quota has delayed this client's changes of topics, including the rest of a current wait.
+    pub(crate) fn throttled(&self) -> Duration {
+        Duration::from_millis(self.throttled_ms.load(Ordering::Relaxed))
+    }
+
     /// Returns the topic ids that were reported.
     async fn change<C: TopicOperation>(&self, changes: &[C]) -> Result<Vec<TopicId>, AdminError> {
         let (mut ids, mut rejected, mut rest) = (Vec::new(), Vec::new(), changes);
@@ -137,7 +148,7 @@ impl Admin {
         if rejected.is_empty() { Ok(ids) } else { Err(AdminError::Topics { failed: rejected }) }
     }
 
-    /// Retries until every change has a final result or the retry timeout expires.
+    /// Retries until every change has a final result or the retry timeout expires. Throttle times do not count toward that.
     async fn change_batch<C: TopicOperation>(
         &self,
         changes: &[C],
@@ -149,7 +160,7 @@ impl Admin {
         let mut pending: Vec<&C> = changes.iter().collect();
         // Whether an earlier attempt may have applied the pending changes.
         let mut sent_before = false;
-        let mut turn = 0;
+        let (mut turn, mut throttled) = (0, Duration::ZERO);
         while !pending.is_empty() {
             let (index, broker) = self.bootstrap_at(turn).ok_or(AdminError::NoBootstrap)?;
             let failure = match self.send_fresh(broker, |version| C::request(&pending, timeout_ms, version)).await {
@@ -157,12 +168,21 @@ impl Admin {
                     // Turns count from the preferred broker.
                     self.prefer(index);
                     turn = 0;
+                    let throttle = Duration::from_millis(C::throttle_ms(&response).try_into().unwrap_or(0));
                     let results = C::results(response);
                     ids.extend(results.iter().filter(|result| !result.id.is_nil()).map(|result| TopicId(result.id)));
                     let transient = apply_results(results, &mut pending, sent_before, rejected);
                     // Topics that are missing from the response may also have been changed.
                     let is_omitted = pending.len() > transient.len();
                     sent_before |= is_omitted || transient.iter().any(|failure| failure.code == ErrorCode::REQUEST_TIMED_OUT);
+                    if transient.iter().any(|failure| failure.code.0 == ResponseError::ThrottlingQuotaExceeded.code()) {
+                        throttled += throttle;
+                        if throttled > THROTTLE_MAX || self.retry_timeout.is_zero() {
+                            return Err(AdminError::Topics { failed: transient });
+                        }
+                        self.throttled_ms.fetch_add(crate::clock::millis(throttle), Ordering::Relaxed);
+                        tokio::time::sleep(throttle).await;
+                    }
                     match (pending.is_empty(), transient.is_empty()) {
                         (true, _) => break,
                         (false, false) => AttemptError::Transient(AdminError::Topics { failed: transient }),
@@ -174,7 +194,7 @@ impl Admin {
                     AttemptError::from(error)
                 }
             };
-            self.pause_before_retry(failure, deadline).await?;
+            self.pause_before_retry(failure, deadline + throttled).await?;
             turn += 1;
         }
         Ok(())
@@ -233,6 +253,10 @@ impl TopicOperation for NewTopic {
         CreateTopicsRequest::default().with_topics(changes.iter().map(|topic| creatable(topic)).collect()).with_timeout_ms(timeout_ms)
     }
 
+    fn throttle_ms(response: &CreateTopicsResponse) -> i32 {
+        response.throttle_time_ms
+    }
+
     fn results(response: CreateTopicsResponse) -> Vec<TopicOutcome> {
         let outcome = |result: CreatableTopicResult| TopicOutcome {
             name: result.name,
@@ -285,6 +309,10 @@ impl TopicOperation for TopicName {
         DeleteTopicsRequest::default().with_topics(named.collect()).with_timeout_ms(timeout_ms)
     }
 
+    fn throttle_ms(response: &DeleteTopicsResponse) -> i32 {
+        response.throttle_time_ms
+    }
+
     fn results(response: DeleteTopicsResponse) -> Vec<TopicOutcome> {
         let outcome = |result: DeletableTopicResult| TopicOutcome {
             name: result.name.unwrap_or_default(),
@@ -314,6 +342,10 @@ impl TopicOperation for PartitionIncrease {
                 .with_assignments(None)
         });
         CreatePartitionsRequest::default().with_topics(grown.collect()).with_timeout_ms(timeout_ms)
+    }
+
+    fn throttle_ms(response: &CreatePartitionsResponse) -> i32 {
+        response.throttle_time_ms
     }
 
     fn results(response: CreatePartitionsResponse) -> Vec<TopicOutcome> {
