@@ -79,7 +79,11 @@ pub(crate) struct BrokerMetrics {
     pub(crate) gc_seconds: Option<f64>,
     /// Of the average request handler.
     pub(crate) handler_idle_seconds: Option<f64>,
+    /// The mean of all listeners.
     pub(crate) network_idle_share: Option<f64>,
+    /// Of each network thread, by listener.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) network_idle_seconds: BTreeMap<String, Vec<f64>>,
     pub(crate) produce_requests: Option<f64>,
     /// The [`REQUEST_PARTS`] of Produce requests since the broker started.
     pub(crate) mean_ms: [Option<f64>; 5],

@@ -34,12 +34,24 @@ struct Current {
     handover: Arc<Handover>,
     /// Whether its load stays on until the next run's begins.
     hands_over: bool,
+    /// Other runs had not ended when it began.
+    is_beside_others: bool,
 }
 
 impl Current {
+    /// Whether it failed before its load, and a limit on connections or partitions can explain that. A trial's topic may be refused anyway.
+    fn may_start_alone(&self, error: &anyhow::Error) -> bool {
+        let is_of_cluster = match error.downcast_ref() {
+            Some(RunError::Topics(error)) => error.code().is_none() || !matches!(self.run.variation.purpose, Purpose::Trial(_)),
+            other => matches!(other, Some(RunError::Cluster(_) | RunError::TopicsNotAgreed { .. })),
+        };
+        is_of_cluster && self.is_beside_others && self.handover.started.get().is_none()
+    }
+
     fn into_run(self, began: Moment) -> BenchRun {
         let (steady, is_continuous) = self.handover.started.get().copied().unwrap_or((began, false));
-        BenchRun { start_ms: millis(steady.since(began)), is_continuous, ..self.run }
+        let controller_wait_ms = self.handover.controller_wait.get().copied().map_or(0, millis);
+        BenchRun { start_ms: millis(steady.since(began)), is_continuous, controller_wait_ms, ..self.run }
     }
 }
 
@@ -95,12 +107,13 @@ impl BenchRunner<'_> {
         let mut current: Option<Current> = None;
         // Ends the load that is waiting for the next run.
         let mut previous: Option<CancellationToken> = None;
+        let mut must_run_alone = false;
         loop {
             if current.is_none() && running.len() < RUNS_AT_ONCE {
                 match bench.results().next.filter(|_| outcome.is_ok() && self.series.may_continue()) {
-                    Some(next) if running.is_empty() || (can_overlap(bench, &next) && next.pause.is_zero()) => {
+                    Some(next) if running.is_empty() || (can_overlap(bench, &next) && next.pause.is_zero() && !must_run_alone) => {
                         let (index, is_shared) = (bench.runs.len(), can_overlap(bench, &next));
-                        let started = current.insert(self.begin(bench, next.clone(), previous.clone()));
+                        let started = current.insert(self.begin(bench, next.clone(), previous.clone(), !running.is_empty()));
                         let handover = Arc::clone(&started.handover);
                         running.push(async move { (index, Box::pin(self.run_one(index, &next, is_shared, handover)).await) });
                     }
@@ -122,7 +135,18 @@ impl BenchRunner<'_> {
                 Some(ended) = running.next() => ended,
                 else => return outcome,
             };
-            let new = current.take_if(|_| index == bench.runs.len()).map(|current| current.into_run(began));
+            let new = current.take_if(|_| index == bench.runs.len());
+            if let (Some(new), Err(error)) = (&new, &ended)
+                && new.may_start_alone(error)
+            {
+                let text = format!("run {} could not start beside another, so the runs no longer overlap: {error}", index + 1);
+                self.series.screen.note(Tone::Warning, &text);
+                // If it stays, the next attempt reports that.
+                let _ = std::fs::remove_dir_all(self.folder.join(directory(index)));
+                must_run_alone = true;
+                continue;
+            }
+            let new = new.map(|current| current.into_run(began));
             first = first.or_else(|| ended.as_ref().ok()?.taken.started().cloned());
             outcome = outcome.and(self.complete(bench, index, new, ended));
             outcome = outcome.and(first.iter().filter(|_| !bench.runs.is_empty()).try_for_each(|first| (self.save)(bench, first)));
@@ -132,13 +156,14 @@ impl BenchRunner<'_> {
         }
     }
 
-    fn begin(&self, bench: &Bench, variation: Variation, previous: Option<CancellationToken>) -> Current {
+    fn begin(&self, bench: &Bench, variation: Variation, previous: Option<CancellationToken>, is_beside_others: bool) -> Current {
         let Variation { measurement, names_limit, .. } = variation;
         self.series.screen.note(Tone::Plain, &format!("run {}, {}: starting", bench.runs.len() + 1, variation.describe()));
         let metrics = if names_limit { self.metrics.clone() } else { MetricsEndpoints::default() };
         Current {
             handover: Arc::new(Handover { measurement, names_limit, metrics, previous, ..Handover::default() }),
             hands_over: can_overlap(bench, &variation) && !names_limit,
+            is_beside_others,
             run: BenchRun::new(directory(bench.runs.len()), variation),
         }
     }
@@ -169,7 +194,7 @@ impl BenchRunner<'_> {
                 let Some(run) = new.filter(|run| is_refused && matches!(run.variation.purpose, Purpose::Trial(_))) else {
                     return Err(error);
                 };
-                self.add(bench, BenchRun { run: None, problem: Some(format!("{error:#}")), ..run });
+                self.add(bench, BenchRun { run: None, problem: Some(error.to_string()), ..run });
                 return Ok(());
             }
         };

@@ -31,6 +31,8 @@ pub(crate) enum Purpose {
     Level(u64),
     /// The maximum or a fixed rate with the settings of the best trial.
     Cluster,
+    /// A percentage of the rate that those settings sustain.
+    TunedLevel(u64),
     BrokerDown(BrokerId),
 }
 
@@ -73,6 +75,7 @@ impl Variation {
         match self.purpose {
             Purpose::Plan => "the plan".to_owned(),
             Purpose::Level(percent) => format!("{rate} ({percent} %)"),
+            Purpose::TunedLevel(percent) => format!("{rate} ({percent} %, tuned)"),
             Purpose::BrokerDown(broker) => format!("{rate} without broker {broker}"),
             _ if self.changes.is_empty() => rate,
             _ => format!("{rate} with {}", describe_changes(&self.changes)),
@@ -125,6 +128,9 @@ pub(crate) struct BenchRun {
     pub(crate) start_ms: u64,
     /// The load of the run before it was still on when its own began.
     pub(crate) is_continuous: bool,
+    /// How long the controller's quota delayed the creation of its topics.
+    #[serde(skip)]
+    pub(crate) controller_wait_ms: u64,
     /// Why the run failed, or cannot be trusted.
     pub(crate) problem: Option<String>,
     /// The errors of its clients, if any had failures.
@@ -172,6 +178,7 @@ impl BenchRun {
             variation,
             start_ms: 0,
             is_continuous: false,
+            controller_wait_ms: 0,
             problem: None,
             errors: None,
             is_late: false,
@@ -208,6 +215,16 @@ impl BenchRun {
     pub(crate) fn is_too_short(&self) -> bool {
         let Some(Measurement::Maximum(seconds)) = self.variation.measurement else { return false };
         self.run.is_some() && self.load_test.as_ref().is_none_or(|test| 2.0 * test.seconds < seconds as f64)
+    }
+
+    /// `None` if the cluster refused the run, if it met errors, or if it was too short.
+    fn clean_result(&self) -> Option<&LoadTest> {
+        self.load_test.as_ref().filter(|test| test.errors.is_none() && !self.is_too_short())
+    }
+
+    pub(crate) fn why_unusable(&self) -> &str {
+        let errors = || self.load_test.as_ref()?.errors.as_deref();
+        self.problem.as_deref().or_else(errors).unwrap_or("too little was written and read for a result")
     }
 
     pub(crate) fn is_sustained(&self) -> Option<bool> {
@@ -251,7 +268,12 @@ pub(crate) struct Capacity<'a> {
     pub(crate) failed: Option<u64>,
 }
 
-impl Capacity<'_> {
+impl<'a> Capacity<'a> {
+    /// The runs at each percentage of the sustained rate.
+    pub(crate) fn levels(&self) -> impl Iterator<Item = Level<'_, 'a>> {
+        self.held.iter().flat_map(|held| &held.levels).map(|(percent, runs)| (*percent, &runs[..]))
+    }
+
     /// The lowest and the highest of the maxima.
     pub(crate) fn maximum(&self) -> Option<[f64; 2]> {
         let rates = || self.maxima.iter().filter_map(|test| test.records_per_second());
@@ -263,7 +285,10 @@ impl Capacity<'_> {
     }
 }
 
-#[derive(Clone, Debug)]
+/// A percentage of a sustained rate, and its runs.
+pub(crate) type Level<'list, 'run> = (u64, &'list [&'run BenchRun]);
+
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Held<'a> {
     pub(crate) rate: u64,
     /// The measured time of runs without a pause between them.
@@ -271,6 +296,7 @@ pub(crate) struct Held<'a> {
     /// It ended early, because the load had to pause.
     pub(crate) is_cut_short: bool,
     pub(crate) runs: Vec<&'a BenchRun>,
+    levels: std::collections::BTreeMap<u64, Vec<&'a BenchRun>>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
@@ -293,8 +319,8 @@ pub(crate) struct Results<'a> {
     pub(crate) is_still_rising: bool,
     pub(crate) limit: Option<Limit>,
     pub(crate) burst: Option<Burst>,
-    /// The runs at each percentage.
-    pub(crate) levels: std::collections::BTreeMap<u64, Vec<&'a BenchRun>>,
+    /// The settings that met errors or that the cluster does not allow, each with the reason.
+    pub(crate) dropped: Vec<String>,
     pub(crate) without_broker: Capacity<'a>,
 }
 
@@ -302,6 +328,16 @@ impl<'a> Results<'a> {
     /// With the starting settings.
     pub(crate) fn starting(&self) -> &Capacity<'a> {
         self.starting.as_ref().unwrap_or(&self.cluster)
+    }
+
+    /// The levels of the tuned settings, and their hold as 100 %. Empty if they have no curve of their own.
+    pub(crate) fn tuned_levels(&self) -> Vec<Level<'_, 'a>> {
+        match &self.cluster.held {
+            Some(held) if self.starting.is_some() && !held.levels.is_empty() => {
+                self.cluster.levels().chain([(100, &held.runs[..])]).collect()
+            }
+            _ => Vec::new(),
+        }
     }
 
     pub(crate) fn catch_up(&self) -> Option<CatchUp> {

@@ -1,7 +1,7 @@
 //! The search against simulated clusters, whose capacity is known.
 
 use super::*;
-use crate::analyze::load_test::model::TimePoint;
+use crate::analyze::load_test::model::{Allowed, TimePoint};
 
 const BATCHES: &str = "producers.p.config.\"batch.size\"=262144";
 
@@ -67,6 +67,11 @@ fn simulate(mut bench: Bench, capacity: impl Fn(i64, &Variation) -> f64, adjust:
     bench
 }
 
+/// The rate and the number of runs of each level.
+fn curve<'a>(levels: impl IntoIterator<Item = Level<'a, 'a>>) -> Vec<(u64, usize)> {
+    levels.into_iter().map(|(_, runs)| (runs[0].variation.rate.unwrap(), runs.len())).collect()
+}
+
 fn rates(bench: &Bench) -> [Option<u64>; 2] {
     [bench.results().cluster.rate(), bench.results().starting().rate()]
 }
@@ -78,8 +83,8 @@ fn the_clients_are_raised_until_the_cluster_is_the_limit() {
     assert_eq!(rates(&bench), [Some(95_000), Some(9_500)]);
     assert_eq!(describe_changes(&results.cluster.changes), "batch.size=262144 and 4 producers");
     assert!(results.burst.is_none() && !results.is_lower_bound() && results.cluster.held.as_ref().unwrap().seconds == 60);
-    let levels = results.levels.values().map(|runs| (runs[0].variation.rate.unwrap(), runs.len()));
-    assert_eq!(Vec::from_iter(levels), [(2_375, 3), (4_750, 3), (7_125, 3), (8_550, 3)]);
+    assert_eq!(curve(results.tuned_levels()), [(23_750, 2), (47_500, 2), (71_250, 2), (95_000, 1)]);
+    assert_eq!(curve(results.starting().levels()), [(2_375, 1), (4_750, 1), (7_125, 1), (8_550, 1)]);
     assert!(bench.runs.last().unwrap().start_ms < 300_000);
 }
 
@@ -96,7 +101,7 @@ fn a_burst_that_ends_at_any_time_of_the_search_is_not_the_result() {
 fn a_level_that_fails_lowers_the_result() {
     let bench = simulate(bench(), |_, variation| if variation.rate == Some(3_562) { 3_000.0 } else { 5_000.0 }, |_| {});
     assert_eq!((rates(&bench), bench.results().cluster.failed), ([Some(2_850); 2], Some(3_562)));
-    assert_eq!(bench.results().levels[&50][0].variation.rate, Some(1_425));
+    assert_eq!(curve(bench.results().starting().levels())[1].0, 1_425);
 }
 
 #[test]
@@ -241,4 +246,63 @@ fn a_maximum_that_used_up_its_records_within_a_second_is_no_result() {
     };
     assert_eq!(with_short(Purpose::Plan), ([None; 2], false));
     assert_eq!(with_short(Purpose::Trial(LimitKind::Batching)), ([Some(9_500); 2], true));
+}
+
+#[test]
+fn a_small_gain_leaves_all_rounds_to_the_starting_settings() {
+    let bench = simulate(bench(), |_, _| 12_000.0, |_| {});
+    assert!(rates(&bench) == [Some(11_400), Some(9_500)] && bench.results().tuned_levels().is_empty());
+    assert_eq!(curve(bench.results().starting().levels()), [(2_375, 3), (4_750, 3), (7_125, 3), (8_550, 3)]);
+}
+
+#[test]
+fn no_trial_exceeds_a_limit_that_the_cluster_reports() {
+    let mut planned = bench();
+    planned.tunings.push(Tuning { kind: LimitKind::FewPartitions, values: vec![vec!["topic.t.partitions=8".to_owned()]] });
+    let allowed =
+        Allowed { batch_bytes: Some(("max.message.bytes", 65_536)), connections: Some(("max.connections", 12)), has_mutation_quota: true };
+    let bench = simulate(planned, |_, _| 1e6, |run| run.load_test.as_mut().unwrap().allowed = allowed);
+    let results = bench.results();
+    assert_eq!(describe_changes(&results.cluster.changes), "batch.size=65536 and 2 producers");
+    assert_eq!(bench.runs.iter().filter(|run| matches!(run.variation.purpose, Purpose::Trial(_))).count(), 2);
+    assert!(results.dropped[0].contains("controller_mutation_rate") && results.dropped[1].ends_with("max.connections is 12"));
+}
+
+#[test]
+fn a_trial_with_retried_errors_is_dropped_although_it_was_faster() {
+    let reject = |run: &mut BenchRun| {
+        run.load_test.as_mut().unwrap().errors = run.variation.changes.contains(&BATCHES.to_owned()).then(|| "too large".to_owned());
+    };
+    let bench = simulate(bench(), |_, _| 40_000.0, reject);
+    assert_eq!(describe_changes(&bench.results().cluster.changes), "4 producers");
+    assert_eq!(bench.results().dropped, ["the trial with batch.size=262144 was dropped: too large"]);
+}
+
+#[test]
+fn the_starting_settings_get_their_rate_if_the_tuned_ones_have_none() {
+    let fail = |run: &mut BenchRun| {
+        if run.variation.purpose == Purpose::Cluster && run.variation.rate.is_some() {
+            run.load_test.as_mut().unwrap().is_sustained = Some(false);
+        }
+    };
+    // A problem is known only when its run has ended, and later runs have started.
+    let mut late = simulate(bench(), |_, _| 100_000.0, |_| {});
+    let at = late.runs.iter().position(|run| run.variation.purpose == Purpose::Cluster).unwrap();
+    late.runs[at].problem = Some("it hung".to_owned());
+    late.runs.truncate(at + 3);
+    for bench in [simulate(bench(), |_, _| 100_000.0, fail), simulate(late, |_, _| 100_000.0, |_| {})] {
+        let results = bench.results();
+        assert_eq!(rates(&bench), [Some(9_500); 2]);
+        assert!(results.unusable.is_none() && results.dropped[0].contains("did not keep batch.size=262144 and 4 producers"));
+    }
+}
+
+#[test]
+fn more_producers_are_suggested_only_if_no_trial_has_ruled_them_out() {
+    let (changes, client_remedy) = (vec!["producers.p.count=16".to_owned()], Some((LimitKind::Generator, None)));
+    let limit = Limit { changes, client_remedy, ..Limit::of(LimitKind::Batching, String::new()) };
+    for (capacity, suggestions) in [(60_000.0, 0), (1e6, 1)] {
+        let bench = simulate(bench(), |_, _| capacity, |run| run.load_test.as_mut().unwrap().limit = Some(limit.clone()));
+        assert_eq!(bench.results().limit.unwrap().changes.len(), suggestions);
+    }
 }

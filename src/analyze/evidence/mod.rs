@@ -18,6 +18,7 @@ use std::ops::Range;
 use crate::analyze::incident::parts::Change;
 use crate::analyze::window::OPEN_SECONDS;
 use crate::clock::SECOND_US;
+use crate::digits::counted;
 use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
 use crate::record::apps::StallKind;
@@ -274,6 +275,22 @@ impl Signals {
                 || !observed.keys().any(|other| other.reporter > key.reporter && other.what.is_like(&key.what))
         };
         observed.iter().filter(|(key, _)| is_best(key)).collect()
+    }
+
+    /// Of the error responses and failed connections of all clients, whether or not records failed.
+    pub(super) fn most_frequent_error(&self, during_us: &Range<i64>) -> Option<String> {
+        let describe = |client: &str, key: &Key, series: &Series| {
+            let count = series.within(&seconds_of(during_us)).iter().map(|sample| sample.count as usize).reduce(usize::saturating_add)?;
+            match key.what {
+                What::Error(code, _) => {
+                    Some((count, format!("`{client}` got {}", counted(count, &format!("{} error", ErrorCode(code).name())))))
+                }
+                What::Failed(_) => Some((count, format!("{} of `{client}` failed or ended", counted(count, "connection")))),
+                _ => None,
+            }
+        };
+        let of_client = |client| self.of(client).into_iter().filter_map(move |(key, series)| describe(client, key, series));
+        self.clients().flat_map(of_client).max().map(|(_, text)| text)
     }
 
     /// The median CPU usage of a node, or of each one, in cores.

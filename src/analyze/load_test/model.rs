@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::analyze::findings::Quantiles;
 use crate::analyze::incident::parts::Advice;
 use crate::ids::BrokerId;
+use crate::record::load_test::Configuration;
 
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct LoadTest {
@@ -27,6 +28,11 @@ pub(crate) struct LoadTest {
     pub(crate) shortfall: Option<String>,
     /// The records that failed or are indeterminate.
     pub(crate) unacknowledged: u64,
+    /// The failures and the retried errors of the measured time, if there were any.
+    #[serde(skip)]
+    pub(crate) errors: Option<String>,
+    #[serde(skip)]
+    pub(crate) allowed: Allowed,
     /// The standard deviation of the records that were written in a second.
     pub(crate) written_deviation: Option<f64>,
     /// A response had a throttle time.
@@ -47,6 +53,30 @@ impl LoadTest {
     /// The records per second that were both written and read.
     pub(crate) fn records_per_second(&self) -> Option<f64> {
         self.written_per_second.into_iter().chain(self.read_per_second).reduce(f64::min)
+    }
+}
+
+/// What the cluster's configuration allows, as far as it reports that. Each limit is the lowest of any broker, with its property.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Allowed {
+    pub(crate) batch_bytes: Option<(&'static str, u64)>,
+    pub(crate) connections: Option<(&'static str, u64)>,
+    pub(crate) has_mutation_quota: bool,
+}
+
+impl Allowed {
+    pub(super) fn of(configuration: &Configuration) -> Self {
+        let lowest = |names: [&'static str; 2]| {
+            let values =
+                |name| configuration.properties.iter().filter_map(move |(_, all)| Some((name, all.get(name)?.parse::<u64>().ok()?)));
+            // A connection limit of 0 has overrides for the addresses that may connect.
+            names.into_iter().flat_map(values).filter(|(_, limit)| *limit > 0).min_by_key(|(_, limit)| *limit)
+        };
+        Self {
+            batch_bytes: lowest(["max.message.bytes", "segment.bytes"]),
+            connections: lowest(["max.connections.per.ip", "max.connections"]),
+            has_mutation_quota: configuration.quotas.iter().any(|(name, _)| name == "controller_mutation_rate"),
+        }
     }
 }
 
@@ -134,9 +164,20 @@ pub(crate) struct Limit {
     /// The other limits that fit the observations, in order. They apply if another run rules this one out.
     #[serde(skip)]
     pub(crate) alternatives: Vec<Self>,
+    /// The client setting that the advice suggests raising, as the kind of its trials, and what remains of the advice without that.
+    #[serde(skip)]
+    pub(crate) client_remedy: Option<(LimitKind, Option<&'static str>)>,
 }
 
 impl Limit {
+    pub(crate) fn without_advice_on(self, ruled_out: &[LimitKind]) -> Self {
+        match self.client_remedy.filter(|(kind, _)| ruled_out.contains(kind)) {
+            None => self,
+            Some((_, None)) => Self { advice: None, changes: Vec::new(), ..self },
+            Some((_, Some(rest))) => Self { advice: self.advice.map(|advice| Advice { change: rest.to_owned(), ..advice }), ..self },
+        }
+    }
+
     pub(crate) fn sentence(&self) -> String {
         let doubt = if self.is_confirmed || self.kind == LimitKind::Unknown { "" } else { "probably " };
         let label = match (self.kind, self.broker) {

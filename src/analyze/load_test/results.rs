@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::limit::Evidence;
-use super::model::{Curves, LoadTest, Overload, TimePoint};
+use super::model::{Allowed, Curves, LoadTest, Overload, TimePoint};
 use super::{LoadTestFold, Second};
 use crate::analyze::Analysis;
 use crate::analyze::load::quantiles;
@@ -44,7 +44,8 @@ impl Analysis {
         let is_max = plan.producers.iter().any(|group| group.load == Load::Max);
         let (queue_growth, lag_growth) = (fold.queue_growth(|_| true), fold.lag_growth());
         let unacknowledged = fold.unacknowledged();
-        let shortfall = shortfall(self.failures(unacknowledged, from_us..until_us), queue_growth, lag_growth);
+        let failures = self.failures(unacknowledged, from_us..until_us);
+        let shortfall = shortfall(failures.clone(), queue_growth, lag_growth);
         let shortfall = shortfall.or_else(|| fold.final_queue());
         let is_judged = !is_max && !plan.producers.is_empty() && (shortfall.is_some() || measured().count() >= 3);
         let mut test = LoadTest {
@@ -58,6 +59,8 @@ impl Analysis {
             shortfall: if is_judged { shortfall } else { None },
             from_second: from_us / SECOND_US,
             unacknowledged,
+            errors: failures.or_else(|| self.signals.most_frequent_error(&(from_us..until_us))),
+            allowed: Allowed::of(&fold.configuration),
             written_deviation: Some(statrs::statistics::Statistics::std_dev(measured().map(|(_, second)| second.ok as f64)))
                 .filter(|all| all.is_finite()),
             is_throttled: fold.observed.is_throttled(),

@@ -83,7 +83,7 @@ pub(super) struct Arguments {
 
 /// If a run fails, the runs so far are reported first.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let (workload, warnings) = arguments.workload.workload()?;
+    let (workload, mut warnings) = arguments.workload.workload()?;
     let workers = arguments.workers.workers(arguments.cluster.kubernetes.target(), arguments.cluster.is_given() || arguments.dry_run)?;
     let existing = arguments.cluster.connect().await?;
     let site = Site { existing: existing.as_ref(), workers: workers.as_ref() };
@@ -92,6 +92,8 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let clock = Clock::real();
     let screen = globals.screen(arguments.quiet, &clock);
     let stderr = std::io::stderr();
+    let (metrics, missing_metrics) = metrics_endpoints(&arguments.broker_metrics, site.existing).await?;
+    warnings.extend(missing_metrics);
     for warning in &warnings {
         writeln!(&stderr, "{} {warning}", globals.painter_for(&stderr).paint(Tone::Warning, "warning:"))?;
     }
@@ -116,7 +118,6 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         _ if is_max => Goal::Limit,
         _ => Goal::Run,
     };
-    let metrics = metrics_endpoints(&arguments.broker_metrics, site.existing).await?;
     let broker_down = arguments.broker_down.map(BrokerId);
     let with_fault = broker_down.map(|broker| plan_without(broker, goal, &plans, permissions)).transpose()?;
     if let Some(plan) = with_fault.as_ref().filter(|_| !arguments.dry_run) {
@@ -174,12 +175,13 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     Ok(if series.is_interrupted() { Exit::Interrupted } else { exit_of(&bench) })
 }
 
-async fn metrics_endpoints(arguments: &[String], existing: Option<&Existing>) -> anyhow::Result<MetricsEndpoints> {
+async fn metrics_endpoints(arguments: &[String], existing: Option<&Existing>) -> anyhow::Result<(MetricsEndpoints, Vec<String>)> {
     let brokers = existing.iter().flat_map(|existing| &existing.survey.brokers).map(|broker| (broker.id, broker.listener.clone()));
     let endpoints =
         MetricsEndpoints::of(arguments, &Vec::from_iter(brokers)).map_err(|why| UsageError(format!("--broker-metrics: {why}")))?;
-    endpoints.check().await.map_err(|why| ClusterError::unusable(format!("{why}\n  correct --broker-metrics, or omit it")))?;
-    Ok(endpoints)
+    let warnings =
+        endpoints.check().await.map_err(|why| ClusterError::unusable(format!("{why}\n  correct --broker-metrics, or omit it")))?;
+    Ok((endpoints, warnings))
 }
 
 /// A plan that stops the broker, for the checks before the benchmark.

@@ -22,6 +22,17 @@ pub(crate) struct LogDir {
     pub(crate) sizes: BTreeMap<(TopicName, i32), u64>,
 }
 
+impl LogDir {
+    /// A replica is listed twice while it moves between directories. Redpanda also lists what it has uploaded, under `remote://`.
+    pub(crate) fn largest_local_sizes(directories: Vec<Self>) -> BTreeMap<(TopicName, i32), u64> {
+        let mut largest = BTreeMap::new();
+        for (replica, size) in directories.into_iter().filter(|one| !one.path.starts_with("remote://")).flat_map(|one| one.sizes) {
+            largest.entry(replica).and_modify(|so_far| *so_far = size.max(*so_far)).or_insert(size);
+        }
+        largest
+    }
+}
+
 impl Admin {
     /// Requires the Describe permission on the cluster.
     pub(crate) async fn log_dirs_of(&self, broker: &HostPort, with_topics: bool) -> Result<Vec<LogDir>, AdminError> {
@@ -50,5 +61,19 @@ impl Admin {
             })),
         });
         Ok(directories.collect())
+    }
+}
+
+#[test]
+fn neither_remote_storage_nor_a_future_replica_is_a_replicas_size() {
+    let directory = |(path, size): (&str, u64)| LogDir {
+        path: path.to_owned(),
+        topics: BTreeSet::new(),
+        usable_bytes: None,
+        total_bytes: None,
+        sizes: [(("t".into(), 0), size)].into(),
+    };
+    for other in [("remote://bucket", 0), ("remote://bucket", 9_000), ("/second", 100)] {
+        assert_eq!(Vec::from_iter(LogDir::largest_local_sizes([("/first", 500), other].map(directory).into()).into_values()), [500]);
     }
 }

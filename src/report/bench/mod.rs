@@ -7,7 +7,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::analyze::bench::{Bench, BenchRun, Capacity, Results};
+use crate::analyze::bench::{Bench, BenchRun, Capacity, Level, Results};
 use crate::analyze::findings::Quantiles;
 use crate::analyze::load_test::model::LoadTest;
 use crate::ids::BrokerId;
@@ -53,10 +53,16 @@ fn capacity_json(capacity: &Capacity<'_>) -> Option<Value> {
     }))
 }
 
-impl Report<'_> {
+impl<'a> Report<'a> {
+    /// The latency curves that were measured, each with the name of its settings.
+    fn latency_curves(&self) -> Vec<(&'static str, Vec<Level<'_, 'a>>)> {
+        let both = [("tuned settings", self.results.tuned_levels()), ("your settings", self.results.starting().levels().collect())];
+        both.into_iter().filter(|(_, levels)| !levels.is_empty()).collect()
+    }
+
     pub(crate) fn json(&self) -> String {
         let Self { bench, results, first, warnings, .. } = self;
-        let level = |(percent, runs): (&u64, &Vec<&BenchRun>)| {
+        let level = |(percent, runs): Level<'_, '_>| {
             let spreads = LATENCIES.map(|(_, latency)| p99_spread_us(runs, latency));
             let [produce, end_to_end] = spreads.map(|spread| spread.map(|[low, median, high]| (median, [low, high])).unzip());
             json!({
@@ -82,7 +88,8 @@ impl Report<'_> {
             "broker_down": capacity_json(&results.without_broker),
             "catch_up": results.catch_up(),
             "burst": results.burst,
-            "levels": results.levels.iter().map(level).collect::<Vec<_>>(),
+            "levels": results.starting().levels().map(level).collect::<Vec<_>>(),
+            "tuned_levels": results.tuned_levels().into_iter().map(level).collect::<Vec<_>>(),
             "limit": results.limit,
             "warnings": ([warnings, &self.all_warnings()[..]].concat()),
             "versions": first.versions,

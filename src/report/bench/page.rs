@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 
-use super::summary::AT_LEAST;
-use super::{LATENCIES, Latency, Report, p99_spread_us, p99_us};
+use super::summary::{AT_LEAST, level_cells};
+use super::{LATENCIES, Report, p99_spread_us, p99_us};
 use crate::analyze::bench::{BenchRun, Goal};
 use crate::digits::grouped;
 use crate::report::headline::HeadlineRow;
@@ -54,13 +54,17 @@ impl Report<'_> {
             let tests = self.bench.runs.iter().filter_map(|run| run.load_test.as_ref());
             return load_test::charts(&Vec::from_iter(tests.map(|test| (String::new(), &test.curves))));
         }
-        let mut levels = Table::new(&["<load", "produce p99", "end-to-end p99"]);
-        self.levels().into_iter().for_each(|cells| levels.row(cells));
+        let (curves, mut levels) = (self.latency_curves(), Table::new(&["<with", "<load", "produce p99", "end-to-end p99"]));
+        for (settings, of_curve) in &curves {
+            for level in of_curve {
+                levels.row([(*settings).to_owned()].into_iter().chain(level_cells(*level)));
+            }
+        }
         let held = self.results.cluster.held.as_ref().and_then(|held| held.runs.first()?.load_test.as_ref());
         html! {
-            div class="line-charts" { (self.course()) @if !self.results.levels.is_empty() { (self.latencies()) } }
-            @if !self.results.levels.is_empty() {
-                (table(&Titled::new("With your settings: the median and the range of the runs", levels), TableAttrs::with_id("table-levels")))
+            div class="line-charts" { (self.course()) @if !curves.is_empty() { (self.latencies()) } }
+            @if !curves.is_empty() {
+                (table(&Titled::new("The median and the range of the runs", levels), TableAttrs::with_id("table-levels")))
             }
             @if let Some(test) = held {
                 @let curves = [(String::new(), &test.curves)];
@@ -90,16 +94,16 @@ impl Report<'_> {
     /// A line through the medians, and a point for each run.
     fn latencies(&self) -> Markup {
         let point = |runs: &[&BenchRun], latency| Some((runs[0].variation.rate? as f64, p99_spread_us(runs, latency)?[1] as f64 / 1e3));
-        let levels = || self.results.levels.values();
-        let line = |(colour, (name, latency)): (usize, (&str, Latency))| Line {
-            name: name.to_lowercase(),
-            colour,
-            stroke: [Stroke::Solid, Stroke::Dashed][colour],
-            points: levels().filter_map(|runs| point(runs, latency)).collect(),
-        };
-        let points = levels().flatten().filter_map(|run| point(&[run], LATENCIES[0].1)).collect();
-        let single = Line { name: "produce, each run".to_owned(), colour: 0, stroke: Stroke::None, points };
-        load_test::by_throughput(LATENCIES.into_iter().enumerate().map(line).chain([single]).collect())
+        let mut lines = Vec::new();
+        for (colour, (settings, levels)) in self.latency_curves().into_iter().enumerate() {
+            for ((name, latency), stroke) in LATENCIES.into_iter().zip([Stroke::Solid, Stroke::Dashed]) {
+                let points = levels.iter().filter_map(|(_, runs)| point(runs, latency)).collect();
+                lines.push(Line { name: format!("{settings}: {}", name.to_lowercase()), colour, stroke, points });
+            }
+            let points = levels.iter().flat_map(|(_, runs)| *runs).filter_map(|run| point(&[run], LATENCIES[0].1)).collect();
+            lines.push(Line { name: format!("{settings}: produce, each run"), colour, stroke: Stroke::None, points });
+        }
+        load_test::by_throughput(lines)
     }
 
     fn runs(&self) -> Markup {
@@ -110,7 +114,7 @@ impl Report<'_> {
             let rates = rates.map(|rate| rate.map(|rate| grouped(rate.round() as u64)));
             // At the maximum rate, the latency only shows the size of the producers' buffers.
             let times = LATENCIES.map(|(_, latency)| p99_us(run, latency).filter(|_| run.is_sustained().is_some()).map(span_us));
-            let remark = run.problem.clone().or_else(|| test?.shortfall.clone());
+            let remark = run.problem.clone().or_else(|| test?.shortfall.clone()).or_else(|| test?.errors.clone());
             let cells = rates.into_iter().chain(times).chain([remark]).map(Option::unwrap_or_default);
             rows.row([number.to_string(), run.variation.describe()].into_iter().chain(cells));
         }

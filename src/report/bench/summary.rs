@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::{LATENCIES, PAGE, Report, p99_spread_us};
-use crate::analyze::bench::{BenchRun, Capacity, CatchUp, Goal, Purpose, describe_changes};
+use crate::analyze::bench::{BenchRun, Capacity, CatchUp, Goal, Level, Purpose, describe_changes};
 use crate::analyze::load_test::model::{LimitKind, LoadTest};
 use crate::digits::{counted, grouped};
 use crate::report::headline::{ERRORS, HeadlineRow, traffic};
@@ -39,6 +39,16 @@ fn catch_up(CatchUp { down_ms, duration_ms, written_per_second }: CatchUp) -> He
     row("Catch-up", text, duration_ms.is_none())
 }
 
+/// The load, and the median and range of each p99.
+pub(super) fn level_cells((percent, runs): Level<'_, '_>) -> [String; 3] {
+    let [produce, end_to_end] = LATENCIES.map(|(_, latency)| match p99_spread_us(runs, latency).map(|spread| spread.map(span_us)) {
+        Some([_, median, _]) if runs.len() == 1 => format!("{median} (one run)"),
+        Some([low, median, high]) => format!("{median} ({})", range([low, high])),
+        None => "unknown".to_owned(),
+    });
+    [format!("{}/s ({percent} %)", grouped(runs[0].variation.rate.unwrap_or(0))), produce, end_to_end]
+}
+
 impl Report<'_> {
     /// `lead` comes before the rate.
     fn capacity(&self, label: &'static str, lead: &str, capacity: &Capacity<'_>) -> Option<HeadlineRow> {
@@ -72,7 +82,11 @@ impl Report<'_> {
                 .runs
                 .iter()
                 .any(|run| self.bench.tunings.iter().any(|tuning| run.variation.purpose == Purpose::Trial(tuning.kind)));
-            let why = if was_tried { "no other client setting was clearly faster" } else { "no other client setting was tried" };
+            let why = match (was_tried, results.dropped.is_empty()) {
+                (false, _) => "no other client setting was tried",
+                (true, true) => "no other client setting was clearly faster",
+                (true, false) => "no other usable client setting was clearly faster",
+            };
             rows.push(row("Settings", format!("yours; {why}"), false));
         }
         rows.extend(results.burst.map(|burst| {
@@ -84,12 +98,14 @@ impl Report<'_> {
             let unknown = results.without_broker.held.as_ref().map(|_| row("Catch-up", "unknown".to_owned(), true));
             rows.extend(results.catch_up().map(catch_up).or(unknown));
         }
-        // A problem has its errors in it.
-        let failed = self.bench.runs.iter().filter(|run| run.problem.is_none() || results.unusable.is_none_or(|of| of.run != run.run));
-        let mut errors = failed.filter_map(|run| Some(format!("{}: {}", run.variation.describe(), run.errors.as_ref()?)));
+        // A problem and the warning of a dropped trial have their errors in them. What fails when an overloaded run ends is no result.
+        let is_other =
+            |run: &&BenchRun| !matches!(run.variation.purpose, Purpose::Trial(_)) && results.unusable.is_none_or(|of| of.run != run.run);
+        let of_run = |run: &BenchRun| Some(format!("{}: {}", run.variation.describe(), run.load_test.as_ref()?.errors.as_ref()?));
+        let mut errors = self.bench.runs.iter().filter(is_other).filter_map(of_run);
         rows.extend(errors.next().map(|errors| row(ERRORS, errors, true)));
         rows.extend(results.unusable.map(|run| {
-            let problem = run.problem.as_deref().unwrap_or("too little was written and read for a result");
+            let problem = run.why_unusable();
             row("Problem", format!("{}: {problem}", run.variation.describe()), true)
         }));
         rows
@@ -122,22 +138,10 @@ impl Report<'_> {
             .then(|| format!("To try twice the load, add {more} on CPUs that no broker uses: --workers {all}, with twice the --producers."))
     }
 
-    /// A row for each share of the sustained rate: the load, and the median and range of each p99.
-    pub(super) fn levels(&self) -> Vec<[String; 3]> {
-        let rows = self.results.levels.iter().map(|(percent, runs)| {
-            let [produce, end_to_end] =
-                LATENCIES.map(|(_, latency)| match p99_spread_us(runs, latency).map(|spread| spread.map(span_us)) {
-                    Some([low, median, high]) => format!("{median} ({})", range([low, high])),
-                    None => "unknown".to_owned(),
-                });
-            [format!("{}/s ({percent} %)", grouped(runs[0].variation.rate.unwrap_or(0))), produce, end_to_end]
-        });
-        rows.collect()
-    }
-
     pub(super) fn all_warnings(&self) -> Vec<String> {
         let (bench, results, mut warnings) = (self.bench, &self.results, Vec::new());
-        let shown = || results.levels.values().flatten().copied().chain(bench.runs.first().filter(|_| bench.goal == Goal::Run));
+        let levels = || results.tuned_levels().into_iter().chain(results.starting().levels());
+        let shown = || levels().flat_map(|(_, runs)| runs).copied().chain(bench.runs.first().filter(|_| bench.goal == Goal::Run));
         for (text, runs) in [
             ("the load generator sent late, which the latency includes", Vec::from_iter(shown().filter(|run| run.is_late))),
             (
@@ -149,9 +153,13 @@ impl Report<'_> {
             loads.dedup();
             warnings.extend((!loads.is_empty()).then(|| format!("{text}: {}", loads.join(", "))));
         }
-        let refused = bench.runs.iter().filter(|run| run.run.is_none());
-        warnings
-            .extend(refused.filter_map(|run| Some(format!("the {} was not tried: {}", run.variation.describe(), run.problem.as_ref()?))));
+        warnings.extend_from_slice(&results.dropped);
+        if let waited_ms @ 1.. = bench.runs.iter().map(|run| run.controller_wait_ms).sum::<u64>() {
+            warnings.push(format!(
+                "the runs waited {} for the quota controller_mutation_rate; to create fewer partitions, use --partitions or --topic",
+                span_us(1_000 * waited_ms)
+            ));
+        }
         if let Some(test) = bench.runs.iter().rfind(|run| run.variation.names_limit).and_then(|run| run.load_test.as_ref()) {
             let missing = self.scraped.iter().filter(|broker| !test.brokers_with_metrics.contains(broker));
             warnings.extend(
@@ -167,7 +175,7 @@ impl Report<'_> {
         }
         let pauses = bench.runs.iter().zip(bench.runs.iter().skip(1)).filter(|(before, run)| {
             let is_planned = before.variation.names_limit || !run.variation.pause.is_zero();
-            let is_search = !matches!(run.variation.purpose, Purpose::Level(_) | Purpose::BrokerDown(_));
+            let is_search = !matches!(run.variation.purpose, Purpose::Level(_) | Purpose::TunedLevel(_) | Purpose::BrokerDown(_));
             is_search && !is_planned && !run.is_continuous && run.run.is_some()
         });
         let others = [
@@ -187,10 +195,11 @@ impl Report<'_> {
         }
         lines.extend(self.results.limit.iter().flat_map(limit_lines));
         lines.extend(self.workers_advice().iter().flat_map(|advice| labelled("Workers", advice)));
-        let levels = self.levels();
-        let head = (!levels.is_empty()).then(|| ("Latency", ["with your settings", "produce p99", "end-to-end p99"].map(str::to_owned)));
-        let table = head.into_iter().chain(levels.into_iter().map(|cells| ("", cells)));
-        lines.extend(table.map(|(label, [load, produce, end_to_end])| format!("{label:12}{load:21}{produce:31}{end_to_end}")));
+        for (settings, levels) in self.latency_curves() {
+            let head = ("Latency", [&format!("with {settings}"), "produce p99", "end-to-end p99"].map(str::to_owned));
+            let table = std::iter::once(head).chain(levels.into_iter().map(|level| ("", level_cells(level))));
+            lines.extend(table.map(|(label, [load, produce, end_to_end])| format!("{label:12}{load:21}{produce:31}{end_to_end}")));
+        }
         lines.extend(self.all_warnings().iter().flat_map(|warning| labelled("Warning", warning)).map(|line| style.warning(&line)));
         lines.push(format!("Report      {}", folder.join(PAGE).display()));
         lines.join("\n") + "\n"

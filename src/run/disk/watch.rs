@@ -13,7 +13,6 @@ use crate::clock::{Clock, Moment};
 use crate::digits::bytes;
 use crate::ids::{BrokerId, TopicName};
 use crate::kafka::admin::{Admin, AdminError, RpcError};
-use crate::ordering::CollectTree;
 
 const INTERVAL_MIN: Duration = Duration::from_millis(50);
 const INTERVAL_MAX: Duration = Duration::from_secs(5);
@@ -118,7 +117,7 @@ impl DiskUse {
             match response {
                 Ok(directories) => {
                     let Some(space) = budget.space(broker.id, &directories) else { continue };
-                    let sizes = directories.into_iter().flat_map(|directory| directory.sizes).collect_tree();
+                    let sizes = crate::kafka::admin::LogDir::largest_local_sizes(directories);
                     watch.observe(clock.now(), (broker.id, broker.demand), space, sizes);
                     if let Some(reason) = watch.reason_to_stop() {
                         return Some(reason);

@@ -1,5 +1,6 @@
 //! Observes what can limit a load test: this machine, the links, and what the brokers show from outside. It changes nothing.
 
+mod exporters;
 mod link;
 mod machine;
 mod prometheus;
@@ -16,7 +17,7 @@ use crate::clock::{Clock, micros};
 use crate::cluster::runtime::Deployment;
 use crate::cluster::{self, load_listeners};
 use crate::ids::{BrokerId, HostPort};
-use crate::kafka::admin::{Admin, Caller, ConfigResource, Traffic};
+use crate::kafka::admin::{Admin, Caller, ConfigResource, LogDir, Traffic};
 use crate::model::ProducerSpec;
 use crate::ordering::CollectTree;
 use crate::plan::Scenario;
@@ -32,8 +33,8 @@ const COMPARISON_INTERVAL: Duration = Duration::from_millis(700);
 const COMPARED_PARTITIONS: u32 = 1_000;
 /// Steps can change the configuration.
 const CONFIGURATION_INTERVAL: Duration = Duration::from_secs(3);
-const TOPIC_PROPERTIES: [&str; 3] = ["compression.type", "flush.messages", "flush.ms"];
-const BROKER_PROPERTIES: [&str; 1] = ["socket.receive.buffer.bytes"];
+const TOPIC_PROPERTIES: [&str; 5] = ["compression.type", "flush.messages", "flush.ms", "max.message.bytes", "segment.bytes"];
+const BROKER_PROPERTIES: [&str; 3] = ["socket.receive.buffer.bytes", "max.connections", "max.connections.per.ip"];
 
 pub(super) struct Observer<'a> {
     pub(super) plan: &'a Scenario,
@@ -140,16 +141,12 @@ impl Observer<'_> {
         let poll = || join_all(Vec::from_iter(brokers.iter().map(|(_, listener)| admin.log_dirs_with(listener, Some(&topics)))));
         loop {
             tokio::time::sleep(COMPARISON_INTERVAL).await;
-            let mut largest = BTreeMap::new();
-            for response in poll().await {
-                for (replica, size) in response.ok()?.into_iter().flat_map(|directory| directory.sizes) {
-                    largest.entry(replica).and_modify(|so_far| *so_far = size.max(*so_far)).or_insert(size);
-                }
-            }
+            let of_brokers: Vec<Vec<LogDir>> = poll().await.into_iter().collect::<Result<_, _>>().ok()?;
+            let largest = LogDir::largest_local_sizes(of_brokers.concat());
             tokio::time::sleep(FOLLOWER_DELAY).await;
             let mut behind = Vec::new();
             for (response, (node, _)) in poll().await.into_iter().zip(&brokers) {
-                let mut sizes = response.ok()?.into_iter().flat_map(|directory| directory.sizes);
+                let mut sizes = LogDir::largest_local_sizes(response.ok()?).into_iter();
                 behind.extend(sizes.any(|(replica, size)| largest.get(&replica) > Some(&size)).then_some(*node));
             }
             self.emit(LoadEvent::Followers { second: self.second(), behind });

@@ -32,6 +32,7 @@ async fn bench(project: &Project, options: &str) -> Value {
     for run in result["runs"].as_array().unwrap().iter().filter(|run| run["load_test"]["is_sustained"] == false) {
         let settings = match run["purpose"].as_str().unwrap() {
             "search" | "level" => "starting_settings",
+            "tuned_level" => "cluster",
             other => other,
         };
         assert!(result[settings]["sustained_per_second"].as_u64() < run["rate"].as_u64(), "{result:#}");
@@ -134,13 +135,29 @@ async fn a_link_with_burst_credit() {
     assert!(limited_link(1e9).await["burst"].is_object());
 }
 
+async fn broker_with(name: &str, value: &str) -> Project {
+    let project = Project::start(1).await;
+    let change = ConfigChange { set: [(name.to_owned(), value.to_owned())].into(), ..ConfigChange::default() };
+    project.admin().alter_broker_configs(BrokerId(0), &project.listener(0, "OPEN"), &change).await.unwrap();
+    support::eventually(async || project.state().await, |state| state.iter().any(|line| line.contains(value))).await;
+    project
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_small_message_limit_and_a_controller_mutation_quota() {
+    let _turn = support::alone().await;
+    let project = broker_with("message.max.bytes", "65536").await;
+    project.succeed(1, &quota("app", "controller_mutation_rate", 0.2)).await;
+    let result = bench(&project, "--rate max").await;
+    let (runs, warnings) = (result["runs"].to_string(), result["warnings"].to_string());
+    assert!(runs.contains("=65536") && !runs.contains("=262144") && !runs.contains("partitions="), "{runs}");
+    assert!(warnings.contains("the runs waited") && !warnings.contains("dropped"), "{warnings}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broker_that_recompresses() {
     let _turn = support::alone().await;
-    let project = Project::start(1).await;
-    let change = ConfigChange { set: [("compression.type".to_owned(), "gzip".to_owned())].into(), ..ConfigChange::default() };
-    project.admin().alter_broker_configs(BrokerId(0), &project.listener(0, "OPEN"), &change).await.unwrap();
-    support::eventually(async || project.state().await, |state| state.iter().any(|line| line.contains("gzip"))).await;
+    let project = broker_with("compression.type", "gzip").await;
     let limit = &bench(&project, "--rate max --producers 1").await["limit"];
     assert!(limit["kind"] == "recompression" && limit["is_confirmed"] == true, "{limit}");
 }

@@ -42,7 +42,8 @@ impl Evidence<'_> {
         changes.dedup_by(|one, other| one.0 == other.0);
         let evidence = format!("it used {cores:.2} cores, and its limit is {cpus}");
         let texts = ["Give it more CPU time, or send larger batches.", "Spare capacity is idle at a lower load."];
-        Some(Limit { broker: Some(node), ..self.found(LimitKind::BrokerCpu, evidence, "broker CPU limit", &changes, texts) })
+        let limit = self.found(LimitKind::BrokerCpu, evidence, "broker CPU limit", &changes, texts);
+        Some(Limit { broker: Some(node), ..limit.suggesting(LimitKind::Batching, Some("Give it more CPU time.")) })
     }
 
     /// The brokers on which a topic property has a costly value, and the first such value.
@@ -82,7 +83,8 @@ impl Evidence<'_> {
             "Use faster disks or larger batches. Raise it only if replication alone may protect the records.",
             "Without flushes, a power loss on all replicas loses acknowledged records.",
         ];
-        Some(self.found(LimitKind::Flush, evidence, name, &changes, texts).probable())
+        let otherwise = "Use faster disks. Raise it only if replication alone may protect the records.";
+        Some(self.found(LimitKind::Flush, evidence, name, &changes, texts).suggesting(LimitKind::Batching, Some(otherwise)).probable())
     }
 
     /// The mean round trip of ApiVersions requests under load.
@@ -181,8 +183,7 @@ impl Evidence<'_> {
         // A leader also waits for its followers, so its requests do not show which broker is slow.
         Some(Limit {
             broker: if nodes().count() == 1 { Some(node) } else { None },
-            advice: self.larger_batches(),
-            ..self.broker(node, evidence).probable()
+            ..self.with_larger_batches(self.broker(node, evidence).probable())
         })
     }
 
@@ -202,9 +203,17 @@ impl Evidence<'_> {
                 ["Raise it if the broker has idle cores and disks, and otherwise add brokers.", "More threads compete for the same CPUs."];
             self.found(LimitKind::Broker, evidence, setting, &[], texts)
         } else if self.stall(node).is_some() && used.handlers.is_some_and(|share| share < 1.0 - OFTEN) && self.is_link_ruled_out() {
-            // A request that needs no disk has waited beside idle threads, so the process was not running.
-            let texts = ["Check its CPU limit, and what else runs on its machine.", "Spare capacity is idle at a lower load."];
-            self.found(LimitKind::BrokerCpu, evidence, "broker CPU", &[], texts).probable()
+            if used.busiest_network_thread.is_some_and(|share| share < 1.0 - OFTEN) {
+                // A request that needs no disk has waited beside idle threads, so the process was not running.
+                let texts = ["Check its CPU limit, and what else runs on its machine.", "Spare capacity is idle at a lower load."];
+                self.found(LimitKind::BrokerCpu, evidence, "broker CPU", &[], texts).probable()
+            } else {
+                let texts = [
+                    "Check its CPU limit, and whether a network thread of the clients' listener is always busy.",
+                    "A connection uses one thread, so more num.network.threads help only with several clients.",
+                ];
+                self.found(LimitKind::Broker, evidence, "CPU or network threads", &[], texts)
+            }
         } else {
             let hint = if used == BrokerUse::default() { " without the broker's metrics" } else { "" };
             Limit::of(LimitKind::Broker, format!("{evidence}; the resource is unknown{hint}"))

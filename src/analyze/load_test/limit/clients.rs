@@ -2,7 +2,6 @@
 
 use super::{EXHAUSTED, Evidence, FEW_IN_FLIGHT, OFTEN, from_to, percent};
 use crate::analyze::incident::advice::{entry, topic_path};
-use crate::analyze::incident::parts::Advice;
 use crate::analyze::load_test::model::{Limit, LimitKind};
 use crate::analyze::load_test::observed::CpuTime;
 use crate::analyze::settings::{MAX_IN_FLIGHT, property};
@@ -57,7 +56,10 @@ impl Evidence<'_> {
         // At a fixed rate, more producers would also raise the load.
         let more = (group.load == Load::Max).then(|| from_to(format!("{}.{key}", entry("producers", &group.name)), count, 2 * count));
         let texts = ["Add producers, or --workers on other machines.", "More producers send smaller batches."];
-        Some(self.found(LimitKind::Generator, format!("it used {cores:.2} cores, and {sign}"), "producers", more.as_slice(), texts))
+        Some(
+            self.found(LimitKind::Generator, format!("it used {cores:.2} cores, and {sign}"), "producers", more.as_slice(), texts)
+                .suggesting(LimitKind::Generator, None),
+        )
     }
 
     /// Never confirmed: the JIT compilers of new brokers keep the cores busy at any load.
@@ -81,7 +83,7 @@ impl Evidence<'_> {
             String::new()
         };
         let evidence = format!("its cores were {} busy{peaks}{shares}", percent(used));
-        Some(Limit { advice: self.larger_batches(), ..Limit::of(LimitKind::MachineCpu, evidence).probable() })
+        Some(self.with_larger_batches(Limit::of(LimitKind::MachineCpu, evidence).probable()))
     }
 
     pub(super) fn hot_partition(&self) -> Option<Limit> {
@@ -124,22 +126,24 @@ impl Evidence<'_> {
     }
 
     /// It helps against any slow response, so it says nothing about the cause.
-    pub(super) fn larger_batches(&self) -> Option<Advice> {
-        let Limit { advice, changes, .. } = self.batching(String::new());
-        if !changes.is_empty() && self.in_flight().is_none_or(|(_, share)| share >= FEW_IN_FLIGHT) { advice } else { None }
+    pub(super) fn with_larger_batches(&self, limit: Limit) -> Limit {
+        let Limit { advice, changes, client_remedy, .. } = self.batching(String::new());
+        let can_help = !changes.is_empty() && self.in_flight().is_none_or(|(_, share)| share >= FEW_IN_FLIGHT);
+        Limit { advice: if can_help { advice } else { None }, client_remedy, ..limit }
     }
 
     pub(super) fn batching(&self, evidence: String) -> Limit {
         let (settings, name) = (&self.analysis.settings, &self.group.name);
         let path = |property: &str| format!("{}.config.\"{property}\"", entry("producers", name));
-        let Some(size) = settings.of_group(name, property("batch.size", 16_384)).filter(|size| *size < BATCH_BYTES_MAX) else {
+        let largest = self.test.allowed.batch_bytes.map_or(BATCH_BYTES_MAX, |(_, limit)| limit.cast_signed().min(BATCH_BYTES_MAX));
+        let Some(size) = settings.of_group(name, property("batch.size", 16_384)).filter(|size| *size < largest) else {
             let texts = ["Add producers, each of which has its own requests in flight.", "More producers send smaller batches."];
-            return self.found(LimitKind::Batching, evidence, "producers", &[], texts);
+            return self.found(LimitKind::Batching, evidence, "producers", &[], texts).suggesting(LimitKind::Generator, None);
         };
-        let mut changes = vec![from_to(path("batch.size"), size, (16 * size).clamp(65_536, BATCH_BYTES_MAX))];
+        let mut changes = vec![from_to(path("batch.size"), size, (16 * size).max(65_536).min(largest))];
         let in_flight = settings.of_group(name, MAX_IN_FLIGHT).filter(|allowed| *allowed < MAX_IN_FLIGHT.default);
         changes.extend(in_flight.map(|allowed| from_to(path(MAX_IN_FLIGHT.name), allowed, MAX_IN_FLIGHT.default)));
         let texts = ["Raise it, so that each request carries more records.", "A producer reserves that much memory for each partition."];
-        self.found(LimitKind::Batching, evidence, "batch.size", &changes, texts)
+        self.found(LimitKind::Batching, evidence, "batch.size", &changes, texts).suggesting(LimitKind::Batching, None)
     }
 }

@@ -14,6 +14,9 @@ pub(super) struct BrokerUse {
     pub(super) gc: Option<f64>,
     pub(super) handlers: Option<f64>,
     pub(super) network_threads: Option<f64>,
+    /// The busiest listener, whose network threads those are. `None`: they are those of all listeners.
+    listener: Option<String>,
+    pub(super) busiest_network_thread: Option<f64>,
     /// The parts of a Produce request's time, in milliseconds.
     means_ms: Option<Vec<f64>>,
     /// They also cover earlier requests, so no rule uses them.
@@ -30,12 +33,23 @@ impl BrokerUse {
         let total = |sample: &BrokerMetrics, part: usize| Some(sample.mean_ms[part]? * sample.produce_requests?);
         let mean = |part| Some((total(last, part)? - total(first, part)?).max(0.0) / requests?);
         let busy = |idle: f64| (idle <= IDLE_SHARE_MAX).then_some((1.0 - idle).max(0.0));
+        let of_listener = |(name, totals): (&String, &Vec<f64>)| {
+            let before = first.network_idle_seconds.get(name).filter(|before| before.len() == totals.len())?;
+            let of_thread = |(total, before): (&f64, &f64)| if total < before { None } else { busy((total - before) / seconds) };
+            let threads: Vec<f64> = totals.iter().zip(before).map(of_thread).collect::<Option<_>>()?;
+            Some((name.clone(), threads.iter().sum::<f64>() / threads.len() as f64, threads.into_iter().reduce(f64::max)?))
+        };
+        let listeners = Vec::from_iter(last.network_idle_seconds.iter().filter_map(of_listener));
+        let busiest = listeners.iter().max_by(|one, other| one.1.total_cmp(&other.1));
+        // A combined node reports the controller's threads, which are exactly idle.
+        let of_all_listeners = last.network_idle_share.filter(|idle| *idle < 1.0).and_then(busy);
         Some(Self {
             cores: share(|sample| sample.cpu_seconds),
             gc: share(|sample| sample.gc_seconds),
             handlers: share(|sample| sample.handler_idle_seconds).and_then(busy),
-            // Kafka 4.3 reports exactly 1 under any load.
-            network_threads: last.network_idle_share.filter(|idle| *idle < 1.0).and_then(busy),
+            network_threads: busiest.map(|(_, mean, _)| *mean).or(of_all_listeners),
+            listener: busiest.map(|(name, ..)| name.clone()),
+            busiest_network_thread: listeners.iter().map(|(.., highest)| *highest).reduce(f64::max),
             means_ms: (0..REQUEST_PARTS.len()).map(mean).collect(),
             medians_ms: last.median_ms.into_iter().collect(),
         })
@@ -55,7 +69,11 @@ impl BrokerUse {
         let medians = self.medians_ms.as_ref().map(|times| format!("its median Produce times of recent minutes were {}", parts(times)));
         let clauses = [
             self.handlers.map(|share| format!("its request handlers were {} busy", percent(share))),
-            self.network_threads.map(|share| format!("its network threads were {} busy", percent(share))),
+            self.network_threads.map(|share| match &self.listener {
+                Some(name) => format!("the network threads of its listener {name} were {} busy", percent(share)),
+                None => format!("the network threads of all its listeners were on average {} busy", percent(share)),
+            }),
+            self.busiest_network_thread.map(|share| format!("its busiest network thread was {} busy", percent(share))),
             self.cores.map(|cores| format!("it used {cores:.2} cores")),
             means.or(medians),
         ];

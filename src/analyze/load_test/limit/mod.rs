@@ -58,7 +58,21 @@ impl Limit {
     /// Without advice.
     pub(crate) fn of(kind: LimitKind, evidence: String) -> Self {
         let is_confirmed = kind != LimitKind::Unknown;
-        Self { kind, is_confirmed, broker: None, evidence, advice: None, changes: Vec::new(), alternatives: Vec::new() }
+        Self {
+            kind,
+            is_confirmed,
+            broker: None,
+            evidence,
+            advice: None,
+            changes: Vec::new(),
+            alternatives: Vec::new(),
+            client_remedy: None,
+        }
+    }
+
+    /// See [`Self::client_remedy`].
+    fn suggesting(self, setting: LimitKind, otherwise: Option<&'static str>) -> Self {
+        Self { client_remedy: Some((setting, otherwise)), ..self }
     }
 
     fn probable(self) -> Self {
@@ -99,7 +113,7 @@ impl Evidence<'_> {
             }
             None => "no quota, link or CPU was seen at its limit",
         };
-        Limit { advice: self.larger_batches(), ..Limit::of(LimitKind::Unknown, format!("{seen}{unseen}")) }
+        self.with_larger_batches(Limit::of(LimitKind::Unknown, format!("{seen}{unseen}")))
     }
 
     fn observed(&self) -> &Observed {

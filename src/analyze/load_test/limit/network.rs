@@ -79,9 +79,9 @@ impl Evidence<'_> {
             bytes(self.carried()?[1])
         );
         let texts = ["Raise the socket buffers on both sides, or add producers.", "Each connection needs that much kernel memory."];
-        WINDOW_PER_BUFFER
-            .contains(&(window / size as f64))
-            .then(|| self.found(LimitKind::SocketBuffers, evidence, setting, &[], texts).probable())
+        let limit = self.found(LimitKind::SocketBuffers, evidence, setting, &[], texts).probable();
+        let limit = limit.suggesting(LimitKind::Generator, Some("Raise the socket buffers on both sides."));
+        WINDOW_PER_BUFFER.contains(&(window / size as f64)).then_some(limit)
     }
 
     /// All allowed requests are in flight, and most of their time is the way to the broker and back.

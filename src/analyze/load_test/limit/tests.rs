@@ -31,6 +31,8 @@ struct Seconds {
     behind: &'static [i32],
     /// The busy share of each broker's request handlers, if it has metrics.
     handlers: Option<[f64; 3]>,
+    /// The same for the two network threads of the clients' listener. Those for replication are idle.
+    network: Option<[f64; 2]>,
 }
 
 const FAST: [u64; 2] = [30_000, 100_000];
@@ -50,6 +52,7 @@ const WAITING: Seconds = Seconds {
     loaded_ms: [2; 3],
     behind: &[],
     handlers: None,
+    network: Some([0.1; 2]),
 };
 
 fn limit(seconds: Seconds) -> Limit {
@@ -92,9 +95,18 @@ fn limit(seconds: Seconds) -> Limit {
                 // 100 earlier requests took 1 ms in each part, and the 20 of each second take 4 ms.
                 let count = 100.0 + 20.0 * elapsed as f64;
                 let mean_ms = [Some((100.0 + 80.0 * elapsed as f64) / count); 5];
+                let listeners = seconds.network.into_iter().flat_map(|busy| [("CLIENT", busy), ("REPLICATION", [0.0; 2])]);
+                let network_idle_seconds =
+                    listeners.map(|(name, busy)| (name.to_owned(), busy.map(|share| (1.0 - share) * elapsed as f64).to_vec())).collect();
                 LoadEvent::Metrics {
                     node,
-                    sample: Box::new(BrokerMetrics { handler_idle_seconds, produce_requests: Some(count), mean_ms, ..Default::default() }),
+                    sample: Box::new(BrokerMetrics {
+                        handler_idle_seconds,
+                        network_idle_seconds,
+                        produce_requests: Some(count),
+                        mean_ms,
+                        ..Default::default()
+                    }),
                 }
             }));
         }
@@ -171,4 +183,26 @@ fn the_kind_of_a_quota_is_that_which_the_load_can_have_reached() {
     assert_eq!(advice([9, 0], 3_000, ALL).setting, "request_percentage");
     assert_eq!(advice([9, 9], 2_900, &ALL[..2]).setting, "consumer_byte_rate");
     assert!(advice([9, 0], 3_000, &[]).change.contains("unknown"));
+}
+
+#[test]
+fn a_busy_listener_is_not_a_lack_of_cpu() {
+    for (network, setting) in [
+        (Some([0.1, 0.2]), "broker CPU"),
+        (Some([0.98, 0.96]), "num.network.threads"),
+        (Some([0.98, 0.0]), "CPU or network threads"),
+        (None, "CPU or network threads"),
+    ] {
+        assert_eq!(limit(Seconds { loaded_ms: [2, 40, 3], handlers: Some([0.1; 3]), network, ..WAITING }).advice.unwrap().setting, setting);
+    }
+}
+
+#[test]
+fn advice_stays_within_the_message_limit_and_omits_what_trials_have_ruled_out() {
+    let distant = |size| limit(Seconds { idle_ms: [240; 3], loaded_ms: [240; 3], property: ("max.message.bytes", size), ..WAITING });
+    assert!(distant("40000").changes[0].ends_with("\"batch.size\"=40000"));
+    assert_eq!(distant("16384").without_advice_on(&[Batching]).advice.unwrap().setting, "producers");
+    assert!(distant("16384").without_advice_on(&[Generator]).advice.is_none());
+    let buffers = limit(Seconds { idle_ms: [100; 3], loaded_ms: [100; 3], ..WAITING }).without_advice_on(&[Generator]);
+    assert_eq!(buffers.advice.unwrap().change, "Raise the socket buffers on both sides.");
 }

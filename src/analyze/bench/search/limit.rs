@@ -1,0 +1,61 @@
+//! Step 5: the limit, as far as the trials agree with it.
+
+use super::sustained::{LAST_LONG_HOLD_SECOND, rate_below};
+use super::{CHANGE, Search, Settings, Step, rate_of};
+use crate::analyze::bench::{Assignment, describe_changes};
+use crate::analyze::load_test::model::{Limit, LimitKind, LoadTest};
+use crate::digits::grouped;
+
+impl<'a> Search<'a> {
+    /// Measures the maximum again, names its limit, and repeats the hold if the cluster has changed.
+    pub(super) fn name_limit_and_check_rate(&mut self) -> Step<'a> {
+        let before = self.latest_maximum(Settings::Tuned);
+        if before.limit.as_ref().is_some_and(|limit| limit.kind == LimitKind::Quota) {
+            return self.name_limit(before);
+        }
+        let test = self.maximum_for_limit()?;
+        self.name_limit(test)?;
+        let Some(sustained) = self.results.cluster.rate() else { return Ok(()) };
+        let ratio = rate_below(&[test]) / sustained as f64;
+        if ratio < 1.0 / CHANGE {
+            self.results.cluster.held = None;
+            self.find_sustained_rate(Settings::Tuned)?;
+        } else if ratio > CHANGE && self.results.cluster.failed.is_none() && self.is_before(LAST_LONG_HOLD_SECOND) {
+            // The rise can be burst credit that was gained during the first hold. Only a long hold outlasts that.
+            self.results.cluster.maxima.retain(|earlier| CHANGE * rate_of(earlier) > rate_of(test));
+            self.find_sustained_rate(Settings::Tuned)?;
+        }
+        Ok(())
+    }
+
+    /// Takes the first limit that fits the observations and that no trial rules out.
+    fn name_limit(&mut self, test: &'a LoadTest) -> Step<'a> {
+        for mut limit in test.limit.iter().flat_map(|first| std::iter::once(first).chain(&first.alternatives)).cloned() {
+            if limit.kind == LimitKind::Consumers && self.has_enough_consumers {
+                continue;
+            }
+            // A topic property is the limit only if a topic without it is faster.
+            if self.can_try_without(&limit)
+                && let Some(trial) = self.trial(limit.kind, &limit.changes)?.clean_result()
+            {
+                if rate_of(trial) < CHANGE * rate_of(test) {
+                    continue;
+                }
+                let [before, after] = [test, trial].map(|test| grouped(rate_of(test).round() as u64));
+                let change = if limit.kind == LimitKind::Flush { "no forced flushes".to_owned() } else { describe_changes(&limit.changes) };
+                limit.evidence += &format!("; a topic with {change} took {after} records/s instead of {before}");
+                limit.is_confirmed = true;
+            }
+            self.results.limit = Some(limit.without_advice_on(&self.exhausted));
+            break;
+        }
+        Ok(())
+    }
+
+    fn can_try_without(&self, limit: &Limit) -> bool {
+        let is_given = |change: &String| self.bench.topic_properties.iter().any(|name| Assignment::of(change).property() == Some(name));
+        matches!(limit.kind, LimitKind::Recompression | LimitKind::Flush)
+            && !limit.changes.is_empty()
+            && !limit.changes.iter().any(is_given)
+    }
+}

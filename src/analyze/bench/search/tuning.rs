@@ -1,0 +1,116 @@
+//! Step 2: trials of client settings, within what the cluster allows.
+
+use std::collections::VecDeque;
+
+use super::{GAIN, MAXIMUM_SECONDS, Search, Step, rate_of, variation};
+use crate::analyze::bench::{Assignment, BenchRun, Capacity, Purpose, describe_changes};
+use crate::analyze::load_test::model::{Allowed, LimitKind, LoadTest};
+use crate::analyze::load_test::window::Measurement;
+use crate::digits::grouped;
+
+/// No trial begins after this second. It leaves time for seven trials of 9 s each.
+const LAST_TRIAL_SECOND: i64 = 65;
+/// The default of `batch.size`. The batch size is tuned only if the user has not set it.
+const DEFAULT_BATCH_BYTES: u64 = 16_384;
+/// A trial's clients may use this fraction of a broker's connections. Two runs overlap, and half are left for probes and other users.
+const CONNECTIONS_DIVISOR: u64 = 4;
+
+fn has_table(changes: &[String], table: &str) -> bool {
+    changes.iter().any(|change| Assignment::of(change).table() == table)
+}
+
+/// The size or the number of clients that these changes set.
+fn amount(changes: &[String]) -> u64 {
+    changes.iter().filter_map(|change| Assignment::of(change).value.parse::<u64>().ok()).sum()
+}
+
+impl<'a> Search<'a> {
+    /// Raises the client settings in turn, until none gains. It stops at a quota, which more client IDs would only multiply.
+    pub(super) fn tune(&mut self, first: &'a LoadTest) -> Step<'a> {
+        let mut open = VecDeque::from_iter(self.bench.tunings.iter().map(|tuning| (tuning.kind, &tuning.values[..])));
+        let (mut best, mut without_gain, mut postponed) = (first, Vec::new(), None);
+        while let Some((kind, values)) = open.pop_front()
+            && !best.is_throttled
+        {
+            let Some((value, higher)) = values.split_first() else { continue };
+            let consumers_keep_up = best.written_per_second < Some(GAIN * rate_of(best));
+            if kind == LimitKind::Consumers && consumers_keep_up {
+                postponed = Some((kind, values));
+                continue;
+            }
+            if !self.is_before(LAST_TRIAL_SECOND) {
+                self.results.is_still_rising = without_gain.is_empty();
+                break;
+            }
+            let value = match self.within_limits(kind, value, &first.allowed) {
+                Ok(value) => value,
+                Err(reason) => {
+                    self.results.dropped.push(format!("the benchmark did not try {}: {reason}", describe_changes(value)));
+                    self.exhausted.push(kind);
+                    continue;
+                }
+            };
+            let run = self.trial(kind, &value)?;
+            // It was fast enough to use up the records that fit on the disks.
+            if self.bench.record_limit.is_some() && run.is_too_short() {
+                self.results.is_still_rising = true;
+                break;
+            }
+            let Some(test) = run.clean_result() else {
+                self.exhausted.push(kind);
+                continue;
+            };
+            // A throttled trial has reached the quota, which is the cluster's limit, even if it was no faster.
+            if rate_of(test) < rate_of(best) * if test.is_throttled { 1.0 / GAIN } else { GAIN } {
+                without_gain.push((kind, values));
+                self.exhausted.extend((kind != LimitKind::Generator || has_table(&value, "producers")).then_some(kind));
+                continue;
+            }
+            best = test;
+            let tuned = Capacity { changes: run.variation.changes.clone(), maxima: vec![test], ..Capacity::default() };
+            self.results.starting.get_or_insert(std::mem::replace(&mut self.results.cluster, tuned));
+            self.exhausted.retain(|other| *other != kind);
+            self.exhausted.extend((kind == LimitKind::Batching && (higher.is_empty() || value != values[0])).then_some(kind));
+            postponed.take().into_iter().for_each(|fetches| open.push_front(fetches));
+            open.push_back((kind, higher));
+            // More clients may have needed this change.
+            open.extend(without_gain.drain(..).filter(|(kind, _)| *kind == LimitKind::Generator));
+        }
+        self.has_enough_consumers =
+            without_gain.iter().any(|(kind, values)| *kind == LimitKind::Generator && has_table(&values[0], "consumers"));
+        Ok(())
+    }
+
+    /// The changes, with a batch size that the topic accepts. The error says why nothing is left to try.
+    fn within_limits(&self, kind: LimitKind, changes: &[String], allowed: &Allowed) -> Result<Vec<String>, String> {
+        match (kind, allowed.batch_bytes, allowed.connections) {
+            (LimitKind::Batching, Some((property, limit)), _) if amount(changes) > limit => {
+                let largest = format!("{}={limit}", Assignment::of(&changes[0]).path);
+                if limit <= DEFAULT_BATCH_BYTES || self.results.cluster.changes.contains(&largest) {
+                    return Err(format!("the topic's {property} is {}", grouped(limit)));
+                }
+                Ok(vec![largest])
+            }
+            (LimitKind::Generator, _, Some((property, limit))) if amount(changes) > limit / CONNECTIONS_DIVISOR => {
+                Err(format!("a broker's {property} is {}", grouped(limit)))
+            }
+            (LimitKind::FewPartitions, ..) if self.has_mutation_quota() => {
+                Err("the cluster has a quota on creating and deleting partitions (controller_mutation_rate)".to_owned())
+            }
+            _ => Ok(changes.to_vec()),
+        }
+    }
+
+    /// A maximum with the tuned settings and these changes. If it meets errors, the results say so.
+    pub(super) fn trial(&mut self, kind: LimitKind, changes: &[String]) -> Step<'a, &'a BenchRun> {
+        let is_kept = |old: &&String| changes.iter().all(|new| Assignment::of(new).path != Assignment::of(old).path);
+        let all = Vec::from_iter(self.results.cluster.changes.iter().filter(is_kept).chain(changes).cloned());
+        let run = self.run(variation(Purpose::Trial(kind), None, &all, Measurement::Maximum(MAXIMUM_SECONDS)))?;
+        let reason = match &run.load_test {
+            Some(test) => test.errors.as_ref(),
+            None => run.problem.as_ref(),
+        };
+        self.results.dropped.extend(reason.map(|reason| format!("the trial with {} was dropped: {reason}", describe_changes(changes))));
+        Ok(run)
+    }
+}
