@@ -12,6 +12,7 @@ use crate::ids::{BrokerId, HostPort, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, ClusterView, End, PartitionView, Security, Traffic};
 use crate::record::broker_second::{BrokerSecond, LedPartitions, LogEnd};
 use crate::record::course::FollowerSample;
+use crate::record::load_test::FOLLOWER_DELAY;
 
 /// A topic whose partitions' leaders are watched.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,10 +57,14 @@ impl BrokerProbe {
         Some(led)
     }
 
-    /// Which of these brokers lack the uncommitted records of a leader's sample. It sends no request if there are none.
+    /// Which of these brokers still lack the uncommitted records of a leader's sample after [`FOLLOWER_DELAY`]. It sends no request if
+    /// there are none.
     pub(crate) async fn followers(&self, sample: &[BrokerSecond], brokers: &[(BrokerId, &HostPort)]) -> Vec<FollowerSample> {
         let led = sample.iter().flat_map(|one| one.led.iter().flat_map(|led| &led.probed).map(|end| (one.node, end)));
         let waiting = Vec::from_iter(led.filter(|(_, end)| end.high_watermark.is_some() && end.log_end_offset > end.high_watermark));
+        if !waiting.is_empty() {
+            tokio::time::sleep(FOLLOWER_DELAY).await;
+        }
         let requests = brokers.iter().map(|(broker, listener)| {
             let followed = waiting.iter().filter(|(leader, end)| leader != broker && end.replicas > Some(1));
             let requested = Vec::from_iter(followed.map(|(_, end)| (partition_of(end), end.leader_epoch)));
@@ -151,6 +156,28 @@ mod tests {
         let probe = BrokerProbe::new(vec![watched("orders", 1)], TIMEOUT, &Security::plaintext(), Clock::real(), Traffic::default());
         assert_eq!(probe.led_by(BrokerId(1), &broker.host_port()).await, Some(LedPartitions::default()));
         assert!(state.lock().unwrap().requests.iter().all(|(_, api, _)| *api != ApiKey::ListOffsets));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_follower_that_is_just_fetching_is_not_behind() {
+        let (state, broker) = one_broker().await;
+        state.lock().unwrap().topics.insert("orders".into(), vec![vec![1, 2]]);
+        let set_end = |end| state.lock().unwrap().ends.insert(("orders".into(), 0), (40, end));
+        let probe = BrokerProbe::new(vec![watched("orders", 1)], TIMEOUT, &Security::plaintext(), Clock::real(), Traffic::default());
+        let listener = broker.host_port();
+        set_end(45);
+        let sample =
+            [BrokerSecond { second: 0, node: BrokerId(1), state: None, usage: None, led: probe.led_by(BrokerId(1), &listener).await }];
+        // From here on, the same fake is the follower.
+        let follower = [(BrokerId(2), &listener)];
+        for (fetched_until, samples) in [(45, 0), (42, 1)] {
+            set_end(40);
+            let fetch = async {
+                tokio::time::sleep(FOLLOWER_DELAY / 2).await;
+                set_end(fetched_until)
+            };
+            assert_eq!(tokio::join!(probe.followers(&sample, &follower), fetch).0.len(), samples);
+        }
     }
 
     #[tokio::test(start_paused = true)]

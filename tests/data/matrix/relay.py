@@ -8,7 +8,7 @@ import os
 import signal
 import threading
 
-from confluent_kafka import Consumer, Producer
+from confluent_kafka import Consumer, KafkaException, Producer
 
 SECURITY = ("security.protocol", "sasl.mechanism", "sasl.username", "sasl.password")
 
@@ -49,6 +49,10 @@ def main():
             except BufferError as error:
                 logging.error("cannot write: %s", error)
                 producer.poll(0.5)
+            except KafkaException as error:
+                # Once the client knows of a topic's error, it raises that instead of calling back.
+                logging.error("cannot write: %s", error)
+                break
     producer.flush(2)
     consumer.close()
 
