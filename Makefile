@@ -11,9 +11,10 @@ CARGO_TEST_FLAGS ?=
 ONLY ?=
 # The browser that the tests of report.html drive: 1 finds one, 0 leaves them out, else the program.
 CHAOS_TEST_BROWSER ?= 1
-# Where "make bench" writes, and what its paired runs and its many producers get beside their defaults, e.g. --rounds 1.
+# Where "make bench" writes, and what its paired runs, its sink and its many producers get beside their defaults, e.g. --rounds 1.
 BENCH_OUT ?= results/bench
 BENCH_PAIRED_FLAGS ?=
+BENCH_SINK_FLAGS ?=
 BENCH_MANY_FLAGS ?=
 # More for the rounds of "make torture", such as --seed 7 --rounds 200.
 TORTURE_FLAGS ?=
@@ -172,7 +173,7 @@ bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka 
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
 	$(BENCH) about --command 'make bench' --out $(BENCH_OUT)
 	$(BENCH) paired --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_PAIRED_FLAGS)
-	$(BENCH) sink --kafka $(KAFKA) --out $(BENCH_OUT)
+	$(BENCH) sink --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_SINK_FLAGS)
 	$(BENCH) many --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_MANY_FLAGS)
 	$(BENCH) scale --kafka $(KAFKA) --out $(BENCH_OUT)
 	rm -rf $(TARGET)/criterion
@@ -187,7 +188,7 @@ bench-sink: setup ## benchmark the generator, the other clients and the floor ag
 	scripts/setup examples
 	examples/build franz-go-bench java
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
-	$(BENCH) sink --kafka $(KAFKA) --out $(BENCH_OUT)
+	$(BENCH) sink --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_SINK_FLAGS)
 
 .PHONY: bench-observers
 bench-observers: setup c-toolchain browser ## benchmark the probes, the metadata log reader, "chaos trace" and report.html

@@ -12,7 +12,7 @@ use crate::subject::{Setting, Subject};
 /// Not measured. It is long because a producer connects to a broker only when a record's key first leads there.
 const WARM_UP_OF_MANY: Duration = Duration::from_secs(20);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Case {
     /// One producer at its maximum rate, with 100-byte records in 1 MB batches

@@ -10,7 +10,6 @@ pub(crate) mod server;
 mod source;
 mod tls;
 
-use std::collections::BTreeMap;
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -42,11 +41,8 @@ const RECORD_BYTES: u64 = 100;
 /// Many producers start within this time.
 const RAMP: Duration = Duration::from_secs(2);
 
-/// The other clients stop after a number of records. A run with this many shows how many they need for the measured time.
-const PILOT_RECORDS: u64 = 300_000;
-
-/// A JVM on one core spends its first seconds compiling, so its runs are this many times as long.
-const JAVA_TIME_FACTOR: f64 = 2.0;
+/// A JSON record takes about this many times as long as a small one.
+const JSON_COST: u64 = 4;
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct SinkArgs {
@@ -59,7 +55,10 @@ pub(crate) struct SinkArgs {
     /// Clients to measure; with many producers, only chaos and the floor run [default: all]
     #[arg(long, value_delimiter = ',', value_name = "CLIENT,...")]
     clients: Vec<Client>,
-    /// The length of a run
+    /// Records per run of librdkafka, franz-go and Java; with JSON, a quarter of that
+    #[arg(long, value_name = "N", default_value_t = 10_000_000, value_parser = clap::value_parser!(u64).range(1..))]
+    records: u64,
+    /// The length of a run of chaos and of the floor
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
     /// Kafka's version, for the Java client
@@ -87,7 +86,7 @@ pub(crate) struct CaseArgs {
     seconds: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Client {
     Chaos,
@@ -163,7 +162,7 @@ pub(crate) async fn run(args: &SinkArgs, out: &mut impl Write) -> anyhow::Result
     std::fs::write(files.path().join(orders::FILE), String::from_iter(orders::values().map(|value| value + "\n")))?;
     let image = if clients.contains(&Client::Java) { local_image(&args.kafka).await? } else { String::new() };
     let run_id = RunId::fresh(&Clock::real());
-    let (mut rows, mut latest_rates) = (Vec::new(), BTreeMap::new());
+    let mut rows = Vec::new();
     for round in 1..=args.rounds {
         for &case in cases {
             let (_sink, bootstrap) = start_sink(case, files.path()).await?;
@@ -171,12 +170,11 @@ pub(crate) async fn run(args: &SinkArgs, out: &mut impl Write) -> anyhow::Result
             let load = CaseArgs { bootstrap: bootstrap.clone(), case, files: files.path().to_owned(), seconds: args.seconds };
             for client in order(clients, round).into_iter().filter(|client| client.runs(case)) {
                 let measured = match client.peer() {
-                    Some(peer) => measure_peer(peer, &load, destination, latest_rates.get(&(case, client)).copied()).await?,
+                    Some(peer) => measure_peer(peer, &load, destination, args.records).await?,
                     None => measure_own(client, &load).await?,
                 };
                 let cpu_ns_per_record = measured.cpu_seconds.map(|seconds| seconds * 1e9 / measured.records as f64);
                 let (records_per_second, seconds) = (measured.records_per_second(), Some(measured.seconds));
-                latest_rates.insert((case, client), records_per_second);
                 let row = Row { case, round, client, version: measured.version, records_per_second, cpu_ns_per_record, seconds };
                 writeln!(out, "{}", serde_json::to_string(&row)?)?;
                 rows.push(row);
@@ -193,22 +191,15 @@ pub(crate) async fn run(args: &SinkArgs, out: &mut impl Write) -> anyhow::Result
     Ok(())
 }
 
-async fn measure_peer(peer: Subject, load: &CaseArgs, destination: Destination<'_>, rate: Option<f64>) -> anyhow::Result<Measurement> {
-    let CaseArgs { case, files, seconds, .. } = load;
+async fn measure_peer(peer: Subject, load: &CaseArgs, destination: Destination<'_>, records: u64) -> anyhow::Result<Measurement> {
+    let CaseArgs { case, files, .. } = load;
+    let records = if case.codec().is_some() { records.div_ceil(JSON_COST) } else { records };
+    if case.reads() {
+        return readers::measure(peer, destination, records).await;
+    }
     let (properties, values) = (case.properties(peer, files), case.codec().map(|_| files.join(orders::FILE)));
-    let run = async |records| {
-        if case.reads() {
-            return readers::measure(peer, destination, records).await;
-        }
-        let (keys, values, files) = (case.keys(), values.as_deref(), Some(&**files));
-        subject::measure(peer, Job { keys, values, files, ..Job::new(destination, TOPIC, records, RECORD_BYTES, &properties) }).await
-    };
-    let rate = match rate {
-        Some(rate) => rate,
-        None => run(PILOT_RECORDS).await?.records_per_second(),
-    };
-    let factor = if peer == Subject::Java { JAVA_TIME_FACTOR } else { 1.0 };
-    run((factor * rate) as u64 * seconds).await
+    let job = Job::new(destination, TOPIC, records, RECORD_BYTES, &properties);
+    subject::measure(peer, Job { keys: case.keys(), values: values.as_deref(), files: Some(files), ..job }).await
 }
 
 async fn measure_own(client: Client, load: &CaseArgs) -> anyhow::Result<Measurement> {
