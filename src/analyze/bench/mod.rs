@@ -17,6 +17,9 @@ use crate::analyze::diagnosis::Diagnosis;
 use crate::digits::{grouped, listed};
 use crate::ids::BrokerId;
 
+/// The default of `batch.size`. The batch size is tuned only if the user has not set it.
+pub(crate) const DEFAULT_BATCH_BYTES: u64 = 16_384;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case", tag = "purpose", content = "of")]
 pub(crate) enum Purpose {

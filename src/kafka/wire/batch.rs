@@ -134,7 +134,7 @@ impl BatchBuilder {
 
     /// A batch that will be compressed holds more than its limit. Growing the buffer would copy its records.
     pub(crate) fn reserve(&mut self, expected_bytes: usize) {
-        self.buffer.reserve_exact(expected_bytes + expected_bytes / 8);
+        self.buffer.reserve_exact((expected_bytes + expected_bytes / 8).saturating_sub(self.buffer.len()));
     }
 
     /// Whether its records will be compressed.

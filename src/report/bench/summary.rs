@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::{LATENCIES, PAGE, Report, p99_spread_us};
-use crate::analyze::bench::{BenchRun, Capacity, CatchUp, Goal, Level, Purpose, describe_changes};
+use crate::analyze::bench::{BenchRun, Capacity, CatchUp, DEFAULT_BATCH_BYTES, Goal, Level, Purpose, describe_changes};
 use crate::analyze::load_test::model::{LimitKind, LoadTest};
 use crate::digits::{counted, grouped};
 use crate::report::headline::{ERRORS, HeadlineRow, traffic};
@@ -101,7 +101,14 @@ impl Report<'_> {
         // A problem and the warning of a dropped trial have their errors in them. What fails when an overloaded run ends is no result.
         let is_other =
             |run: &&BenchRun| !matches!(run.variation.purpose, Purpose::Trial(_)) && results.unusable.is_none_or(|of| of.run != run.run);
-        let of_run = |run: &BenchRun| Some(format!("{}: {}", run.variation.describe(), run.load_test.as_ref()?.errors.as_ref()?));
+        let of_run = |run: &BenchRun| {
+            // Connections to a stopped broker are expected to fail.
+            let test = run
+                .load_test
+                .as_ref()
+                .filter(|test| test.unacknowledged > 0 || !matches!(run.variation.purpose, Purpose::BrokerDown(_)))?;
+            Some(format!("{}: {}", run.variation.describe(), test.errors.as_ref()?))
+        };
         let mut errors = self.bench.runs.iter().filter(is_other).filter_map(of_run);
         rows.extend(errors.next().map(|errors| row(ERRORS, errors, true)));
         rows.extend(results.unusable.map(|run| {
@@ -154,6 +161,13 @@ impl Report<'_> {
             warnings.extend((!loads.is_empty()).then(|| format!("{text}: {}", loads.join(", "))));
         }
         warnings.extend_from_slice(&results.dropped);
+        if let Some(test) = bench.runs.first().and_then(|run| run.load_test.as_ref()).filter(|test| test.errors.is_some())
+            && let Some((property, limit @ ..DEFAULT_BATCH_BYTES)) = test.allowed.batch_bytes
+        {
+            warnings.push(format!(
+                "the topic's {property} is below the default batch size; use -X batch.size={limit}, and smaller records than that"
+            ));
+        }
         if let waited_ms @ 1.. = bench.runs.iter().map(|run| run.controller_wait_ms).sum::<u64>() {
             warnings.push(format!(
                 "the runs waited {} for the quota controller_mutation_rate; to create fewer partitions, use --partitions or --topic",

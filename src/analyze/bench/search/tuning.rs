@@ -3,15 +3,13 @@
 use std::collections::VecDeque;
 
 use super::{GAIN, MAXIMUM_SECONDS, Search, Step, rate_of, variation};
-use crate::analyze::bench::{Assignment, BenchRun, Capacity, Purpose, describe_changes};
+use crate::analyze::bench::{Assignment, BenchRun, Capacity, DEFAULT_BATCH_BYTES, Purpose, describe_changes};
 use crate::analyze::load_test::model::{Allowed, LimitKind, LoadTest};
 use crate::analyze::load_test::window::Measurement;
 use crate::digits::grouped;
 
 /// No trial begins after this second. It leaves time for seven trials of 9 s each.
 const LAST_TRIAL_SECOND: i64 = 65;
-/// The default of `batch.size`. The batch size is tuned only if the user has not set it.
-const DEFAULT_BATCH_BYTES: u64 = 16_384;
 /// A trial's clients may use this fraction of a broker's connections. Two runs overlap, and half are left for probes and other users.
 const CONNECTIONS_DIVISOR: u64 = 4;
 
