@@ -171,7 +171,7 @@ bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka 
 	scripts/setup examples
 	examples/build franz-go-bench java
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
-	$(BENCH) about --command 'make bench' --out $(BENCH_OUT)
+	$(BENCH) about --command '$(strip make bench $(MAKEOVERRIDES))' --out $(BENCH_OUT)
 	$(BENCH) paired --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_PAIRED_FLAGS)
 	$(BENCH) sink --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_SINK_FLAGS)
 	$(BENCH) many --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_MANY_FLAGS)

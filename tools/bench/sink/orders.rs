@@ -17,7 +17,7 @@ pub(super) fn values() -> impl Iterator<Item = String> {
 }
 
 fn order(random: &mut ChaCha8Rng) -> String {
-    let [order_id, session_id, token] = [(); 3].map(|()| format!("{:032x}", random.random::<u128>()));
+    let [order_id, session_id, trace_id, token] = [(); 4].map(|()| format!("{:032x}", random.random::<u128>()));
     let mut below = |limit: usize| random.random_range(0..limit);
     let items = [(); 5].map(|()| {
         let name = [(); 3].map(|()| WORDS[below(WORDS.len())]).join(" ");
@@ -33,7 +33,7 @@ fn order(random: &mut ChaCha8Rng) -> String {
         "order_id": order_id,
         "session_id": session_id,
         "event_type": "order.created",
-        "schema_version": 3,
+        "trace_id": trace_id,
         "created_at": 1_800_000_000_000 + below(86_400_000),
         "customer": { "id": below(10_000_000), "email": format!("user{}@example.com", below(10_000_000)), "marketing_consent": true },
         "shipping": { "street": format!("{} Station Road", below(999)), "postal_code": below(100_000), "method": "standard" },
