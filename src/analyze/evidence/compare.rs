@@ -186,7 +186,10 @@ impl Comparison<'_> {
         let before: u64 = healthy.iter().filter_map(|second| series.at(*second)).map(weight).sum();
         let during: u64 = samples.iter().map(|sample| weight(sample)).sum();
         let length = seconds_of(&self.during_us).count().max(1) as u64;
-        if before > 0 && during.saturating_mul(healthy.len() as u64) <= before.saturating_mul(FACTOR * length) {
+        // While no record arrives, no second has a latency. A long stall then has few samples, and only their size shows it.
+        let longest_before_us = healthy.iter().filter_map(|second| series.at(*second)).map(|sample| sample.max_us).max().unwrap_or(0);
+        let is_far_later = kind == ChangeKind::Late && samples.iter().any(|sample| sample.max_us / FACTOR > longest_before_us);
+        if before > 0 && !is_far_later && during.saturating_mul(healthy.len() as u64) <= before.saturating_mul(FACTOR * length) {
             return None;
         }
         let seconds = self.extended(within, if before == 0 { BREAK_SECONDS } else { 1 }, &|second| {

@@ -191,3 +191,17 @@ fn each_node_has_its_own_median_cpu_usage() {
     assert_eq!(signals.cores_used(None, &(1_000_000..4_000_000)), [(BrokerId(1), 0.2), (BrokerId(2), 0.5)]);
     assert_eq!(signals.cores_used(Some(BrokerId(1)), &(2_000_000..3_000_000)), [(BrokerId(1), 0.9)]);
 }
+
+#[test]
+fn a_slow_warm_up_does_not_hide_a_much_longer_delay_of_records() {
+    for (delay_us, expected) in [(10_000_000, &[ChangeKind::Late][..]), (2_000_000, &[])] {
+        let mut signals = Signals::default();
+        let before = (0..STALL.start).map(|second| (second, if second < 3 { 2_000_000 } else { 50_000 }));
+        for (second, max_us) in before.chain([(STALL.end - 1, delay_us)]) {
+            let key = super::Key { what: super::What::Delivered, node: None, reporter: super::Reporter::OtherEvents };
+            signals.add(Some("reader"), key, super::Sample { second, count: 10, max_us }, "");
+        }
+        let changes = signals.compare(20_000_000..30_000_000, &(0..40_000_000), &[]).of_client("reader");
+        assert_eq!(Vec::from_iter(changes.iter().map(|change| change.kind)), expected);
+    }
+}
