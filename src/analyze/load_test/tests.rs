@@ -2,6 +2,7 @@ use super::results::growth;
 use super::window::{Decision, Measurement, WindowChoice};
 use crate::analyze::Analysis;
 use crate::record::event::{Event, GroupSecond, Phase, TimedEvent, Totals};
+use crate::record::evidence::{Evidence, Observation, Signal, Source, Stage};
 use crate::record::load_test::{LoadEvent, ProduceCounts};
 use crate::record::sample::Sample;
 
@@ -18,6 +19,16 @@ fn a_queue_grows_only_if_it_does_not_recover() {
 
 /// Runs a measurement against a cluster that takes `capacity` records in each second. Returns the window, and whether it was sustained.
 fn measure(measurement: Measurement, is_throttled: bool, capacity: impl Fn(i64) -> u64) -> (i64, i64, Option<bool>) {
+    measure_with(None, measurement, is_throttled, capacity)
+}
+
+/// The producers report this signal in each second.
+fn measure_with(
+    signal: Option<&Signal>,
+    measurement: Measurement,
+    is_throttled: bool,
+    capacity: impl Fn(i64) -> u64,
+) -> (i64, i64, Option<bool>) {
     let is_max = matches!(measurement, Measurement::Maximum(_));
     let plan = format!(
         "name = 'p'\nphases = {{ warmup = '2s', steady = '200s', recovery = '0s' }}\ntopic = [{{ name = 't', partitions = 1, replication = 1 }}]\n\
@@ -35,6 +46,10 @@ fn measure(measurement: Measurement, is_throttled: bool, capacity: impl Fn(i64) 
         let requests =
             LoadEvent::Produce { group: group.clone(), second, throttle_ms: is_throttled.into(), requests: ProduceCounts::default() };
         let row = Event::Second(Box::new(GroupSecond { group, second, counts, ..GroupSecond::default() }));
+        if let Some(signal) = signal {
+            let observations = vec![Observation { signal: signal.clone(), node: None, count: 1, max_us: 0, text: String::new() }];
+            events.push((1_000_000 * (second + 1), Evidence { source: Source::Client("g".to_owned()), second, observations }.into_event()));
+        }
         events.extend([requests.into_event(), row].map(|event| (1_000_000 * (second + 1), event)));
     }
     for (time_us, fact) in events {
@@ -62,6 +77,8 @@ fn a_maximum_is_measured_once_it_has_stopped_rising_or_falling() {
     assert_eq!(measure(maximum, false, |second| 100 * (second + 3).min(15) as u64), (12, 18, None), "a warm-up");
     assert_eq!(measure(maximum, false, |second| if second % 4 == 0 { 8_000 } else { 0 }), (6, 39, None), "rare responses");
     assert_eq!(measure(maximum, true, |_| 500), (6, 39, None), "three windows of a quota");
+    let closed = Signal::Failed { stage: Stage::Established };
+    assert_eq!([None, Some(&closed)].map(|signal| measure_with(signal, maximum, false, |_| 0).1), [39, 6], "nothing but errors");
 }
 
 #[test]

@@ -93,7 +93,10 @@ impl WindowChoice {
             return Some(Decision::Measure(window.start..now));
         }
         second_of(&timed.fact).filter(|second| *second >= window.end && analysis.parts.is_under_load(*second))?;
+        let has_errors = || analysis.signals.most_frequent_error(&(window.start * SECOND_US..window.end * SECOND_US)).is_some();
         let next = match self.measurement {
+            // More time would not help, and the next trials need it.
+            Measurement::Maximum(_) if !fold.was_throttled && fold.measured().all(|second| second.ok == 0) && has_errors() => None,
             Measurement::Maximum(seconds) => next_at_maximum(fold, seconds, began),
             Measurement::Hold(seconds) => next_at_fixed_rate(fold, seconds, began),
             Measurement::WithoutBroker(_) => None,
