@@ -167,7 +167,7 @@ dist: c-toolchain ## pack a static binary and its licences into target/dist; nee
 	CHAOS_DEFAULT_WORKER_IMAGE='$(WORKER_IMAGE)' scripts/dist $(TARGET)
 
 .PHONY: bench
-bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka and franz-go; rewrites results/bench (50 minutes)
+bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka and franz-go; rewrites results/bench (about two hours)
 	scripts/setup examples
 	examples/build franz-go-bench java
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
@@ -184,10 +184,11 @@ bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka 
 	$(BENCH) page --out $(BENCH_OUT)
 
 .PHONY: bench-sink
-bench-sink: setup ## benchmark the generator, the other clients and the floor against a sink; rewrites results/bench/sink.csv (11 minutes)
+bench-sink: setup ## benchmark the generator, the other clients and the floor against a sink; rewrites results/bench/sink.csv (about an hour)
 	scripts/setup examples
 	examples/build franz-go-bench java
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
+	$(BENCH) about --command '$(strip make bench-sink $(MAKEOVERRIDES))' --part sink --out $(BENCH_OUT)
 	$(BENCH) sink --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_SINK_FLAGS)
 
 .PHONY: bench-observers

@@ -1,7 +1,7 @@
 //! The machine and commit of a benchmark run. They are recorded before measuring and read when the page is generated.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use kafka_chaos::clock::Clock;
@@ -10,6 +10,13 @@ use serde::{Deserialize, Serialize};
 use crate::source;
 
 const FILE: &str = "about.json";
+
+/// The benchmarks, by the names of their result files. One that was measured apart from the others has its own environment.
+pub(crate) const PARTS: [&str; 6] = ["sink", "producers", "many", "scale", "snapshot_swap", "micro"];
+
+fn file_of(folder: &Path, part: &str) -> PathBuf {
+    folder.join(format!("{part}.{FILE}"))
+}
 
 /// The benchmark environment. A text that cannot be determined is `unknown`, never empty.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -43,13 +50,19 @@ impl Environment {
         })
     }
 
-    pub(crate) fn write(&self, folder: &Path) -> anyhow::Result<()> {
+    /// `part` is `None` for all benchmarks.
+    pub(crate) fn write(&self, folder: &Path, part: Option<&str>) -> anyhow::Result<()> {
         fs::create_dir_all(folder)?;
-        Ok(fs::write(folder.join(FILE), serde_json::to_string_pretty(self)? + "\n")?)
+        if part.is_none() {
+            PARTS.iter().map(|part| file_of(folder, part)).filter(|file| file.exists()).try_for_each(fs::remove_file)?;
+        }
+        let path = part.map_or_else(|| folder.join(FILE), |part| file_of(folder, part));
+        Ok(fs::write(path, serde_json::to_string_pretty(self)? + "\n")?)
     }
 
-    pub(crate) fn read(folder: &Path) -> anyhow::Result<Self> {
-        let path = folder.join(FILE);
+    pub(crate) fn read(folder: &Path, part: &str) -> anyhow::Result<Self> {
+        let own = file_of(folder, part);
+        let path = if own.exists() { own } else { folder.join(FILE) };
         let text =
             fs::read_to_string(&path).with_context(|| format!("cannot read {}: run `bench about` before measuring", path.display()))?;
         Ok(serde_json::from_str(&text)?)

@@ -67,6 +67,9 @@ enum Command {
         /// Command that runs all benchmarks
         #[arg(long)]
         command: String,
+        /// The only benchmark that the command runs
+        #[arg(long, value_parser = about::PARTS)]
+        part: Option<String>,
         /// Results directory
         #[arg(long, value_name = "DIR", default_value = "results/bench")]
         out: PathBuf,
@@ -120,7 +123,7 @@ enum Command {
 
 fn main() -> anyhow::Result<()> {
     match Args::parse().command {
-        Command::About { command, out } => Environment::now(&command)?.write(&out),
+        Command::About { command, part, out } => Environment::now(&command)?.write(&out, part.as_deref()),
         Command::Micro(args) => micro::run(&args),
         Command::Many(args) => run_until_signal(async { many::run(&args, &mut std::io::stdout()).await }),
         Command::Scale(args) => run_until_signal(async { scale::run(&args, &mut std::io::stdout()).await }),
