@@ -90,17 +90,23 @@ fn put_hex(digits: &mut [u8], mut value: u64) {
 /// The value of [`ID_HEADER`].
 #[inline]
 pub(crate) fn header(id: &[u8; ID_BYTES], due_us: i64, value: &[u8]) -> [u8; HEADER_BYTES] {
+    header_with_crc(id, due_us, crc32c::crc32c(value))
+}
+
+/// The same, from the CRC-32C of the value.
+#[inline]
+pub(super) fn header_with_crc(id: &[u8; ID_BYTES], due_us: i64, value_crc: u32) -> [u8; HEADER_BYTES] {
     let mut header = [b'.'; HEADER_BYTES];
     header[..ID_BYTES].copy_from_slice(id);
     put_hex(&mut header[ID_BYTES + 1..DUE_END], due_us.cast_unsigned());
-    let checksum = checksum(&header, value);
+    let checksum = checksum(&header, value_crc);
     put_hex(&mut header[DUE_END + 1..], checksum.into());
     header
 }
 
 #[inline]
-fn checksum(header: &[u8; HEADER_BYTES], value: &[u8]) -> u32 {
-    crc32c::crc32c_append(crc32c::crc32c(value), &header[..DUE_END])
+fn checksum(header: &[u8; HEADER_BYTES], value_crc: u32) -> u32 {
+    crc32c::crc32c_append(value_crc, &header[..DUE_END])
 }
 
 /// Of up to 16 digits.
@@ -121,7 +127,7 @@ pub(super) fn identity(header: &[u8], value: &[u8]) -> Option<Identity> {
         sequence: Some(sequence),
         group_hash: Some(author.group_hash),
         due_us: due_us(header),
-        is_intact: Some(hex(&header[DUE_END + 1..]) == Some(checksum(header, value).into())),
+        is_intact: Some(hex(&header[DUE_END + 1..]) == Some(checksum(header, crc32c::crc32c(value)).into())),
     })
 }
 

@@ -93,7 +93,7 @@ impl Payload {
         }
         // One pass is twice as fast as two, so the header is first put next to the filler.
         put_header(&mut value[CHECKSUM_BYTES..FULL_HEADER]);
-        let checksum = crc32c::crc32c(&value[CHECKSUM_BYTES..]);
+        let checksum = crc_fast::crc32_iscsi(&value[CHECKSUM_BYTES..]);
         put_header(&mut value[..FULL_HEADER]);
         put(value, DUE_END, checksum.to_le_bytes());
         value
@@ -196,34 +196,25 @@ pub(crate) fn identity(entry: &RecordEntry<'_>) -> Option<Identity> {
 /// The scheduled send time alone. The checksum of the record's batch has shown that the record is intact.
 #[inline]
 pub(crate) fn due_us_of(entry: &RecordEntry<'_>) -> Option<i64> {
-    if entry.headers.is_empty() { due_us_in(entry.value()) } else { due_us_with_headers(entry) }
+    if entry.headers.is_empty() { due_us_in(entry.value()) } else { due_us(entry.value(), entry.headers.iter()) }
 }
 
-fn due_us_with_headers(entry: &RecordEntry<'_>) -> Option<i64> {
+pub(crate) fn due_us<'a>(value: &[u8], headers: impl Iterator<Item = (impl AsRef<[u8]>, Option<&'a [u8]>)>) -> Option<i64> {
     let mut id = None;
-    for (name, value) in entry.headers.iter() {
-        if name == id::ID_HEADER.as_bytes() {
+    for (name, value) in headers {
+        if name.as_ref() == id::ID_HEADER.as_bytes() {
             id = value;
-        } else if name == STEP_HEADER.as_bytes() {
+        } else if name.as_ref() == STEP_HEADER.as_bytes() {
             return None;
         }
     }
-    id.map_or_else(|| due_us_in(entry.value()), id::due_us)
+    id.map_or_else(|| due_us_in(value), id::due_us)
 }
 
 #[inline]
 fn due_us_in(value: &[u8]) -> Option<i64> {
     let header = value.first_chunk::<DUE_END>().filter(|header| header.first_chunk() == Some(&MAGIC))?;
     header.last_chunk().copied().map(i64::from_le_bytes)
-}
-
-/// Reads only the scheduled send time, without computing the checksum.
-#[cfg(feature = "librdkafka")]
-pub(crate) fn due_us<'a>(value: &[u8], headers: impl Iterator<Item = (&'a str, Option<&'a [u8]>)>) -> Option<i64> {
-    match headers.filter(|(name, _)| [id::ID_HEADER, STEP_HEADER].contains(name)).last() {
-        Some((_, header)) => id::due_us(header?),
-        None => due_us_in(value),
-    }
 }
 
 /// Distinguishes records that had the same offset at different times.

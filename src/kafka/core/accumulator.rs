@@ -223,11 +223,8 @@ impl Accumulator {
         let topic = &mut self.topics[slot];
         let expected = topic.partitions.get(&partition).map_or_else(BatchSize::default, |queue| queue.last_size);
         let mut batch = Batch::new(topic.name.clone(), partition, bytes, expected, reserved_bytes, now);
-        if let Some(codec) = self.codec {
-            batch.pack_with(Packing { codec, expected_ratio: topic.ratio.estimate() });
-            if let Some((builder, _)) = batch.open_parts() {
-                builder.reserve(expected.bytes);
-            }
+        if let (Some(codec), Some((builder, _))) = (self.codec, batch.open_parts()) {
+            builder.pack_expecting(Packing { codec, expected_ratio: topic.ratio.estimate() }, expected.bytes);
         }
         batch.try_append_with(record.timestamp_ms, record.key, record.value, extras, record.tag);
         Ok(topic.push_batch(batch))

@@ -1,12 +1,12 @@
 //! Builds record batches in format v2 (KIP-98), and restamps or decompresses closed ones.
 //!
-//! The builder appends to one buffer, and compresses it and fills in the header on closing. It keeps no list of records, and knows the
+//! The builder appends to one buffer, and fills in the header on closing. It keeps no list of records, and knows the
 //! batch size (an estimate, if compressed) at every append.
 
 use bytes::{Bytes, BytesMut};
 
 use crate::ids::ProducerIdAndEpoch;
-use crate::kafka::wire::compression::{Codec, decompress};
+use crate::kafka::wire::compression::{BlockCodec, Codec, decompress};
 use crate::kafka::wire::headers::Extras;
 
 /// Bytes before the first record.
@@ -63,7 +63,7 @@ pub fn restamped(batch: Bytes, stamp: Stamp) -> Bytes {
 }
 
 fn write_crc(batch: &mut [u8]) {
-    let crc = crc32c::crc32c(&batch[at::ATTRIBUTES..]);
+    let crc = crc_fast::crc32_iscsi(&batch[at::ATTRIBUTES..]);
     batch[at::CRC..][..4].copy_from_slice(&crc.to_be_bytes());
 }
 
@@ -103,11 +103,34 @@ impl Packing {
     }
 }
 
+/// The part of a large batch that is compressed already. Compressing each block when it is full keeps the records in the CPU's cache.
+#[derive(Debug)]
+struct Blocks {
+    codec: BlockCodec,
+    /// It begins with room for the batch's header.
+    output: Vec<u8>,
+    plain_bytes: usize,
+}
+
+impl Blocks {
+    /// Takes the full blocks that follow the header.
+    fn take_from(&mut self, buffer: &mut Vec<u8>) {
+        let (waiting, block) = (buffer.len() - HEADER_BYTES, self.codec.block_bytes());
+        if waiting >= block {
+            let full = HEADER_BYTES..buffer.len() - waiting % block;
+            self.plain_bytes += full.len();
+            self.codec.append(&buffer[full.clone()], &mut self.output);
+            buffer.drain(full);
+        }
+    }
+}
+
 /// A batch under construction.
 #[derive(Debug)]
 pub struct BatchBuilder {
     buffer: Vec<u8>,
     packing: Option<Packing>,
+    blocks: Option<Box<Blocks>>,
     limit_bytes: usize,
     count: i32,
     base_timestamp_ms: i64,
@@ -124,7 +147,7 @@ impl BatchBuilder {
             .min(limit_bytes.max(HEADER_BYTES).saturating_add(VARINTS_BYTES_MAX));
         let mut buffer = Vec::with_capacity(capacity);
         buffer.resize(HEADER_BYTES, 0);
-        Self { buffer, packing: None, limit_bytes, count: 0, base_timestamp_ms: 0, max_timestamp_ms: 0 }
+        Self { buffer, packing: None, blocks: None, limit_bytes, count: 0, base_timestamp_ms: 0, max_timestamp_ms: 0 }
     }
 
     /// Enables compression. From now on, the batch size is an estimate.
@@ -132,9 +155,17 @@ impl BatchBuilder {
         self.packing = Some(packing);
     }
 
-    /// A batch that will be compressed holds more than its limit. Growing the buffer would copy its records.
-    pub(crate) fn reserve(&mut self, expected_bytes: usize) {
-        self.buffer.reserve_exact((expected_bytes + expected_bytes / 8).saturating_sub(self.buffer.len()));
+    /// Like [`Self::pack_with`], for an empty batch that is expected to get this many bytes before compression.
+    pub(crate) fn pack_expecting(&mut self, packing: Packing, expected_bytes: usize) {
+        self.pack_with(packing);
+        let mut plain_bytes = expected_bytes;
+        if let Some(codec) = packing.codec.in_blocks().filter(|codec| expected_bytes > codec.block_bytes()) {
+            let mut output = std::mem::replace(&mut self.buffer, vec![0; HEADER_BYTES]);
+            codec.begin(&mut output);
+            self.blocks = Some(Box::new(Blocks { codec, output, plain_bytes: 0 }));
+            plain_bytes = codec.block_bytes();
+        }
+        self.buffer.reserve_exact(plain_bytes + plain_bytes / 8);
     }
 
     /// Whether its records will be compressed.
@@ -147,14 +178,14 @@ impl BatchBuilder {
     #[must_use]
     #[inline]
     pub fn bytes(&self) -> usize {
-        self.packing.map_or(self.buffer.len(), |packing| packing.estimate(self.buffer.len()))
+        self.packing.map_or(self.buffer.len(), |packing| packing.estimate(self.plain_bytes()))
     }
 
     /// Bytes written so far, header included, before compression.
     #[must_use]
     #[inline]
     pub fn plain_bytes(&self) -> usize {
-        self.buffer.len()
+        self.buffer.len() + self.blocks.as_ref().map_or(0, |blocks| blocks.plain_bytes)
     }
 
     #[inline]
@@ -216,6 +247,9 @@ impl BatchBuilder {
             [count] => self.buffer.push(*count),
             _ => self.buffer.extend_from_slice(headers),
         }
+        if let Some(blocks) = &mut self.blocks {
+            blocks.take_from(&mut self.buffer);
+        }
         self.count += 1;
         self.max_timestamp_ms = self.max_timestamp_ms.max(timestamp_ms);
         true
@@ -224,9 +258,9 @@ impl BatchBuilder {
     /// Closes the batch: header, counts, CRC. Without a stamp (idempotence off) its fields are -1, as the Java client writes them.
     #[must_use]
     pub fn finish(self, stamp: Option<Stamp>) -> Bytes {
-        let Self { mut buffer, packing, count, base_timestamp_ms, max_timestamp_ms, .. } = self;
+        let Self { mut buffer, packing, blocks, count, base_timestamp_ms, max_timestamp_ms, .. } = self;
         if let Some(packing) = packing {
-            buffer = compressed(&buffer, packing);
+            buffer = compressed(&buffer, packing, blocks.map(|blocks| *blocks));
         }
         let length = i32::try_from(buffer.len() - at::LENGTH - 4).unwrap_or(i32::MAX);
         let mut header = [0_u8; HEADER_BYTES];
@@ -265,10 +299,16 @@ pub(super) fn decompressed(batch: Bytes) -> Option<Bytes> {
     Some(plain.freeze())
 }
 
-fn compressed(plain: &[u8], packing: Packing) -> Vec<u8> {
-    let mut buffer = Vec::with_capacity(packing.estimate(plain.len()));
-    buffer.resize(HEADER_BYTES, 0);
-    packing.codec.compress(&plain[HEADER_BYTES..], &mut buffer);
+fn compressed(plain: &[u8], packing: Packing, blocks: Option<Blocks>) -> Vec<u8> {
+    let mut buffer;
+    if let Some(Blocks { codec, output, .. }) = blocks {
+        buffer = output;
+        codec.finish(&plain[HEADER_BYTES..], &mut buffer);
+    } else {
+        buffer = Vec::with_capacity(packing.estimate(plain.len()));
+        buffer.resize(HEADER_BYTES, 0);
+        packing.codec.compress(&plain[HEADER_BYTES..], &mut buffer);
+    }
     // A codec reserves room for its worst case, and the batch may wait for a long time.
     buffer.shrink_to_fit();
     buffer
@@ -362,6 +402,21 @@ mod tests {
         };
         // Each record takes 102 bytes, plus a 5% margin. The record being appended counts uncompressed.
         assert_eq!((records(1.0), records(0.5), records(0.1)), (9, 17, 84));
+    }
+
+    #[test]
+    fn a_batch_is_the_same_if_its_blocks_are_compressed_early() {
+        for codec in [Codec::Snappy, Codec::Lz4] {
+            let [early, late] = [1_000_000, 0].map(|expected_bytes| {
+                let mut builder = BatchBuilder::new(400_000, expected_bytes);
+                builder.pack_expecting(Packing { codec, expected_ratio: 0.5 }, expected_bytes);
+                let value = |index: usize| index.to_string().repeat(if index == 7 { 200_000 } else { 300 });
+                let count = (0..).take_while(|index| builder.try_append(0, None, value(*index).as_bytes())).count();
+                (builder.buffer.len(), (count, builder.plain_bytes(), builder.finish(None)))
+            });
+            assert!(early.0 < HEADER_BYTES + 65_536 && late.0 > 700_000, "{codec:?}");
+            assert!(early.1 == late.1, "{codec:?}");
+        }
     }
 
     proptest! {

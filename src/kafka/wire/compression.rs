@@ -1,13 +1,15 @@
 //! gzip, snappy, lz4 and zstd compression, in the framings that brokers and the Java client read.
 //!
-//! Java's counterparts are `GzipCompression`, `SnappyCompression`, `Lz4Compression` and `ZstdCompression`. zstd is a C library and requires
-//! the cargo feature `zstd`. The others are pure Rust.
+//! Java's counterparts are `GzipCompression`, `SnappyCompression`, `Lz4Compression` and `ZstdCompression`. zstd requires the cargo feature
+//! `zstd`.
 
+mod blocks;
 #[cfg(feature = "zstd")]
 mod zstandard;
 
-use std::io::{self, BufRead, Read};
+use std::io::{self, Read};
 
+pub(super) use self::blocks::BlockCodec;
 use crate::gzip;
 
 /// How a client compresses its batches.
@@ -30,20 +32,6 @@ pub enum Codec {
     },
 }
 
-/// Bytes of a snappy block before compression, as in the Java library.
-const SNAPPY_BLOCK_BYTES: usize = 32 * 1024;
-
-/// Magic, version and lowest compatible version of the framing that the Java library puts around snappy blocks.
-const SNAPPY_HEADER: &[u8; 16] = b"\x82SNAPPY\x00\x00\x00\x00\x01\x00\x00\x00\x01";
-
-const LZ4_BLOCK_BYTES: usize = 64 * 1024;
-
-/// The magic number; version 1 with independent blocks; 64 KiB blocks; the checksum of those two bytes.
-const LZ4_HEADER: [u8; 7] = [0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82];
-
-/// In the length of a block.
-const LZ4_UNCOMPRESSED_BIT: u32 = 1 << 31;
-
 impl Codec {
     /// The codec's ID in the batch attributes.
     #[must_use]
@@ -57,53 +45,25 @@ impl Codec {
         }
     }
 
+    pub(super) fn in_blocks(self) -> Option<BlockCodec> {
+        match self {
+            Self::Snappy => Some(BlockCodec::Snappy),
+            Self::Lz4 => Some(BlockCodec::Lz4),
+            _ => None,
+        }
+    }
+
     /// Appends `plain` to `target`, compressed.
     pub fn compress(self, plain: &[u8], target: &mut Vec<u8>) {
         let written = match self {
             Self::Gzip { level } => gzip::append_member(plain, level, target),
-            Self::Snappy => snappy(plain, target),
-            Self::Lz4 => lz4(plain, target),
+            Self::Snappy => return BlockCodec::Snappy.compress(plain, target),
+            Self::Lz4 => return BlockCodec::Lz4.compress(plain, target),
             #[cfg(feature = "zstd")]
             Self::Zstd { level } => zstandard::compress(plain, level, target),
         };
         written.expect("a vector takes every byte");
     }
-}
-
-fn snappy(plain: &[u8], target: &mut Vec<u8>) -> io::Result<()> {
-    target.extend_from_slice(SNAPPY_HEADER);
-    let mut encoder = snap::raw::Encoder::new();
-    for block in plain.chunks(SNAPPY_BLOCK_BYTES) {
-        let length_at = target.len();
-        let block_at = length_at + 4;
-        target.resize(block_at + snap::raw::max_compress_len(block.len()), 0);
-        let written = encoder.compress(block, &mut target[block_at..])?;
-        target.truncate(block_at + written);
-        target[length_at..block_at].copy_from_slice(&u32::try_from(written).unwrap_or(u32::MAX).to_be_bytes());
-    }
-    Ok(())
-}
-
-/// Independent 64 KiB blocks with only a header checksum: what Java writes, and the only form that brokers accept.
-/// The library's frame encoder would allocate two blocks for each batch, and copy everything twice.
-fn lz4(plain: &[u8], target: &mut Vec<u8>) -> io::Result<()> {
-    target.extend_from_slice(&LZ4_HEADER);
-    for block in plain.chunks(LZ4_BLOCK_BYTES) {
-        let block_at = target.len() + 4;
-        target.resize(block_at + lz4_flex::block::get_maximum_output_size(block.len()), 0);
-        let written = lz4_flex::block::compress_into(block, &mut target[block_at..]).map_err(io::Error::other)?;
-        let length = if written < block.len() {
-            target.truncate(block_at + written);
-            written as u32
-        } else {
-            target.truncate(block_at);
-            target.extend_from_slice(block);
-            block.len() as u32 | LZ4_UNCOMPRESSED_BIT
-        };
-        target[block_at - 4..block_at].copy_from_slice(&length.to_le_bytes());
-    }
-    target.extend_from_slice(&[0; 4]);
-    Ok(())
 }
 
 /// Reverses [`Codec::compress`] for the codec with this ID, where 0 means uncompressed.
@@ -114,8 +74,8 @@ pub fn decompress(id: u8, compressed: &[u8], bytes_max: usize) -> io::Result<Vec
     match id {
         0 => limited(compressed, bytes_max),
         1 => limited(flate2::read::GzDecoder::new(compressed), bytes_max),
-        2 => unsnappy(compressed, bytes_max),
-        3 => unlz4(compressed, bytes_max),
+        2 => blocks::unsnappy(compressed, bytes_max),
+        3 => blocks::unlz4(compressed, bytes_max),
         #[cfg(feature = "zstd")]
         4 => zstandard::decompress(compressed, bytes_max),
         other => Err(io::Error::new(io::ErrorKind::Unsupported, format!("codec {other} is not built in"))),
@@ -132,46 +92,9 @@ fn limited(from: impl Read, bytes_max: usize) -> io::Result<Vec<u8>> {
     if plain.len() > bytes_max { Err(too_long(bytes_max)) } else { Ok(plain) }
 }
 
-fn unlz4(compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
-    let (mut decoder, mut plain) = (lz4_flex::frame::FrameDecoder::new(compressed), Vec::new());
-    while let block @ [_, ..] = decoder.fill_buf()? {
-        let length = block.len();
-        if plain.len() + length > bytes_max {
-            return Err(too_long(bytes_max));
-        }
-        plain.extend_from_slice(block);
-        decoder.consume(length);
-    }
-    Ok(plain)
-}
-
-fn unsnappy(compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
-    let truncated = || io::Error::new(io::ErrorKind::UnexpectedEof, "a snappy block is truncated");
-    let mut blocks = Vec::new();
-    // librdkafka and franz-go write one block without Java's frame. Of the frame's header, only the magic number is fixed.
-    if compressed.starts_with(&SNAPPY_HEADER[..8]) {
-        let mut rest = compressed.get(SNAPPY_HEADER.len()..).ok_or_else(truncated)?;
-        while !rest.is_empty() {
-            let (length, mut after) = rest.split_first_chunk::<4>().ok_or_else(truncated)?;
-            blocks.push(after.split_off(..u32::from_be_bytes(*length) as usize).ok_or_else(truncated)?);
-            rest = after;
-        }
-    } else {
-        blocks.push(compressed);
-    }
-    let bytes = blocks.iter().map(|block| snap::raw::decompress_len(block)).sum::<Result<usize, _>>()?;
-    if bytes > bytes_max {
-        return Err(too_long(bytes_max));
-    }
-    let (mut plain, mut written) = (vec![0; bytes], 0);
-    for block in blocks {
-        written += snap::raw::Decoder::new().decompress(block, &mut plain[written..])?;
-    }
-    Ok(plain)
-}
-
 #[cfg(test)]
 mod tests {
+    use super::blocks::{LZ4_HEADER, SNAPPY_HEADER};
     use super::*;
     use proptest::prelude::*;
 
@@ -202,8 +125,9 @@ mod tests {
         #[test]
         fn arbitrary_bytes_fail_or_stay_within_the_limit(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
             let framed = [SNAPPY_HEADER, &bytes[..]].concat();
+            let block = [&LZ4_HEADER[..], &(bytes.len() as u32).to_le_bytes(), &bytes, &[0; 4]].concat();
             for id in 0..8 {
-                for bytes in [&bytes, &framed] {
+                for bytes in [&bytes, &framed, &block] {
                     prop_assert!(decompress(id, bytes, 1_000).is_ok_and(|plain| plain.len() <= 1_000) || decompress(id, bytes, 1_000).is_err());
                 }
             }
@@ -245,6 +169,24 @@ mod tests {
     fn snappy_is_also_read_without_that_frame() {
         let block = snap::raw::Encoder::new().compress_vec(&[7; 100]).unwrap();
         assert_eq!((decompress(2, &block, 100).unwrap(), decompress(2, &block, 99).is_err()), (vec![7; 100], true));
+    }
+
+    #[test]
+    fn lz4_frames_of_the_reference_encoder_are_read() {
+        use lz4::liblz4::BlockChecksum;
+        use lz4::{BlockMode, ContentChecksum};
+        let plain = Vec::from_iter((0..60_000_u32).flat_map(|index| (index / 7).to_le_bytes()));
+        for (mode, checksum, is_as_java) in
+            [(BlockMode::Independent, ContentChecksum::NoChecksum, true), (BlockMode::Linked, ContentChecksum::ChecksumEnabled, false)]
+        {
+            let mut builder = lz4::EncoderBuilder::new();
+            let mut encoder =
+                builder.block_mode(mode).checksum(checksum).block_checksum(BlockChecksum::NoBlockChecksum).build(Vec::new()).unwrap();
+            io::Write::write_all(&mut encoder, &plain).unwrap();
+            let (frame, _) = encoder.finish();
+            assert_eq!(frame.starts_with(&LZ4_HEADER), is_as_java);
+            assert!(decompress(3, &frame, plain.len()).unwrap() == plain);
+        }
     }
 
     #[test]

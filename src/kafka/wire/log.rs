@@ -192,8 +192,8 @@ fn next_raw(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
         return Ok(None);
     }
     let mut batch = log.split_to(PREFIX_BYTES + length);
+    check(offset, &batch)?;
     let header = batch.split_to(HEADER_BYTES);
-    check(offset, &header, &batch)?;
     let records = i32_at(&header, at::RECORD_COUNT);
     let last_delta = i32_at(&header, at::LAST_OFFSET_DELTA);
     let next_offset = offset.checked_add(i64::from(last_delta) + 1);
@@ -217,13 +217,12 @@ fn next_raw(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
     Ok(Some((batch, attributes & CODEC_BITS)))
 }
 
-fn check(offset: i64, header: &[u8], records: &[u8]) -> Result<(), LogError> {
-    let magic = header[MAGIC_AT];
+fn check(offset: i64, batch: &[u8]) -> Result<(), LogError> {
+    let magic = batch[MAGIC_AT];
     if magic != MAGIC {
         return Err(LogError::Magic { offset, magic });
     }
-    let crc = crc32c::crc32c_append(crc32c::crc32c(&header[at::ATTRIBUTES..]), records);
-    if i32_at(header, at::CRC).cast_unsigned() != crc {
+    if i32_at(batch, at::CRC).cast_unsigned() != crc_fast::crc32_iscsi(&batch[at::ATTRIBUTES..]) {
         return Err(LogError::Checksum { offset });
     }
     Ok(())

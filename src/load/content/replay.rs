@@ -21,7 +21,7 @@ use crate::model::FileFormat;
 /// The index holds the position of every record whose number is a multiple of this.
 const INDEX_EVERY: u64 = 1_024;
 
-/// The memory for the decoded records of one file.
+/// The memory for the decoded records of one producer group.
 const DECODED_BYTES_MAX: usize = 32 << 20;
 
 const NOT_FROM_KCAT: &str = "this is not a record of a kcat dump";
@@ -54,8 +54,8 @@ impl FileRecord {
 
 #[derive(Debug)]
 pub(super) struct Replay {
-    /// All records, or none if they need more than [`DECODED_BYTES_MAX`].
-    pub(super) decoded: Vec<FileRecord>,
+    /// All records with the CRC-32C of their values, or none if they need more than [`DECODED_BYTES_MAX`].
+    pub(super) decoded: Vec<(FileRecord, u32)>,
     source: FileSource,
     pub(super) layout: Layout,
     index: Vec<ScanPosition>,
@@ -121,7 +121,7 @@ impl Replay {
             decode(format, stored)?;
             decoded_bytes += stored.memory_bytes();
             if decoded_bytes <= DECODED_BYTES_MAX {
-                decoded.push(stored.clone());
+                decoded.push((stored.clone(), crc32c::crc32c(&stored.value)));
             } else {
                 decoded = Vec::new();
             }
@@ -170,7 +170,13 @@ impl Replay {
     /// With more producers than records, some share one.
     pub(super) fn cursor(&self, producer: u32, producers: u32) -> ReplayCursor {
         let bound = |producer: u32| (u128::from(self.records) * u128::from(producer) / u128::from(producers)) as u64;
-        ReplayCursor { part: bound(producer)..bound(producer + 1).max(bound(producer) + 1), start: None, scanner: None, left: 0 }
+        ReplayCursor {
+            part: bound(producer)..bound(producer + 1).max(bound(producer) + 1),
+            start: None,
+            scanner: None,
+            left: 0,
+            value_crc: None,
+        }
     }
 }
 
@@ -181,13 +187,17 @@ pub(super) struct ReplayCursor {
     scanner: Option<Scanner>,
     /// The number of records left in the part.
     left: u64,
+    /// Of the latest record, if it is known.
+    pub(super) value_crc: Option<u32>,
 }
 
 impl ReplayCursor {
     pub(super) fn next(&mut self, replay: &Replay, stored: &mut FileRecord) -> Result<(), String> {
         if !replay.decoded.is_empty() {
             self.left = self.left.checked_sub(1).unwrap_or(self.part.end - self.part.start - 1);
-            stored.copy_from(&replay.decoded[(self.part.end - 1 - self.left) as usize]);
+            let (record, value_crc) = &replay.decoded[(self.part.end - 1 - self.left) as usize];
+            stored.copy_from(record);
+            self.value_crc = Some(*value_crc);
             return Ok(());
         }
         let scanner = match &mut self.scanner {

@@ -60,7 +60,10 @@ impl<C: Deref<Target = Content>> Writer<C> {
         let Self { record, .. } = self;
         let Content { spec, producers, topics, values, .. } = &*self.content;
         if let ValueSource::Replay(replay) = values {
+            // A generated key keeps its buffer.
+            let generated = if spec.key.is_some() || self.keys.is_some() { record.key.take() } else { None };
             self.cursor.get_or_insert_with(|| replay.cursor(self.producer.0, *producers)).next(replay, record)?;
+            record.key = generated.or(record.key.take());
         }
         self.id = RecordId { author: self.author, sequence }.text();
         let counter = sequence * u64::from(*producers) + u64::from(self.producer.0);
@@ -98,7 +101,11 @@ impl<C: Deref<Target = Content>> Writer<C> {
             self.headers.push(name.as_bytes(), Some(value));
         }
         if let Some(due_us) = due_us {
-            self.headers.push(ID_HEADER.as_bytes(), Some(&id::header(&self.id, due_us, &record.value)));
+            let header = match self.cursor.as_ref().and_then(|cursor| cursor.value_crc) {
+                Some(crc) if encoder.is_none() => id::header_with_crc(&self.id, due_us, crc),
+                _ => id::header(&self.id, due_us, &record.value),
+            };
+            self.headers.push(ID_HEADER.as_bytes(), Some(&header));
         }
         Ok(())
     }

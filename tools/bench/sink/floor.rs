@@ -85,7 +85,7 @@ impl Requests {
             let length = (frame.len() - length_at - 4) as u32;
             frame[length_at..][..4].copy_from_slice(&length.to_be_bytes());
         }
-        let crc = crc32c::crc32c(&frame[BATCH_AT + ATTRIBUTES_AT..]);
+        let crc = crc_fast::crc32_iscsi(&frame[BATCH_AT + ATTRIBUTES_AT..]);
         frame[BATCH_AT + CRC_AT..][..4].copy_from_slice(&crc.to_be_bytes());
         frame
     }
