@@ -43,7 +43,8 @@ impl Current {
     fn may_start_alone(&self, error: &anyhow::Error) -> bool {
         let is_of_cluster = match error.downcast_ref() {
             Some(RunError::Topics(error)) => error.code().is_none() || !matches!(self.run.variation.purpose, Purpose::Trial(_)),
-            other => matches!(other, Some(RunError::Cluster(_) | RunError::TopicsNotAgreed { .. })),
+            Some(RunError::Cluster(error)) => !error.is_request_fault(),
+            other => matches!(other, Some(RunError::TopicsNotAgreed { .. })),
         };
         is_of_cluster && self.is_beside_others && self.handover.started.get().is_none()
     }
@@ -219,4 +220,22 @@ impl BenchRunner<'_> {
 
 fn directory(index: usize) -> String {
     format!("{RUNS}/{:02}", index + 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::ClusterError;
+
+    #[test]
+    fn a_run_is_repeated_alone_only_if_the_overlap_can_explain_its_error() {
+        let is_repeated = |is_beside_others, error: fn(String) -> ClusterError| {
+            let run = BenchRun::new(directory(1), Variation::PLAN);
+            let current = Current { run, handover: Arc::default(), hands_over: true, is_beside_others };
+            current.may_start_alone(&RunError::Cluster(error(String::new())).into())
+        };
+        assert!(is_repeated(true, ClusterError::unusable));
+        assert!(!is_repeated(false, ClusterError::unusable));
+        assert!(!is_repeated(true, ClusterError::misuse));
+    }
 }

@@ -139,6 +139,9 @@ pub(crate) struct BenchRun {
     /// The errors of its clients, if any had failures.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) errors: Option<String>,
+    /// Other client settings would not remove its problem: the disks filled up, a broker failed, or records were damaged.
+    #[serde(skip)]
+    pub(crate) is_problem_of_cluster: bool,
     /// The generator sent late, which adds to the latency.
     pub(crate) is_late: bool,
     pub(crate) load_test: Option<LoadTest>,
@@ -184,6 +187,7 @@ impl BenchRun {
             controller_wait_ms: 0,
             problem: None,
             errors: None,
+            is_problem_of_cluster: false,
             is_late: false,
             load_test: None,
             backlogs: Vec::new(),
@@ -202,6 +206,7 @@ impl BenchRun {
         let problem = reasons().find(|(code, _)| !is_late(code.class)).map(|(_, reason)| reason.clone()).or(unmeasured);
         self.problem = problem.map(|problem| diagnosis.with_errors(problem));
         self.errors = diagnosis.errors();
+        self.is_problem_of_cluster = reasons().any(|(code, _)| matches!(code.class, Class::Aborted | Class::Invalid | Class::Damage(_)));
         self.is_late = reasons().any(|(code, _)| is_late(code.class));
         self.backlogs.clone_from(&diagnosis.backlogs);
         if let Some(test) = &diagnosis.load_test {

@@ -290,6 +290,9 @@ fn the_starting_settings_get_their_rate_if_the_tuned_ones_have_none() {
     let at = late.runs.iter().position(|run| run.variation.purpose == Purpose::Cluster).unwrap();
     late.runs[at].problem = Some("it hung".to_owned());
     late.runs.truncate(at + 3);
+    let mut full = late.clone();
+    full.runs[at].is_problem_of_cluster = true;
+    assert!(full.results().next.is_none() && full.results().unusable.is_some(), "a cluster in trouble gets no more load");
     for bench in [simulate(bench(), |_, _| 100_000.0, fail), simulate(late, |_, _| 100_000.0, |_| {})] {
         let results = bench.results();
         assert_eq!(rates(&bench), [Some(9_500); 2]);

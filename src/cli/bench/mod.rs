@@ -92,11 +92,8 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let clock = Clock::real();
     let screen = globals.screen(arguments.quiet, &clock);
     let stderr = std::io::stderr();
-    let (metrics, missing_metrics) = metrics_endpoints(&arguments.broker_metrics, site.existing).await?;
-    warnings.extend(missing_metrics);
-    for warning in &warnings {
-        writeln!(&stderr, "{} {warning}", globals.painter_for(&stderr).paint(Tone::Warning, "warning:"))?;
-    }
+    let warn = |warning: &String| writeln!(&stderr, "{} {warning}", globals.painter_for(&stderr).paint(Tone::Warning, "warning:"));
+    warnings.iter().try_for_each(warn)?;
     let first = plans.parsed(&Variation::PLAN, None)?;
     if !first.plan.is_load_test() {
         let reason = "a benchmark has no faults or applications; save its plan with --dry-run, add them there, and use `chaos run`";
@@ -125,6 +122,9 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         BenchRunner::check(plan, site, permissions)?;
         DryRun::require(plan, site, permissions, &screen).await?;
     }
+    let (metrics, missing_metrics) = metrics_endpoints(&arguments.broker_metrics, site.existing).await?;
+    missing_metrics.iter().try_for_each(warn)?;
+    warnings.extend(missing_metrics);
     if arguments.dry_run {
         let found = DryRun::of(&with_fault.unwrap_or(plans.parsed(&Variation::PLAN, None)?.plan), site, permissions).await?;
         super::plan::print_notes(&first.warnings);

@@ -22,7 +22,7 @@ impl<'a> Search<'a> {
         }
         self.measure_curve(Settings::Starting, &ROUNDS[..1], 1)?;
         match self.measure_curve(Settings::Tuned, &TUNED_ROUNDS, 1) {
-            Err(Stop::GivesUp(failure)) => self.abandon_tuning(&failure)?,
+            Err(Stop::GivesUp(failure)) => self.abandon_tuning(failure)?,
             other => other?,
         }
         // This needs no run, unless the tuned rate has fallen below that of the starting settings.

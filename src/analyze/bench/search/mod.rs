@@ -104,7 +104,7 @@ impl<'a> Search<'a> {
         self.tune(first)?;
         // Steps 3 to 6.
         match self.measure_cluster() {
-            Err(Stop::GivesUp(failure)) if self.is_tuned() => self.abandon_tuning(&failure)?,
+            Err(Stop::GivesUp(failure)) if self.is_tuned() => self.abandon_tuning(failure)?,
             other => other?,
         }
         if self.is_tuned() && rate_of(self.maximum(Settings::Starting)?) > GAIN * rate_of(self.latest_maximum(Settings::Tuned)) {
@@ -140,8 +140,9 @@ impl<'a> Search<'a> {
     }
 
     /// The starting settings get their rate although the tuned ones have none.
-    fn abandon_tuning(&mut self, failure: &Failure<'_>) -> Step<'a> {
+    fn abandon_tuning(&mut self, failure: Failure<'a>) -> Step<'a> {
         let reason = match failure {
+            Failure::Unusable(run) if run.is_problem_of_cluster => return Err(Stop::GivesUp(failure)),
             Failure::Unusable(run) => run.why_unusable(),
             Failure::NoSustainedRate => "no rate was sustained",
         };
