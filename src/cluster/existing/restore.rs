@@ -10,7 +10,7 @@ use super::survey::ClusterEndpoint;
 use crate::clock::Moment;
 use crate::cluster::ClusterError;
 use crate::ids::{BrokerId, HostPort, TopicName};
-use crate::kafka::admin::{Admin, AdminError, ClusterView, ConfigChange, RpcError};
+use crate::kafka::admin::{Admin, AdminError, ClusterView, ConfigChange, RpcError, THROTTLE_MAX};
 use crate::ordering::{CollectTree, Tree};
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(500);
@@ -29,8 +29,8 @@ struct Failure(String, bool);
 
 impl From<AdminError> for Failure {
     fn from(error: AdminError) -> Self {
-        // TOPIC_DELETION_DISABLED
-        let is_final = error.is_authorization() || error.code().is_some_and(|code| code.0 == 73);
+        // TOPIC_DELETION_DISABLED, and THROTTLING_QUOTA_EXCEEDED, which comes only after the admin client's longest wait.
+        let is_final = error.is_authorization() || error.code().is_some_and(|code| matches!(code.0, 73 | 89));
         Self(error.to_string(), !is_final)
     }
 }
@@ -55,7 +55,7 @@ impl<'a> Restorer<'a> {
         loop {
             match attempt().await {
                 Ok(value) => return Ok(value),
-                Err(Failure(_, true)) if self.endpoint.clock.now() < deadline + self.admin.throttled() => {
+                Err(Failure(_, true)) if self.endpoint.clock.now() < deadline + self.admin.throttled().min(THROTTLE_MAX) => {
                     tokio::time::sleep(RETRY_BACKOFF).await;
                 }
                 Err(Failure(why, _)) => return Err(ClusterError::unusable(format!("cannot {doing}: {why}"))),
@@ -154,5 +154,17 @@ impl<'a> Restorer<'a> {
             Err(Failure("the cluster still lists them".to_owned(), true))
         };
         self.retry(&format!("delete the topics and groups that begin with {}", prefix_of(run)), attempt).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kafka::admin::ErrorCode;
+
+    #[test]
+    fn an_exhausted_wait_for_the_quota_is_not_repeated() {
+        let is_retried = |code| Failure::from(AdminError::Refused { asked: "DeleteTopics", code, message: None }).1;
+        assert!(!is_retried(ErrorCode::THROTTLING_QUOTA_EXCEEDED) && is_retried(ErrorCode::REQUEST_TIMED_OUT));
     }
 }

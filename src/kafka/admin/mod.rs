@@ -53,6 +53,7 @@ pub(crate) use quotas::Quotas;
 pub(crate) use records::{LedPartition, MarkedBatches};
 pub use requester::{MetadataQuery as MetadataQuestion, MetadataRequester, ResponseCounts as AnswerCounts};
 pub(crate) use requester::{MetadataQuery, ResponseCounts};
+pub(crate) use topics::THROTTLE_MAX;
 pub use topics::{NewTopic, Placement};
 pub use view::{BrokerView, ClusterDescription, ClusterView, EligibleReplicas, PartitionView, QuorumView, ReplicaView, TopicView};
 

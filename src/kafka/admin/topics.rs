@@ -30,7 +30,7 @@ use crate::kafka::wire::error::ErrorCode;
 const RECORDS_PER_REQUEST: usize = 1_000;
 
 /// The longest wait for the controller's quota (KIP-599): twice the period of MSK Serverless's limit on partition changes.
-const THROTTLE_MAX: Duration = Duration::from_secs(600);
+pub(crate) const THROTTLE_MAX: Duration = Duration::from_secs(600);
 
 /// A topic to create.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -170,7 +170,7 @@ impl Report<'_> {
         }
         if let waited_ms @ 1.. = bench.runs.iter().map(|run| run.controller_wait_ms).sum::<u64>() {
             warnings.push(format!(
-                "the runs waited {} for the quota controller_mutation_rate; to create fewer partitions, use --partitions or --topic",
+                "the creation of topics waited {} for the quota controller_mutation_rate; to create fewer partitions, use --partitions or --topic",
                 span_us(1_000 * waited_ms)
             ));
         }
