@@ -55,6 +55,11 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
+/// `broker 1`, or `brokers 1 and 2`.
+pub(crate) fn named<T: std::fmt::Display>(noun: &str, items: &[T]) -> String {
+    format!("{noun}{} {}", if items.len() == 1 { "" } else { "s" }, listed(items))
+}
+
 pub(crate) fn shell_quote(word: &str) -> String {
     let is_plain = word.chars().all(|character| character.is_ascii_alphanumeric() || "_-./=,".contains(character));
     if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }

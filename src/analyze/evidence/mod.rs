@@ -282,7 +282,7 @@ impl Signals {
         let describe = |client: &str, key: &Key, series: &Series| {
             let count = series.within(&seconds_of(during_us)).iter().map(|sample| sample.count as usize).reduce(usize::saturating_add)?;
             match key.what {
-                What::Error(code, _) => {
+                What::Error(code, api) if !ErrorCode(code).is_routine(api) => {
                     Some((count, format!("`{client}` got {}", counted(count, &format!("{} error", ErrorCode(code).name())))))
                 }
                 What::Failed(_) => Some((count, format!("{} of `{client}` failed or ended", counted(count, "connection")))),

@@ -28,7 +28,7 @@ pub(crate) struct LoadTest {
     pub(crate) shortfall: Option<String>,
     /// The records that failed or are indeterminate.
     pub(crate) unacknowledged: u64,
-    /// The failures and the retried errors of the measured time, if there were any.
+    /// The failures until the end of the measured time, or else its retried errors.
     #[serde(skip)]
     pub(crate) errors: Option<String>,
     #[serde(skip)]

@@ -59,7 +59,9 @@ impl Analysis {
             shortfall: if is_judged { shortfall } else { None },
             from_second: from_us / SECOND_US,
             unacknowledged,
-            errors: failures.or_else(|| self.signals.most_frequent_error(&(from_us..until_us))),
+            errors: failures
+                .or_else(|| self.failures_in_warm_up(from_us))
+                .or_else(|| self.signals.most_frequent_error(&(from_us..until_us))),
             allowed: Allowed::of(&fold.configuration),
             written_deviation: Some(statrs::statistics::Statistics::std_dev(measured().map(|(_, second)| second.ok as f64)))
                 .filter(|all| all.is_finite()),
@@ -104,6 +106,12 @@ impl Analysis {
     fn failures(&self, count: u64, during_us: Range<i64>) -> Option<String> {
         let errors = || self.main_error(during_us).sentence(&[]).map(|errors| format!("; in the whole run, {errors}")).unwrap_or_default();
         (count > 0).then(|| LoadTest::unacknowledged_text(count) + &errors())
+    }
+
+    fn failures_in_warm_up(&self, until_us: i64) -> Option<String> {
+        let seconds = || self.load_test.seconds.range(..until_us / SECOND_US);
+        let failures = self.failures(seconds().map(|(_, second)| second.bad).sum(), seconds().next()?.0 * SECOND_US..until_us)?;
+        Some(format!("in the warm-up, {failures}"))
     }
 
     fn has_timeouts(&self, group: &str, during_us: Range<i64>) -> bool {

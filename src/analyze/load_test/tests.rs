@@ -128,3 +128,17 @@ fn only_records_that_wait_for_a_working_topic_show_a_limit() {
     assert!(!names_a_limit([missing_topic, healthy]));
     assert!(!names_a_limit([healthy, (700, 300, "RecordTooLargeException")]));
 }
+
+#[test]
+fn failures_in_the_warm_up_are_errors_but_no_shortfall() {
+    let plan = "name = 'p'\nphases = { warmup = '2s', steady = '10s', recovery = '0s' }\n\
+                topic = [{ name = 't', partitions = 6, replication = 3 }]\nproducers = [{ name = 'a', topics = ['t'], rate = '100/s' }]\n";
+    let sample = Sample::new(&[("a", 1)]).started(|run| (run.plan_text, run.phases_us) = (plan.to_owned(), [2_000_000, 10_000_000, 0]));
+    let sample = (-2..10).fold(sample.at(-2_000, LoadEvent::Started.into_event()), |sample, second| {
+        let failed = if second < 0 { 7 } else { 0 };
+        sample.second("a", second, |row| row.counts = Totals { due: 100, sent: 100, ok: 100 - failed, failed, ..Totals::default() })
+    });
+    let test = Analysis::of_sample(&sample).load_test().unwrap();
+    assert!(test.errors.unwrap().starts_with("in the warm-up, 14 records failed"));
+    assert_eq!(test.is_sustained, Some(true));
+}

@@ -9,7 +9,7 @@ use hyper::{Request, Uri, header};
 
 use super::exporters::{missing, read};
 use crate::clock::Clock;
-use crate::digits::listed;
+use crate::digits::named;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::net::security::http::{exchange_up_to, system_tls};
 use crate::record::channel::EventSink;
@@ -66,8 +66,7 @@ impl MetricsEndpoints {
             missing(sample).for_each(|metric| brokers_without.entry(metric).or_default().push(node));
         }
         let warning = |((metric, unknown), brokers): ((&str, &str), Vec<BrokerId>)| {
-            let noun = if brokers.len() == 1 { "broker" } else { "brokers" };
-            format!("the metrics of {noun} {} lack {metric}, so {unknown} is unknown; check the exporter's rules", listed(&brokers))
+            format!("the metrics of {} lack {metric}, so {unknown} is unknown; check the exporter's rules", named("broker", &brokers))
         };
         Ok(brokers_without.into_iter().map(warning).collect())
     }

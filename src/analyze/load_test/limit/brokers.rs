@@ -4,7 +4,7 @@ use super::metrics::BrokerUse;
 use super::{Change, EXHAUSTED, Evidence, FEW_IN_FLIGHT, OFTEN, from_to, millis, percent};
 use crate::analyze::incident::advice::topic_path;
 use crate::analyze::load_test::model::{Limit, LimitKind};
-use crate::digits::listed;
+use crate::digits::named;
 use crate::ids::BrokerId;
 use crate::ordering::Order;
 use crate::record::load_test::FOLLOWER_DELAY;
@@ -15,10 +15,6 @@ const STALL_US: f64 = 10_000.0;
 const OUTLIER: f64 = 3.0;
 /// Flushes can limit a load if there is one for this many seconds of it.
 const FLUSH_INTERVAL_SECONDS: f64 = 0.1;
-
-fn named(brokers: &[BrokerId]) -> String {
-    format!("{} {}", if brokers.len() == 1 { "broker" } else { "brokers" }, listed(brokers))
-}
 
 /// The broker with the highest value, that value, and the highest of the others, if it stands out.
 fn outlier(values: impl Iterator<Item = (BrokerId, f64)>) -> Option<(BrokerId, f64, f64)> {
@@ -65,7 +61,7 @@ impl Evidence<'_> {
             if self.group.compresses() { [NAME, "compression.codec"].iter().find_map(|name| self.group.config.get(*name)) } else { None };
         let own = own.map_or("uncompressed", String::as_str);
         let (brokers, codec) = self.costly(NAME, |codec| codec != "producer" && codec != own)?;
-        let evidence = format!("{NAME} is {codec} on {}, and the producers' batches are {own}", named(&brokers));
+        let evidence = format!("{NAME} is {codec} on {}, and the producers' batches are {own}", named("broker", &brokers));
         let texts = ["Set it to `producer`, or use the same codec in the producers.", "The producers then pay for any compression."];
         Some(self.found(LimitKind::Recompression, evidence, NAME, self.topic_change(NAME, codec, "producer").as_slice(), texts).probable())
     }
@@ -78,7 +74,7 @@ impl Evidence<'_> {
         let (name, (brokers, value)) = often.iter().flatten().next()?;
         let never = i64::MAX.to_string();
         let changes = Vec::from_iter(often.iter().flatten().filter_map(|(name, (_, value))| self.topic_change(name, value, &never)));
-        let evidence = format!("{name} is {value} on {}", named(brokers));
+        let evidence = format!("{name} is {value} on {}", named("broker", brokers));
         let texts = [
             "Use faster disks or larger batches. Raise it only if replication alone may protect the records.",
             "Without flushes, a power loss on all replicas loses acknowledged records.",
@@ -128,7 +124,7 @@ impl Evidence<'_> {
         let brokers = Vec::from_iter(self.observed().behind.keys().copied().filter(|node| self.behind(*node) >= 1.0 - OFTEN));
         let least = brokers.iter().map(|node| self.observed().behind[node]).min()?;
         let (delay, all) = (FOLLOWER_DELAY.as_millis(), self.observed().comparisons);
-        let evidence = format!("the followers on {} were over {delay} ms behind in {least} of {all} checks", named(&brokers));
+        let evidence = format!("the followers on {} were over {delay} ms behind in {least} of {all} checks", named("broker", &brokers));
         let is_awaited = self.analysis.settings.waits_for_followers(&self.group.name) || self.test.read_per_second.is_some();
         is_awaited.then(|| Limit { broker: if brokers.len() == 1 { brokers.first().copied() } else { None }, ..self.followers(evidence) })
     }
@@ -162,7 +158,7 @@ impl Evidence<'_> {
             && self.is_link_ruled_out()
         {
             let others = Vec::from_iter(stalled[1..].iter().map(|(node, _)| *node));
-            let others = if others.is_empty() { String::new() } else { format!("; {} also responded slowly", named(&others)) };
+            let others = if others.is_empty() { String::new() } else { format!("; {} also responded slowly", named("broker", &others)) };
             let limit = self.broker(*node, evidence.clone());
             return Some(Limit { evidence: format!("{}{others}", limit.evidence), ..limit });
         }

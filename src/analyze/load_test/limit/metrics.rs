@@ -39,7 +39,8 @@ impl BrokerUse {
             let threads: Vec<f64> = totals.iter().zip(before).map(of_thread).collect::<Option<_>>()?;
             Some((name.clone(), threads.iter().sum::<f64>() / threads.len() as f64, threads.into_iter().reduce(f64::max)?))
         };
-        let listeners = Vec::from_iter(last.network_idle_seconds.iter().filter_map(of_listener));
+        // An unknown listener may be the busiest.
+        let listeners: Vec<_> = last.network_idle_seconds.iter().map(of_listener).collect::<Option<_>>().unwrap_or_default();
         let busiest = listeners.iter().max_by(|one, other| one.1.total_cmp(&other.1));
         // A combined node reports the controller's threads, which are exactly idle.
         let of_all_listeners = last.network_idle_share.filter(|idle| *idle < 1.0).and_then(busy);
@@ -78,5 +79,25 @@ impl BrokerUse {
             means.or(medians),
         ];
         clauses.into_iter().flatten().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn after_ten_seconds(client_idle_seconds: [f64; 2]) -> BrokerUse {
+        let sample = |client: [f64; 2], other: f64| BrokerMetrics {
+            network_idle_seconds: [("CLIENT".to_owned(), client.to_vec()), ("OTHER".to_owned(), vec![other])].into(),
+            ..BrokerMetrics::default()
+        };
+        BrokerUse::between(&[(0, sample([0.0; 2], 0.0)), (10_000_000, sample(client_idle_seconds, 10.0))]).unwrap()
+    }
+
+    #[test]
+    fn the_busiest_listener_is_known_only_if_all_are() {
+        let text = after_ten_seconds([1.0, 5.0]).describe().concat().replace(" %", "%");
+        assert!(text.contains("listener CLIENT were 70% busy") && text.contains("busiest network thread was 90% busy"), "{text}");
+        assert_eq!(after_ten_seconds([1.0, 50.0]), BrokerUse::default());
     }
 }
