@@ -1,9 +1,11 @@
-//! Lists the files that are compiled into the program, so that an installed binary needs no checkout.
+//! Lists the files that are compiled into the program, so that an installed binary needs no checkout. It also passes on the
+//! optimisation level.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
+    println!("cargo::rustc-env=CHAOS_OPT_LEVEL={}", env::var("OPT_LEVEL").map_err(io::Error::other)?);
     embed("plans.rs", &["plans"], "include_str", |path| path.ends_with(".toml"))?;
     embed("image_sources.rs", &["clients/java", "images/kafka"], "include_bytes", |_| true)
 }

@@ -103,6 +103,8 @@ pub(crate) struct Search {
     pub(crate) precision_percent: u64,
     #[serde(skip)]
     pub(crate) thresholds: Vec<f64>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_unoptimised: bool,
     /// In the order in which they ran.
     pub(crate) runs: Vec<SearchRun>,
 }
@@ -177,7 +179,16 @@ pub(crate) mod tests {
     pub(crate) fn run_search(outcome: impl Fn(u64, usize) -> Outcome) -> Search {
         let plan = "<p>".to_owned();
         let thresholds = vec![15_000.0];
-        let mut search = Search { plan, raised: Axis::Rate, from: 100, to: 3_000, precision_percent: 10, thresholds, runs: Vec::new() };
+        let mut search = Search {
+            plan,
+            raised: Axis::Rate,
+            from: 100,
+            to: 3_000,
+            precision_percent: 10,
+            thresholds,
+            is_unoptimised: false,
+            runs: Vec::new(),
+        };
         while let Some(load) = search.next() {
             let outcome = outcome(load, search.runs.len());
             let value = Some(load as f64 * 30.0);

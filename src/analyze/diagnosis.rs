@@ -62,6 +62,8 @@ pub(crate) struct Diagnosis {
     /// The plan's producers write what an application reads.
     #[serde(skip)]
     pub(crate) has_feeder: bool,
+    #[serde(skip)]
+    pub(crate) is_unoptimised: bool,
     /// Those of the run's warnings that a hunt repeats.
     #[serde(skip)]
     pub(crate) program_warnings: Vec<String>,

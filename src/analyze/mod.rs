@@ -331,6 +331,7 @@ impl Analysis {
             overload: self.load_test.overload(),
             backlogs: self.load_test.backlogs(),
             has_feeder: self.has_feeder(),
+            is_unoptimised: self.run().is_some_and(RunStarted::is_unoptimised),
             deleted_topics: self.deleted_topics(),
         };
         findings.summary = summary::sentences(&findings, &diagnosis);

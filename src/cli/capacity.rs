@@ -89,7 +89,17 @@ impl Arguments {
             return Err(UsageError(format!("--to is below the first load, {}; lower --from", raised.describe(from))));
         }
         let thresholds = plan.expectations.iter().map(|expectation| expectation.value).collect();
-        Ok(Search { plan: plan.name.clone(), raised, from, to, precision_percent: self.precision, thresholds, runs: Vec::new() })
+        let is_unoptimised = crate::record::run::low_opt_level().is_some();
+        Ok(Search {
+            plan: plan.name.clone(),
+            raised,
+            from,
+            to,
+            precision_percent: self.precision,
+            thresholds,
+            is_unoptimised,
+            runs: Vec::new(),
+        })
     }
 }
 

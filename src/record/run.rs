@@ -11,6 +11,17 @@ use crate::record::requesters::RequesterInfo;
 /// The entry of [`RunStarted::versions`] that an existing cluster has instead of `kafka`: its ID.
 pub(crate) const EXISTING_CLUSTER: &str = "cluster";
 
+/// The entry of [`RunStarted::versions`] that only an unoptimised build has: its optimisation level.
+pub(crate) const OPT_LEVEL: &str = "opt_level";
+
+/// It stands beside each throughput that such a build has measured.
+pub(crate) const UNOPTIMISED: &str = "chaos is not optimised; to measure throughput, use `cargo install --locked --path .`";
+
+/// The optimisation level of this program, if it is below that of a release.
+pub(crate) fn low_opt_level() -> Option<&'static str> {
+    Some(env!("CHAOS_OPT_LEVEL")).filter(|level| !["2", "3"].contains(level))
+}
+
 /// Describes a run, so that its event stream is self-contained.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunStarted {
@@ -51,6 +62,10 @@ impl RunStarted {
     pub(crate) fn cluster(&self) -> Option<String> {
         let named = |key, label| Some(format!("{label} {}", self.versions.get(key)?));
         named("kafka", "Kafka").or_else(|| named(EXISTING_CLUSTER, "existing cluster"))
+    }
+
+    pub(crate) fn is_unoptimised(&self) -> bool {
+        self.versions.contains_key(OPT_LEVEL)
     }
 
     /// The time of day of a moment of the run, in UTC.

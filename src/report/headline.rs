@@ -74,6 +74,7 @@ impl Headline {
         let only_reads = findings.groups.is_empty() && !diagnosis.backlogs.is_empty();
         let records = (!summary::has_only_apps(findings) && !only_reads).then_some(HeadlineRow { label, text, is_alarming });
         let [throughput, next_to_throughput] = traffic::rows(findings, diagnosis);
+        let has_throughput = throughput.is_some() || next_to_throughput.is_some() || !diagnosis.backlogs.is_empty();
         let rows = [
             groups(&diagnosis.consumer_groups),
             lag(&diagnosis.consumer_groups),
@@ -81,6 +82,7 @@ impl Headline {
             stuck(diagnosis).or_else(|| slowest(findings, diagnosis)),
             throughput,
             next_to_throughput,
+            (has_throughput && diagnosis.is_unoptimised).then(traffic::unoptimised),
             diagnosis.load_test.as_ref().and_then(traffic::shortfall),
             (!only_reads).then(|| metadata(findings, diagnosis)),
             consumers(findings, diagnosis),

@@ -12,7 +12,7 @@ use crate::plan::Scenario;
 use crate::record::course::{Criteria, RunEvent};
 use crate::record::event::{Event, RunStarted};
 use crate::record::load_test::LoadEvent;
-use crate::record::run::EXISTING_CLUSTER;
+use crate::record::run::{EXISTING_CLUSTER, OPT_LEVEL, low_opt_level};
 
 /// The plan's workloads, checked. Appends the plan's [`warnings`].
 pub(super) fn workloads<'a>(plan: &'a Scenario, warnings: &mut Vec<String>) -> Result<Vec<Box<dyn Workload + 'a>>, RunError> {
@@ -75,6 +75,7 @@ fn versions(plan: &Scenario, cluster: Option<&dyn Deployment>) -> BTreeMap<Strin
         plan.existing.as_ref().map_or_else(|| ("kafka", plan.cluster.kafka.clone()), |of| (EXISTING_CLUSTER, of.cluster_id.clone()));
     let mut versions = BTreeMap::from([("chaos".to_owned(), env!("CARGO_PKG_VERSION").to_owned()), (key.to_owned(), value)]);
     versions.extend(cluster.into_iter().flat_map(Deployment::versions));
+    versions.extend(low_opt_level().map(|level| (OPT_LEVEL.to_owned(), level.to_owned())));
     versions.extend(machine::kernel().map(|kernel| ("kernel".to_owned(), kernel)));
     versions
 }

@@ -10,6 +10,7 @@ use crate::analyze::compare::values::value;
 use crate::analyze::findings::Verdict;
 use crate::digits::listed;
 use crate::ordering::CollectTree;
+use crate::record::run::{OPT_LEVEL, UNOPTIMISED};
 
 /// Varying a key with this prefix may change the Kafka version.
 const KAFKA_KEY: &str = "cluster.kafka";
@@ -39,6 +40,9 @@ pub(super) fn warnings(variants: &[VariantRuns]) -> Vec<String> {
     warnings.extend(plans(variants));
     warnings.extend(differing_properties(variants, "version of", |run| &run.versions));
     warnings.extend(differing_properties(variants, "machine:", |run| &run.machine));
+    if variants.iter().flat_map(|variant| &variant.runs).any(|run| run.versions.contains_key(OPT_LEVEL)) {
+        warnings.push(UNOPTIMISED.to_owned());
+    }
     warnings
 }
 

@@ -119,7 +119,15 @@ impl Report<'_> {
     }
 
     pub(super) fn rows(&self) -> Vec<HeadlineRow> {
-        let Some(run) = self.bench.runs.first().filter(|_| self.bench.goal == Goal::Run) else { return self.rows_of_search() };
+        let mut rows = match self.bench.runs.first() {
+            Some(run) if self.bench.goal == Goal::Run => Self::rows_of_run(run),
+            _ => self.rows_of_search(),
+        };
+        rows.extend(self.first.is_unoptimised().then(traffic::unoptimised));
+        rows
+    }
+
+    fn rows_of_run(run: &BenchRun) -> Vec<HeadlineRow> {
         let mut rows = Vec::new();
         if let Some(test) = run.load_test.as_ref().filter(|test| test.written_per_second.is_some()) {
             let rates = [(test.written_per_second, "written"), (test.read_per_second, "read")];

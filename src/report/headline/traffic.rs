@@ -6,6 +6,7 @@ use crate::analyze::findings::{Findings, Quantiles};
 use crate::analyze::load_test::model::{Backlog, Drained, LoadTest};
 use crate::analyze::metrics::traffic::{Traffic, WindowTraffic};
 use crate::digits::{bytes, counted, grouped};
+use crate::record::run::UNOPTIMISED;
 use crate::report::text::format::span_us;
 
 pub(super) fn rows(findings: &Findings, diagnosis: &Diagnosis) -> [Option<HeadlineRow>; 2] {
@@ -27,6 +28,10 @@ pub(super) fn rows(findings: &Findings, diagnosis: &Diagnosis) -> [Option<Headli
     let latencies = [window.latency.map(distribution), window.end_to_end.map(|times| tail("end-to-end ", times))];
     let latency = row("Latency", latencies).map(|row| HeadlineRow { text: format!("{} {name}", row.text), ..row });
     [row("Throughput", [rate(window, &format!("{source} {name}")), None]), latency]
+}
+
+pub(in crate::report) fn unoptimised() -> HeadlineRow {
+    HeadlineRow { label: "Build", text: UNOPTIMISED.to_owned(), is_alarming: false }
 }
 
 /// `None` if no clause is known.

@@ -18,8 +18,16 @@ async fn run_command(command: &str, series: &Series<'_>, folder: &Path) -> anyho
     match command {
         "suite" => run_suite(series, &RunOptions::new(&parsed, site, permissions, None), 2, folder, &mut Vec::new()).await,
         "capacity" => {
-            let mut search =
-                Search { plan: "p".into(), raised: Axis::Rate, from: 1, to: 8, precision_percent: 15, thresholds: vec![], runs: vec![] };
+            let mut search = Search {
+                plan: "p".into(),
+                raised: Axis::Rate,
+                from: 1,
+                to: 8,
+                precision_percent: 15,
+                thresholds: vec![],
+                is_unoptimised: false,
+                runs: vec![],
+            };
             find_capacity(series, async |_| Ok(Prepared { checked: parse(), existing: None, permissions }), None, folder, &mut search).await
         }
         "bench" => {

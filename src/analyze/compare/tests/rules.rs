@@ -302,3 +302,11 @@ fn main_metrics_come_first_and_are_identified_by_name() {
     };
     assert!(named("outage.max", "steps", None) && !named("outage.max", "step 1", None) && !named("outage.max", "steps", Some("steady")));
 }
+
+#[test]
+fn one_run_of_an_unoptimised_build_causes_a_warning() {
+    let mut variants = pair(&[2.0, 1.0, 3.0], &[2.0, 3.0, 1.0]);
+    assert!(!compare(&variants, Options::default()).warnings.concat().contains("not optimised"));
+    variants[1].runs[0].versions.insert("opt_level".to_owned(), "0".to_owned());
+    assert!(compare(&variants, Options::default()).warnings.concat().contains("not optimised"));
+}
