@@ -119,7 +119,7 @@ pub(crate) struct App {
     #[serde(skip)]
     pub(crate) final_stop_ms: Option<i64>,
     /// The `acks` values in its Produce requests.
-    #[serde(skip)]
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) acks: BTreeSet<i16>,
     #[serde(skip)]
     pub(crate) inputs: BTreeSet<TopicName>,

@@ -142,6 +142,8 @@ pub(super) struct App {
     pub(super) kind: String,
     #[serde(default)]
     pub(super) clients: Vec<Client>,
+    #[serde(default)]
+    pub(super) acks: Vec<i16>,
     connections: u64,
     pub(super) acknowledged: u64,
     #[serde(default)]

@@ -16,7 +16,12 @@ mod tables;
 mod text;
 
 #[cfg(test)]
+#[path = "../../../tools/generated.rs"]
+mod generated;
+#[cfg(test)]
 mod tests;
+
+use std::collections::BTreeSet;
 
 use serde::Serialize;
 
@@ -26,6 +31,7 @@ use crate::model::suite::{FAULTS, SuiteFault};
 
 /// The content of `scorecard.json`. Field names are an interface.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(serde::Deserialize))]
 pub(crate) struct Scorecard {
     format: u32,
     verdict: Verdict,
@@ -38,22 +44,27 @@ pub(crate) struct Scorecard {
     /// Runs excluded from the scores.
     unfinished_runs: Vec<String>,
     /// The faults that were selected and applied to at least one application.
+    #[serde(skip_deserializing)]
     faults: Vec<&'static SuiteFault>,
     apps: Vec<AppScore>,
     /// A sentence for each flow of each run.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     flows: Vec<String>,
     warnings: Vec<String>,
 }
 
 /// One application over all runs. Its outages and medians are from the runs that can be trusted for it.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(serde::Deserialize))]
 struct AppScore {
     name: String,
     kind: String,
     verdict: Verdict,
     /// Software names with versions.
     clients: Vec<String>,
+    /// The values in its Produce requests.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    acks: BTreeSet<i16>,
     #[serde(skip)]
     runs: usize,
     trusted_runs: usize,
@@ -74,7 +85,7 @@ struct AppScore {
     /// The first crash of each run, trusted or not.
     crashes: Vec<String>,
     /// From each run: stalls that never ended, exits that left input unread, and skipped records.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     failures: Vec<String>,
     /// Runs in which it crashed or hung before the first fault.
     early_failures: usize,
@@ -83,7 +94,9 @@ struct AppScore {
 
 /// One application in one fault.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(serde::Deserialize))]
 struct FaultScore {
+    #[serde(skip_deserializing)]
     fault: &'static str,
     /// `None`: not measured.
     verdict: Option<Verdict>,
@@ -94,6 +107,7 @@ struct FaultScore {
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
+#[cfg_attr(test, derive(serde::Deserialize))]
 struct SummaryStats {
     median: i64,
     min: i64,
@@ -103,6 +117,7 @@ struct SummaryStats {
 
 /// A known client bug, with the evidence from the first run that showed it.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(serde::Deserialize))]
 struct BugScore {
     bug: String,
     runs: usize,

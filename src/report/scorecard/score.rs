@@ -127,6 +127,7 @@ fn score(entries: &[AppRun<'_>], included: &[usize]) -> AppScore {
         // A suite is strict even if an older run was not.
         verdict: verdict(has_failed || lost > Some(0) || !bugs.is_empty(), !unknown.is_empty()),
         clients: clients(entries),
+        acks: entries.iter().flat_map(|entry| &entry.app.acks).copied().collect(),
         runs: entries.len(),
         trusted_runs: trusted.len(),
         faults,

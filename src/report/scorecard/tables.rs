@@ -2,7 +2,7 @@
 
 use super::{AppScore, BugScore, FaultScore, Scorecard};
 use crate::analyze::findings::Verdict;
-use crate::digits::grouped;
+use crate::digits::{grouped, joined};
 use crate::report::text::format::{moment_ms, span_ms};
 use crate::report::text::table::{Table, Titled};
 
@@ -38,7 +38,7 @@ impl Scorecard {
     }
 
     pub(super) fn totals(&self) -> Titled {
-        let titles = ["<application", "<client", "acknowledged", "fetched", "failed", "lost", "duplicated", "Metadata", "<bugs"];
+        let titles = ["<application", "<client", "<acks", "acknowledged", "fetched", "failed", "lost", "duplicated", "Metadata", "<bugs"];
         let mut table = Table::new(&titles);
         let has_consumers = self.apps.iter().any(|app| app.fetched > Some(0));
         let count = |count: Option<u64>| count.map_or(UNKNOWN.to_owned(), grouped);
@@ -48,6 +48,7 @@ impl Scorecard {
             table.row([
                 app.name.clone(),
                 list(app.clients.iter().map(String::as_str).collect(), UNKNOWN),
+                joined(app.acks.iter().map(|acks| if *acks < 0 { "all".to_owned() } else { acks.to_string() }), ", "),
                 median(app.acknowledged),
                 if has_consumers { median(app.fetched) } else { String::new() },
                 count(app.failed),

@@ -59,7 +59,7 @@ fn junit_counts(scorecard: &Scorecard) -> [usize; 4] {
 fn outages_are_medians_and_unknown_counts_stay_unknown() {
     let scorecard = score(&[9_000, 12_000, 30_000].map(|outage_ms| with_outage(0, outage_ms)));
     assert_eq!(row(&scorecard), "PASS|12.0 s|0|0|0|0|0|0|0");
-    assert_eq!(scorecard.totals().table.rows()[0].join("|"), "app|sarama 1.0|1,200||unknown|0|unknown|9|none");
+    assert_eq!(scorecard.totals().table.rows()[0].join("|"), "app|sarama 1.0||1,200||unknown|0|unknown|9|none");
     assert!(scorecard.html().contains("9.00 s to 30.0 s") && scorecard.html().contains("href=\"run-3/report.html\""));
     assert!(scorecard.markdown().contains("Kafka 4.3.0, 3 runs, 2 cores, Test CPU"));
     assert_eq!(junit_counts(&scorecard), [11, 0, 0, 0]);
@@ -276,4 +276,31 @@ fn absolute_paths_lose_their_directories() {
     ] {
         assert_eq!(sanitize(text), expected);
     }
+}
+
+#[test]
+fn the_acks_of_all_runs_are_shown() {
+    let runs = [1, -1].map(|acks| {
+        let mut run = run();
+        run["apps"][0]["acks"] = json!([acks]);
+        run
+    });
+    assert!(score(&runs).markdown().contains("| sarama 1.0 | all, 1 |"));
+    assert!(!score(&[run()]).markdown().contains("| acks |"));
+}
+
+#[test]
+fn the_published_page_matches_its_data() {
+    let path = |name| super::generated::published("clients").join(name);
+    let stored: Value = serde_json::from_str(&std::fs::read_to_string(path("scorecard.json")).unwrap()).unwrap();
+    let is_included = |name: &str| stored["faults"].as_array().unwrap().iter().any(|fault| fault["name"] == name);
+    let mut scorecard: Scorecard = serde_json::from_value(stored.clone()).unwrap();
+    scorecard.faults = super::FAULTS.iter().filter(|fault| is_included(fault.name)).collect();
+    for app in &mut scorecard.apps {
+        app.runs = scorecard.runs.len();
+        // The introduction says so.
+        assert_eq!([app.verdict.word() != "PASS", app.lost != Some(0), app.acks.contains(&1)], [app.name == "sarama"; 3], "{}", app.name);
+    }
+    let introduction = std::fs::read_to_string(path("../../examples/scorecard-introduction.md")).unwrap();
+    super::generated::assert_current(&path("README.md"), &(introduction + scorecard.markdown().split_once('\n').unwrap().1));
 }

@@ -151,7 +151,7 @@ async fn a_small_message_limit_and_a_controller_mutation_quota() {
     let result = bench(&project, "--rate max").await;
     let (runs, warnings) = (result["runs"].to_string(), result["warnings"].to_string());
     assert!(runs.contains("=65536") && !runs.contains("=262144") && !runs.contains("partitions="), "{runs}");
-    assert!(warnings.contains("the runs waited") && !warnings.contains("dropped"), "{warnings}");
+    assert!(warnings.contains("the creation of topics waited") && !warnings.contains("dropped"), "{warnings}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
