@@ -5,7 +5,7 @@
 //! native-Java differences are checked, so that a few outliers are not hidden. An event that never occurred has no value; the share of such
 //! producers is checked separately.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::rows::{Metric, MetricRow, MetricValue, RunRow, Store, run_key_of};
 use crate::stats::Spread;
@@ -88,10 +88,11 @@ pub(crate) struct Comparison {
 
 /// Compares all subjects of the usable runs, in subject order.
 pub(crate) fn compare(store: &Store) -> Vec<Comparison> {
-    let usable: BTreeSet<_> = store.used().map(RunRow::run_key).collect();
+    let used = BTreeMap::from_iter(store.used().map(|run| (run.run_key(), run)));
+    let is_usable = |row: &MetricRow| used.get(&run_key_of(row)).is_some_and(|run| !run.hides(row.metric));
     let mut subjects: BTreeMap<ComparisonKey, Vec<&MetricRow>> = BTreeMap::new();
     let is_compared = |metric| JUDGED.contains(metric) || SHOWN.contains(metric);
-    for row in store.metrics.iter().filter(|row| is_compared(&row.metric) && usable.contains(&run_key_of(row))) {
+    for row in store.metrics.iter().filter(|row| is_compared(&row.metric) && is_usable(row)) {
         let subject = ComparisonKey {
             plan: row.plan.clone(),
             kafka: row.kafka.clone(),

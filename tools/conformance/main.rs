@@ -13,6 +13,9 @@ mod build;
 #[cfg(test)]
 #[path = "../documented.rs"]
 mod documented;
+#[cfg(test)]
+#[path = "../generated.rs"]
+mod generated;
 mod judge;
 mod measure;
 mod metrics;
@@ -135,9 +138,11 @@ fn measure_missing(arguments: &Arguments, store: &mut Store) -> anyhow::Result<(
         for attempt in 1..=ATTEMPTS {
             let (folder, run) = bench.run(run_key, variant)?;
             let row = metrics::run_row(run_key, &run, variant, (&build, &commit), attempt);
-            let exclusion = row.exclusion_reason(store.late_ms_max);
+            let metrics = metrics::metric_rows(run_key, &folder, variant)?;
+            let hides_outages = metrics.iter().any(|of| row.hides(of.metric));
+            let exclusion = row.exclusion_reason(store.late_ms_max).or(hides_outages.then(|| "its outages".to_owned()));
             progress(&format!("{label}: {}{}", row.verdict, exclusion.as_ref().map_or(String::new(), |why| format!(", not used: {why}"))));
-            store.put(row, metrics::metric_rows(run_key, &folder, variant)?);
+            store.put(row, metrics);
             store.write(&arguments.out)?;
             if exclusion.is_none() {
                 break;
@@ -196,12 +201,16 @@ fn rejection(group: &ProducerGroup) -> Option<String> {
     engine.and_then(|engine| engine.check(group).map_err(|error| error.to_string())).err()
 }
 
-fn write_pages(folder: &Path, store: &Store, requested: &[RunKey]) -> anyhow::Result<()> {
+fn pages(folder: &Path, store: &Store, requested: &[RunKey]) -> anyhow::Result<[(&'static str, String); 2]> {
     let comparisons = judge::compare(store);
     let counts = judge::counts(store);
     let notes = notes(&folder.join("notes.csv"))?;
     let report = Report { store, requested, comparisons: &comparisons, counts: &counts, notes: &notes };
-    for (name, text) in [("README.md", report.summary()), ("details.md", report.details())] {
+    Ok([("README.md", report.summary()), ("details.md", report.details())])
+}
+
+fn write_pages(folder: &Path, store: &Store, requested: &[RunKey]) -> anyhow::Result<()> {
+    for (name, text) in pages(folder, store, requested)? {
         let path = folder.join(name);
         fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
         progress(&format!("{} is written", path.display()));

@@ -10,9 +10,6 @@ use serde::Deserialize;
 use crate::rows::{Metric, MetricRow, MetricValue, RunKey, RunRow, Values};
 use crate::variant::{Variant, VariantGroup};
 
-/// A slow baseline raises a group's outage threshold. Above this, the clients' outages are not comparable.
-const OUTAGE_THRESHOLD_MAX_MS: u64 = 1_000;
-
 /// The parts of `run.json` that are used.
 #[derive(Debug, Deserialize)]
 pub(crate) struct RunFile {
@@ -151,6 +148,7 @@ pub(crate) fn run_row(run_key: &RunKey, run: &RunFile, variant: &Variant, (build
         commit: commit.to_owned(),
         clients: clients.join(", "),
         machine,
+        outage_threshold_ms: run.groups.iter().map(|group| group.outage_threshold_ms).max(),
     }
 }
 
@@ -164,8 +162,6 @@ fn unreliable_reasons(run: &RunFile, variant: &Variant) -> Vec<String> {
         reasons.push("the load generator's lateness is unknown".to_owned());
     }
     reasons.extend(run.groups.iter().filter(|group| group.totals.sent == 0).map(|group| format!("`{}` never sent", group.name)));
-    let threshold_ms = run.groups.iter().map(|group| group.outage_threshold_ms).max().filter(|ms| *ms > OUTAGE_THRESHOLD_MAX_MS);
-    reasons.extend(threshold_ms.map(|ms| format!("stalls of up to {ms} ms were below the outage threshold")));
     reasons
 }
 

@@ -11,6 +11,9 @@ use kafka_chaos::record::files::replace;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+/// A slow baseline raises a group's outage threshold. Above this, the clients' outages are not comparable.
+pub(crate) const OUTAGE_THRESHOLD_MAX_MS: u64 = 1_000;
+
 /// Identifies a run by plan, Kafka version and repetition.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct RunKey {
@@ -46,11 +49,25 @@ pub(crate) struct RunRow {
     pub(crate) clients: String,
     /// A description of the machine and its software versions.
     pub(crate) machine: String,
+    /// The highest of its groups. Older tables have it only if it was too high.
+    #[serde(default)]
+    pub(crate) outage_threshold_ms: Option<u64>,
 }
 
 impl RunRow {
     pub(crate) fn run_key(&self) -> RunKey {
         RunKey { plan: self.plan.clone(), kafka: self.kafka.clone(), repeat: self.repeat }
+    }
+
+    /// Older tables have a high outage threshold as a reason to exclude the whole run.
+    fn migrated(self) -> Self {
+        let ms = self.distrust.strip_prefix("stalls of up to ").and_then(|rest| rest.split_once(' ')?.0.parse().ok());
+        if ms.is_some() { Self { distrust: String::new(), outage_threshold_ms: ms, ..self } } else { self }
+    }
+
+    /// Whether its outage threshold was too high for this metric.
+    pub(crate) fn hides(&self, metric: Metric) -> bool {
+        Metric::OF_OUTAGES.contains(&metric) && self.outage_threshold_ms > Some(OUTAGE_THRESHOLD_MAX_MS)
     }
 
     /// Why the run is excluded; `None` if it is used.
@@ -106,6 +123,8 @@ pub(crate) enum Metric {
 }
 
 impl Metric {
+    pub(crate) const OF_OUTAGES: [Self; 3] = [Self::OutageLongest, Self::OutageMean, Self::PartitionsStalled];
+
     pub(crate) fn label(self) -> &'static str {
         match self {
             Self::MetadataRequests => "Metadata requests",
@@ -188,7 +207,8 @@ impl Store {
     /// # Errors
     /// A table cannot be read, or `figures.csv` refers to a run that `runs.csv` lacks.
     pub(crate) fn read(folder: &Path, late_ms_max: u64) -> anyhow::Result<Self> {
-        let store = Self { late_ms_max, runs: read_table(&runs_file(folder))?, metrics: read_table(&metrics_file(folder))? };
+        let runs = read_table(&runs_file(folder))?.into_iter().map(RunRow::migrated).collect();
+        let store = Self { late_ms_max, runs, metrics: read_table(&metrics_file(folder))? };
         let keys: BTreeSet<RunKey> = store.runs.iter().map(RunRow::run_key).collect();
         let stray = store.metrics.iter().find(|row| !keys.contains(&run_key_of(row)));
         anyhow::ensure!(stray.is_none(), "figures.csv refers to a run that is missing from runs.csv: {stray:?}");

@@ -18,6 +18,7 @@ fn run(repeat: u32, distrust: &str, takes_nodes_down: bool) -> RunRow {
         commit: "c0ffee".to_owned(),
         clients: String::new(),
         machine: "test".to_owned(),
+        outage_threshold_ms: None,
     }
 }
 
@@ -205,5 +206,15 @@ fn counts_agree_up_to_requests_that_were_cut_off() {
         ];
         store.put(run(1, "", takes_nodes_down), metrics.to_vec());
         assert_eq!(counts(&store)[0].agree, expected, "{takes_nodes_down} {brokers} {own} {cut_off}");
+    }
+}
+
+#[test]
+fn a_high_outage_threshold_excludes_only_outages() {
+    for (threshold_ms, expected) in [(1_000, &[Metric::Failed, Metric::OutageMean][..]), (1_001, &[Metric::Failed])] {
+        let mut store = Store::default();
+        let metrics = [Metric::Failed, Metric::OutageMean].map(|metric| metric_row(1, NATIVE, metric, "1"));
+        store.put(RunRow { outage_threshold_ms: Some(threshold_ms), ..run(1, "", true) }, metrics.to_vec());
+        assert_eq!(Vec::from_iter(compare(&store).iter().map(|found| found.subject.metric)), expected);
     }
 }

@@ -135,13 +135,13 @@ fn a_failed_expectation_is_a_finding_but_lateness_makes_a_run_unusable() {
     let row = run_row(&run_key(), &run, &variant(), ("build", "commit"), 1);
     assert_eq!((row.verdict.as_str(), row.reasons.as_str(), row.exclusion_reason(20)), ("FAIL", "one; two", None));
     assert_eq!(row.machine, "2 cores, EPYC, kernel 6.1, docker 20");
+    assert_eq!(row.outage_threshold_ms, Some(530));
     assert_eq!(row.clients, "librdkafka 2.10");
     let rows = [
         (RUN.replace("\"p99_us\": 900", "\"p99_us\": 30000"), "the load generator was late: p99 30 ms in the baseline"),
         (RUN.replace("\"facts_lost\": 0", "\"facts_lost\": 3"), "3 events were dropped"),
         (RUN.replace(r#"{"count": 9, "p50_us": 1, "p99_us": 900, "max_us": 1000}"#, "null"), "the load generator's lateness is unknown"),
         (RUN.replace("\"sent\": 9", "\"sent\": 0"), "`native-g` never sent"),
-        (RUN.replace("530", "8700"), "stalls of up to 8700 ms were below the outage threshold"),
     ];
     let closed = Variant { has_due_times: false, ..variant() };
     let without: RunFile = serde_json::from_str(&rows[2].0).unwrap();
