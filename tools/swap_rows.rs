@@ -26,6 +26,16 @@ pub(crate) const SWAPS_PER_SECOND_MAX: u32 = 10_000;
 /// The minimum fraction of the requested swap rate that must be achieved.
 const ACHIEVED_FRACTION_MIN: f64 = 0.9;
 
+/// With two cores in use for less than half of the time, a lock is mostly uncontended.
+const PARALLEL_CORES_MIN: f64 = 1.5;
+
+pub(crate) const NOT_PARALLEL: &str = "the readers mostly did not run in parallel, so contention is understated";
+
+/// Whether several readers mostly took turns on one core. Both times are sums over the readers.
+pub(crate) fn took_turns(readers: usize, cpu_ns: f64, wall_ns: f64) -> bool {
+    readers > 1 && readers as f64 * cpu_ns / wall_ns < PARALLEL_CORES_MIN
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Row {
     /// [`READS`], [`SEEN`] or [`DROP`].

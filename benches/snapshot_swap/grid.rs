@@ -127,8 +127,10 @@ fn show(rows: &[Row]) {
         let wall = text(of(|row| Some(row.wall_ns)));
         let swap = text(of(|row| row.swap_ns));
         let achieved = of(|row| row.swaps_per_second_made).map_or_else(|| "-".to_owned(), |achieved| format!("{achieved:.0}"));
+        let times = of(|row| row.cpu_ns).zip(of(|row| Some(row.wall_ns)));
+        let remark = if times.is_some_and(|(cpu, wall)| swap_rows::took_turns(row.readers, cpu, wall)) { "  not in parallel" } else { "" };
         println!(
-            "{:<12} {:<15} {:>10} {:>7} {:>8} {achieved:>8} {cpu:>10} {wall:>12} {swap:>10}",
+            "{:<12} {:<15} {:>10} {:>7} {:>8} {achieved:>8} {cpu:>10} {wall:>12} {swap:>10}{remark}",
             row.what, row.way, row.partitions, row.readers, row.swaps_per_second
         );
     }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use criterion::{BenchmarkId, Criterion, SamplingMode};
 
 use crate::cells::STRATEGIES;
-use crate::measure::reads_under_swaps;
+use crate::measure::{Reads, reads_under_swaps};
 use crate::snapshots;
-use crate::swap_rows::{OURS, READERS_MAX, SWAPS_PER_SECOND_MAX};
+use crate::swap_rows::{NOT_PARALLEL, OURS, READERS_MAX, SWAPS_PER_SECOND_MAX, took_turns};
 
 const PARTITIONS: i32 = 1_000;
 
@@ -19,8 +19,8 @@ const CASES: [(&str, usize, u32); 2] = [("alone", 1, 0), ("contended", READERS_M
 const NS_PER_ITERATION: u64 = 10;
 const LENGTH_MIN: Duration = Duration::from_millis(2);
 
-/// The readers' CPU time in nanoseconds and their number of reads, by strategy and case.
-type Totals = BTreeMap<(&'static str, &'static str), (u64, u64)>;
+/// By strategy and case.
+type Totals = BTreeMap<(&'static str, &'static str), Reads>;
 
 pub(crate) fn run() {
     let defaults = Criterion::default().warm_up_time(Duration::from_millis(300)).measurement_time(Duration::from_millis(1_700));
@@ -35,9 +35,10 @@ pub(crate) fn run() {
                 bencher.iter_custom(|iterations| {
                     let length = Duration::from_nanos(iterations * NS_PER_ITERATION).max(LENGTH_MIN);
                     let reads = reads_under_swaps((strategy.make)(std::sync::Arc::clone(&first), readers), &pool, swaps_per_second, length);
-                    let (cpu_ns, count) = totals.entry((strategy.name, case)).or_default();
-                    *cpu_ns += reads.cpu_ns;
-                    *count += reads.reads;
+                    let sum = totals.entry((strategy.name, case)).or_default();
+                    sum.cpu_ns += reads.cpu_ns;
+                    sum.wall_ns += reads.wall_ns;
+                    sum.reads += reads.reads;
                     Duration::from_secs_f64(reads.cpu_ns as f64 / reads.reads as f64 * iterations as f64 / 1e9)
                 });
             });
@@ -51,7 +52,7 @@ pub(crate) fn run() {
 }
 
 fn print_ratios(totals: &Totals) {
-    let cost = |strategy, case| totals.get(&(strategy, case)).map(|(cpu_ns, reads)| *cpu_ns as f64 / *reads as f64);
+    let cost = |strategy, case| totals.get(&(strategy, case)).map(|sum| sum.cpu_ns as f64 / sum.reads as f64);
     let cell = |strategy, case| match (cost(strategy, case), cost(OURS, case)) {
         (Some(own), Some(ours)) => format!("{own:.1} ns {:>6.1}x", own / ours),
         (Some(own), None) => format!("{own:.1} ns"),
@@ -60,8 +61,13 @@ fn print_ratios(totals: &Totals) {
     let headings = CASES.map(|(_, readers, swaps)| format!("{readers} reading, {swaps} swaps/s"));
     println!("\nCPU time of a read, and its ratio to {OURS}, with {PARTITIONS} partitions");
     println!("{:<14} {:>26} {:>26}", "", headings[0], headings[1]);
+    let (case, readers, _) = CASES[1];
+    let is_serial = |strategy| totals.get(&(strategy, case)).is_some_and(|sum| took_turns(readers, sum.cpu_ns as f64, sum.wall_ns as f64));
     for strategy in STRATEGIES.iter().filter(|strategy| CASES.iter().any(|(case, ..)| cost(strategy.name, case).is_some())) {
         let [alone, contended] = CASES.map(|(case, ..)| cell(strategy.name, case));
-        println!("{:<14} {alone:>26} {contended:>26}", strategy.name);
+        println!("{:<14} {alone:>26} {contended:>26}{}", strategy.name, if is_serial(strategy.name) { " †" } else { "" });
+    }
+    if STRATEGIES.iter().any(|strategy| is_serial(strategy.name)) {
+        println!("† {NOT_PARALLEL}. Use an idle machine with two cores or more.");
     }
 }

@@ -10,7 +10,9 @@ use crate::bars;
 use crate::page::micro::time;
 use crate::page::{Section, rows, table, three_digits};
 use crate::stats::Spread;
-use crate::swap_rows::{DROP, FILE, OURS, READERS, READERS_MAX, READS, RW_LOCK, Row, SEEN, SWAPS_PER_SECOND_MAX, UNIT};
+use crate::swap_rows::{
+    DROP, FILE, NOT_PARALLEL, OURS, READERS, READERS_MAX, READS, RW_LOCK, Row, SEEN, SWAPS_PER_SECOND_MAX, UNIT, took_turns,
+};
 
 const CHART: &str = "snapshot.svg";
 /// The page shows only this snapshot size, at the highest swap rate. The CSV file has every case.
@@ -39,7 +41,8 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
         "With {READERS_MAX} readers, `swaps/s` is the achieved rate and `swap` is the writer's time per swap. `seen` is the median and\n\
          maximum time until all readers have the new snapshot; it depends on the scheduler when readers outnumber cores.\n\
          An asterisk marks cases that achieved under 90% of the target rate in every round, and so had less contention.\n\
-         Such `snapshot_cell` cases count as not measured in the ratios below.\n\n"
+         Such `snapshot_cell` cases count as not measured in the ratios below.\n\
+         With †, {NOT_PARALLEL}.\n\n"
     ));
     let cells = |(what, ratio): (String, Option<f64>)| vec![what, ratio.map_or_else(|| "not measured".to_owned(), super::three_digits)];
     text.push_str(&table(&["`snapshot_cell` in its worst case", "ratio"], &main_ratios(&measured).map(cells)));
@@ -80,7 +83,8 @@ fn reads_table(measured: &[Row]) -> String {
             let wall = Spread::of(reads(readers).map(|row| row.wall_ns));
             // Markdown would treat an unescaped asterisk as emphasis.
             let mark = mark(measured, way, readers).replace('*', "\\*");
-            cells.push(format!("{} / {}{mark}", median(cpu), median(wall)));
+            let dagger = if cpu.zip(wall).is_some_and(|(cpu, wall)| took_turns(readers, cpu.median, wall.median)) { " †" } else { "" };
+            cells.push(format!("{} / {}{mark}{dagger}", median(cpu), median(wall)));
         }
         let achieved = Spread::of(reads(READERS_MAX).filter_map(|row| row.swaps_per_second_made));
         cells.push(achieved.map_or_else(|| "unknown".to_owned(), |achieved| three_digits(achieved.median)));
@@ -198,6 +202,12 @@ mod tests {
             rows[index].swaps_per_second_made = Some(8_999.0);
             assert_eq!(of_ratios(&rows), expected, "{}", rows[index].way);
         }
+    }
+
+    #[test]
+    fn readers_that_shared_one_core_are_marked() {
+        let is_marked = |wall_ns| reads_table(&[Row { wall_ns, ..row(RW_LOCK, 8, 10.0, 1e4) }]).contains('†');
+        assert_eq!([80.0, 40.0].map(is_marked), [true, false]);
     }
 
     #[test]
