@@ -11,6 +11,9 @@ mod cluster;
 mod documented;
 #[path = "../../tests/support/fake_broker/mod.rs"]
 mod fake_broker;
+#[cfg(test)]
+#[path = "../generated.rs"]
+mod generated;
 mod java;
 #[cfg(feature = "librdkafka")]
 mod librdkafka;

@@ -3,6 +3,9 @@
 //!
 //! `make torture` calls it, and `tests/live/full` runs a few rounds.
 
+#[cfg(test)]
+#[path = "../generated.rs"]
+mod generated;
 mod page;
 mod rounds;
 
@@ -50,7 +53,7 @@ fn main() -> anyhow::Result<()> {
     let failed = outcomes.iter().filter(|outcome| !outcome.problems.is_empty()).count();
     print_line(&format!("{} rounds with seed {}, {failed} with problems", outcomes.len(), args.seed));
     if let Some(out) = &args.out {
-        page::write(out, &page::About { seed: args.seed, kafka: &args.kafka }, &outcomes)?;
+        page::write(out, &page::About { chaos: env!("CARGO_PKG_VERSION"), seed: args.seed, kafka: &args.kafka }, &outcomes)?;
         print_line(&format!("wrote {}", out.join("README.md").display()));
     }
     anyhow::ensure!(failed == 0, "{failed} of {} rounds failed; reproduce with --seed {}", outcomes.len(), args.seed);

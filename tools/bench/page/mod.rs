@@ -121,6 +121,21 @@ mod tests {
     }
 
     #[test]
+    fn the_published_page_matches_its_data() {
+        let (published, copy) = (crate::generated::published("bench"), tempfile::tempdir().unwrap());
+        let generated = ["README.md", "producers.svg", "snapshot.svg"];
+        for entry in
+            fs::read_dir(&published).unwrap().map(Result::unwrap).filter(|entry| generated.iter().all(|name| entry.file_name() != *name))
+        {
+            fs::copy(entry.path(), copy.path().join(entry.file_name())).unwrap();
+        }
+        write(copy.path()).unwrap();
+        for name in generated {
+            crate::generated::assert_current(&published.join(name), &fs::read_to_string(copy.path().join(name)).unwrap());
+        }
+    }
+
+    #[test]
     fn the_page_lists_unmeasured_ratios() {
         let folder = tempfile::tempdir().unwrap();
         assert!(write(folder.path()).unwrap_err().to_string().contains("bench about"));
