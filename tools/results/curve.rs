@@ -1,4 +1,4 @@
-//! An SVG chart of time against cost on logarithmic axes. Each point is a median with a whisker up to the maximum. It is legible on light
+//! An SVG chart on logarithmic axes. Each point is a median with a whisker up to the maximum. It is legible on light
 //! and dark backgrounds.
 
 use std::fmt::Write;
@@ -11,6 +11,7 @@ const LEFT: f64 = 64.0;
 const RIGHT: f64 = 24.0;
 const TOP: f64 = 56.0;
 const BOTTOM: f64 = 52.0;
+const SERIES_DISTANCE: f64 = 12.0;
 const GRID: &str = "#7d859040";
 /// Each series has a colour and a shape, so that it can be distinguished without colour.
 const SERIES: [(&str, Shape); 3] = [("#2f81f7", Shape::Disc), ("#d55e00", Shape::Square), ("#009e73", Shape::Triangle)];
@@ -31,7 +32,7 @@ pub(crate) struct Series {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Point {
-    /// Shown above the whisker; may be empty.
+    /// Shown above the whisker, for the first series.
     pub(crate) label: String,
     pub(crate) x: f64,
     pub(crate) median: f64,
@@ -42,7 +43,7 @@ pub(crate) struct Point {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Labels<'a> {
     pub(crate) title: &'a str,
-    /// Alternative text for screen readers.
+    /// What the marks mean.
     pub(crate) description: &'a str,
     pub(crate) x: &'a str,
     pub(crate) y: &'a str,
@@ -99,13 +100,17 @@ pub(crate) fn draw(labels: Labels<'_>, series: &[Series]) -> Option<String> {
     let y = Axis::around(points().flat_map(|point| [point.median, point.max]), HEIGHT - BOTTOM, TOP)?;
     let mut svg = String::new();
     // Writing to a string cannot fail.
-    let _ = writeln!(svg, "{}", begin(WIDTH, HEIGHT, labels.description));
+    let _ = writeln!(svg, "{}", begin(WIDTH, HEIGHT, labels.title));
     let _ = writeln!(svg, r#"<text x="0" y="18" font-size="14" font-weight="600">{}</text>"#, escaped(labels.title));
+    let _ = writeln!(svg, r#"<text x="0" y="{:.1}">{}</text>"#, HEIGHT - 10.0, escaped(labels.description));
     axes(&mut svg, labels, x, y);
     for (number, (series, style)) in series.iter().zip(SERIES.iter().cycle()).enumerate() {
         legend(&mut svg, number, series, *style);
         for point in &series.points {
-            draw_point(&mut svg, point, *style, x, y);
+            // Side by side, so that no line hides another.
+            let shift = SERIES_DISTANCE * number as f64;
+            let point = Point { label: if number == 0 { point.label.clone() } else { String::new() }, ..*point };
+            draw_point(&mut svg, &point, *style, Axis { from: x.from + shift, to: x.to + shift, ..x }, y);
         }
     }
     svg.push_str("</svg>\n");

@@ -1,10 +1,10 @@
-//! Loads the runs of a comparison: their settings, findings, and each producer's Metadata requests.
+//! Loads runs: their settings, findings and Metadata requests.
 //!
 //! It reads the runs' events, because the comparison's tables omit some of this.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::Path;
-use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use kafka_chaos::analyze::Analysis;
@@ -23,19 +23,8 @@ pub(crate) struct Run {
     /// Its plan, with the variant's changes.
     pub(crate) plan: Plan,
     pub(crate) findings: Findings,
-    /// One entry per producer.
-    pub(crate) lifetimes: Vec<Lifetime>,
-}
-
-/// One producer's lifetime and Metadata requests.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Lifetime {
-    pub(crate) group: String,
-    /// From its construction to its end.
-    pub(crate) length: Duration,
-    pub(crate) requests: u64,
-    /// The periodic refreshes among them, caused by `metadata.max.age.ms`.
-    pub(crate) by_age: u64,
+    /// Metadata requests, by group and second.
+    requests: BTreeMap<(String, i64), u64>,
 }
 
 impl Run {
@@ -51,9 +40,8 @@ impl Run {
         self.plan.producers.iter().find(|group| group.name == name).with_context(|| format!("{} has no group `{name}`", self.name))
     }
 
-    /// The producers of a group.
-    pub(crate) fn lifetimes_of(&self, group: &str) -> impl Iterator<Item = &Lifetime> {
-        self.lifetimes.iter().filter(move |lifetime| lifetime.group == group)
+    pub(crate) fn metadata_requests(&self, group: &str, seconds: Range<i64>) -> u64 {
+        self.requests.range((group.to_owned(), seconds.start)..(group.to_owned(), seconds.end)).map(|(_, count)| count).sum()
     }
 }
 
@@ -86,27 +74,16 @@ fn without_controls(manifest: &Manifest) -> impl Iterator<Item = &RunEntry> {
     manifest.runs.iter().filter(|run| run.role != Role::Control)
 }
 
-fn run(folder: &Path) -> anyhow::Result<Run> {
+/// # Errors
+/// It cannot be read, or is unreliable.
+pub(crate) fn run(folder: &Path) -> anyhow::Result<Run> {
     let mut analysis = Analysis::new();
-    let mut created_us: BTreeMap<(String, u32), i64> = BTreeMap::new();
-    let mut lifetimes = Vec::new();
+    let mut requests = BTreeMap::new();
     for stamped in FactReader::open(folder)? {
         let stamped = stamped?;
-        match &stamped.fact {
-            Fact::FirstAck { group, producer, ack_us, .. } => {
-                created_us.insert((group.clone(), producer.0), stamped.time_us - i64::try_from(*ack_us)?);
-            }
-            Fact::ProducerTotals { group, producer, metadata_requests: Some(requests), .. } => {
-                let created_us =
-                    created_us.get(&(group.clone(), producer.0)).with_context(|| format!("{group}-{} got nothing", producer.0))?;
-                lifetimes.push(Lifetime {
-                    group: group.clone(),
-                    length: Duration::from_micros(u64::try_from(stamped.time_us - created_us)?),
-                    requests: requests.values().sum(),
-                    by_age: requests.get("age").copied().unwrap_or(0),
-                });
-            }
-            _ => {}
+        if let Fact::Second(second) = &stamped.fact {
+            let by_reason = second.metadata_requests.as_ref().context("a group does not count its Metadata requests")?;
+            *requests.entry((second.group.clone(), second.second)).or_default() += by_reason.values().sum::<u64>();
         }
         analysis.fold(&stamped);
     }
@@ -120,7 +97,7 @@ fn run(folder: &Path) -> anyhow::Result<Run> {
     let started = analysis.run().context("its first event is missing")?.clone();
     let plan = plan::parse(&started.plan_path, &started.plan_text)?.plan;
     let name = folder.file_name().map_or_else(String::new, |name| name.to_string_lossy().into_owned());
-    Ok(Run { name, started, plan, findings, lifetimes })
+    Ok(Run { name, started, plan, findings, requests })
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Generates the tables, charts and pages in `results/` from `chaos compare` directories. `make results` calls it.
+//! Generates the tables, charts and pages in `results/` from runs. `make results` calls it. A page is computed only from the
+//! files beside it.
 //!
 //! It checks the documentation's claims about `metadata.max.age.ms` against every run, not against medians.
 
@@ -7,9 +8,12 @@
 mod browser;
 mod curve;
 mod gather;
+#[cfg(test)]
+#[path = "../generated.rs"]
+mod generated;
 mod max_age;
 mod page;
-mod published;
+mod report;
 mod roll;
 mod screenshot;
 #[path = "../stats.rs"]
@@ -22,27 +26,21 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
-/// Generates the reports in `results/` from comparison directories.
+/// Generates the reports in `results/` from runs.
 #[derive(Debug, Parser)]
 #[command(name = "results")]
 struct Args {
     #[command(subcommand)]
     command: Command,
-    /// The program that writes the pages of comparisons
-    #[arg(long, global = true, value_name = "FILE", default_value = "target/release/chaos")]
-    chaos: PathBuf,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Effects and cost of metadata.max.age.ms
     MaxAge {
-        /// The comparison of plans/max-age-growth.toml
-        #[arg(long, value_name = "DIR")]
-        growth: PathBuf,
-        /// The comparison of plans/max-age-pause.toml
-        #[arg(long, value_name = "DIR")]
-        pause: PathBuf,
+        /// Runs of tools/results/max-age.toml
+        #[arg(value_name = "DIR", required = true)]
+        runs: Vec<PathBuf>,
         /// Output directory
         #[arg(long, value_name = "DIR", default_value = "results/max-age")]
         out: PathBuf,
@@ -52,6 +50,15 @@ enum Command {
         /// The comparison of plans/rolling-restart.toml
         #[arg(long, value_name = "DIR")]
         compared: PathBuf,
+        /// Output directory
+        #[arg(long, value_name = "DIR", default_value = "results/rolling-restart")]
+        out: PathBuf,
+    },
+    /// The sample report, with the events that it is computed from
+    Report {
+        /// A run of plans/rolling-restart.toml
+        #[arg(value_name = "DIR")]
+        run: PathBuf,
         /// Output directory
         #[arg(long, value_name = "DIR", default_value = "results/rolling-restart")]
         out: PathBuf,
@@ -68,10 +75,10 @@ enum Command {
 }
 
 fn main() -> anyhow::Result<()> {
-    let Args { command, chaos } = Args::parse();
-    match command {
-        Command::MaxAge { growth, pause, out } => max_age::write(&chaos, &growth, &pause, &out),
-        Command::RollingRestart { compared, out } => roll::write(&chaos, &compared, &out),
+    match Args::parse().command {
+        Command::MaxAge { runs, out } => max_age::write(&runs, &out),
+        Command::RollingRestart { compared, out } => roll::write(&compared, &out),
+        Command::Report { run, out } => report::write(&run, &out),
         Command::Picture { page, out } => screenshot::write(&page, &out),
     }
 }

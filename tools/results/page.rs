@@ -3,16 +3,33 @@
 pub(crate) mod max_age;
 pub(crate) mod roll;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
+use std::path::Path;
 
 use anyhow::bail;
 
 use crate::gather::Run;
+use crate::stats::Spread;
 
-/// The note that control runs are excluded.
-pub(crate) const CONTROLS: &str = "\
-Control runs repeat the first variant before and after each comparison to detect drift. They are excluded from these results.";
+/// The file with the versions and the machine.
+pub(crate) const ABOUT: &str = "about.txt";
+const PAGE: &str = "README.md";
+
+/// A page with its charts.
+pub(crate) struct Page {
+    files: Vec<(&'static str, String)>,
+    claims: Vec<Claim>,
+}
+
+impl Page {
+    /// # Errors
+    /// A file cannot be written, or a claim does not hold.
+    pub(crate) fn write(&self, out: &Path) -> anyhow::Result<()> {
+        self.files.iter().try_for_each(|(name, text)| crate::table::write_text(&out.join(name), text))?;
+        check_claims(&self.claims)
+    }
+}
 
 /// A claim about every run, and how many cases support it.
 #[derive(Clone, Debug)]
@@ -63,7 +80,7 @@ pub(crate) fn about<'r>(runs: impl Iterator<Item = &'r Run>) -> anyhow::Result<S
         let version = |name: &str| run.started.versions.get(name).map_or("unknown", String::as_str).to_owned();
         let machine = |name: &str| run.started.machine.get(name).map_or("unknown", String::as_str).to_owned();
         format!(
-            "chaos {}, Kafka {}, Linux {}; {} cores ({})",
+            "chaos {}, Kafka {}, Linux {}; {} cores ({}).\n",
             version("chaos"),
             version("kafka"),
             version("kernel"),
@@ -89,6 +106,21 @@ pub(crate) fn seconds(ms: f64) -> String {
     if seconds.abs() < 1.0 { format!("{seconds:.2} s") } else { format!("{seconds:.1} s") }
 }
 
+/// The median and the range of milliseconds, as seconds.
+fn range(values_ms: impl Iterator<Item = i64>) -> String {
+    match Spread::of(values_ms.map(|ms| ms as f64)).map(|spread| [spread.median, spread.min, spread.max].map(seconds)) {
+        Some([median, min, max]) if min == max => median,
+        Some([median, min, max]) => format!("{median} ({min} to {max})"),
+        None => "unknown".to_owned(),
+    }
+}
+
+fn by<Row, Key: Ord>(rows: &[Row], key: impl Fn(&Row) -> Key) -> BTreeMap<Key, Vec<&Row>> {
+    let mut by: BTreeMap<Key, Vec<&Row>> = BTreeMap::new();
+    rows.iter().for_each(|row| by.entry(key(row)).or_default().push(row));
+    by
+}
+
 /// Formats a rate, with two decimals below 10.
 pub(crate) fn rate(per_second: f64) -> String {
     if per_second < 10.0 { format!("{per_second:.2}") } else { format!("{per_second:.0}") }
@@ -108,6 +140,15 @@ mod tests {
         let broken = check_claims(&[claim(5, 5), claim(4, 5), claim(0, 0)]).unwrap_err().to_string();
         assert_eq!(broken, "the results contradict the report's claims: it holds (4 of 5; 9 s); it holds (0 of 0; 9 s)");
         assert!(claims_table(&[claim(4, 5)]).ends_with("| it holds | 4 of 5 | 9 s |\n"));
+    }
+
+    #[test]
+    fn the_published_pages_match_their_data() {
+        let [of_age, of_roll] = ["max-age", "rolling-restart"].map(crate::generated::published);
+        for (page, folder) in [(roll::of(&of_roll).unwrap(), &of_roll), (max_age::of(&of_age).unwrap(), &of_age)] {
+            page.files.iter().for_each(|(name, text)| crate::generated::assert_current(&folder.join(name), text));
+            check_claims(&page.claims).unwrap();
+        }
     }
 
     #[test]

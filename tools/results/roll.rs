@@ -1,6 +1,5 @@
 //! `results/rolling-restart/`: the same rolling restart with two values of `metadata.max.age.ms`.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
@@ -8,24 +7,20 @@ use anyhow::Context as _;
 use kafka_chaos::analyze::findings::Findings;
 use kafka_chaos::analyze::layers::findings::SegmentFinding;
 use kafka_chaos::record::layer::Layer;
-use kafka_chaos::report::compare::html::COMPARE;
-use kafka_chaos::report::html::REPORT;
 use serde::{Deserialize, Serialize};
 
 use crate::gather::{self, Run};
-use crate::{page, published, table};
+use crate::{page, table};
 
 const AGE: &str = "metadata.max.age.ms";
-/// The file with the comparison's conclusions.
-const COMPARISON: &str = "compare.json";
 /// The comparison's tables, which are copied unchanged.
 const COPIED: [&str; 2] = ["compare.csv", "differences.csv"];
 
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RollRow {
     pub(crate) run: String,
     pub(crate) age_ms: u64,
-    pub(crate) verdict: &'static str,
+    pub(crate) verdict: String,
     /// Producer-partition pairs with an outage, over all steps of the roll.
     pub(crate) stalled: u64,
     pub(crate) outage_median_ms: i64,
@@ -50,64 +45,21 @@ struct Wait {
     client_cache_ms: i64,
 }
 
-/// The parts of `compare.json` that are used.
-#[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Comparison {
-    pub(crate) figures: Vec<ComparedMetric>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-pub(crate) struct ComparedMetric {
-    pub(crate) name: MetricName,
-    /// Aliases of the metric.
-    #[serde(default)]
-    pub(crate) also: Vec<MetricName>,
-    pub(crate) differences: Vec<Difference>,
-}
-
-impl ComparedMetric {
-    /// Whether `metric` is its name or an alias.
-    pub(crate) fn is_of(&self, metric: &str) -> bool {
-        std::iter::once(&self.name).chain(&self.also).any(|name| name.metric == metric)
-    }
-}
-
-#[derive(Clone, Debug, Deserialize)]
-pub(crate) struct MetricName {
-    pub(crate) metric: String,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Difference {
-    pub(crate) judgement: Judgement,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Judgement {
-    pub(crate) is: String,
-}
-
 /// Writes the page and its tables.
 ///
 /// # Errors
 /// The comparison cannot be read, the page cannot be written, or a claim does not hold.
-pub(crate) fn write(chaos: &Path, compared: &Path, out: &Path) -> anyhow::Result<()> {
+pub(crate) fn write(compared: &Path, out: &Path) -> anyhow::Result<()> {
     let runs = gather::runs(compared)?;
     let about = page::about(runs.iter())?;
     let rows: Vec<RollRow> = runs.iter().map(row).collect::<anyhow::Result<_>>()?;
-    let path = compared.join(COMPARISON);
-    let text = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
-    let comparison: Comparison = serde_json::from_str(&text).with_context(|| format!("{} is not a comparison", path.display()))?;
     fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
     table::write(&out.join("runs.csv"), &rows)?;
     for name in COPIED {
         fs::copy(compared.join(name), out.join(name)).with_context(|| format!("cannot copy {name} from {}", compared.display()))?;
     }
-    published::write(chaos, compared, &out.join(COMPARE))?;
-    if let Some(first) = rows.first() {
-        published::report(compared, &first.run, &out.join(REPORT))?;
-    }
-    page::roll::write(&rows, &comparison, &about, out)
+    table::write_text(&out.join(page::ABOUT), &about)?;
+    page::roll::of(out)?.write(out)
 }
 
 fn row(run: &Run) -> anyhow::Result<RollRow> {
@@ -123,12 +75,12 @@ fn row(run: &Run) -> anyhow::Result<RollRow> {
     Ok(RollRow {
         run: run.name.clone(),
         age_ms: run.property_ms(&outage.group, AGE, 300_000)?,
-        verdict: run.findings.verdict.word(),
+        verdict: run.findings.verdict.word().to_owned(),
         stalled: outage.stalled,
         outage_median_ms: longest.median,
         outage_max_ms: longest.max,
         failed_or_unknown: run.findings.totals.failed + run.findings.totals.indeterminate,
-        metadata_requests: run.lifetimes_of(&outage.group).map(|lifetime| lifetime.requests).sum(),
+        metadata_requests: run.metadata_requests(&outage.group, i64::MIN..i64::MAX),
         kills: waits.len(),
         waited_ms: waits.iter().map(|wait| wait.all_ms).sum(),
         detected_ms: waits.iter().map(|wait| wait.detected_ms).sum(),
@@ -152,10 +104,4 @@ fn waits_after_kills(findings: &Findings) -> Vec<Wait> {
         }
     };
     segments.map(wait).collect()
-}
-
-pub(crate) fn by_age(rows: &[RollRow]) -> BTreeMap<u64, Vec<&RollRow>> {
-    let mut by: BTreeMap<u64, Vec<&RollRow>> = BTreeMap::new();
-    rows.iter().for_each(|row| by.entry(row.age_ms).or_default().push(row));
-    by
 }

@@ -1,10 +1,18 @@
-//! Writes the files of a result page: CSV tables, text and bytes.
+//! Reads and writes the files of a result page: CSV tables, text and bytes.
 
 use std::fs;
 use std::path::Path;
 
 use anyhow::Context as _;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// # Errors
+/// It cannot be read, or lacks a column.
+pub(crate) fn read<Row: DeserializeOwned>(path: &Path) -> anyhow::Result<Vec<Row>> {
+    let rows = csv::Reader::from_path(path).and_then(|table| table.into_deserialize().collect());
+    rows.with_context(|| format!("cannot read {}", path.display()))
+}
 
 /// Writes rows as CSV, with their field names as the header.
 ///

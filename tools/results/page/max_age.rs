@@ -1,266 +1,120 @@
-//! The page of `results/max-age/` and its two curves.
+//! The page of `results/max-age/` and its two charts.
 
-use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::path::Path;
 
-use super::{CONTROLS, Claim, age, check_claims, claims_table, rate, seconds};
+use anyhow::Context as _;
+
+use super::{ABOUT, Claim, PAGE, Page, age, by, claims_table, range, rate, seconds};
 use crate::curve::{Labels, Point, Series, draw};
-use crate::max_age::{GrowthRow, MaxAge, PauseRow, RequestRow, SEEN_SLACK_MS};
+use crate::max_age::{AGE_DEFAULT_MS, GrowthRow, PauseRow};
 use crate::stats::Spread;
 use crate::table;
 
-const PAGE: &str = "README.md";
-const GROWTH: &str = "growth.svg";
-const PAUSE: &str = "pause.svg";
-/// The comparisons' own pages.
-pub(crate) const GROWTH_COMPARED: &str = "growth.html";
-pub(crate) const PAUSE_COMPARED: &str = "pause.html";
-const COST: &str = "Metadata requests per second per 1,000 clients";
+/// Allowance for a due refresh to be sent, and for its response to be received and applied.
+const SEEN_SLACK_MS: i64 = 250;
+/// The age that the recommendation compares with the default.
+const SHORT_AGE_MS: u64 = 10_000;
 
-/// Writes the page and its charts.
-///
 /// # Errors
-/// A file cannot be written, or a claim does not hold.
-pub(crate) fn write(all: &MaxAge, out: &Path) -> anyhow::Result<()> {
-    let growth = growth_series(&all.growth);
-    let pause = pause_series(&all.pause);
-    let chart = |title, description, y, series: &[Series]| draw(Labels { title, description, x: COST, y }, series);
-    let seen = "time to discover new partitions (point: median, line: maximum)";
-    let waited = "outage per producer-partition pair (point: median, line: maximum)";
-    if let Some(svg) = chart("Partition discovery time and metadata load", seen, "seconds to discovery", &growth) {
-        table::write_text(&out.join(GROWTH), &svg)?;
-    }
-    if let Some(svg) = chart("Frozen leader: outage and metadata load", waited, "seconds of outage", &pause) {
-        table::write_text(&out.join(PAUSE), &svg)?;
-    }
-    let claims = claims(all);
-    table::write_text(&out.join(PAGE), &text(all, &claims))?;
-    check_claims(&claims)
+/// The files in this folder cannot be read, or lack an age.
+pub(crate) fn of(folder: &Path) -> anyhow::Result<Page> {
+    let about = std::fs::read_to_string(folder.join(ABOUT))?;
+    page(&table::read(&folder.join("growth.csv"))?, &table::read(&folder.join("pause.csv"))?, &about)
 }
 
-fn by<Row, Key: Ord>(rows: &[Row], key: impl Fn(&Row) -> Key) -> BTreeMap<Key, Vec<&Row>> {
-    let mut by: BTreeMap<Key, Vec<&Row>> = BTreeMap::new();
-    rows.iter().for_each(|row| by.entry(key(row)).or_default().push(row));
-    by
-}
-
-#[allow(clippy::cast_precision_loss, reason = "milliseconds stay far below 2^53")]
-fn spread<Row>(rows: &[&Row], value: impl Fn(&Row) -> i64) -> Spread {
-    Spread::of(rows.iter().map(|row| value(row) as f64)).unwrap_or(Spread { min: 0.0, median: 0.0, max: 0.0, count: 0 })
-}
-
-fn cost<Row>(rows: &[&Row], value: impl Fn(&Row) -> f64) -> f64 {
-    Spread::of(rows.iter().map(|row| value(row))).map_or(0.0, |spread| spread.median)
-}
-
-fn growth_series(rows: &[GrowthRow]) -> Vec<Series> {
-    let point = |(age_ms, rows): (u64, Vec<&GrowthRow>)| Point {
-        label: age(age_ms),
-        x: cost(&rows, |row| row.requests_per_second_per_1000_clients),
-        median: spread(&rows, |row| row.seen_median_ms).median / 1000.0,
-        max: spread(&rows, |row| row.seen_max_ms).max / 1000.0,
+fn page(growth: &[GrowthRow], pause: &[PauseRow], about: &str) -> anyhow::Result<Page> {
+    let claims = claims(growth, pause);
+    let of_age = |age_ms| {
+        let growth = || growth.iter().filter(|row| row.age_ms == age_ms);
+        let plain = pause.iter().filter(|row| row.age_ms == age_ms && row.group == "plain");
+        Some([
+            seconds(median(growth().map(|row| row.seen_median_ms as f64))?),
+            rate(median(growth().map(GrowthRow::requests_per_second_per_1000_clients))?),
+            range(plain.map(|row| row.outage_max_ms)),
+        ])
     };
-    vec![Series { name: "median, maximum".to_owned(), points: by(rows, |row| row.age_ms).into_iter().map(point).collect() }]
+    let (default, short) = of_age(AGE_DEFAULT_MS).zip(of_age(SHORT_AGE_MS)).context("an age was not measured")?;
+    let text = format!(
+        include_str!("max_age.md.in"),
+        default_seen = default[0],
+        default_cost = default[1],
+        default_outage = default[2],
+        short_seen = short[0],
+        short_cost = short[1],
+        short_outage = short[2],
+        runs = by(growth, |row| row.run.clone()).len(),
+        growth_table = growth_table(growth),
+        pause_table = pause_table(pause),
+        claims = claims_table(&claims),
+        about = about.trim_end(),
+    );
+    let of_growth = [series("producers", growth.iter().map(|row| (row.age_ms, row.seen_median_ms, row.seen_max_ms)))];
+    let of_group = |(name, rows): (&String, &Vec<&PauseRow>)| {
+        series(name, rows.iter().map(|row| (row.age_ms, row.outage_median_ms, row.outage_max_ms)))
+    };
+    let of_pause = Vec::from_iter(by(pause, |row| row.group.clone()).iter().map(of_group));
+    let chart = |title, description, series: &[Series]| {
+        draw(Labels { title, description, x: "metadata.max.age.ms in seconds", y: "seconds" }, series).context("a chart has no points")
+    };
+    let growth = chart("Time to discover new partitions", "Mark: the median producer. Top of the line: the last one.", &of_growth)?;
+    let pause = chart("Outage while a leader is frozen", "Mark: the median outage. Top of the line: the longest one.", &of_pause)?;
+    Ok(Page { files: vec![(PAGE, text), ("growth.svg", growth), ("pause.svg", pause)], claims })
 }
 
-fn pause_series(rows: &[PauseRow]) -> Vec<Series> {
-    let point = |(age_ms, rows): (u64, Vec<&PauseRow>)| Point {
-        label: age(age_ms),
-        x: cost(&rows, |row| row.requests_per_second_per_1000_clients),
-        median: spread(&rows, |row| row.outage_median_ms).median / 1000.0,
-        max: spread(&rows, |row| row.outage_max_ms).max / 1000.0,
-    };
-    let of_group = |(number, (group, rows)): (usize, (String, Vec<&PauseRow>))| {
-        let rows: Vec<PauseRow> = rows.into_iter().cloned().collect();
-        let mut points: Vec<Point> = by(&rows, |row| row.age_ms).into_iter().map(point).collect();
-        if number > 0 {
-            // The groups' points for one age are close together, so one label is enough.
-            points.iter_mut().for_each(|point| point.label.clear());
-        }
-        Series { name: group, points }
-    };
-    by(rows, |row| row.group.clone()).into_iter().enumerate().map(of_group).collect()
+fn median(values: impl Iterator<Item = f64>) -> Option<f64> {
+    Some(Spread::of(values)?.median)
 }
 
-fn claims(all: &MaxAge) -> Vec<Claim> {
-    let over = |row: &GrowthRow| row.seen_max_ms - i64::try_from(row.age_ms).unwrap_or(i64::MAX);
-    let is_seen = |row: &&GrowthRow| row.never == 0 && row.seen_max_ms <= row.bound_ms;
-    let latest = all.growth.iter().max_by_key(|row| over(row));
-    let undisturbed = || all.requests.iter().filter(|row| !row.is_disturbed);
-    let astray: usize = undisturbed().map(|row| row.astray).sum();
-    let producers: usize = undisturbed().map(|row| row.producers).sum();
+/// From the age, the median and the maximum of each run. Its points have the medians of the runs, as the tables do.
+fn series(name: &str, runs_ms: impl Iterator<Item = (u64, i64, i64)>) -> Series {
+    let runs_ms = Vec::from_iter(runs_ms);
+    let points = by(&runs_ms, |run| run.0).into_iter().filter_map(|(age_ms, runs)| {
+        Some(Point {
+            label: age(age_ms),
+            x: age_ms as f64 / 1e3,
+            median: median(runs.iter().map(|run| run.1 as f64 / 1e3))?,
+            max: median(runs.iter().map(|run| run.2 as f64 / 1e3))?,
+        })
+    });
+    Series { name: name.to_owned(), points: points.collect() }
+}
+
+fn claims(growth: &[GrowthRow], pause: &[PauseRow]) -> Vec<Claim> {
+    let over_ms = |row: &&GrowthRow| row.seen_max_ms - row.age_ms.cast_signed();
+    let latest = growth.iter().max_by_key(over_ms);
+    let limit_ms = |row: &PauseRow| (row.age_ms + row.request_timeout_ms).cast_signed().min(row.frozen_ms);
+    let longest = pause.iter().max_by_key(|row| row.outage_max_ms - limit_ms(row));
     vec![
         Claim {
-            text: format!("every producer discovers new partitions within the age plus {SEEN_SLACK_MS} ms (runs)"),
-            holds: all.growth.iter().filter(is_seen).count(),
-            of: all.growth.len(),
-            worst: latest.map_or_else(String::new, |row| {
-                let side = if over(row) < 0 { "before" } else { "after" };
-                format!("{} ms {side} the age of {} expired", over(row).abs(), age(row.age_ms))
-            }),
+            text: format!("every producer discovers new partitions within the age plus {SEEN_SLACK_MS} ms"),
+            holds: growth.iter().filter(|row| row.never == 0 && over_ms(row) <= SEEN_SLACK_MS).count(),
+            of: growth.len(),
+            worst: latest.map(|row| format!("{} ms with {}", row.seen_max_ms, age(row.age_ms))).unwrap_or_default(),
         },
-        pause_claim(
-            "no outage exceeds the age plus `request.timeout.ms` (runs and groups with a leader frozen for longer)",
-            all.pause.iter().filter(|row| row.tests_bound()),
-            |row| row.bound_ms,
-        ),
-        pause_claim(
-            "with a shorter freeze, every partition recovers before the leader resumes (other runs and groups)",
-            all.pause.iter().filter(|row| !row.tests_bound()),
-            |row| row.frozen_ms,
-        ),
         Claim {
-            text: "without a freeze, periodic refreshes equal the producer's lifetime divided by the age, ±1 (producers)".to_owned(),
-            holds: producers - astray,
-            of: producers,
-            worst: if astray == 0 { "none out of range".to_owned() } else { format!("{astray} out of range") },
+            text: "every outage ends within the age plus `request.timeout.ms`, and before the leader resumes".to_owned(),
+            holds: pause.iter().filter(|row| row.never == 0 && row.outage_max_ms <= limit_ms(row)).count(),
+            of: pause.len(),
+            worst: longest.map(|row| format!("{} with {}", seconds(row.outage_max_ms as f64), age(row.age_ms))).unwrap_or_default(),
         },
     ]
 }
 
-/// The claim that no outage in these rows exceeds `limit_ms`.
-fn pause_claim<'r>(text: &str, rows: impl Iterator<Item = &'r PauseRow>, limit_ms: fn(&PauseRow) -> i64) -> Claim {
-    let rows: Vec<&PauseRow> = rows.collect();
-    let worst = rows.iter().min_by_key(|row| limit_ms(row) - row.outage_max_ms);
-    Claim {
-        text: text.to_owned(),
-        holds: rows.iter().filter(|row| row.never == 0 && row.outage_max_ms <= limit_ms(row)).count(),
-        of: rows.len(),
-        worst: worst.map_or_else(String::new, |row| {
-            let (outage, most) = (seconds_of(row.outage_max_ms), seconds_of(limit_ms(row)));
-            format!("{outage} of {most} (`{}`, {})", row.group, age(row.age_ms))
-        }),
-    }
-}
-
-#[allow(clippy::cast_precision_loss, reason = "milliseconds stay far below 2^53")]
-fn seconds_of(ms: i64) -> String {
-    seconds(ms as f64)
-}
-
-const HEAD: &str = "\
-# Effects and cost of `metadata.max.age.ms`
-
-Each value (*age*) was run several times on real brokers, in random order. Generated by
-
-```console
-$ make results
-```
-
-from `plans/max-age-growth.toml` and `plans/max-age-pause.toml` with `chaos compare`. Producer starts are staggered over one
-refresh interval, as in a long-running fleet. For guidance on choosing a value, see
-[docs/kafka-behaviour.md](../../docs/kafka-behaviour.md).
-";
-
-const PAUSE_EXPLAINED: &str = "\
-Each producer-partition pair counts with its longest outage. All pairs stall until the broker is fenced. It led only two of the six
-partitions, so the median describes the other four, and the longest outage describes those two.
-
-A shorter age can give the longer outage, for two reasons:
-
-- **An idempotent producer loses by an early refresh.** Its batches in flight to the frozen broker wait for `request.timeout.ms` (30 s) with
-  any age. Once it knows the new leaders, they reject its later batches with `OUT_OF_ORDER_SEQUENCE_NUMBER`. That also stalls their other
-  partitions, from the refresh until the timeout, which raises the median.
-- **A refresh can go to the frozen broker.** The producer then learns nothing until the timeout. This happens in the first second of the
-  freeze, before Produce requests fill that connection, and a short age puts more refreshes there. One such producer makes the longest
-  outage of `plain` 30 s.
-
-A later refresh waits for a free connection, so it completes just after the fencing. That is why an age of up to 10 s otherwise adds
-little to the outage of `plain`.
-";
-
-fn text(all: &MaxAge, claims: &[Claim]) -> String {
-    let mut text = HEAD.to_owned();
-    // Writing to a string cannot fail.
-    let _ = write!(
-        text,
-        "\n## Partitions are added\n\n![Seconds until new partitions are seen, against Metadata requests per second]({GROWTH})\n\n{}",
-        growth_table(&all.growth)
-    );
-    let _ = write!(
-        text,
-        "\n## A leader freezes\n\n![Seconds of outage, against Metadata requests per second]({PAUSE})\n\n{}\n{PAUSE_EXPLAINED}",
-        pause_table(&all.pause)
-    );
-    let _ = write!(text, "\n## Checks on every run\n\n{}", claims_table(claims));
-    let _ = write!(text, "\n## Periodic refreshes\n\n{}", request_table(&all.requests));
-    let _ = write!(
-        text,
-        "\n{}.\n\n{CONTROLS}\n\n`growth.csv` and `pause.csv` have one row per run and group, and `requests.csv` has the request counts.\n\
-         The statistical comparisons are in [{GROWTH_COMPARED}]({GROWTH_COMPARED}) and \
-[{PAUSE_COMPARED}]({PAUSE_COMPARED}).\n",
-        all.about
-    );
-    text
-}
-
 fn growth_table(rows: &[GrowthRow]) -> String {
-    let mut text =
-        "| age | runs | producers | median discovery time | maximum | requests/s per 1,000 clients |\n|---|---|---|---|---|---|\n"
-            .to_owned();
-    for (age_ms, rows) in by(rows, |row| row.age_ms) {
-        let medians = spread(&rows, |row| row.seen_median_ms);
-        let all = spread(&rows, |row| row.seen_max_ms);
-        let producers: u64 = rows.iter().map(|row| row.producers).sum();
-        let _ = writeln!(
-            text,
-            "| {} | {} | {producers} | {} ({} to {}) | {} ({} to {}) | {} |",
-            age(age_ms),
-            rows.len(),
-            seconds(medians.median),
-            seconds(medians.min),
-            seconds(medians.max),
-            seconds(all.median),
-            seconds(all.min),
-            seconds(all.max),
-            rate(cost(&rows, |row| row.requests_per_second_per_1000_clients))
-        );
-    }
-    text
+    let line = |(age_ms, rows): (u64, Vec<&GrowthRow>)| {
+        let (seen, last) = (range(rows.iter().map(|row| row.seen_median_ms)), range(rows.iter().map(|row| row.seen_max_ms)));
+        let cost = median(rows.iter().map(|row| row.requests_per_second_per_1000_clients())).map(rate).unwrap_or_default();
+        format!("| {} | {seen} | {last} | {cost} |\n", age(age_ms))
+    };
+    by(rows, |row| row.age_ms).into_iter().map(line).collect()
 }
 
 fn pause_table(rows: &[PauseRow]) -> String {
-    let mut text =
-        "| producers | age | runs | median outage | longest outage | requests/s per 1,000 clients |\n|---|---|---|---|---|---|\n"
-            .to_owned();
-    for ((group, age_ms), rows) in by(rows, |row| (row.group.clone(), row.age_ms)) {
-        let medians = spread(&rows, |row| row.outage_median_ms);
-        let longest = spread(&rows, |row| row.outage_max_ms);
-        let _ = writeln!(
-            text,
-            "| {group} | {} | {} | {} ({} to {}) | {} ({} to {}) | {} |",
-            age(age_ms),
-            rows.len(),
-            seconds(medians.median),
-            seconds(medians.min),
-            seconds(medians.max),
-            seconds(longest.median),
-            seconds(longest.min),
-            seconds(longest.max),
-            rate(cost(&rows, |row| row.requests_per_second_per_1000_clients))
-        );
-    }
-    text
-}
-
-fn request_table(rows: &[RequestRow]) -> String {
-    let mut text = "| plan | age | producers | lifetime | periodic refreshes |\n|---|---|---|---|---|\n".to_owned();
-    for ((plan, age_ms), rows) in by(rows, |row| (row.plan.clone(), row.age_ms)) {
-        let producers: usize = rows.iter().map(|row| row.producers).sum();
-        let least = |value: fn(&RequestRow) -> u64| rows.iter().map(|row| value(row)).min().unwrap_or(0);
-        let most = |value: fn(&RequestRow) -> u64| rows.iter().map(|row| value(row)).max().unwrap_or(0);
-        let _ = writeln!(
-            text,
-            "| {plan} | {} | {producers} | {} to {} s | {} to {} |",
-            age(age_ms),
-            least(|row| row.life_min_ms) / 1000,
-            most(|row| row.life_max_ms) / 1000,
-            least(|row| row.by_age_min),
-            most(|row| row.by_age_max)
-        );
-    }
-    text
+    let line = |((group, age_ms), rows): ((String, u64), Vec<&PauseRow>)| {
+        let (median, longest) = (range(rows.iter().map(|row| row.outage_median_ms)), range(rows.iter().map(|row| row.outage_max_ms)));
+        format!("| {group} | {} | {median} | {longest} |\n", age(age_ms))
+    };
+    by(rows, |row| (row.group.clone(), row.age_ms)).into_iter().map(line).collect()
 }
 
 #[cfg(test)]
@@ -268,98 +122,35 @@ mod tests {
     use super::*;
 
     fn growth(age_ms: u64, seen_max_ms: i64) -> GrowthRow {
-        GrowthRow {
-            run: "001".to_owned(),
-            age_ms,
-            verdict: "PASS",
-            producers: 30,
-            never: 0,
-            seen_min_ms: 40,
-            seen_median_ms: seen_max_ms / 2,
-            seen_max_ms,
-            bound_ms: i64::try_from(age_ms).unwrap() + SEEN_SLACK_MS,
-            requests_per_second_per_1000_clients: 1e6 / age_ms as f64,
-        }
+        let (run, seen_median_ms, requests) = ("1".to_owned(), seen_max_ms / 2, 30 * 300_000 / age_ms);
+        GrowthRow { run, age_ms, producers: 30, never: 0, seen_median_ms, seen_max_ms, requests, seconds: 300 }
     }
 
-    fn pause(group: &str, age_ms: u64, outage_max_ms: i64) -> PauseRow {
-        PauseRow {
-            run: "002".to_owned(),
-            age_ms,
-            verdict: "PASS",
-            group: group.to_owned(),
-            pairs: 60,
-            stalled: 60,
-            never: 0,
-            outage_median_ms: 9_100,
-            outage_p99_ms: outage_max_ms,
-            outage_max_ms,
-            bound_ms: i64::try_from(age_ms).unwrap() + 30_000,
-            frozen_ms: 40_000,
-            requests_per_second_per_1000_clients: 500.0,
-        }
-    }
-
-    fn requests(is_disturbed: bool, astray: usize) -> RequestRow {
-        RequestRow {
-            plan: "max-age-growth".to_owned(),
-            is_disturbed,
-            run: "001".to_owned(),
-            group: "clients".to_owned(),
-            age_ms: 2000,
-            producers: 30,
-            life_min_ms: 11_000,
-            life_max_ms: 13_000,
-            by_age_min: 5,
-            by_age_max: 6,
-            astray,
-        }
-    }
-
-    fn all(growth: Vec<GrowthRow>, astray: usize) -> MaxAge {
-        let pause = vec![pause("idempotent", 2_000, 30_100), pause("plain", 2_000, 12_000), pause("plain", 10_000, 39_000)];
-        MaxAge { growth, pause, requests: vec![requests(false, astray), requests(true, 9)], about: "chaos 1, Kafka 2".to_owned() }
+    fn pause(age_ms: u64, outage_max_ms: i64) -> PauseRow {
+        let (run, group, request_timeout_ms) = ("1".to_owned(), "plain".to_owned(), 30_000);
+        PauseRow { run, age_ms, group, pairs: 30, never: 0, outage_median_ms: 9_100, outage_max_ms, request_timeout_ms, frozen_ms: 40_000 }
     }
 
     #[test]
-    fn the_page_has_its_tables_charts_and_claims() {
-        let folder = tempfile::tempdir().unwrap();
-        write(&all(vec![growth(2000, 2_100), growth(10_000, 9_900), growth(2000, 1_900)], 0), folder.path()).unwrap();
-        let page = std::fs::read_to_string(folder.path().join(PAGE)).unwrap();
+    fn the_page_has_its_tables_and_explains_its_marks() {
+        let growth = [growth(10_000, 9_000), growth(10_000, 9_800), growth(300_000, 290_000)];
+        let page = page(&growth, &[pause(10_000, 12_000), pause(300_000, 30_000)], "chaos 1").unwrap();
         for line in [
-            "| 2 s | 2 | 60 | 1.0 s (0.95 s to 1.1 s) | 2.0 s (1.9 s to 2.1 s) | 500 |",
-            "| idempotent | 2 s | 1 | 9.1 s (9.1 s to 9.1 s) | 30.1 s (30.1 s to 30.1 s) | 500 |",
-            "| max-age-growth | 2 s | 60 | 11 to 13 s | 5 to 6 |",
-            "(runs) | 3 of 3 | 100 ms after the age of 2 s expired |",
-            "(producers) | 30 of 30 | none out of range |",
-            "[growth.html](growth.html) and [pause.html](pause.html)",
-            "are excluded from these results",
-            "frozen for longer) | 2 of 2 | 30.1 s of 32.0 s (`idempotent`, 2 s) |",
-            "(other runs and groups) | 1 of 1 | 39.0 s of 40.0 s (`plain`, 10 s) |",
+            "| 10 s | 4.7 s (4.5 s to 4.9 s) | 9.4 s (9.0 s to 9.8 s) | 100 |",
+            "| 300 s | 145.0 s | 290.0 s | 3.33 |",
+            "| plain | 10 s | 9.1 s | 12.0 s |",
+            "| 3 of 3 | 9800 ms with 10 s |",
         ] {
-            assert!(page.contains(line), "{line}\n{page}");
+            assert!(page.files[0].1.contains(line), "{line}\n{}", page.files[0].1);
         }
-        assert!(std::fs::read_to_string(folder.path().join(GROWTH)).unwrap().contains(">10 s</text>"));
-        assert!(std::fs::read_to_string(folder.path().join(PAUSE)).unwrap().contains(">plain</text>"));
+        assert!(page.files[1..].iter().all(|(_, chart)| chart.contains(">Mark: the median")));
     }
 
     #[test]
-    fn a_single_run_or_producer_out_of_range_fails() {
-        let stuck = |age_ms: u64, outage_max_ms: i64| {
-            let mut all = all(vec![growth(2000, 2_250)], 0);
-            all.pause.push(pause("plain", age_ms, outage_max_ms));
-            all
-        };
-        for broken in [
-            all(vec![growth(2000, 2_251)], 0),
-            all(vec![growth(2000, 2_250)], 1),
-            all(Vec::new(), 0),
-            stuck(5_000, 35_001),
-            stuck(10_000, 40_001),
-        ] {
-            let folder = tempfile::tempdir().unwrap();
-            assert!(write(&broken, folder.path()).unwrap_err().to_string().starts_with("the results contradict the report's claims: "));
-            assert!(folder.path().join(PAGE).exists());
-        }
+    fn a_single_group_out_of_range_fails() {
+        let holds =
+            |seen_ms, age_ms, outage_ms| claims(&[growth(2_000, seen_ms)], &[pause(age_ms, outage_ms)]).iter().all(Claim::is_upheld);
+        assert!(holds(2_250, 5_000, 35_000));
+        assert!(!holds(2_251, 5_000, 35_000) && !holds(2_250, 5_000, 35_001) && !holds(2_250, 60_000, 40_001));
     }
 }
