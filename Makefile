@@ -20,7 +20,7 @@ BENCH_MANY_FLAGS ?=
 TORTURE_FLAGS ?=
 # Shorter than criterion's own: medians of these benchmarks change little after a second.
 CRITERION_FLAGS ?= --warm-up-time 1 --measurement-time 3 --sample-size 50 --noplot
-# For "make quick" and "make build". CARGO_FEATURES= leaves out librdkafka and zstd, and with them the need for a C++ compiler and OpenSSL.
+# For "make demo", "make quick" and "make build". CARGO_FEATURES= leaves out librdkafka and zstd, and with them the need for a C++ compiler and OpenSSL.
 CARGO_FEATURES ?= --all-features
 FEATURES := $(or $(CARGO_FEATURES),--no-default-features)
 FUZZ_SECONDS ?= 60
@@ -37,8 +37,11 @@ export PROPTEST_RNG_SEED ?= 1
 endif
 # Tests named as_root_* need mounts and namespaces. CI always runs them; elsewhere only root does.
 SKIP_ROOT := $(if $(or $(CI),$(filter 0,$(shell id -u))),,--skip as_root_)
+# The demo and the tests share their dependencies. Without these flags, librdkafka is optimised in every profile.
+# Set CARGO_INCREMENTAL=1 while you edit the code.
+DEV := CFLAGS='$(or $(CFLAGS),-O0 -g0)' CXXFLAGS='$(or $(CXXFLAGS),-O0 -g0)' CARGO_INCREMENTAL=$(or $(CARGO_INCREMENTAL),0)
 # "make test" compiles the library once, optimised, for all integration tests. With CLIPPY=1, that compilation also runs clippy.
-OPTIMISED := RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/scripts/$(if $(CLIPPY),clippy-and-compile,optimise-library)'
+OPTIMISED := $(DEV) RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/scripts/$(if $(CLIPPY),clippy-and-compile,optimise-library)'
 # A thread for each test: live tests queue for the machine themselves.
 LIVE := $(OPTIMISED) cargo test $(LOCKED) --all-features --test live -- --test-threads 64 $(SKIP_ROOT)
 # Live tests that "make test" leaves to "make test-long", beside those in tests/live/full: fakes and recordings cover the same features.
@@ -52,12 +55,12 @@ KUBERNETES := $(abspath $(TARGET))/kubernetes
 # The same for Docker Compose.
 COMPOSE := $(abspath $(TARGET))/compose
 BENCH := $(TARGET)/release/examples/bench
-# Runs of "make results" per setting, and where they are kept: the same command goes on there after an interruption.
+# Runs of "make results-roll" per setting, and where runs are kept: the same command goes on there after an interruption.
 RESULTS_REPEAT ?= 6
 RESULTS_WORK ?= $(TARGET)/results
 
 BASH_SCRIPTS := scripts/optimise-library scripts/clippy-and-compile .ci/run scripts/setup scripts/kubernetes \
-  scripts/action scripts/api scripts/bench-hunt scripts/compat scripts/dist scripts/same-features \
+  scripts/action scripts/api scripts/bench-hunt scripts/build-estimate scripts/compat scripts/dist scripts/same-features \
   images/kafka/build clients/java/build examples/build
 SH_SCRIPTS := clients/java/run $(addprefix images/kafka/root/, etc/kafka/docker/run \
   $(addprefix opt/kafka/bin/, kafka-run-class.sh log-options make-class-archive tool))
@@ -68,8 +71,10 @@ help: ## list the targets
 	@printf '\n  KAFKA=%s  KAFKA_TEST_VERSIONS="%s"  PLAN=%s\n' '$(KAFKA)' '$(KAFKA_TEST_VERSIONS)' '$(PLAN)'
 
 .PHONY: demo
-demo: setup build ## set up, build, and run a plan on a real cluster
-	$(CHAOS) run $(PLAN) --kafka $(KAFKA)
+demo: setup ## set up, build without optimisation, and run a plan on a real cluster
+	@[ -x $(TARGET)/debug/chaos ] || scripts/build-estimate
+	$(DEV) cargo build $(LOCKED) $(FEATURES)
+	$(TARGET)/debug/chaos run $(PLAN) --kafka $(KAFKA)
 
 .PHONY: test
 test: ## test every feature, and the main ones on real brokers (11 minutes after the build)
@@ -156,7 +161,7 @@ torture: setup ## kill, interrupt, suspend and starve chaos during runs; rewrite
 
 .PHONY: quick
 quick: c-toolchain ## run the tests that do not need Docker
-	cargo test $(LOCKED) $(FEATURES) $(CARGO_TEST_FLAGS)
+	$(DEV) cargo test $(LOCKED) $(FEATURES) $(CARGO_TEST_FLAGS)
 
 .PHONY: build
 build: c-toolchain ## build the release binary
@@ -230,25 +235,38 @@ conformance: c-toolchain ## compare the native producer's behaviour with Java an
 	cargo build --release $(LOCKED) --all-features --bin chaos --example conformance
 	$(dir $(CHAOS))examples/conformance --chaos $(CHAOS) $(CONFORMANCE_FLAGS)
 
-# Values of metadata.max.age.ms, and lengths that go with them: the ramp is as long as the age, warm-up and recovery a little longer.
-AGES := 2s,5s,10s,30s,60s
-AROUND_AGES := 5s,8s,13s,33s,63s
-AGE := producers.*.config."metadata.max.age.ms"
-VARY_AGE := --vary '$(AGE)=$(AGES)' --along 'producers.*.ramp=$(AGES)' --along 'phases.warmup=$(AROUND_AGES)'
+RESULTS := $(TARGET)/release/examples/results
 
-.PHONY: results
-results: setup browser ## measure the effects of metadata.max.age.ms; rewrites results/max-age and results/rolling-restart (95 minutes)
+.PHONY: results results-build
+results: results-max-age results-roll results-report ## the next three targets
+results-build: setup
 	cargo build --release $(LOCKED) --bin chaos --example results
-	$(CHAOS) compare plans/max-age-growth.toml --kafka $(KAFKA) --repeat $(RESULTS_REPEAT) --out $(RESULTS_WORK)/growth \
-	  $(VARY_AGE) --along 'phases.recovery=$(AROUND_AGES)'
-	$(CHAOS) compare plans/max-age-pause.toml --kafka $(KAFKA) --repeat $(RESULTS_REPEAT) --out $(RESULTS_WORK)/pause $(VARY_AGE)
-	$(CHAOS) compare plans/rolling-restart.toml --kafka $(KAFKA) --repeat $(RESULTS_REPEAT) --out $(RESULTS_WORK)/roll --vary '$(AGE)=5s,600s'
+
+.PHONY: results-max-age
+results-max-age: results-build ## measure six values of metadata.max.age.ms; rewrites results/max-age (35 minutes)
+	for seed in 1 2 3; do run=$(RESULTS_WORK)/max-age/$$seed; \
+	  [ -d $$run ] || $(CHAOS) run tools/results/max-age.toml --kafka $(KAFKA) --set seed=$$seed --out $$run || exit; done
+	$(RESULTS) max-age $(RESULTS_WORK)/max-age/*
+
+.PHONY: results-roll
+results-roll: results-build ## compare two of them in a rolling restart; rewrites results/rolling-restart (30 minutes)
+	$(CHAOS) compare plans/rolling-restart.toml --kafka $(KAFKA) --repeat $(RESULTS_REPEAT) --out $(RESULTS_WORK)/roll \
+	  --vary 'producers.*.config."metadata.max.age.ms"=5s,600s'
 # What the machine was too busy for, once more.
-	for comparison in growth pause roll; do $(CHAOS) compare --resume $(RESULTS_WORK)/$$comparison --again || exit; done
-	$(TARGET)/release/examples/results max-age --chaos $(CHAOS) --growth $(RESULTS_WORK)/growth --pause $(RESULTS_WORK)/pause
-	$(TARGET)/release/examples/results rolling-restart --chaos $(CHAOS) --compared $(RESULTS_WORK)/roll
-	CHAOS_TEST_BROWSER='$(or $(filter-out 0,$(CHAOS_TEST_BROWSER)),1)' $(TARGET)/release/examples/results \
+	$(CHAOS) compare --resume $(RESULTS_WORK)/roll --again
+	$(RESULTS) rolling-restart --compared $(RESULTS_WORK)/roll
+
+.PHONY: results-report
+results-report: results-build browser ## record the sample report and its picture (2 minutes)
+	rm -rf $(RESULTS_WORK)/report
+	$(CHAOS) run plans/rolling-restart.toml --kafka $(KAFKA) --out $(RESULTS_WORK)/report
+	$(RESULTS) report $(RESULTS_WORK)/report
+	CHAOS_TEST_BROWSER='$(or $(filter-out 0,$(CHAOS_TEST_BROWSER)),1)' $(RESULTS) \
 	  picture results/rolling-restart/report.html results/rolling-restart/report.png
+
+.PHONY: pages
+pages: c-toolchain ## generate the pages in results/ again from the data beside them, without measuring
+	CHAOS_WRITE_PAGES=1 $(OPTIMISED) cargo test $(LOCKED) --all-features --lib --examples the_published_
 
 # As cargo-fuzz does it, with the stable compiler; --target keeps build scripts as they are.
 FUZZ_FLAGS := -Cpasses=sancov-module $(addprefix -Cllvm-args=-sanitizer-coverage-, level=4 inline-8bit-counters pc-table trace-compares) \
@@ -265,11 +283,11 @@ fuzz: c-toolchain ## fuzz the response decoders, the proxy and the readers of re
 
 .PHONY: lint
 lint: lint-format c-toolchain ## run rustfmt, shellcheck, clippy with and without features, and rustdoc
-	cargo clippy $(LOCKED) --all-features --all-targets -- -D warnings
-	cargo clippy $(LOCKED) --all-features --test live --bench observers --bench members -- -D warnings
-	cargo clippy $(LOCKED) --no-default-features --examples -- -D warnings
+	$(DEV) cargo clippy $(LOCKED) --all-features --all-targets -- -D warnings
+	$(DEV) cargo clippy $(LOCKED) --all-features --test live --bench observers --bench members -- -D warnings
+	$(DEV) cargo clippy $(LOCKED) --no-default-features --examples -- -D warnings
 	cargo clippy --locked --manifest-path tools/api/Cargo.toml --target-dir $(TARGET)/api -- -D warnings
-	RUSTDOCFLAGS='-D warnings' cargo doc $(LOCKED) --all-features --lib --no-deps --quiet
+	RUSTDOCFLAGS='-D warnings' $(DEV) cargo doc $(LOCKED) --all-features --lib --no-deps --quiet
 
 .PHONY: lint-format
 lint-format:

@@ -44,6 +44,7 @@ mod plan_zookeeper;
 mod producer_config;
 mod program;
 mod released;
+mod repository;
 mod seams;
 mod shell;
 mod structure;

@@ -25,6 +25,7 @@ async fn the_demo_passes_and_every_kill_stalls_all_pairs_until_the_broker_is_fen
     audit::assert_nothing_lost(&results);
     let audited = &results.run["audit"]["totals"];
     assert_eq!((&audited["duplicated"], &audited["out_of_order"]), (&0.into(), &0.into()), "the producers are idempotent: {audited}");
+    assert_eq!(results.text("report.html").contains("chaos is not optimised"), cfg!(debug_assertions));
     let kills = results.rows_with("steps.csv", "action", "kill");
     assert_eq!(kills.iter().map(|kill| &kill["resolved_node"]).collect::<Vec<_>>(), ["1", "2", "3"]);
     assert!(kills.iter().any(|kill| kill["was_controller"] == "true"), "{kills:?}");

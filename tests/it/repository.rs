@@ -1,0 +1,45 @@
+//! What a clone costs: its size, and the check before its first build.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+
+fn bytes_in(path: &Path) -> u64 {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.map(|entry| bytes_in(&entry.unwrap().path())).sum(),
+        Err(_) => fs::metadata(path).unwrap().len(),
+    }
+}
+
+#[test]
+fn stored_data_grows_no_faster_than_the_code() {
+    /// Do not raise it: shorten or replace a recording.
+    const RATIO_MAX: f64 = 2.85;
+    let ignored = fs::read_to_string(Path::new(ROOT).join(".gitignore")).unwrap();
+    let published = ignored.lines().filter_map(|line| line.strip_prefix("!/"));
+    let data: u64 = published.chain(["tests/data"]).map(|folder| bytes_in(&Path::new(ROOT).join(folder))).sum();
+    let ratio = data as f64 / bytes_in(&Path::new(ROOT).join("src")) as f64;
+    assert!(ratio <= RATIO_MAX, "tests/data and results have {ratio:.2} times the size of src");
+}
+
+#[test]
+fn the_demo_stops_before_its_build_if_memory_is_short() {
+    for (free_gib, swap_gib, limit, code, words) in [
+        (8, 0, "max", 0, "the first build takes about"),
+        (2, 4, "9223372036854771712", 0, "the first build takes about"),
+        (2, 0, "max", 3, "2147 MB are available"),
+        (8, 0, "3000000000", 3, "3000 MB are available"),
+    ] {
+        let root = tempfile::tempdir().unwrap();
+        let meminfo = format!("MemAvailable: {} kB\nSwapFree: {} kB", free_gib << 20, swap_gib << 20);
+        for (folder, file, text) in [("proc", "meminfo", &*meminfo), ("sys/fs/cgroup", "memory.max", limit)] {
+            fs::create_dir_all(root.path().join(folder)).unwrap();
+            fs::write(root.path().join(folder).join(file), format!("{text}\n")).unwrap();
+        }
+        let output = Command::new(Path::new(ROOT).join("scripts/build-estimate")).arg(root.path()).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(output.status.code() == Some(code) && text.contains(words), "{text}");
+    }
+}
