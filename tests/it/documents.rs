@@ -52,6 +52,22 @@ fn links_lead_to_existing_files_and_headings() {
     assert!(broken.is_empty(), "{broken:#?}");
 }
 
+/// A file of the reader's own is a word in capitals, such as `FILE`.
+#[test]
+fn the_files_in_commands_exist() {
+    let (root, mut missing) = (Path::new(env!("CARGO_MANIFEST_DIR")), Vec::new());
+    for document in examples::documents(root) {
+        let text = fs::read_to_string(&document).unwrap();
+        let blocks = text.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
+        let is_file = |word: &&str| [".toml", ".py", ".json", ".jar", ".yaml", ".properties"].iter().any(|end| word.ends_with(end));
+        let files = blocks.flat_map(|block| block.split([' ', '\n', '='])).filter(is_file);
+        // `examples/build` fills that directory.
+        let absent = files.filter(|file| !file.starts_with("examples/out/") && !root.join(file).exists());
+        missing.extend(absent.map(|file| format!("{}: {file}", document.display())));
+    }
+    assert!(missing.is_empty(), "{missing:#?}");
+}
+
 #[test]
 fn console_blocks_are_found() {
     let text = "$ no\n```console\n$ chaos plan list\noutput\n$ make \\\n  demo\n```\n$ no\n```sh\n$ no\n```\n";
