@@ -161,7 +161,8 @@ torture: setup ## kill, interrupt, suspend and starve chaos during runs; rewrite
 
 .PHONY: quick
 quick: c-toolchain ## run the tests that do not need Docker
-	$(DEV) cargo test $(LOCKED) $(FEATURES) $(CARGO_TEST_FLAGS)
+# Many tests wait for timeouts, so one thread per core would leave it idle.
+	RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$(($$(nproc) + 2))} $(DEV) cargo test $(LOCKED) $(FEATURES) $(CARGO_TEST_FLAGS)
 
 .PHONY: build
 build: c-toolchain ## build the release binary

@@ -139,6 +139,7 @@ const ALLOWED: [(&str, &[&str]); 34] = [
             "kafka",
             "member",
             "worker",
+            "record::run::low_opt_level",
             "compat::cluster",
         ],
     ),

@@ -413,6 +413,7 @@ pub(super) fn a_backlog() -> Case {
         record: || {
             let mut sample = Sample::new(&[("steady", 1)]).started(|run| {
                 run.plan_text = format!("{PLAN}[[consumers]]\nname = 'c'\ntopics = ['orders']\nbacklog = '75 kB'\n");
+                run.versions.insert("opt_level".to_owned(), "0".to_owned());
                 run.consumers = vec![crate::record::event::ConsumerInfo { name: "c".to_owned(), topics: vec!["orders".to_owned()] }];
             });
             for second in -2..20 {
@@ -432,6 +433,7 @@ pub(super) fn a_backlog() -> Case {
         },
         answers: vec![is("backlog.drain", 4_000), is("backlog.records-per-second", 250), is("backlog.bytes-per-second", 25_000)],
         summary: &[
+            "Build chaos is not optimised; to measure throughput, use `cargo install --locked --path .`",
             "Backlog 750 records drained in 4.00 s at 250 records/s (25.0 kB/s); producers before: 100 records/s; meanwhile: 50 records/s",
         ],
     }
