@@ -39,7 +39,7 @@ pub(crate) fn draw(description: &str, panels: &[Panel]) -> String {
     let height: f64 = panels.iter().map(|panel| TITLE_HEIGHT + STEP * panel.bars.len() as f64 + GAP).sum();
     let mut svg = String::new();
     // Writing to a string cannot fail.
-    let _ = writeln!(svg, "{}", begin(WIDTH, height, description));
+    let _ = writeln!(svg, "{}", begin(WIDTH, height + STEP, description));
     let mut top = 0.0;
     for panel in panels {
         let _ = writeln!(svg, r#"<text x="0" y="{:.1}" font-size="14" font-weight="600">{}</text>"#, top + 20.0, escaped(&panel.title));
@@ -50,6 +50,7 @@ pub(crate) fn draw(description: &str, panels: &[Panel]) -> String {
         }
         top += GAP;
     }
+    let _ = writeln!(svg, r#"<text x="0" y="{:.1}">Bar: the median of the rounds. Line: their range.</text>"#, top + 12.5);
     svg.push_str("</svg>\n");
     svg
 }

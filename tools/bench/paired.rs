@@ -121,6 +121,10 @@ pub(crate) async fn run(args: &PairedArgs, out: &mut impl Write) -> anyhow::Resu
     fs::create_dir_all(&args.out)?;
     writeln!(out, "starting three nodes of Kafka {}", args.kafka)?;
     let mut cluster = BenchCluster::up(&args.kafka).await?;
+    writeln!(out, "warming up the brokers")?;
+    for setting in [Setting::Small, Setting::Same] {
+        measure(&mut cluster, args, (setting, None), Subject::Native, args.records).await?;
+    }
     let mut rows = Vec::new();
     for round in 1..=args.rounds {
         for setting in &args.settings {
