@@ -73,7 +73,8 @@ help: ## list the targets
 .PHONY: demo
 demo: setup ## set up, build without optimisation, and run a plan on a real cluster
 	@[ -x $(TARGET)/debug/chaos ] || scripts/build-estimate
-	$(DEV) cargo build $(LOCKED) $(FEATURES)
+# These two settings lower the compiler's peak memory.
+	$(DEV) cargo build $(LOCKED) $(FEATURES) $(addprefix --config profile.dev.package.kafka-chaos.,codegen-units=256 debug-assertions=false)
 	$(TARGET)/debug/chaos run $(PLAN) --kafka $(KAFKA)
 
 .PHONY: test
