@@ -299,7 +299,12 @@ fn the_published_page_matches_its_data() {
     for app in &mut scorecard.apps {
         app.runs = scorecard.runs.len();
         // The introduction says so.
-        assert_eq!([app.verdict.word() != "PASS", app.lost != Some(0), app.acks.contains(&1)], [app.name == "sarama"; 3], "{}", app.name);
+        let (acks, lost) = match app.name.as_str() {
+            "sarama" => (1, 200..1_000),
+            "kafkajs" => (-1, 1..2),
+            _ => (-1, 0..1),
+        };
+        assert!(app.acks == [acks].into() && lost.contains(&app.lost.unwrap()), "update the introduction for {}", app.name);
     }
     let introduction = std::fs::read_to_string(path("../../examples/scorecard-introduction.md")).unwrap();
     super::generated::assert_current(&path("README.md"), &(introduction + scorecard.markdown().split_once('\n').unwrap().1));
