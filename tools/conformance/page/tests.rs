@@ -98,7 +98,9 @@ fn an_older_table_keeps_its_high_outage_threshold() {
 fn the_published_pages_match_their_data() {
     let folder = crate::generated::published("conformance");
     let store = Store::read(&folder, crate::LATE_MS_MAX).unwrap();
-    for (name, text) in crate::pages(&folder, &store, &[]).unwrap() {
+    let kafka = Vec::from_iter(BTreeSet::from_iter(store.runs.iter().map(|run| run.kafka.clone())));
+    let requested = crate::requested(&crate::Arguments { kafka, ..clap::Parser::parse_from(["conformance"]) }).unwrap();
+    for (name, text) in crate::pages(&folder, &store, &requested).unwrap() {
         crate::generated::assert_current(&folder.join(name), &text);
     }
 }

@@ -21,6 +21,16 @@ struct Difference {
     low: Option<f64>,
     high: Option<f64>,
     smallest_detectable: Option<f64>,
+    /// Metrics with the same values, which have no row of their own: `outage.max (after); outage.p99`.
+    #[serde(default)]
+    also: String,
+}
+
+impl Difference {
+    /// Whether `metric` is its name or an alias.
+    fn is_of(&self, metric: &str) -> bool {
+        self.metric == metric || self.also.split("; ").any(|alias| alias.split(' ').next() == Some(metric))
+    }
 }
 
 const METHOD: &str = "\
@@ -101,7 +111,8 @@ fn seconds_of(ms: i64) -> String {
 
 fn claims(rows: &[RollRow], differences: &[Difference]) -> Vec<Claim> {
     let lost: u64 = rows.iter().map(|row| row.failed_or_unknown).sum();
-    let outages = Vec::from_iter(differences.iter().filter(|row| ["outage.max", "outage.median"].contains(&&*row.metric)));
+    let rows_of = |metric| differences.iter().filter(move |row| row.is_of(metric));
+    let outages = Vec::from_iter(["outage.max", "outage.median"].into_iter().flat_map(rows_of));
     let detectable = outages.iter().filter_map(|row| row.smallest_detectable).reduce(f64::max);
     vec![
         Claim {
@@ -170,6 +181,14 @@ mod tests {
     fn half_a_request_is_rounded_up_as_in_the_comparison() {
         let [few, many] = [365, 404].map(|metadata_requests| RollRow { metadata_requests, ..row(5_000, 0, 0) });
         assert_eq!(counts(&[&few, &many]), "385 (365 to 404)");
+    }
+
+    #[test]
+    fn an_outage_metric_is_found_by_its_alias() {
+        let mut differences = differences("difference");
+        differences[0].also = "outage.p99; outage.median (after)".to_owned();
+        let claims = claims(&[row(5_000, 12_600, 0)], &differences);
+        assert_eq!((claims[1].holds, claims[1].of), (0, 2));
     }
 
     #[test]
