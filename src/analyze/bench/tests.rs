@@ -279,6 +279,13 @@ fn a_trial_with_retried_errors_is_dropped_although_it_was_faster() {
 }
 
 #[test]
+fn a_trial_that_is_aborted_is_the_last_run() {
+    let bench = simulate(bench(), |_, _| 40_000.0, |run| run.is_problem_of_cluster = matches!(run.variation.purpose, Purpose::Trial(_)));
+    assert_eq!(bench.runs.len(), 2);
+    assert!(bench.results().unusable.is_some());
+}
+
+#[test]
 fn the_starting_settings_get_their_rate_if_the_tuned_ones_have_none() {
     let fail = |run: &mut BenchRun| {
         if run.variation.purpose == Purpose::Cluster && run.variation.rate.is_some() {

@@ -159,6 +159,17 @@ fn a_quiet_run_of_any_length_keeps_a_bounded_number_of_samples() {
 }
 
 #[test]
+fn the_most_frequent_error_is_not_one_that_healthy_clients_get() {
+    // CONCURRENT_TRANSACTIONS, MESSAGE_TOO_LARGE and NOT_LEADER_OR_FOLLOWER, each three times a second.
+    let errors = [(0..20, 51), (0..4, 10), (0..2, 6)];
+    let stream = errors.into_iter().fold(Sample::new(&[]), |stream, (seconds, code)| observed(stream, seconds, &error(PRODUCE, code, "")));
+    let mut signals = Signals::default();
+    stream.events.iter().for_each(|event| signals.fold(event));
+    assert_eq!(signals.most_frequent_error(&(0..20_000_000)).unwrap(), "`steady` got 12 MESSAGE_TOO_LARGE errors");
+    assert_eq!(signals.most_frequent_error(&(10_000_000..20_000_000)), None);
+}
+
+#[test]
 fn log_lines_are_bounded_masked_and_grouped_without_their_numbers() {
     let mut all = Observations::default();
     let long = format!("ERROR {}", "x".repeat(1_000));

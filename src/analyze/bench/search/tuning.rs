@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::{GAIN, MAXIMUM_SECONDS, Search, Step, rate_of, variation};
+use super::{Failure, GAIN, MAXIMUM_SECONDS, Search, Step, Stop, rate_of, variation};
 use crate::analyze::bench::{Assignment, BenchRun, Capacity, DEFAULT_BATCH_BYTES, Purpose, describe_changes};
 use crate::analyze::load_test::model::{Allowed, LimitKind, LoadTest};
 use crate::analyze::load_test::window::Measurement;
@@ -104,6 +104,9 @@ impl<'a> Search<'a> {
         let is_kept = |old: &&String| changes.iter().all(|new| Assignment::of(new).path != Assignment::of(old).path);
         let all = Vec::from_iter(self.results.cluster.changes.iter().filter(is_kept).chain(changes).cloned());
         let run = self.run(variation(Purpose::Trial(kind), None, &all, Measurement::Maximum(MAXIMUM_SECONDS)))?;
+        if run.is_problem_of_cluster {
+            return Err(Stop::GivesUp(Failure::Unusable(run)));
+        }
         let reason = match &run.load_test {
             Some(test) => test.errors.as_ref(),
             None => run.problem.as_ref(),
