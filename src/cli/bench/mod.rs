@@ -87,6 +87,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let workers = arguments.workers.workers(arguments.cluster.kubernetes.target(), arguments.cluster.is_given() || arguments.dry_run)?;
     let existing = arguments.cluster.connect().await?;
     let site = Site { existing: existing.as_ref(), workers: workers.as_ref() };
+    let metrics = metrics_endpoints(&arguments.broker_metrics, site.existing)?;
     let sets = arguments.kafka.iter().map(|version| format!("cluster.kafka={version}")).chain(arguments.set.clone()).collect();
     let mut plans = Plans { workload: &workload, existing: site.existing, sets, path: "the benchmark's plan".to_owned() };
     let clock = Clock::real();
@@ -122,7 +123,8 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         BenchRunner::check(plan, site, permissions)?;
         DryRun::require(plan, site, permissions, &screen).await?;
     }
-    let (metrics, missing_metrics) = metrics_endpoints(&arguments.broker_metrics, site.existing).await?;
+    let missing_metrics =
+        metrics.check().await.map_err(|why| ClusterError::unusable(format!("{why}\n  correct --broker-metrics, or omit it")))?;
     missing_metrics.iter().try_for_each(warn)?;
     warnings.extend(missing_metrics);
     if arguments.dry_run {
@@ -175,13 +177,9 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     Ok(if series.is_interrupted() { Exit::Interrupted } else { exit_of(&bench) })
 }
 
-async fn metrics_endpoints(arguments: &[String], existing: Option<&Existing>) -> anyhow::Result<(MetricsEndpoints, Vec<String>)> {
+fn metrics_endpoints(arguments: &[String], existing: Option<&Existing>) -> Result<MetricsEndpoints, UsageError> {
     let brokers = existing.iter().flat_map(|existing| &existing.survey.brokers).map(|broker| (broker.id, broker.listener.clone()));
-    let endpoints =
-        MetricsEndpoints::of(arguments, &Vec::from_iter(brokers)).map_err(|why| UsageError(format!("--broker-metrics: {why}")))?;
-    let warnings =
-        endpoints.check().await.map_err(|why| ClusterError::unusable(format!("{why}\n  correct --broker-metrics, or omit it")))?;
-    Ok((endpoints, warnings))
+    MetricsEndpoints::of(arguments, &Vec::from_iter(brokers)).map_err(|why| UsageError(format!("--broker-metrics: {why}")))
 }
 
 /// A plan that stops the broker, for the checks before the benchmark.
