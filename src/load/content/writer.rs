@@ -31,6 +31,8 @@ pub(crate) struct Writer<C = Arc<Content>> {
     cursor: Option<ReplayCursor>,
     id: [u8; ID_BYTES],
     record: FileRecord,
+    /// A generated key, which replaces that of the file.
+    own_key: Option<Vec<u8>>,
     own_headers: Vec<Vec<u8>>,
     encoded: Vec<u8>,
     headers: HeaderBuffer,
@@ -47,6 +49,7 @@ impl<C: Deref<Target = Content>> Writer<C> {
             cursor: None,
             id: [0; ID_BYTES],
             record: FileRecord::default(),
+            own_key: None,
             own_headers: vec![Vec::new(); content.spec.headers.len()],
             encoded: Vec::new(),
             headers: HeaderBuffer::default(),
@@ -60,20 +63,17 @@ impl<C: Deref<Target = Content>> Writer<C> {
         let Self { record, .. } = self;
         let Content { spec, producers, topics, values, .. } = &*self.content;
         if let ValueSource::Replay(replay) = values {
-            // A generated key keeps its buffer.
-            let generated = if spec.key.is_some() || self.keys.is_some() { record.key.take() } else { None };
             self.cursor.get_or_insert_with(|| replay.cursor(self.producer.0, *producers)).next(replay, record)?;
-            record.key = generated.or(record.key.take());
         }
         self.id = RecordId { author: self.author, sequence }.text();
         let counter = sequence * u64::from(*producers) + u64::from(self.producer.0);
         let mut placeholders = render::Placeholders { id: &self.id, counter, unix_ms, random: mix(self.seed ^ mix(sequence)) };
         if let Some(template) = &spec.key {
-            placeholders.render(template, &[], record.key.get_or_insert_default());
+            placeholders.render(template, &[], self.own_key.get_or_insert_default());
         } else if let Some(keys) = &mut self.keys {
-            keys.key(sequence / topics).clone_into(record.key.get_or_insert_default());
+            keys.key(sequence / topics).clone_into(self.own_key.get_or_insert_default());
         }
-        let key = record.key.as_deref().unwrap_or_default();
+        let key = self.own_key.as_deref().or(record.key.as_deref()).unwrap_or_default();
         if let ValueSource::Template(template) = values {
             placeholders.render(template, key, &mut record.value);
         }
@@ -114,6 +114,7 @@ impl<C: Deref<Target = Content>> Writer<C> {
     pub(crate) fn written(&self) -> Written<'_> {
         let FileRecord { key, value, is_tombstone, .. } = &self.record;
         let extras = Extras { headers: self.headers.headers(), is_tombstone: *is_tombstone };
-        Written { key: key.as_deref(), value, extras, id: Some(&self.id).filter(|_| self.content.spec.has_id_header) }
+        let key = self.own_key.as_deref().or(key.as_deref());
+        Written { key, value, extras, id: Some(&self.id).filter(|_| self.content.spec.has_id_header) }
     }
 }
