@@ -1,6 +1,7 @@
 //! snappy and lz4, whose frames consist of independent blocks.
 //!
-//! `lz4_flex` compresses faster than liblz4, and liblz4 decompresses faster.
+//! `lz4_flex` compresses faster than liblz4, and liblz4 decompresses faster. The frames are written here, because the
+//! library's frame encoder copies every byte twice. Brokers accept only independent blocks.
 
 use std::cell::RefCell;
 use std::io::{self, BufRead};
@@ -86,34 +87,28 @@ impl BlockCodec {
     }
 }
 
-/// Decompresses the usual frame straight into the result.
+/// A block does not state its size, so it is decompressed into a buffer that has room for any.
 pub(super) fn unlz4(compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
-    /// One byte of a block stands for at most this many.
-    const EXPANSION_MAX: usize = 255;
     let Some(mut rest) = compressed.strip_prefix(&LZ4_HEADER) else { return unlz4_any_frame(compressed, bytes_max) };
     let truncated = || io::Error::new(io::ErrorKind::UnexpectedEof, "an lz4 block is truncated");
-    let (mut plain, mut written) = (Vec::new(), 0);
+    let mut plain = Vec::new();
     loop {
         let (length, mut after) = rest.split_first_chunk::<4>().ok_or_else(truncated)?;
         let length = u32::from_le_bytes(*length);
         if length == 0 {
-            plain.truncate(written);
-            // A reader may keep many small batches.
-            plain.shrink_to(2 * written);
             return Ok(plain);
         }
         let block = after.split_off(..(length & !LZ4_UNCOMPRESSED_BIT) as usize).ok_or_else(truncated)?;
         rest = after;
         if length & LZ4_UNCOMPRESSED_BIT == 0 {
-            let room = LZ4_BLOCK_BYTES.min(block.len().saturating_mul(EXPANSION_MAX));
-            plain.resize(written + room, 0);
-            written += lz4::block::decompress_to_buffer(block, Some(room as i32), &mut plain[written..])?;
+            OUTPUT.with_borrow_mut(|output| {
+                let written = lz4::block::decompress_to_buffer(block, Some(LZ4_BLOCK_BYTES as i32), output);
+                written.map(|written| plain.extend_from_slice(&output[..written]))
+            })?;
         } else {
-            plain.truncate(written);
             plain.extend_from_slice(block);
-            written += block.len();
         }
-        if written > bytes_max {
+        if plain.len() > bytes_max {
             return Err(too_long(bytes_max));
         }
     }
