@@ -339,10 +339,8 @@ impl Run<'_> {
             topics::delete_leftovers(&admin, cluster.nodes(), plan).await?;
         }
         topics::require_existing(&admin, plan).await?;
-        tokio::select! {
-            created = topics::create(&admin, cluster.nodes(), &plan.topics) => created?,
-            never = topics::show_throttling(&admin, self.screen) => match never {},
-        }
+        let show_wait = |wait| self.screen.note(Tone::Warning, &format!("waiting {wait}"));
+        admin.reporting_throttling(topics::create(&admin, cluster.nodes(), &plan.topics), show_wait).await?;
         if let Some(handover) = &self.options.handover {
             handover.controller_wait.get_or_init(|| admin.throttled());
         }

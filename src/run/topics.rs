@@ -6,7 +6,6 @@
 //! also queried for its end offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -22,8 +21,6 @@ use crate::ordering::{CollectTree, Tree};
 use crate::plan::Scenario;
 use crate::record::course::{Subject, TopicChange};
 use crate::step::new_topic;
-use crate::ui::Screen;
-use crate::ui::colour::Tone;
 
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -50,21 +47,6 @@ pub(super) async fn create(admin: &Admin, nodes: &[Node], topics: &[TopicSpec]) 
         missing => missing,
     })
     .await
-}
-
-/// Shows each wait for the controller's quota, until it is dropped.
-pub(super) async fn show_throttling(admin: &Admin, screen: &Screen) -> Infallible {
-    let mut shown = Duration::ZERO;
-    loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
-        let total = admin.throttled();
-        if let wait @ 1.. = (total - std::mem::replace(&mut shown, total)).as_secs() {
-            screen.note(
-                Tone::Warning,
-                &format!("waiting {wait} s for the controller's quota on partition changes (controller_mutation_rate)"),
-            );
-        }
-    }
 }
 
 /// Places the replicas on these brokers in turn. To use every rack, the controller would also choose a broker that is fenced.

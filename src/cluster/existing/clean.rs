@@ -184,10 +184,11 @@ async fn remove(
     for group in journal.iter().flat_map(|journal| &journal.configured_groups) {
         report(format!("  configuration of the group {}", group.escape_debug()));
     }
+    let report_wait = |wait| report(format!("{run}: waiting {wait}"));
     match journal {
         _ if scope.dry_run => Ok(()),
-        Some(journal) => Restorer::new(endpoint).finish(journal).await,
-        None => Restorer::new(endpoint).delete(run, true).await,
+        Some(journal) => Restorer::new(endpoint).finish(journal, report_wait).await,
+        None => Restorer::new(endpoint).delete(run, true, report_wait).await,
     }
 }
 

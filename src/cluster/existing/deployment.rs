@@ -21,7 +21,8 @@ use crate::clock::Moment;
 use crate::cluster::kubernetes::brokers::RESTART_TIMEOUT;
 use crate::cluster::runtime::{Capability, Deployment, Operation};
 use crate::cluster::{
-    Access, Cluster, ClusterError, GuestHost, Limits, LinkProxy, Node, NodeState, NodeUsage, RunId, SavedLogs, UpOptions, remove,
+    Access, Cluster, ClusterError, GuestHost, Limits, LinkProxy, Node, NodeState, NodeUsage, Progress, ProgressFn, RunId, SavedLogs,
+    UpOptions, remove,
 };
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::ConfigChange;
@@ -29,7 +30,7 @@ use crate::model::{ClusterConfig, NodeAction, NodeControl};
 use crate::ordering::CollectTree;
 
 /// Dropping it without a teardown leaves the journal for `chaos clean`.
-#[derive(Debug)]
+#[derive(derive_more::Debug)]
 pub(super) struct ExistingCluster {
     endpoint: ClusterEndpoint,
     survey: Survey,
@@ -43,6 +44,8 @@ pub(super) struct ExistingCluster {
     /// Held during an action on the node, so that a repair waits for the fault to complete.
     node_locks: BTreeMap<BrokerId, Arc<tokio::sync::Mutex<()>>>,
     shared: Arc<ActionContext>,
+    #[debug(skip)]
+    progress: Arc<ProgressFn>,
 }
 
 /// State that an action still needs after the step that requested it was cancelled.
@@ -119,6 +122,7 @@ impl ExistingCluster {
         mapping: Mapping,
         proxy: Option<LinkProxy>,
         journal: Journal,
+        progress: Arc<ProgressFn>,
     ) -> Self {
         let node_locks = mapping.controls.keys().map(|node| (*node, Arc::default())).collect_tree();
         let state = Mutex::new(FaultState { journal, admitted: BTreeSet::new(), repaired_at: BTreeMap::new() });
@@ -127,6 +131,7 @@ impl ExistingCluster {
         Self {
             endpoint,
             contact,
+            progress,
             nodes: survey.nodes(),
             survey,
             needs,
@@ -189,7 +194,7 @@ impl ExistingCluster {
             None => Ok(()),
         };
         let restored = match self.contact.until_reached().await {
-            Ok(()) => Restorer::new(&endpoint).finish(&mut journal).await,
+            Ok(()) => Restorer::new(&endpoint).finish(&mut journal, |missing| (self.progress)(Progress::Waiting { missing })).await,
             Err(why) => Err(ClusterError::unusable(format!("cannot restore the cluster: {why}"))),
         };
         self.shared.state().journal = journal;

@@ -255,6 +255,14 @@ impl ExistingRuntime<'_> {
         let proxy = proxy.map_err(|source| ClusterError::Relay { source })?;
         let addresses = [endpoint.bootstrap.clone(), survey.listeners()].concat();
         let journal = Journal::begin(journals, run, &survey.cluster_id, &addresses, needs.has_groups)?;
-        Ok(ExistingCluster::new(((*endpoint).clone(), survey), needs.clone(), run.clone(), mapping, proxy, journal))
+        Ok(ExistingCluster::new(
+            ((*endpoint).clone(), survey),
+            needs.clone(),
+            run.clone(),
+            mapping,
+            proxy,
+            journal,
+            Arc::clone(&options.progress),
+        ))
     }
 }

@@ -69,7 +69,7 @@ impl<'a> Restorer<'a> {
 
     /// Waits for the repaired brokers, restores broker properties and deletes the run's groups and topics. Each is tried even if another
     /// fails. The journal is removed only if all succeed.
-    pub(super) async fn finish(&self, journal: &mut Journal) -> Result<(), ClusterError> {
+    pub(super) async fn finish(&self, journal: &mut Journal, report_wait: impl FnMut(String)) -> Result<(), ClusterError> {
         let mut outcome = self.retry("confirm that the repaired brokers are back", || self.check_all_rejoined(journal)).await;
         for broker in BTreeSet::of(journal.configs.iter().map(|restore| restore.broker)) {
             outcome = outcome.and(self.restore_properties(journal, broker).await);
@@ -77,7 +77,7 @@ impl<'a> Restorer<'a> {
         outcome = outcome.and(self.remove_group_configs(journal).await);
         let deleted = async {
             journal.update(|journal| journal.has_topics = false)?;
-            self.delete(&journal.run, journal.has_groups).await.inspect(|()| journal.is_deleted = true)
+            self.delete(&journal.run, journal.has_groups, report_wait).await.inspect(|()| journal.is_deleted = true)
         };
         outcome.and(deleted.await)?;
         if journal.faults.is_empty() { journal.remove() } else { Ok(()) }
@@ -141,7 +141,7 @@ impl<'a> Restorer<'a> {
     }
 
     /// Deletes a run's topics and groups, until the cluster lists none.
-    pub(super) async fn delete(&self, run: &str, with_groups: bool) -> Result<(), ClusterError> {
+    pub(super) async fn delete(&self, run: &str, with_groups: bool, report_wait: impl FnMut(String)) -> Result<(), ClusterError> {
         let attempt = || async {
             let (mut runs, mut errors) = self.list(with_groups).await?;
             let Some(Leftovers { topics, groups }) = runs.remove(run) else {
@@ -153,7 +153,8 @@ impl<'a> Restorer<'a> {
             }
             Err(Failure("the cluster still lists them".to_owned(), true))
         };
-        self.retry(&format!("delete the topics and groups that begin with {}", prefix_of(run)), attempt).await
+        let doing = format!("delete the topics and groups that begin with {}", prefix_of(run));
+        self.admin.reporting_throttling(self.retry(&doing, attempt), report_wait).await
     }
 }
 

@@ -156,7 +156,9 @@ async fn a_throttled_change_waits_beyond_the_retry_timeout_but_not_forever() {
         let (state, broker) = one_broker().await;
         state.lock().unwrap().errors.extend(vec![89; rejections]);
         let admin = admin(&[&broker]).with_patience(Duration::from_secs(30));
-        assert_eq!(admin.create_topics(&[topic("a", 1)]).await.is_ok(), is_created);
+        let mut waits = Vec::new();
+        assert_eq!(admin.reporting_throttling(admin.create_topics(&[topic("a", 1)]), |wait| waits.push(wait)).await.is_ok(), is_created);
+        assert!(waits.len() == requests - 1 && waits.iter().all(|wait| wait.starts_with("45 s for")), "{waits:?}");
         assert_eq!(request_versions(&state.lock().unwrap(), ApiKey::CreateTopics).len(), requests);
         assert_eq!(admin.throttled().as_secs(), 45 * (requests as u64 - 1));
     }

@@ -132,6 +132,20 @@ impl Admin {
         Duration::from_millis(self.throttled_ms.load(Ordering::Relaxed))
     }
 
+    /// Runs `work`, and describes each of this client's waits for the controller's quota within a second of its start.
+    pub(crate) async fn reporting_throttling<T>(&self, work: impl Future<Output = T>, mut report: impl FnMut(String)) -> T {
+        let (mut work, mut reported) = (std::pin::pin!(work), self.throttled());
+        loop {
+            if let Ok(result) = tokio::time::timeout(Duration::from_secs(1), &mut work).await {
+                return result;
+            }
+            let total = self.throttled();
+            if let seconds @ 1.. = (total - std::mem::replace(&mut reported, total)).as_secs() {
+                report(format!("{seconds} s for the controller's quota on partition changes (controller_mutation_rate)"));
+            }
+        }
+    }
+
     /// Returns the topic ids that were reported.
     async fn change<C: TopicOperation>(&self, changes: &[C]) -> Result<Vec<TopicId>, AdminError> {
         let (mut ids, mut rejected, mut rest) = (Vec::new(), Vec::new(), changes);
