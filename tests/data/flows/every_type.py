@@ -18,8 +18,9 @@ import fastavro
 from confluent_kafka import OFFSET_BEGINNING, Consumer, TopicPartition
 
 decimal.getcontext().prec = 100
-# A timedelta cannot hold every duration, so their bytes are compared.
-fastavro.read.LOGICAL_READERS.pop("fixed-duration", None)
+# Only some versions of fastavro convert these, and a timedelta cannot hold every duration, so their bytes are compared.
+for reader in ["fixed-duration", "fixed-uuid", "bytes-big-decimal"]:
+    fastavro.read.LOGICAL_READERS.pop(reader, None)
 RECORDS = 20
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
 LOCAL_EPOCH = EPOCH.replace(tzinfo=None)
