@@ -19,7 +19,7 @@ pub(super) struct ClockOffset {
     /// `System.nanoTime` minus this process's clock.
     nanos: i64,
     /// The maximum error.
-    pub(super) uncertainty: Duration,
+    uncertainty: Duration,
 }
 
 impl ClockOffset {
@@ -30,6 +30,12 @@ impl ClockOffset {
         let middle = nanos(best.requested_at + half);
         // Add half a microsecond, because moments are whole microseconds.
         Some(Self { nanos: best.nanos.saturating_sub(middle), uncertainty: half + Duration::from_nanos(500) })
+    }
+
+    /// Reports show times in milliseconds, so a smaller error needs no warning.
+    pub(super) fn warning(self) -> Option<String> {
+        let error_ms = self.uncertainty.as_micros().div_ceil(1_000);
+        (error_ms > 1).then(|| format!("the JVM responded slowly at its start, so the times of its events can be off by {error_ms} ms"))
     }
 
     /// A moment on the driver's clock.
@@ -62,6 +68,8 @@ mod tests {
         assert_eq!(offset, ClockOffset { nanos: 5_000_000_000, uncertainty: Duration::from_nanos(100_500) });
         assert_eq!(offset.nanos_of(Moment(2_000_000)), 7_000_000_000);
         assert_eq!(ClockOffset::of(&[]), None);
+        assert_eq!(offset.warning(), None);
+        assert!(ClockOffset::of(&[round(0, 7_000, 0)]).unwrap().warning().unwrap().ends_with("off by 4 ms"));
     }
 
     #[test]

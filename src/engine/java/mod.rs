@@ -163,14 +163,15 @@ fn heap_bytes(group: &ProducerGroup) -> u64 {
 }
 
 fn start(driver: JavaDriver, group: &ProducerGroup, context: &EngineContext) -> JavaHandle {
-    let remark = format!(
-        "Kafka client {} on {}, maximum heap {} MiB; timestamps are accurate to {} us",
-        driver.version,
-        driver.java,
-        driver.heap_bytes >> 20,
-        driver.offset.uncertainty.as_micros().max(1)
+    tracing::info!(
+        group = group.name,
+        client = driver.version,
+        jvm = driver.java,
+        heap_bytes = driver.heap_bytes,
+        "the Java driver starts"
     );
-    context.facts.emit(context.clock.now(), Event::GroupStarted { group: group.name.clone(), warnings: vec![remark] });
+    let warnings = Vec::from_iter(driver.offset.warning());
+    context.facts.emit(context.clock.now(), Event::GroupStarted { group: group.name.clone(), warnings });
     let recorder = Arc::new(GroupRecorder::new(
         group,
         context.facts.clone(),
