@@ -59,7 +59,7 @@ fn page(about: &About<'_>, outcomes: &[Row]) -> String {
          `make torture` ran chaos {} on Kafka {}, with seed {}. Each round disrupts one `chaos run` or `chaos compare`\n\
          at a random moment, and then checks that:\n\
          \n\
-         - `facts.jsonl` retains everything seen during the run, or at the fault for a comparison ({facts} events in total);\n\
+         - the recording, `facts.jsonl`, still has every event that was read from it before ({facts} events in total);\n\
          - `run.json` is valid, and the exit code, verdict and reasons are consistent with the fault;\n\
          - `chaos report` reproduces a complete run's results and can read an incomplete run;\n\
          - `chaos clean` removes all of the run's resources and leaves an unrelated container, network and volume untouched.\n\

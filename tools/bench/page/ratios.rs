@@ -25,11 +25,24 @@ pub(super) fn outcome(ratio: Spread, is_cpu_time: bool) -> &'static str {
     }
 }
 
+/// Names every load on which `chaos` is behind.
+fn headline(ratios: &[&Ratio]) -> String {
+    let with =
+        |wanted| ratios.iter().filter(move |ratio| ratio.measured.is_some_and(|measured| outcome(measured, ratio.is_cpu_time) == wanted));
+    let behind = Vec::from_iter(with("behind").map(|ratio| ratio.what.as_str()));
+    let behind = if behind.is_empty() { String::new() } else { format!("\nIt is behind in: {}.", behind.join("; ")) };
+    let (ahead, all) = (with("ahead").count(), ratios.len());
+    format!(
+        "**The load generator of `chaos` is ahead of librdkafka, franz-go and Java in {ahead} of these {all} comparisons.{behind}**\n\n"
+    )
+}
+
 pub(super) fn table<'a>(ratios: impl Iterator<Item = &'a Ratio>) -> String {
-    let mut text = String::from(
-        "`chaos` relative to the best of librdkafka, franz-go and Java in the same round. It is a tie unless one side won every round.\n\n\
-         | load | measure | ratio | result | caveat |\n|---|---|--:|---|---|\n",
-    );
+    let ratios = Vec::from_iter(ratios);
+    let mut text = headline(&ratios);
+    text += "On one core, a sink replaces the brokers, so those ratios show what a client costs, and not what a cluster can take.\n\
+             Each ratio is `chaos` over the best other client in the same round. It is a tie unless one side won every round.\n\n\
+             | load | measure | ratio | result | caveat |\n|---|---|--:|---|---|\n";
     for Ratio { what, is_cpu_time, measured, caveat } in ratios {
         let measure = if *is_cpu_time { "CPU per record; lower is better" } else { "records/s; higher is better" };
         let outcome = measured.map_or("not measured", |ratio| outcome(ratio, *is_cpu_time));

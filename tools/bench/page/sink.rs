@@ -13,12 +13,15 @@ use crate::stats::Spread;
 const MAIN: [(&[Case], &str); 5] = [
     (
         &[Case::Large, Case::Small],
-        "The lower of two batch sizes. `chaos` generates records in bursts; the others take each through their API",
+        "The worse ratio of two batch sizes. `chaos` fills batches directly; the others need an API call per record",
     ),
     (&[Case::Keyed], "100-byte records, uncompressed"),
     (&[Case::Tls], "100-byte records, uncompressed"),
-    (&[Case::Snappy, Case::Lz4, Case::Zstd], "The lowest of three codecs. Only `chaos` adds an ID header to each record"),
-    (&[Case::Read, Case::ReadSnappy, Case::ReadLz4, Case::ReadZstd], "The lowest of four cases. `chaos` builds no object for a record"),
+    (&[Case::Snappy, Case::Lz4, Case::Zstd], "The worst ratio of three codecs. Only `chaos` adds an ID header to each record"),
+    (
+        &[Case::Read, Case::ReadSnappy, Case::ReadLz4, Case::ReadZstd],
+        "The worst ratio of three codecs and none. `chaos` builds no object for a record",
+    ),
 ];
 
 pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {

@@ -56,7 +56,7 @@ fn page(rows: &[RollRow], differences: &[Difference], about: &str) -> anyhow::Re
     let mut text = format!(
         "# Does a short `metadata.max.age.ms` help in a rolling restart?\n\n\
          **It made no significant difference, but these {} runs reliably detect only a difference of {detectable} or more.** The mean of the\n\
-         longest outage changed by {difference} with the longer age (99% interval: {low} to {high}).\n\n\
+         longest outage with the longer age, minus that with the shorter one, is {difference} (99% interval: {low} to {high}).\n\n\
          Each run kills three brokers in turn. A disconnect already triggers a refresh, and the partitions wait until the controller fences\n\
          the broker. To shorten that, lower `broker.session.timeout.ms`, or shut brokers down cleanly.\n\n\
          | age | runs | median outage of a pair | longest outage | failed or indeterminate records | Metadata requests |\n\
