@@ -99,7 +99,7 @@ impl Link {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_produce_quota() {
-    let _turn = support::turn(1).await;
+    let _turn = support::alone().await;
     let project = Project::start(1).await;
     project.succeed(1, &quota("app", "producer_byte_rate", 2e6)).await;
     assert_sustains(&bench(&project, "").await, 2e6, "quota");
@@ -107,7 +107,7 @@ async fn a_produce_quota() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_fetch_quota_just_below_the_write_rate() {
-    let _turn = support::turn(1).await;
+    let _turn = support::alone().await;
     let project = Project::start(1).await;
     project.succeed(1, &quota("app", "producer_byte_rate", 2.2e6)).await;
     project.succeed(1, &quota("app", "consumer_byte_rate", 2e6)).await;
@@ -117,7 +117,7 @@ async fn a_fetch_quota_just_below_the_write_rate() {
 }
 
 async fn limited_link(credit_bytes: f64) -> Value {
-    let _turn = support::turn(1).await;
+    let _turn = support::alone().await;
     let mut project = Project::start(1).await;
     let _link = Link::before(&mut project, 5e6, credit_bytes).await;
     let result = bench(&project, "").await;
