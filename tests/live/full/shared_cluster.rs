@@ -64,7 +64,8 @@ async fn no_load_fills_the_smallest_disk() {
         || docker(&["exec", &project.container(2), "df", "-Pk", "/small"]).split_whitespace().nth_back(2).unwrap().parse::<u64>().unwrap();
     let large = "record.size = '1 kB'";
     project.write("max.toml", &load("replication = 3", &format!("rate = 'max'\n{large}"), "1m"));
-    project.write("rising.toml", &load("replication = 3", &format!("rate = '1000/s'\n{large}"), "5s"));
+    // With large batches, the disk ends the search before the speed of the machine does.
+    project.write("rising.toml", &load("replication = 3", &format!("rate = '1000/s'\n{large}\nconfig.'batch.size' = 262144"), "5s"));
     // The plan does not say how far these compress, so only the watch can stop them.
     let random = format!("rate = '2000/s'\nconfig = {{ acks = 1, compression.type = 'lz4' }}\nrecord.template = '{}'", "{uuid}".repeat(50));
     project.write("unknown.toml", &load("assignment = [[0, 2]]", &random, "2m"));
