@@ -82,7 +82,7 @@ async fn no_load_fills_the_smallest_disk() {
         ("run max.toml", 3, REFUSED),
         ("run moved.toml", 3, REFUSED),
         ("bench --size 100kB -X topic.retention.ms=600000 -X acks=0", 4, "free disk space limits each run"),
-        ("bench --rate 100 --size 10kB --backlog 10MiB", 0, "Backlog"),
+        ("bench --rate 2k --backlog 10MiB -X batch.size=262144", 0, "Backlog"),
         ("run unknown.toml", 3, STOPPED),
         ("capacity rising.toml --from 4000 --to 8000", 3, "a run would fill the brokers' disks"),
         ("capacity rising.toml --from 4000", 0, "so the search ends at"),
