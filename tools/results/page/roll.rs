@@ -169,7 +169,7 @@ mod tests {
         assert!(page.claims.iter().all(Claim::is_upheld));
         for line in [
             "these 2 runs reliably detect only a difference of 4.1 s",
-            "by 1.2 s with the longer age (99% interval: -0.50 s to 2.9 s)",
+            "the shorter one, is 1.2 s (99% interval: -0.50 s to 2.9 s)",
             "| 600 s | 1 | 8.8 s | 12.4 s | 0 | 900 (900 to 900) |",
             "| 5 s | 3 | 10.0 s | 91 % | 36 ms |",
         ] {
