@@ -14,7 +14,7 @@ use futures_util::future::join_all;
 
 use self::demand::{ClusterLayout, Demand, Estimate, LOG_PROPERTIES};
 pub(crate) use self::space::DiskBudget;
-use self::space::Space;
+use self::space::{STOP_TIME, Space};
 use super::{Existing, RunError, Site};
 use crate::clock::Clock;
 use crate::cluster::existing::refused_without;
@@ -150,10 +150,7 @@ impl DiskUse {
 
     /// Whether the records that fall due in this time could be sent at once, in addition to the whole load.
     pub(super) fn has_room_for(&self, overdue: Duration) -> bool {
-        self.reported().all(|(BrokerDisk { demand, .. }, space)| {
-            let bytes = demand.expected_bytes + demand.bytes_per_second_max * overdue.as_secs_f64();
-            bytes.min(demand.bytes_max) <= space.available() as f64
-        })
+        self.reported().all(|(broker, space)| space.has_room_for(broker.demand, overdue))
     }
 
     /// Why the load must not start on an existing cluster.
@@ -200,12 +197,15 @@ impl DiskUse {
         warnings
     }
 
-    /// Whether the load fits only once the command's earlier runs have given their space back.
+    /// Whether the load can start, or reach its end, only once the command's earlier runs have given their space back.
     fn awaits_deletion(&self) -> bool {
-        let fits = |free: fn(Space) -> u64| {
-            self.reported().all(|(broker, space)| Space { free: free(space), ..space }.shortage(broker.demand).is_none())
+        let only_after_deletion = |fits: fn(Space, Demand) -> bool| {
+            self.reported().any(|(broker, space)| !fits(space, broker.demand))
+                && self.reported().all(|(broker, space)| fits(Space { free: space.first_free, ..space }, broker.demand))
         };
-        !fits(|space| space.free) && fits(|space| space.first_free)
+        // The watch stops a load when it would reach the reserve within `STOP_TIME`.
+        only_after_deletion(|space, demand| space.shortage(demand).is_none())
+            || only_after_deletion(|space, demand| space.has_room_for(demand, STOP_TIME))
     }
 }
 

@@ -53,6 +53,12 @@ impl Space {
         self.free.saturating_sub(self.reserve())
     }
 
+    /// Whether the whole load fits, and what it writes in this much more time.
+    pub(super) fn has_room_for(self, demand: Demand, extra: Duration) -> bool {
+        let bytes = demand.expected_bytes + demand.bytes_per_second_max * extra.as_secs_f64();
+        bytes.min(demand.bytes_max) <= self.available() as f64
+    }
+
     pub(super) fn describe(self) -> String {
         format!("{} are free, and the reserve is {}", bytes(self.free), bytes(self.reserve()))
     }

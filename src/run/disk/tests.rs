@@ -123,6 +123,18 @@ fn a_run_waits_only_for_space_that_the_command_had_at_first() {
 }
 
 #[test]
+fn a_run_waits_if_the_watch_would_stop_it_just_before_its_end() {
+    // The reserve is 10 GB. The load takes 36 GB and 1.1 MB for its 34 segments, and 2 s of it are 2.2 MB.
+    let waits = [(46_004, 99_000), (46_002, 99_000), (46_002, 46_002)].map(|(free, first_free)| {
+        let mut disk = disk(TOPIC, LOAD, [99 * GB; 3]);
+        disk.brokers[1].space = Ok(Space { total: 100 * GB, free: free * MB, first_free: first_free * MB });
+        assert!(disk.rejection().is_none());
+        disk.awaits_deletion()
+    });
+    assert_eq!(waits, [false, true, false]);
+}
+
+#[test]
 fn a_command_keeps_the_reserve_of_the_fullest_volume() {
     let budget = DiskBudget::default();
     let directory = |(path, free): (&str, u64)| LogDir {
