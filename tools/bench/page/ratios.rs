@@ -32,8 +32,10 @@ fn headline(ratios: &[&Ratio]) -> String {
     let behind = Vec::from_iter(with("behind").map(|ratio| ratio.what.as_str()));
     let behind = if behind.is_empty() { String::new() } else { format!("\nIt is behind in: {}.", behind.join("; ")) };
     let (ahead, all) = (with("ahead").count(), ratios.len());
+    let unknown = all - ahead - with("behind").count() - with("a tie").count();
+    let unknown = if unknown == 0 { String::new() } else { format!("\nToo few rounds were measured for {unknown} of them.") };
     format!(
-        "**The load generator of `chaos` is ahead of librdkafka, franz-go and Java in {ahead} of these {all} comparisons.{behind}**\n\n"
+        "**The load generator of `chaos` is ahead of librdkafka, franz-go and Java in {ahead} of these {all} comparisons.{behind}{unknown}**\n\n"
     )
 }
 
@@ -56,4 +58,18 @@ fn one_lost_round_makes_a_tie() {
     let of = |ratios: &[f64], is_cpu_time| outcome(Spread::of(ratios.iter().copied()).unwrap(), is_cpu_time);
     assert_eq!([of(&[0.9, 1.5, 2.0], false), of(&[1.1, 1.5, 2.0], false), of(&[1.1, 1.5, 2.0], true)], ["a tie", "ahead", "behind"]);
     assert_eq!(of(&[2.0], false), "too few rounds");
+}
+
+#[test]
+fn the_headline_counts_wins_losses_and_unmeasured_rows_apart() {
+    let row = |(what, ratios): (&str, &[f64])| Ratio {
+        what: what.to_owned(),
+        is_cpu_time: false,
+        measured: Spread::of(ratios.iter().copied()),
+        caveat: "",
+    };
+    let rows: [(&str, &[f64]); 5] =
+        [("small", &[1.1, 1.2, 1.3]), ("large", &[0.9, 1.0, 1.1]), ("snappy", &[0.7, 0.8, 0.9]), ("lz4", &[2.0]), ("zstd", &[])];
+    let text = headline(&rows.map(row).each_ref());
+    assert!(text.contains("in 1 of these 5 comparisons.\nIt is behind in: snappy.\nToo few rounds were measured for 2 of them."), "{text}");
 }
