@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::digits::counted;
 use crate::fault::operation;
 use crate::ids::TopicName;
 use crate::ordering::CollectTree;
@@ -33,10 +34,10 @@ pub(super) fn watched(plan: &Scenario) -> (Vec<WatchedTopic>, Option<String>) {
     let all: u64 = sizes.iter().map(|(_, partitions)| u64::from(*partitions)).sum();
     let is_all = all == u64::from(probed_partitions);
     let warning = format!(
-        "brokers.csv is partial: of {} topics with {all} partitions, it covers leaders and under-replication for {} topics with \
+        "brokers.csv is partial: of {} with {all} partitions, it covers leaders and under-replication for {} with \
          {watched_partitions} partitions, and offsets for {probed_partitions} partitions",
-        sizes.len(),
-        watched.len(),
+        counted(sizes.len(), "topic"),
+        counted(watched.len(), "topic"),
     );
     (watched, (!is_all).then_some(warning))
 }

@@ -2,7 +2,7 @@
 
 use super::colour::{Painter, Tone};
 use crate::analyze::live::{LiveGroup, LiveRole, Progress};
-use crate::digits::grouped;
+use crate::digits::{counted, grouped};
 
 pub(super) fn text(group: &LiveGroup, painter: Painter) -> String {
     let mut text = match group.role {
@@ -12,7 +12,7 @@ pub(super) fn text(group: &LiveGroup, painter: Painter) -> String {
     };
     if let (Some(pairs @ 1..), Some(longest_ms)) = (group.stalled_pairs, group.stalled_max_ms) {
         let tenths = (longest_ms + 50) / 100;
-        let part = format!("  STALLED: {} pairs, {}.{} s", grouped(pairs), tenths / 10, tenths % 10);
+        let part = format!("  STALLED: {}, {}.{} s", counted(pairs as usize, "pair"), tenths / 10, tenths % 10);
         text.push_str(&painter.paint(Tone::Warning, &part));
     }
     text
