@@ -51,12 +51,10 @@ impl Queue {
     }
 }
 
-/// The time that all cores together have been idle, or have run processes of low priority, which give way to a test.
+/// The time that all cores together have been idle.
 fn idle_time() -> Duration {
-    // The file begins with "cpu", and the user, nice, system and idle times in ticks of 10 ms.
-    let stat = std::fs::read_to_string("/proc/stat").unwrap();
-    let ticks = |column| stat.split_whitespace().nth(column).unwrap().parse::<u64>().unwrap();
-    Duration::from_millis(10 * (ticks(2) + ticks(4)))
+    let uptime = std::fs::read_to_string("/proc/uptime").unwrap();
+    Duration::from_secs_f64(uptime.split_whitespace().nth(1).unwrap().parse().unwrap())
 }
 
 /// A test's share of the machine. Prints the test's duration and the process's count of repeats when it is dropped.
