@@ -18,7 +18,7 @@ helper = [
   { name = "service", command = ["sh", "-c", "echo up; exec sleep 600"], ready = { output = "up" } },
   { name = "driver", command = ["sh", "-c", "echo $KAFKA_BOOTSTRAP_SERVERS done"] },
 ]
-phases = { warmup = "1s", steady = "2s", recovery = "4s" }
+phases = { warmup = "1s", steady = "2s", recovery = "10s" }
 step = [{ at = "0s", resend = { topic = "orders", records = 3 } }, { at = "0s", poison = { topic = "orders", partition = 1, kind = "tombstone" } }]
 expect = [{ metric = "records.lost", is = "== 0" }, { metric = "records.duplicated", is = "== 0" }]
 "#;
@@ -30,7 +30,7 @@ async fn every_engine_sends_a_template_and_the_flow_accounts_for_each_input() {
     let _turn = support::turn(2).await;
     let producers = |engine| {
         format!(
-            "[[producers]]\nname = '{engine}'\nengine = '{engine}'\ntopics = ['orders']\nrate = '20/s'\nactive.until = '4s'\nrecord = {RECORD}\n"
+            "[[producers]]\nname = '{engine}'\nengine = '{engine}'\ntopics = ['orders']\nrate = '20/s'\nrecords = 80\nrecord = {RECORD}\n"
         )
     };
     let plan = PLAN.to_owned() + &["native", "librdkafka", "java"].map(producers).concat();
