@@ -78,7 +78,7 @@ demo: setup ## set up, build without optimisation, and run a plan on a real clus
 	$(TARGET)/debug/chaos run $(PLAN) --kafka $(KAFKA)
 
 .PHONY: test
-test: ## test every feature, and the main ones on real brokers (about 20 minutes after the build)
+test: ## test every feature, and the main ones on real brokers (about 17 minutes after the build)
 	scripts/setup test-tools
 	$(if $(filter-out 0,$(CHAOS_TEST_BROWSER)),CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
 	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(OPTIMISED) $(MAKE) --no-print-directory quick
