@@ -5,7 +5,8 @@ KAFKA ?= 4.3.0
 KAFKA_TEST_VERSIONS ?= 3.9.2 4.0.2 4.3.0 4.4.0
 # More for the comparison of clients, such as --plans plans/broker-kill.toml --kafka 4.3.0 --repeat 1.
 CONFORMANCE_FLAGS ?=
-PLAN ?= plans/rolling-restart.toml
+# What "make demo" runs. At the plan's own rate, an unoptimised generator and the JIT compilers of three brokers overload two slow cores.
+PLAN ?= plans/rolling-restart.toml --set producers.steady.rate=5/s --set cluster.config.opts=-XX:TieredStopAtLevel=1
 CARGO_TEST_FLAGS ?=
 # Selects live tests by name, e.g. make test-live ONLY=security.
 ONLY ?=
@@ -68,7 +69,7 @@ SH_SCRIPTS := clients/java/run $(addprefix images/kafka/root/, etc/kafka/docker/
 .PHONY: help
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
-	@printf '\n  KAFKA=%s  KAFKA_TEST_VERSIONS="%s"  PLAN=%s\n' '$(KAFKA)' '$(KAFKA_TEST_VERSIONS)' '$(PLAN)'
+	@printf '\n  KAFKA=%s  KAFKA_TEST_VERSIONS="%s"  PLAN="%s"\n' '$(KAFKA)' '$(KAFKA_TEST_VERSIONS)' '$(PLAN)'
 
 .PHONY: demo
 demo: setup ## set up, build without optimisation, and run a plan on a real cluster
