@@ -12,16 +12,35 @@ pub(super) struct Ratio {
     pub(super) caveat: &'static str,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    TooFewRounds,
+    Tie,
+    Ahead,
+    Behind,
+}
+
+impl Outcome {
+    pub(super) fn text(self) -> &'static str {
+        match self {
+            Self::TooFewRounds => "too few rounds",
+            Self::Tie => "a tie",
+            Self::Ahead => "ahead",
+            Self::Behind => "behind",
+        }
+    }
+}
+
 /// A client is ahead only if it won every round.
-pub(super) fn outcome(ratio: Spread, is_cpu_time: bool) -> &'static str {
+pub(super) fn outcome(ratio: Spread, is_cpu_time: bool) -> Outcome {
     if ratio.count < 3 {
-        "too few rounds"
+        Outcome::TooFewRounds
     } else if (ratio.min..=ratio.max).contains(&1.0) {
-        "a tie"
+        Outcome::Tie
     } else if (ratio.median < 1.0) == is_cpu_time {
-        "ahead"
+        Outcome::Ahead
     } else {
-        "behind"
+        Outcome::Behind
     }
 }
 
@@ -29,10 +48,10 @@ pub(super) fn outcome(ratio: Spread, is_cpu_time: bool) -> &'static str {
 fn headline(ratios: &[&Ratio]) -> String {
     let with =
         |wanted| ratios.iter().filter(move |ratio| ratio.measured.is_some_and(|measured| outcome(measured, ratio.is_cpu_time) == wanted));
-    let behind = Vec::from_iter(with("behind").map(|ratio| ratio.what.as_str()));
+    let behind = Vec::from_iter(with(Outcome::Behind).map(|ratio| ratio.what.as_str()));
     let behind = if behind.is_empty() { String::new() } else { format!("\nIt is behind in: {}.", behind.join("; ")) };
-    let (ahead, all) = (with("ahead").count(), ratios.len());
-    let unknown = all - ahead - with("behind").count() - with("a tie").count();
+    let (ahead, all) = (with(Outcome::Ahead).count(), ratios.len());
+    let unknown = all - ahead - with(Outcome::Behind).count() - with(Outcome::Tie).count();
     let unknown = if unknown == 0 { String::new() } else { format!("\nToo few rounds were measured for {unknown} of them.") };
     format!(
         "**The load generator of `chaos` is ahead of librdkafka, franz-go and Java in {ahead} of these {all} comparisons.{behind}{unknown}**\n\n"
@@ -47,7 +66,7 @@ pub(super) fn table<'a>(ratios: impl Iterator<Item = &'a Ratio>) -> String {
              | load | measure | ratio | result | caveat |\n|---|---|--:|---|---|\n";
     for Ratio { what, is_cpu_time, measured, caveat } in ratios {
         let measure = if *is_cpu_time { "CPU per record; lower is better" } else { "records/s; higher is better" };
-        let outcome = measured.map_or("not measured", |ratio| outcome(ratio, *is_cpu_time));
+        let outcome = measured.map_or("not measured", |ratio| outcome(ratio, *is_cpu_time).text());
         text += &format!("| {what} | {measure} | {} | {outcome} | {caveat} |\n", ranged(*measured, three_digits));
     }
     text + "\n"
@@ -56,8 +75,11 @@ pub(super) fn table<'a>(ratios: impl Iterator<Item = &'a Ratio>) -> String {
 #[test]
 fn one_lost_round_makes_a_tie() {
     let of = |ratios: &[f64], is_cpu_time| outcome(Spread::of(ratios.iter().copied()).unwrap(), is_cpu_time);
-    assert_eq!([of(&[0.9, 1.5, 2.0], false), of(&[1.1, 1.5, 2.0], false), of(&[1.1, 1.5, 2.0], true)], ["a tie", "ahead", "behind"]);
-    assert_eq!(of(&[2.0], false), "too few rounds");
+    assert_eq!(
+        [of(&[0.9, 1.5, 2.0], false), of(&[1.1, 1.5, 2.0], false), of(&[1.1, 1.5, 2.0], true)],
+        [Outcome::Tie, Outcome::Ahead, Outcome::Behind]
+    );
+    assert_eq!(of(&[2.0], false), Outcome::TooFewRounds);
 }
 
 #[test]

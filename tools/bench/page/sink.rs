@@ -38,7 +38,12 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
         lines.extend(Client::value_variants().iter().filter_map(|client| cells(case, *client)));
         let (speedup, overhead) = (speedup(&measured, case), overhead(&measured, case));
         let shown = |ratio: Option<Spread>| if ratio.is_some() { ranged(ratio, three_digits) } else { "-".to_owned() };
-        by_case.push(vec![case.title(), shown(speedup), speedup.map_or("-", |ratio| outcome(ratio, false)).to_owned(), shown(overhead)]);
+        by_case.push(vec![
+            case.title(),
+            shown(speedup),
+            speedup.map_or("-", |ratio| outcome(ratio, false).text()).to_owned(),
+            shown(overhead),
+        ]);
     }
     let ratios = MAIN.map(|(cases, caveat)| {
         let median = |case: &Case| speedup(&measured, *case).map_or(0.0, |ratio| ratio.median);
