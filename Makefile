@@ -138,7 +138,7 @@ compat-tests: c-toolchain ## compile and run the last release's tests, benchmark
 .PHONY: compat-semver
 compat-semver: c-toolchain ## run cargo-semver-checks against each release
 	scripts/setup compat
-	scripts/compat semver
+	$(DEV) scripts/compat semver
 
 .PHONY: api-update
 api-update: c-toolchain ## rewrite tools/api/listing.txt after an addition to the public Rust API
