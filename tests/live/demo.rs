@@ -1,4 +1,4 @@
-//! The README's demo, with one JVM option that saves CPU time, and at the ordinary priority that a user's run has.
+//! The demo's plan at its full rate, with one JVM option that saves CPU time, and at the ordinary priority that a user's run has.
 //! `full::shipped` runs it unchanged.
 
 use std::collections::BTreeSet;
