@@ -1,8 +1,10 @@
-//! What a clone costs: its size, and the check before its first build.
+//! What a clone costs: its size, the check before its first build, and the demo's load.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+
+use crate::program::{chaos, text};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -42,4 +44,15 @@ fn the_demo_stops_before_its_build_if_memory_is_short() {
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert!(output.status.code() == Some(code) && text.contains(words), "{text}");
     }
+}
+
+#[test]
+fn the_demo_sends_a_hundred_records_per_second() {
+    let makefile = fs::read_to_string(Path::new(ROOT).join("Makefile")).unwrap();
+    let plan = makefile.lines().find_map(|line| line.strip_prefix("PLAN ?= ")).unwrap();
+    let arguments: Vec<&str> = ["run", "--dry-run", "--json"].into_iter().chain(plan.split_whitespace()).collect();
+    let output = chaos(&arguments).current_dir(ROOT).output().unwrap();
+    assert!(output.status.success(), "{}", text(&output));
+    let forecast: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(forecast["load"][0]["records_per_second"], 20.0 * 5.0);
 }

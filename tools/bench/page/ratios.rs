@@ -74,12 +74,9 @@ pub(super) fn table<'a>(ratios: impl Iterator<Item = &'a Ratio>) -> String {
 
 #[test]
 fn one_lost_round_makes_a_tie() {
-    let of = |ratios: &[f64], is_cpu_time| outcome(Spread::of(ratios.iter().copied()).unwrap(), is_cpu_time);
-    assert_eq!(
-        [of(&[0.9, 1.5, 2.0], false), of(&[1.1, 1.5, 2.0], false), of(&[1.1, 1.5, 2.0], true)],
-        [Outcome::Tie, Outcome::Ahead, Outcome::Behind]
-    );
-    assert_eq!(of(&[2.0], false), Outcome::TooFewRounds);
+    let of = |ratios: &[f64], is_cpu_time| outcome(Spread::of(ratios.iter().copied()).unwrap(), is_cpu_time).text();
+    assert_eq!([of(&[0.9, 1.5, 2.0], false), of(&[1.1, 1.5, 2.0], false), of(&[1.1, 1.5, 2.0], true)], ["a tie", "ahead", "behind"]);
+    assert_eq!(of(&[2.0], false), "too few rounds");
 }
 
 #[test]
