@@ -1,7 +1,11 @@
 //! The search against simulated clusters, whose capacity is known.
 
 use super::*;
+use crate::analyze::Analysis;
 use crate::analyze::load_test::model::{Allowed, TimePoint};
+use crate::record::evidence::{Observations, Signal, Source};
+use crate::record::load_test::LoadEvent;
+use crate::record::sample::scenarios::{STEADY, cluster};
 
 const BATCHES: &str = "producers.p.config.\"batch.size\"=262144";
 
@@ -154,6 +158,45 @@ fn the_rate_without_a_broker_is_at_most_that_with_all() {
 fn a_run_that_cannot_be_trusted_gives_no_rate() {
     let bench = simulate(bench(), |_, _| 5_000.0, |run| run.problem = run.variation.rate.map(|_| "events were dropped".to_owned()));
     assert!(rates(&bench) == [None; 2] && bench.results().unusable.is_some());
+}
+
+/// The seconds from 5 to 27 are measured. The partition on broker 2 gets no acknowledgement from `second` until the end at 40 s.
+fn run_with_final_stall(variation: Variation, second: i64, is_throttled: bool) -> BenchRun {
+    let plan = "name = 'p'\nphases = { steady = '40s' }\ntopic = [{ name = 'orders', partitions = 3, replication = 3 }]\n\
+                producers = [{ name = 'steady', count = 2, topics = ['orders'], rate = '50/s' }]\n";
+    let mut sample = cluster().started(|run| run.plan_text = plan.to_owned()).at(0, LoadEvent::Window { from: 5, until: 27 }.into_event());
+    for second in (second..40).filter(|_| is_throttled) {
+        let mut all = Observations::default();
+        all.add(Signal::Throttled { api: Some(0) }, Some(BrokerId(2)), 1, Duration::from_millis(900), String::new);
+        sample = sample.at((second + 1) * 1_000, all.take(Source::Client("steady".to_owned()), second).unwrap().into_event());
+    }
+    let analysis = Analysis::of_sample(&sample.gap(STEADY, second * 1_000, None).end(40_000));
+    let (findings, mut run) = (analysis.finish(), BenchRun::new(String::new(), variation));
+    assert_eq!(findings.verdict, Verdict::Hang);
+    run.complete(&findings, analysis.diagnosis());
+    assert_eq!(run.load_test.as_ref().map(|test| (test.from_second, test.seconds)), Some((5, 22.0)));
+    run
+}
+
+#[test]
+fn a_stall_at_the_end_of_a_run_discards_its_rate_unless_the_load_explains_it() {
+    let maximum = Variation { measurement: Some(Measurement::WithoutBroker(22)), ..Variation::PLAN };
+    let fixed = Variation { rate: Some(100), ..maximum.clone() };
+    for (variation, second, is_throttled, is_usable) in [
+        (&maximum, 37, true, true),
+        (&maximum, 25, true, true),
+        (&fixed, 37, true, true),
+        (&maximum, 27, false, true),
+        (&maximum, 26, false, false),
+        (&fixed, 37, false, false),
+        // This run has waited for its records as long as any other.
+        (&Variation::PLAN, 37, true, false),
+    ] {
+        let run = run_with_final_stall(variation.clone(), second, is_throttled);
+        let expected = (!is_usable).then_some("1 producer-partition pair of group `steady` had not recovered by the end");
+        assert_eq!(run.problem.as_deref(), expected, "{variation:?}, from {second} s, throttled: {is_throttled}");
+        assert_eq!(run.records_per_second(), Some(100.0));
+    }
 }
 
 #[test]

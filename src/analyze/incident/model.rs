@@ -66,6 +66,9 @@ pub(crate) struct Incident {
     /// The longest outage, and those that follow each other around it.
     #[serde(skip)]
     pub(crate) stall_us: Range<i64>,
+    /// The start of the earliest outage of a pair that had not recovered by the end.
+    #[serde(skip)]
+    pub(crate) open_since_us: Option<i64>,
     /// The reason of the cause's largest part.
     #[serde(skip)]
     pub(crate) why: Option<Why>,
@@ -139,6 +142,7 @@ impl Incident {
         Self {
             changes: own.map_or_else(Vec::new, |own| own.changes.clone()),
             stall_us: during,
+            open_since_us: None,
             cause,
             layer: Some(GROUP_LAYER.to_owned()),
             node: breakdown.iter().find(|part| part.cause == cause).and_then(|part| part.node),

@@ -23,6 +23,7 @@ use crate::record::groups::FailureKind;
 use crate::record::step::StepRecord;
 
 pub(super) const NOT_EXPOSED: ReasonCode = ReasonCode { name: "app_not_exposed", class: NotTested };
+pub(crate) const NOT_RECOVERED: ReasonCode = ReasonCode { name: "not_recovered", class: Hang };
 
 /// The stable code, the class and the rule of each check. Reasons of equal precedence and subject are listed in this order.
 pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
@@ -58,7 +59,7 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     (NOT_EXPOSED.name, NOT_EXPOSED.class, Rule::OfAppOnly),
     ("app_unsupported_version", Hang, Rule::AppRecovery(apps::unsupported_version)),
     ("transaction_left_open", Hang, Rule::AppRecovery(apps::left_transaction_open)),
-    ("not_recovered", Hang, Rule::Producers(not_recovered)),
+    (NOT_RECOVERED.name, NOT_RECOVERED.class, Rule::Producers(not_recovered)),
     ("nothing_acknowledged", Hang, Rule::Producers(nothing_acknowledged)),
     ("group_not_resumed", Hang, Rule::ConsumerGroup(group_not_resumed)),
     ("app_crashed", Damage(Crash), Rule::App(apps::crashed)),
