@@ -8,7 +8,7 @@ CONFORMANCE_FLAGS ?=
 # What "make demo" runs. At the plan's own rate, an unoptimised generator and the JIT compilers of three brokers overload two slow cores.
 PLAN ?= plans/rolling-restart.toml --set producers.steady.rate=5/s --set cluster.config.opts=-XX:TieredStopAtLevel=1
 CARGO_TEST_FLAGS ?=
-# Selects live tests by name, e.g. make test-live ONLY=security.
+# Selects tests by name, e.g. make unit ONLY=analyze::incident or make test-live ONLY=security.
 ONLY ?=
 # The browser that the tests of report.html drive: 1 finds one, 0 leaves them out, else the program.
 CHAOS_TEST_BROWSER ?= 1
@@ -21,7 +21,8 @@ BENCH_MANY_FLAGS ?=
 TORTURE_FLAGS ?=
 # Shorter than criterion's own: medians of these benchmarks change little after a second.
 CRITERION_FLAGS ?= --warm-up-time 1 --measurement-time 3 --sample-size 50 --noplot
-# For "make demo", "make quick" and "make build". CARGO_FEATURES= leaves out librdkafka and zstd, and with them the need for a C++ compiler and OpenSSL.
+# For "make demo", "make build" and the tests without Docker. CARGO_FEATURES= leaves out librdkafka and zstd, and with them the need for
+# a C++ compiler and OpenSSL.
 CARGO_FEATURES ?= --all-features
 FEATURES := $(or $(CARGO_FEATURES),--no-default-features)
 FUZZ_SECONDS ?= 60
@@ -39,10 +40,12 @@ endif
 # Tests named as_root_* need mounts and namespaces. CI always runs them; elsewhere only root does.
 SKIP_ROOT := $(if $(or $(CI),$(filter 0,$(shell id -u))),,--skip as_root_)
 # The demo and the tests share their dependencies. Without these flags, librdkafka is optimised in every profile.
-# Set CARGO_INCREMENTAL=1 while you edit the code.
-DEV := CFLAGS='$(or $(CFLAGS),-O0 -g0)' CXXFLAGS='$(or $(CXXFLAGS),-O0 -g0)' CARGO_INCREMENTAL=$(or $(CARGO_INCREMENTAL),0)
-# "make test" compiles the library once, optimised, for all integration tests. With CLIPPY=1, that compilation also runs clippy.
+# A build machine compiles once, so incremental compilation would only cost it time and memory.
+DEV := CFLAGS='$(or $(CFLAGS),-O0 -g0)' CXXFLAGS='$(or $(CXXFLAGS),-O0 -g0)' CARGO_INCREMENTAL=$(or $(CARGO_INCREMENTAL),$(if $(CI),0,1))
+# The library is compiled once, optimised, for all integration tests. With CLIPPY=1, that compilation also runs clippy.
 OPTIMISED := $(DEV) RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/scripts/$(if $(CLIPPY),clippy-and-compile,optimise-library)'
+# Many tests wait for timeouts, so one thread per core would leave it idle.
+TEST := RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$(($$(nproc) + 2))} $(OPTIMISED) cargo test $(LOCKED) $(FEATURES)
 # A thread for each test: live tests queue for the machine themselves.
 LIVE := $(OPTIMISED) cargo test $(LOCKED) --all-features --test live -- --test-threads 64 $(SKIP_ROOT)
 # Live tests that "make test" leaves to "make test-long", beside those in tests/live/full: fakes and recordings cover the same features.
@@ -74,15 +77,16 @@ help: ## list the targets
 .PHONY: demo
 demo: setup ## set up, build without optimisation, and run a plan on a real cluster
 	@[ -x $(TARGET)/debug/chaos ] || scripts/build-estimate
-# These two settings lower the compiler's peak memory.
-	$(DEV) cargo build $(LOCKED) $(FEATURES) $(addprefix --config profile.dev.package.kafka-chaos.,codegen-units=256 debug-assertions=false)
+# These settings lower the compiler's peak memory.
+	$(DEV) CARGO_INCREMENTAL=0 cargo build $(LOCKED) $(FEATURES) \
+	  $(addprefix --config profile.dev.package.kafka-chaos.,codegen-units=256 debug-assertions=false)
 	$(TARGET)/debug/chaos run $(PLAN) --kafka $(KAFKA)
 
 .PHONY: test
 test: ## test every feature, and the main ones on real brokers (about 17 minutes after the build)
 	scripts/setup test-tools
 	$(if $(filter-out 0,$(CHAOS_TEST_BROWSER)),CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
-	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(OPTIMISED) $(MAKE) --no-print-directory quick
+	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(MAKE) --no-print-directory quick
 	$(MAKE) --no-print-directory test-live
 
 .PHONY: test-live
@@ -163,8 +167,15 @@ torture: setup ## kill, interrupt, suspend and starve chaos during runs; rewrite
 
 .PHONY: quick
 quick: c-toolchain ## run the tests that do not need Docker
-# Many tests wait for timeouts, so one thread per core would leave it idle.
-	RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$(($$(nproc) + 2))} $(DEV) cargo test $(LOCKED) $(FEATURES) $(CARGO_TEST_FLAGS)
+	$(TEST) $(CARGO_TEST_FLAGS)
+
+.PHONY: unit
+unit: c-toolchain ## run the library's unit tests, e.g. make unit ONLY=analyze::incident
+	$(TEST) --lib -- $(ONLY)
+
+.PHONY: it
+it: c-toolchain ## run the integration tests that do not need Docker, e.g. make it ONLY=guards
+	$(TEST) --test it -- $(ONLY)
 
 .PHONY: build
 build: c-toolchain ## build the release binary
