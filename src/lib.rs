@@ -43,6 +43,7 @@ pub mod ids;
 mod judge;
 pub mod kafka;
 pub mod load;
+mod masking;
 mod member;
 mod model;
 mod ordering;

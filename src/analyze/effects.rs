@@ -263,7 +263,7 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
         latency,
         findings,
         broken,
-        unknown,
+        unknown: unknown.into_iter().map(String::from).collect(),
         summary,
         took_ms,
     }

@@ -192,7 +192,8 @@ impl Analysis {
             Event::Run(run) => match &run.event {
                 RunEvent::Criteria(criteria) => self.settings.criteria = Some(criteria.clone()),
                 RunEvent::CpuPressure { step, percent } => self.program_warnings.extend(warnings::of_cpu_pressure(*step, *percent)),
-                RunEvent::ProgramWarning { text } => self.program_warnings.push(text.clone()),
+                RunEvent::Watched(watched) => self.watched = Some(watched.clone()),
+                RunEvent::ProgramWarning { text } => self.program_warnings.push(text.to_string()),
                 _ => {}
             },
             Event::FactsLost { count } => self.facts_lost += count,

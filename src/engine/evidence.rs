@@ -6,6 +6,7 @@ use kafka_protocol::messages::ApiKey;
 
 use crate::ids::BrokerId;
 use crate::kafka::core::problems::{FailedAt, Problem, ProblemKind, Problems};
+use crate::masking::Masked;
 use crate::record::evidence::{Observation, Observations, Signal, Stage};
 
 /// A client in another process reports a kind of log line with its number of occurrences.
@@ -35,7 +36,7 @@ pub(super) fn of_problems(problems: Problems) -> Vec<Observation> {
             ProblemKind::Waiting(api) => Signal::Waiting { api: Some(api as i16) },
             ProblemKind::Failed(at) => failed(at),
         };
-        Observation { signal, node: Some(node), count, max_us: crate::clock::micros(longest), text: message }
+        Observation { signal, node: Some(node), count, max_us: crate::clock::micros(longest), text: Masked::new(&message) }
     };
     problems.0.into_iter().map(observation).collect()
 }
@@ -43,7 +44,7 @@ pub(super) fn of_problems(problems: Problems) -> Vec<Observation> {
 pub(super) fn of_warnings(warnings: Vec<Warning>) -> impl Iterator<Item = Observation> {
     warnings.into_iter().flat_map(|(count, line)| {
         let mut logged = Observations::default();
-        logged.add_line(&line);
+        logged.add_line(&Masked::new(&line));
         logged.take_all().into_iter().map(move |one| Observation { count, ..one })
     })
 }

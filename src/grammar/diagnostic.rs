@@ -9,6 +9,7 @@ use std::sync::Arc;
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 
 use super::problem::{Origin, Problem, Severity};
+use crate::masking::MASK;
 use crate::model::secret;
 
 /// A problem on a longer line is shown without an excerpt.
@@ -34,7 +35,7 @@ impl Problems {
             {
                 // Messages repeat a value in double quotes and a key in backticks.
                 let value = format!("\"{}\"", source.trim_matches(['"', '\'']));
-                problem.message = problem.message.replace(&value, secret::MASK).replace(&format!("`{source}`"), secret::MASK);
+                problem.message = problem.message.replace(&value, MASK).replace(&format!("`{source}`"), MASK);
                 problem.message = secret::mask_text(&problem.message);
             }
             // Only now, because masking needs the whole value.

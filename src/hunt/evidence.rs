@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::analyze::apps::model::App;
+use crate::masking::Masked;
 use crate::ordering::Order;
 
 /// Of a longer sequence or log, the middle is left out.
@@ -39,12 +40,15 @@ pub(crate) enum Message {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Evidence {
     pub(crate) sequence: Vec<Message>,
-    pub(crate) log: Vec<String>,
+    pub(crate) log: Vec<Masked>,
 }
 
 impl Evidence {
-    pub(super) fn of(app: &App, log: &str) -> Self {
-        Self { sequence: shortened(sequence(app), |count| Message::Omitted { count }), log: excerpt(log) }
+    pub(super) fn of(app: &App, log: &Masked) -> Self {
+        Self {
+            sequence: shortened(sequence(app), |count| Message::Omitted { count }),
+            log: excerpt(log).iter().map(|line| Masked::new(line)).collect(),
+        }
     }
 }
 
@@ -77,17 +81,17 @@ fn sequence(app: &App) -> Vec<Message> {
     all.split_off(start)
 }
 
-/// Without colour codes. Lines in a row that differ only in their numbers are one line.
-fn folded(log: &str) -> Vec<String> {
+/// Lines in a row that differ only in their numbers are one line.
+fn folded(log: &Masked) -> Vec<String> {
     let printable = |line: &str| String::from_iter(line.chars().take(LINE_CHARS_MAX).map(|one| if one.is_control() { ' ' } else { one }));
-    let lines = Vec::from_iter(console::strip_ansi_codes(log).lines().map(printable));
+    let lines = Vec::from_iter(log.lines().map(printable));
     let words = |line: &String| line.replace(|one: char| one.is_ascii_digit(), "");
     let line = |same: &[String]| if same.len() == 1 { same[0].clone() } else { format!("{} [{} similar lines]", same[0], same.len()) };
     lines.chunk_by(|one, next| words(one) == words(next)).map(line).collect()
 }
 
 /// From shortly before the first error on, or else the end.
-fn excerpt(log: &str) -> Vec<String> {
+fn excerpt(log: &Masked) -> Vec<String> {
     let mut lines = folded(log);
     let is_error = |line: &String| ERROR_WORDS.iter().any(|word| line.to_lowercase().contains(word));
     let start = lines.iter().position(is_error).map_or(lines.len().saturating_sub(FIRST), |at| at.saturating_sub(LINES_BEFORE_ERROR));
@@ -108,6 +112,9 @@ mod tests {
     #[test]
     fn an_excerpt_has_no_colours_and_folds_repeated_lines() {
         let repeats = String::from_iter((1..=300).map(|attempt| format!("\x1b[31mERROR\x1b[0m attempt {attempt}\n")));
-        assert_eq!(super::excerpt(&format!("started\n{repeats}gave up\n")), ["started", "ERROR attempt 1 [300 similar lines]", "gave up"]);
+        assert_eq!(
+            super::excerpt(&super::Masked::new(&format!("started\n{repeats}gave up\n"))),
+            ["started", "ERROR attempt 1 [300 similar lines]", "gave up"]
+        );
     }
 }

@@ -15,6 +15,7 @@ use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::verdict::{Class, Damage, classes};
 use crate::ids::TopicName;
 use crate::judge::bug::{Bug, BugKind};
+use crate::masking::Masked;
 use crate::ordering::{CollectTree, Order, Tree};
 use crate::record::apps::{Exit, Point, StallKind};
 
@@ -58,6 +59,7 @@ pub(crate) struct Symptom {
     /// A few words. Equal words and an equal API mean one cause.
     pub(super) title: String,
     /// As the run reports it.
+    #[serde(deserialize_with = "crate::masking::read_masked")]
     pub(super) detail: String,
     pub(super) at_ms: Option<i64>,
     #[serde(default)]
@@ -159,7 +161,7 @@ pub(crate) struct Outcome {
 impl Outcome {
     /// `log` is the application's output. `namespace` is removed from the names of topics and groups. `fed` are the topics that
     /// the plan writes to, without it.
-    pub(crate) fn of(trial: &Trial, findings: &Findings, diagnosis: &Diagnosis, log: &str, namespace: &str, fed: &[&str]) -> Self {
+    pub(crate) fn of(trial: &Trial, findings: &Findings, diagnosis: &Diagnosis, log: &Masked, namespace: &str, fed: &[&str]) -> Self {
         let texts = findings.reasons.iter().map(|text| text.replace(namespace, ""));
         let mut reasons: Vec<(Class, String)> = classes(&diagnosis.reason_codes).into_iter().zip(texts).collect();
         // A hunt measures no latency, and says what it could not cover.

@@ -162,7 +162,7 @@ impl Tracker {
             |process| self.instances.values().all(|one| one.process != process || one.state == Some(apps::ProcessState::Exited));
         for former in self.groups.predecessors(group, has_ended) {
             if self.reads.replace_group(former, group) {
-                self.outbox.event(at, AppEvent::GroupReplaced { from: one_line(former), to: one_line(group) });
+                self.outbox.event(at, AppEvent::GroupReplaced { from: one_line(former).into(), to: one_line(group).into() });
             }
         }
     }
@@ -170,7 +170,7 @@ impl Tracker {
     /// After a restart, one of several groups can commit before another has rejoined.
     fn resume_group(&mut self, at: Moment, group: &str) {
         if self.reads.resume_group(group) {
-            self.outbox.event(at, AppEvent::GroupResumed { group: one_line(group) });
+            self.outbox.event(at, AppEvent::GroupResumed { group: one_line(group).into() });
         }
     }
 

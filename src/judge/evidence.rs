@@ -15,6 +15,7 @@ use crate::ids::BrokerId;
 use crate::kafka::proxy::{Body, Call};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
+use crate::masking::Masked;
 use crate::ordering::Order;
 use crate::record::apps::{AppEvent, ConnectionProblem, ProcessState, Response, Stall};
 
@@ -65,7 +66,7 @@ impl Tracker {
     }
 
     /// An instance is about to be stopped. What it prints after that says nothing about its stall.
-    pub(super) fn note_output(&mut self, at: Moment, instance: u32, lines: Vec<String>, error: Option<(String, Moment)>) {
+    pub(super) fn note_output(&mut self, at: Moment, instance: u32, lines: Vec<Masked>, error: Option<(Masked, Moment)>) {
         if let Some(from) = self.stalled_from {
             let error = error.filter(|(_, logged_at)| *logged_at >= from).map(|(line, _)| line);
             self.outbox.event(at, AppEvent::LastOutput { instance, lines, error });

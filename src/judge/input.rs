@@ -9,6 +9,7 @@ use crate::clock::{Moment, as_micros};
 use crate::ids::{AccessEvent, BrokerId, TopicId, TopicName, TopicPartition};
 use crate::kafka::admin::GroupView;
 use crate::kafka::proxy::{Call, ConnectionSource, Handshake, ProxyEvent, Reply};
+use crate::masking::Masked;
 use crate::model::RuleSpec;
 use crate::record::apps::{Exit, ProcessState, Resources};
 
@@ -60,8 +61,8 @@ pub(crate) enum Input {
     /// What an instance has printed before it is stopped.
     Output {
         instance: u32,
-        lines: Vec<String>,
-        error: Option<String>,
+        lines: Vec<Masked>,
+        error: Option<Masked>,
         #[serde(with = "as_micros")]
         error_at: Option<Moment>,
     },

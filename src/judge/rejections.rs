@@ -44,7 +44,7 @@ impl Rejections {
         let (None, Content::Partitions(replies)) = (&produce.transaction, &reply.content) else { return };
         for (one, code) in replies.iter().filter_map(|one| Some((one, one.error?))) {
             if let Some(message) = reply.message(code) {
-                self.messages.entry(code).or_insert_with(|| one_line(message));
+                self.messages.entry(code).or_insert_with(|| one_line(message).into());
             }
             let rejection = || Rejection { at, instance, partition: one.partition.clone(), code, is_final: one.to_resend().is_empty() };
             self.records.extend(one.rejected.iter().map(|record| (*record, rejection())));

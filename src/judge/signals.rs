@@ -88,7 +88,7 @@ impl Signals {
     }
 
     pub(super) fn described(&mut self, group: &str, coordinator: BrokerId, view: &GroupView) {
-        let listed: BTreeSet<String> = view.members.keys().map(|id| one_line(id)).collect_tree();
+        let listed: BTreeSet<String> = view.members.keys().map(|id| String::from(one_line(id))).collect_tree();
         let before = self.members.remove(group).unwrap_or_default();
         let joined = listed.difference(&before).map(|member| Signal::MemberJoined { member: member.clone() });
         for signal in joined.chain(before.difference(&listed).map(|member| Signal::MemberLeft { member: member.clone() })) {

@@ -10,6 +10,7 @@ use rdkafka::error::KafkaError;
 use serde::Deserialize;
 
 use crate::ids::BrokerId;
+use crate::masking::Masked;
 use crate::record::evidence::{Observation, Observations, Signal, Stage, WAITING_AFTER};
 
 /// The parts of a broker's statistics that chaos reads.
@@ -104,7 +105,7 @@ impl ClientEvidence {
             let is_attempt = !matches!(stage, Stage::Established | Stage::Timeout);
             (known.failure, known.has_logged) = (is_attempt.then(|| (stage, message.to_owned())), true);
         } else if level as i32 <= RDKafkaLogLevel::Warning as i32 {
-            self.observed.add_line(&format!("WARN {facility} {line}"));
+            self.observed.add_line(&Masked::new(&format!("WARN {facility} {line}")));
         }
     }
 

@@ -11,32 +11,9 @@ use toml::de::{DeTable, DeValue};
 
 use super::NodeAction;
 use crate::digits::counted;
+use crate::masking::names::has_secret_ending;
+use crate::masking::{self, MASK, Masked, Masker};
 use crate::ordering::{CollectTree, Order};
-
-/// Replaces a value whose length need not be preserved.
-pub(crate) const MASK: &str = "********";
-
-/// Endings of secret names, without separators. Broker plugins define their own properties, so a list of full names is not enough.
-const ENDINGS: [&str; 18] = [
-    "authorization",
-    "sshpass",
-    "password",
-    "passwd",
-    "passphrase",
-    "secret",
-    "token",
-    "credentials",
-    "jaasconfig",
-    "keypem",
-    "keystorekey",
-    "secretkey",
-    "masterkey",
-    "privatekey",
-    "accesskey",
-    "accountkey",
-    "apikey",
-    "userinfo",
-];
 
 const SECRETS: [&str; 6] = ["jaas.config", "password", "passphrase", "keystore.key", "client.secret", ".key.pem"];
 
@@ -49,21 +26,11 @@ pub(crate) fn holds_secret(property: &str) -> bool {
     SECRETS.iter().any(|part| name.contains(part))
 }
 
-/// Whether the name ends like that of a secret. Long endings may have a typo, because a misspelt key is what a diagnostic quotes.
-pub(crate) fn has_secret_ending(name: &str) -> bool {
-    let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "").to_ascii_lowercase();
-    let is_near = |ending: &str, length: usize| {
-        let tail = &name[name.len().saturating_sub(length)..];
-        // One typo leaves either end as it is, and that is much quicker to check.
-        (tail.starts_with(&ending[..3]) || tail.ends_with(&ending[ending.len() - 3..])) && strsim::osa_distance(tail, ending) <= 1
-    };
-    ENDINGS.iter().any(|end| name.ends_with(end) || end.len() >= 8 && (end.len() - 1..=end.len() + 1).any(|length| is_near(end, length)))
-}
-
 /// Whether the value of this property or dotted key is a secret. `password.env` and `password.file` only locate one.
 pub(crate) fn is_secret(name: &str) -> bool {
     let dotted = if name.contains("KAFKA_") { &name.replace('_', ".") } else { name };
-    let is_pass = name.rsplit_once(['_', '-', '.']).is_some_and(|(_, last)| last.eq_ignore_ascii_case("pass"));
+    let is_pass =
+        name.rsplit_once(['_', '-', '.']).is_some_and(|(_, last)| ["pass", "pwd"].iter().any(|word| last.eq_ignore_ascii_case(word)));
     is_pass || has_secret_ending(name) || holds_secret(dotted) && !name.ends_with("password.env") && !name.ends_with("password.file")
 }
 
@@ -82,18 +49,17 @@ pub(crate) fn describe_node_command(words: &[String]) -> String {
 }
 
 /// The output of a node command without the `secrets`, and without any part of an argument that is not a plain word.
-pub(crate) fn mask_node_output(output: &str, words: &[String], secrets: &[String]) -> String {
+pub(crate) fn mask_node_output(output: &str, words: &[String], secrets: &[String]) -> Masked {
     const SHORTEST: usize = 4;
     let parts = words.iter().skip(1).flat_map(|word| word.split(|c: char| c.is_whitespace() || "=:@;'\"".contains(c)));
     let parts = parts.filter(|part| part.len() >= SHORTEST && !part.bytes().all(|byte| byte.is_ascii_lowercase()));
-    let hidden = secrets.iter().map(String::as_str).filter(|secret| !secret.is_empty()).chain(parts);
-    hidden.fold(output.to_owned(), |text, secret| text.replace(secret, MASK))
+    Masker::new(secrets.iter().map(String::as_str).chain(parts)).mask(output)
 }
 
 /// Puts the node commands of `source` back into a masked plan. `None`: `source` has other commands.
 pub(crate) fn restore_node_commands(masked: &str, source: &str) -> Option<String> {
     let spans =
-        |text| Some(Vec::from_iter(scalars(text, is_node_command)?.into_iter().filter_map(|(span, is_word)| is_word.then_some(span))));
+        |text| Some(Vec::from_iter(scalars(text, is_node_command)?.into_iter().filter_map(|word| word.is_selected.then_some(word.span))));
     let (targets, words) = (spans(masked)?, spans(source)?);
     if !targets.iter().map(Range::len).eq(words.iter().map(Range::len)) {
         return None;
@@ -108,29 +74,58 @@ fn is_secret_option(word: &str) -> bool {
     word.starts_with('-') && !word.contains('=') && is_secret(word)
 }
 
+/// The secrets that an argument has by its form, also as the value of the option before it.
+fn in_argument(previous: &str, word: &str) -> Vec<Range<usize>> {
+    let option = if previous.starts_with('-') && !previous.contains('=') { format!("{previous} ") } else { String::new() };
+    let found = masking::secrets_in(&[&option, word].concat()).into_iter();
+    found.filter_map(|range| Some(range.start.checked_sub(option.len())?..range.end - option.len())).collect()
+}
+
+/// Masks an argument or a variable from its first secret on. Byte offsets are preserved.
+fn mask_argument(previous: &str, word: &str) -> String {
+    let masked = mask_text(word);
+    // A literal in a plan must not end with half an escape.
+    let Some(start) = in_argument(previous, word).first().map(|first| word[..first.start].trim_end_matches('\\').len()) else {
+        return masked;
+    };
+    [&masked[..start], &stars(&masked[start..])].concat()
+}
+
+/// Each word with the one before it.
+fn arguments(command: &[String]) -> impl Iterator<Item = (&str, &str)> {
+    let words = command.iter().map(String::as_str);
+    std::iter::once("").chain(words.clone()).zip(words)
+}
+
 /// A command as it may be printed.
 pub(crate) fn mask_command(command: &[String]) -> Vec<String> {
-    let is_value = |at: usize| at > 0 && is_secret_option(&command[at - 1]);
-    command.iter().enumerate().map(|(at, word)| if is_value(at) { MASK.to_owned() } else { mask_text(word) }).collect()
+    arguments(command)
+        .map(|(previous, word)| if is_secret_option(previous) { MASK.to_owned() } else { mask_argument(previous, word) })
+        .collect()
 }
 
 /// The secrets in a command and its environment.
 pub(crate) fn of_invocation(command: &[String], env: &BTreeMap<String, String>) -> Vec<String> {
-    let masked = mask_command(command).into_iter().chain(mask_properties(env).into_values());
-    let hidden = |(text, masked): (&String, String)| {
-        // Except for a whole value, masking preserves byte offsets.
-        let differs = |at: &usize| text.as_bytes()[*at] != masked.as_bytes()[*at];
-        if masked == MASK {
-            return Some(text.clone());
-        }
-        Some(text.get((0..text.len()).find(differs)?..=(0..text.len()).rfind(differs)?)?.to_owned())
-    };
-    command.iter().chain(env.values()).zip(masked).filter_map(hidden).collect()
+    let mut all = Vec::new();
+    for (previous, word) in arguments(command) {
+        all.extend(is_secret_option(previous).then_some(word));
+        // In a shell script, the value ends with its first word.
+        let values = in_argument(previous, word).into_iter().map(|range| &word[range]);
+        all.extend(values.flat_map(|value| [Some(value), value.split_whitespace().next().filter(|first| *first != "Bearer")]).flatten());
+    }
+    all.extend(env.iter().filter(|(name, _)| is_secret(name)).map(|(_, value)| value.as_str()));
+    let mut all = Vec::from_iter(all.into_iter().map(str::to_owned));
+    all.extend(masking::secrets_of(env.iter().map(|(name, value)| (name.as_str(), value.as_str()))));
+    all.dedup();
+    all
 }
 
 /// Properties as they may be printed.
 pub(crate) fn mask_properties(config: &BTreeMap<String, String>) -> BTreeMap<&str, String> {
-    config.iter().map(|(name, value)| (name.as_str(), if is_secret(name) { MASK.to_owned() } else { mask_text(value) })).collect_tree()
+    config
+        .iter()
+        .map(|(name, value)| (name.as_str(), if is_secret(name) { MASK.to_owned() } else { mask_argument("", value) }))
+        .collect_tree()
 }
 
 /// Plan text as it may be printed or stored. Byte offsets and line breaks are preserved, and valid TOML stays valid.
@@ -146,50 +141,66 @@ pub(crate) fn mask_comments(text: &str) -> String {
 /// `None` if the text is not valid TOML.
 fn mask_toml(text: &str, with_values: bool) -> Option<String> {
     let mut masked = String::new();
-    for (span, is_secret) in scalars(text, |path| is_secret(path) || is_node_command(path))? {
+    for Scalar { span, is_selected, previous } in scalars(text, |path| is_secret(path) || is_node_command(path))? {
         masked += &mask_between_values(&text[masked.len()..span.start]);
-        masked += &if with_values { mask_scalar(&text[span], is_secret) } else { text[span].to_owned() };
+        masked += &if with_values { mask_scalar(&text[span], is_selected, previous.as_deref()) } else { text[span].to_owned() };
     }
     masked += &mask_between_values(&text[masked.len()..]);
     Some(masked)
 }
 
-/// The place of each value, in order, and whether its path is selected. `None` if the text is not valid TOML.
-fn scalars(text: &str, is_selected: fn(&str) -> bool) -> Option<Vec<(Range<usize>, bool)>> {
+struct Scalar {
+    span: Range<usize>,
+    is_selected: bool,
+    /// For an item of a list, the item before it. Empty for the first one, and for a variable.
+    previous: Option<String>,
+}
+
+/// Each value, in order, and whether its path is selected. `None` if the text is not valid TOML.
+fn scalars(text: &str, is_selected: fn(&str) -> bool) -> Option<Vec<Scalar>> {
     let mut scalars = Vec::new();
     for (key, value) in DeTable::parse(text).ok()?.get_ref() {
-        collect_scalars(key.get_ref(), value, is_selected, &mut scalars);
+        collect_scalars((key.get_ref(), None), value, is_selected, &mut scalars);
     }
-    scalars.order_by_key(|(span, _)| span.start);
+    scalars.order_by_key(|scalar| scalar.span.start);
     Some(scalars)
 }
 
-fn collect_scalars(path: &str, value: &Spanned<DeValue<'_>>, is_selected: fn(&str) -> bool, scalars: &mut Vec<(Range<usize>, bool)>) {
+fn collect_scalars(
+    (path, previous): (&str, Option<&str>),
+    value: &Spanned<DeValue<'_>>,
+    is_selected: fn(&str) -> bool,
+    scalars: &mut Vec<Scalar>,
+) {
     let path = if path.len() > PATH_BYTES_MAX { SECRETS[0] } else { path };
     match value.get_ref() {
         DeValue::Table(table) => {
-            table.iter().for_each(|(key, value)| collect_scalars(&format!("{path}.{}", key.get_ref()), value, is_selected, scalars));
+            let previous = path.ends_with(".env").then_some("");
+            table
+                .iter()
+                .for_each(|(key, value)| collect_scalars((&format!("{path}.{}", key.get_ref()), previous), value, is_selected, scalars));
         }
         DeValue::Array(items) => {
-            let previous = std::iter::once(None).chain(items.iter().map(|item| item.get_ref().as_str()));
+            let previous = std::iter::once("").chain(items.iter().map(|item| item.get_ref().as_str().unwrap_or_default()));
             for (item, previous) in items.iter().zip(previous) {
-                collect_scalars(
-                    previous.filter(|word| !is_selected(path) && is_secret_option(word)).unwrap_or(path),
-                    item,
-                    is_selected,
-                    scalars,
-                );
+                let path = if !is_selected(path) && is_secret_option(previous) { previous } else { path };
+                collect_scalars((path, Some(previous)), item, is_selected, scalars);
             }
         }
-        _ => scalars.push((value.span(), is_selected(path))),
+        _ => scalars.push(Scalar { span: value.span(), is_selected: is_selected(path), previous: previous.map(str::to_owned) }),
     }
 }
 
-fn mask_scalar(source: &str, is_secret: bool) -> String {
+fn mask_scalar(source: &str, is_secret: bool, previous: Option<&str>) -> String {
     match opening_quote(source) {
         Some(quote) => {
             let content = &source[quote.len()..source.len() - quote.len()];
-            format!("{quote}{}{quote}", if is_secret { stars(content) } else { mask_text(content) })
+            let masked = match previous {
+                _ if is_secret => stars(content),
+                Some(previous) => mask_argument(previous, content),
+                None => mask_text(content),
+            };
+            format!("{quote}{masked}{quote}")
         }
         None if !is_secret => source.to_owned(),
         // A single digit leaves no room for quotes.
@@ -341,10 +352,20 @@ mod tests {
         assert_eq!(of_invocation(&command, &BTreeMap::new()), ["one", "two", "Bearer three"]);
     }
 
+    #[test]
+    fn the_login_of_curl_and_the_password_of_mysql_are_secrets() {
+        let command = ["env", "MYSQL_PWD=one", "curl", "-u", "me:two", "sh", "-c", "curl -u me:three x"].map(str::to_owned);
+        assert_eq!(of_invocation(&command, &BTreeMap::new()), ["one", "two", "three"]);
+        let masked = ["env", "MYSQL_PWD=***", "curl", "-u", "me:***", "sh", "-c", "curl -u me:*******"];
+        assert_eq!(mask_command(&command), masked);
+        assert_eq!(mask_plan(&format!("command = {command:?}")), format!("command = {masked:?}"));
+    }
+
     proptest! {
         #[test]
         fn masking_preserves_offsets_and_validity(text in r#"(password|x|=| |"|'|'''|\\|\n|#|ü|1|\[|://a:|@|PRIVATE KEY-|----|-END){0,16}"#) {
-            for text in [format!("x = {}", toml::Value::from(text.as_str())), format!("password = '{text}'"), format!("#{text}"), text] {
+            let value = toml::Value::from(text.as_str());
+            for text in [format!("x = {value}"), format!("x = [{value}]"), format!("password = '{text}'"), format!("#{text}"), text] {
                 let masked = mask_plan(&text);
                 prop_assert!(masked.split('\n').map(str::len).eq(text.split('\n').map(str::len)));
                 prop_assert!(DeTable::parse(&text).is_err() || DeTable::parse(&masked).is_ok(), "{}", masked);

@@ -11,6 +11,7 @@ pub(crate) use self::counts::{AppAudit, AppSecond, WireCounts};
 pub(crate) use self::progress::{Failure, LastFailure, Progress, Response, Stall, StallKind};
 use super::event::Event;
 use crate::ids::{AccessEvent, BrokerId, ClientPhase, GroupProtocol, Precondition, TopicName, TopicPartition};
+use crate::masking::Masked;
 
 pub(crate) const APP_ENGINE: &str = "app";
 
@@ -177,9 +178,9 @@ pub(crate) enum AppEvent {
     /// What a stalled instance had printed before it was stopped.
     LastOutput {
         instance: u32,
-        lines: Vec<String>,
+        lines: Vec<Masked>,
         /// The first line of the last series of errors, unless that was over before the stall.
-        error: Option<String>,
+        error: Option<Masked>,
     },
     /// A commit moved the group's offset back, and the records were fetched again or the offset stayed there.
     CommitRewound {
@@ -427,10 +428,10 @@ pub(crate) struct Exit {
     /// The plan's `restart` has started the next process.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) is_restarted: bool,
-    pub(crate) last_output: Vec<String>,
+    pub(crate) last_output: Vec<Masked>,
     /// The first of the errors that it logged just before, unless its last lines show one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) logged_error: Option<String>,
+    pub(crate) logged_error: Option<Masked>,
 }
 
 /// A verdict quotes this many of an exit's last lines.

@@ -11,6 +11,7 @@ use super::evidence::Evidence;
 use super::load_test::LoadEvent;
 use crate::compat::stored;
 use crate::ids::{BrokerId, StepNumber, TopicName, TopicPartition};
+use crate::masking::Masked;
 
 /// Typed details of the run, mostly of a later event. Read it through its serialised form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -55,7 +56,7 @@ pub(crate) enum RunEvent {
     Load(LoadEvent),
     /// A request of one of the user's programs was denied, or a service that it depends on has exited.
     ProgramWarning {
-        text: String,
+        text: Masked,
     },
     /// The metadata log has these numbers of replicas and in-sync replicas for a partition that coordinators write to.
     InternalIsr {

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ids::TopicName;
+use crate::masking::Masked;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FlowResult {
@@ -29,13 +30,13 @@ pub(crate) struct FlowOutcome {
     /// From the timestamp of an input to that of its first output.
     pub(crate) latency: Option<FlowLatency>,
     pub(crate) findings: Vec<FlowFinding>,
-    /// Why the flow cannot pass.
-    pub(crate) unknown: Vec<String>,
+    /// Why the flow cannot pass. A reason can quote a command's output.
+    pub(crate) unknown: Vec<Masked>,
 }
 
 impl FlowOutcome {
     pub(crate) fn unknown(why: impl std::fmt::Display) -> Self {
-        Self { unknown: vec![why.to_string()], ..Self::default() }
+        Self { unknown: vec![Masked::new(&why.to_string())], ..Self::default() }
     }
 }
 
@@ -131,7 +132,7 @@ pub(crate) struct CommandResult {
     /// chaos had sent it SIGTERM.
     pub(crate) was_stopped: bool,
     pub(crate) unknown: Option<String>,
-    pub(crate) last_output: Vec<String>,
+    pub(crate) last_output: Vec<Masked>,
 }
 
 impl CommandResult {

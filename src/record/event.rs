@@ -100,6 +100,7 @@ pub enum Event {
         /// Its result.
         outcome: StepOutcome,
         /// A description of the result.
+        #[serde(deserialize_with = "crate::masking::read_masked")]
         detail: String,
     },
     /// A group's producers are about to start.
@@ -338,6 +339,7 @@ pub enum Event {
         /// The Kafka error code, if there is one.
         code: Option<i16>,
         /// The first error's message.
+        #[serde(deserialize_with = "crate::masking::read_masked")]
         text: String,
         /// The number of records.
         count: u64,

@@ -13,6 +13,7 @@ use super::course::RunEvent;
 use super::event::Event;
 use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
+use crate::masking::Masked;
 
 /// A request counts as waiting after this time.
 pub(crate) const WAITING_AFTER: Duration = Duration::from_secs(1);
@@ -53,9 +54,9 @@ pub(crate) struct Observation {
     /// The longest of the durations that the signal describes.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) max_us: u64,
-    /// The first message, on one line and without secrets.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) text: String,
+    /// The first message, on one line.
+    #[serde(default, skip_serializing_if = "str::is_empty")]
+    pub(crate) text: Masked,
 }
 
 /// An `api` is Kafka's API key, or `None` if the client does not report it.
@@ -114,7 +115,7 @@ impl Evidence {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Observations {
     /// The count, the longest duration and the first message.
-    all: BTreeMap<(Signal, Option<BrokerId>), (u64, u64, String)>,
+    all: BTreeMap<(Signal, Option<BrokerId>), (u64, u64, Masked)>,
 }
 
 impl Observations {
@@ -132,8 +133,8 @@ impl Observations {
         }
     }
 
-    /// Adds a line of a log, if it is a warning or an error. The caller has masked the secrets that it knows.
-    pub(crate) fn add_line(&mut self, line: &str) {
+    /// Adds a line of a log, if it is a warning or an error.
+    pub(crate) fn add_line(&mut self, line: &Masked) {
         if let Some(message) = log::warning(line) {
             self.add(Signal::Logged { kind: log::kind(message) }, None, 1, Duration::ZERO, || message.to_owned());
         }
@@ -141,7 +142,7 @@ impl Observations {
 
     pub(crate) fn add_all(&mut self, all: impl IntoIterator<Item = Observation>) {
         for Observation { signal, node, count, max_us, text } in all {
-            self.add(signal, node, count, Duration::from_micros(max_us), || text);
+            self.add(signal, node, count, Duration::from_micros(max_us), || text.into());
         }
     }
 
@@ -164,15 +165,15 @@ impl Observations {
     }
 }
 
-/// Text from outside as it is stored and shown: bounded, without control characters, and without anything that looks like a secret.
-pub(crate) fn one_line(text: &str) -> String {
+/// Text from outside as it is stored and shown: bounded, and without control characters.
+pub(crate) fn one_line(text: &str) -> Masked {
     if text.is_empty() {
-        return String::new();
+        return Masked::default();
     }
-    let plain = console::strip_ansi_codes(text).replace(char::is_control, " ");
-    let masked = crate::model::secret::mask_text(&Vec::from_iter(plain.split_whitespace()).join(" "));
-    match masked.char_indices().nth(TEXT_CHARS_MAX) {
-        Some((end, _)) => format!("{}...", &masked[..end]),
-        None => masked,
+    let plain = Masked::new(text).replace(char::is_control, " ");
+    let mut line = Vec::from_iter(plain.split_whitespace()).join(" ");
+    if let Some((end, _)) = line.char_indices().nth(TEXT_CHARS_MAX) {
+        line.replace_range(end.., "...");
     }
+    Masked::new(&line)
 }

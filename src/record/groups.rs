@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::event::Event;
 use crate::ids::{BrokerId, TopicPartition};
+use crate::masking::Masked;
 
 /// An observation of a consumer group or of transactional producers. Read it through its serialised form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -116,7 +117,7 @@ pub(crate) struct MemberFailure {
     pub(crate) member: u32,
     pub(crate) kind: FailureKind,
     pub(crate) detail: String,
-    pub(crate) last_output: Vec<String>,
+    pub(crate) last_output: Vec<Masked>,
 }
 
 /// Each kind needs an entry in `analyze::verdict::checks`.

@@ -10,6 +10,7 @@ use jiff::tz::TimeZone;
 use crate::clock::{Clock, Moment, SECOND_US};
 use crate::cluster::runtime::Deployment;
 use crate::ids::BrokerId;
+use crate::masking::Masked;
 use crate::record::channel::EventSink;
 use crate::record::evidence::{Evidence, Observations, Source};
 
@@ -50,7 +51,7 @@ fn evidence(node: BrokerId, log: &str, steady_us: i64, during_us: &Range<i64>) -
         seconds
             .entry((at_us - steady_us).div_euclid(SECOND_US))
             .or_default()
-            .add_line(&format!("{message}{}", exception.unwrap_or_default()));
+            .add_line(&Masked::new(&format!("{message}{}", exception.unwrap_or_default())));
     }
     seconds.into_iter().filter_map(|(second, mut observations)| observations.take(Source::Node(node), second)).collect()
 }
@@ -66,7 +67,7 @@ fn warnings_during_the_load_are_counted_by_second_and_kind() {
                org.apache.kafka.common.InvalidRecordException: Compacted topic cannot accept message without key\n\
                [1970-01-01 00:00:14,000] WARN Login with password=hunter2 (kafka.B)\n";
     let found = evidence(BrokerId(1), log, 10 * SECOND_US, &(5 * SECOND_US..20 * SECOND_US));
-    let found = Vec::from_iter(found.iter().flat_map(|of| of.observations.iter().map(|one| (of.second, one.count, one.text.as_str()))));
+    let found = Vec::from_iter(found.iter().flat_map(|of| of.observations.iter().map(|one| (of.second, one.count, &*one.text))));
     let error = "ERROR [ReplicaManager broker=1] Error on partition orders-0 (InvalidRecordException: Compacted topic cannot accept message without key)";
     assert_eq!(found[0], (2, 2, error));
     assert!(found.len() == 2 && found[1].0 == 4 && !found[1].2.contains("hunter2"), "{found:?}");

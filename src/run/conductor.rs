@@ -36,6 +36,7 @@ use crate::digits::counted;
 use crate::engine::workload::{SetupContext, Warnings, Workload};
 use crate::kafka::admin::Admin;
 use crate::load::content::Contents;
+use crate::masking::Masked;
 use crate::record::channel::{self, EventSink};
 use crate::record::course::{EndCause, RunEvent};
 use crate::record::event::Event;
@@ -313,7 +314,7 @@ impl Run<'_> {
             self.unless_stopped(self.verify(&**cluster, &events)).await;
         }
         for text in self.tear_down(&**cluster).await {
-            events.emit(self.clock.now(), RunEvent::ProgramWarning { text }.into_event());
+            events.emit(self.clock.now(), RunEvent::ProgramWarning { text: Masked::new(&text) }.into_event());
         }
         self.close(&events, loaded.as_ref().err());
         drop(events);

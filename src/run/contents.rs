@@ -173,7 +173,7 @@ fn printable(bytes: &[u8]) -> String {
         }
         text += &chunk.invalid().escape_ascii().to_string();
     }
-    let text = crate::model::secret::mask_text(&text);
+    let text = crate::model::secret::mask_text(&crate::masking::Masked::new(&text));
     text.char_indices().nth(SAMPLE_CHARS_MAX).map_or_else(|| text.clone(), |(end, _)| format!("{}...", &text[..end]))
 }
 

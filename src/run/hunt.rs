@@ -1,5 +1,7 @@
 //! Runs the trials of a hunt on one cluster. Each is an ordinary run in a namespace of its own.
 
+use std::collections::BTreeMap;
+use std::io::{Read, Seek};
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
@@ -15,6 +17,8 @@ use crate::cluster;
 use crate::engine::EngineError;
 use crate::hunt::{Budget, Outcome, Search, Trial};
 use crate::ids::TopicName;
+use crate::masking::{Masked, Masker};
+use crate::model::secret;
 use crate::plan::Parsed;
 use crate::record::course::EndCause;
 use crate::report::hunt::trial_folder;
@@ -22,6 +26,8 @@ use crate::ui::colour::Tone;
 use crate::ui::{Screen, Style};
 
 const RESET_WITHIN: Duration = Duration::from_secs(60);
+const RESET_OUTPUT_BYTES_MAX: u64 = 1 << 20;
+const RESET_LINE_CHARS_MAX: usize = 300;
 
 /// The time of a hunt that runs until its list is complete.
 const UNLIMITED: Duration = Duration::from_secs(365 * 86_400);
@@ -149,7 +155,7 @@ impl Hunt<'_> {
             }
         };
         // A process that printed nothing has an empty file, and one that did not start has none.
-        let log = String::from_utf8_lossy(&std::fs::read(folder.join("apps/app-0.log")).unwrap_or_default()).into_owned();
+        let log = Masked::new(&String::from_utf8_lossy(&std::fs::read(folder.join("apps/app-0.log")).unwrap_or_default()));
         let fed = Vec::from_iter(self.base.plan.producers.iter().flat_map(|group| &group.topics).map(TopicName::as_str));
         let outcome = Outcome::of(trial, &ended.taken.findings, ended.taken.diagnosis(), &log, &namespace, &fed);
         if !outcome.is_worth_keeping() && !trial.is_clean_run() {
@@ -176,13 +182,20 @@ impl Hunt<'_> {
     async fn reset_state(&self) -> anyhow::Result<()> {
         let Some(script) = self.reset else { return Ok(()) };
         let mut command = tokio::process::Command::new("sh");
-        command.args(["-c", script]).stdin(Stdio::null()).stdout(Stdio::null()).kill_on_drop(true);
+        // A daemon that the command starts would keep a pipe open.
+        let mut errors = tempfile::tempfile()?;
+        command.args(["-c", script]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(errors.try_clone()?).kill_on_drop(true);
         let reason = match tokio::time::timeout(RESET_WITHIN, command.status()).await {
             Ok(Ok(status)) if status.success() => return Ok(()),
             Ok(Ok(status)) => format!("the command of --reset failed ({status}); it must also succeed when there is nothing to reset"),
             Ok(Err(error)) => format!("the command of --reset did not start: {error}"),
             Err(_) => format!("the command of --reset did not end within {} s", RESET_WITHIN.as_secs()),
         };
+        let mut output = Vec::new();
+        errors.rewind().and_then(|()| errors.take(RESET_OUTPUT_BYTES_MAX).read_to_end(&mut output))?;
+        let mut masker = Masker::new(secret::of_invocation(&[script.to_owned()], &BTreeMap::new()));
+        let last = masker.mask(&String::from_utf8_lossy(&output)).last_line(RESET_LINE_CHARS_MAX);
+        let reason = reason + &last.map(|line| format!("\n  its last error: {line}")).unwrap_or_default();
         Err(RunError::from(EngineError::App { app: "app".to_owned(), reason, is_plan_fault: true }).into())
     }
 }

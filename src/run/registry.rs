@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 
 use crate::kafka::net::security::http::{exchange, system_tls};
 use crate::load::content::SchemaFile;
-use crate::model::{RegistrySpec, SchemaFormat, secret};
+use crate::masking::Masked;
+use crate::model::{RegistrySpec, SchemaFormat};
 
 /// The environment variable with `USER:PASSWORD`. Its name is fixed, or a plan could send any variable to a server of its choice.
 const USER_INFO: &str = "CHAOS_REGISTRY_USER_INFO";
@@ -87,7 +88,7 @@ async fn number(entry @ &Entry { registry, subject, .. }: &Entry<'_>, field: &st
         }
         (StatusCode::CONFLICT, _) => format!("rejects the schema as incompatible with the subject {subject:?}"),
         (status, _) => match response.1["message"].as_str() {
-            Some(message) => format!("returned HTTP {status}: {}", one_line(message)),
+            Some(message) => format!("returned HTTP {status}: {}", Masked::new(message).excerpt(0, MESSAGE_CHARS_MAX)),
             None => format!("returned HTTP {status} without a schema ID; check the URL"),
         },
     }))
@@ -98,10 +99,6 @@ async fn latest_hint(registry: &RegistrySpec) -> Option<String> {
     let (_, latest) = send(registry, &registry.subject, "/versions/latest", None).await.ok()?;
     let (subject, version, id) = (&registry.subject, latest["version"].as_u64()?, latest["id"].as_u64()?);
     Some(format!("the latest version of {subject:?} is {version}; if that is the same schema, replace `registry` with `id = {id}`"))
-}
-
-fn one_line(message: &str) -> String {
-    secret::mask_text(&String::from_iter(message.chars().take(MESSAGE_CHARS_MAX))).replace(char::is_control, " ")
 }
 
 async fn post(Entry { registry, subject, body }: &Entry<'_>, ending: &str) -> Result<(StatusCode, Value), String> {

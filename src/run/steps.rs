@@ -8,6 +8,7 @@ use procfs_core::{CpuPressure, FromRead};
 use crate::clock::Moment;
 use crate::fault::{NumberedStep, Outcome, ResolvedNode, StepObserver};
 use crate::ids::StepNumber;
+use crate::masking::Masked;
 use crate::probe::StepNudge;
 use crate::record::channel::EventSink;
 use crate::record::course::{Effect, RunEvent};
@@ -77,7 +78,7 @@ impl StepObserver for StepRecorder {
     }
 
     fn finished(&self, step: StepNumber, at: Moment, outcome: Outcome) {
-        let detail = outcome.reason().to_owned();
+        let detail = Masked::new(outcome.reason()).into();
         let outcome = match outcome {
             Outcome::Done => StepOutcome::Done,
             Outcome::NoOp(_) => StepOutcome::NoOp,

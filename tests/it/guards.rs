@@ -3,6 +3,7 @@
 mod cluster;
 #[path = "../support/guards.rs"]
 mod matrix;
+mod secrets;
 
 use std::process::Command;
 

@@ -15,21 +15,22 @@ use self::paths::{code_of, expand, paths_of};
 const LINES_MAX: usize = 500;
 
 /// Modules that every module may use.
-const COMMON: [&str; 8] = ["bounded", "clock", "ids", "digits", "gzip", "ordering", "sorted_map", "varint"];
+const COMMON: [&str; 9] = ["bounded", "clock", "ids", "digits", "gzip", "masking", "ordering", "sorted_map", "varint"];
 
 /// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below it. A module uses only earlier ones.
-const ALLOWED: [(&str, &[&str]); 34] = [
+const ALLOWED: [(&str, &[&str]); 35] = [
     ("bounded", &[]),
     ("clock", &[]),
     ("ids", &[]),
     ("digits", &[]),
     ("gzip", &[]),
+    ("masking", &[]),
     ("ordering", &[]),
     ("sorted_map", &[]),
     ("varint", &[]),
     ("kafka", &[]),
     ("model", &[]),
-    ("record", &["kafka::wire::error", "model::secret", "compat::stored"]),
+    ("record", &["kafka::wire::error", "compat::stored"]),
     ("grammar", &["model"]),
     ("properties", &["grammar", "model"]),
     ("load", &["model", "kafka::wire::headers", "kafka::wire::log", "kafka::wire::step_marker"]),

@@ -17,6 +17,7 @@ use crate::judge::loops::{RequestLoop, by_instance, during, loops};
 use crate::judge::segment::{Reason, Why, reason};
 use crate::judge::timing::{FAILOVER_TIME, REQUEST_TIMEOUT};
 use crate::kafka::wire::names::{api_key, error_named};
+use crate::masking::Masked;
 use crate::ordering::CollectTree;
 use crate::record::apps::{AppSecond, ConnectionProblem, Response, Stall};
 use crate::record::files::millis;
@@ -56,7 +57,7 @@ pub(super) struct StallEvidence {
     pub(super) down: Vec<(u32, Range<i64>)>,
     pub(super) stalls: Vec<(i64, Stall)>,
     /// By instance: its last lines, and the error that it logged.
-    pub(super) last_output: BTreeMap<u32, (Vec<String>, Option<String>)>,
+    pub(super) last_output: BTreeMap<u32, (Vec<Masked>, Option<Masked>)>,
 }
 
 impl StallEvidence {

@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use super::model::App;
 use crate::digits::{counted, grouped, seconds};
+use crate::masking::Masked;
 use crate::record::apps::StallKind;
 
 const PARTITIONS_NAMED_MAX: usize = 4;
@@ -20,9 +21,9 @@ pub(crate) struct AppHang {
     pub(crate) not_fetched: Option<u64>,
     /// The requests that it waits for or repeats, and its last responses.
     pub(crate) evidence: Vec<String>,
-    pub(crate) last_output: Vec<String>,
+    pub(crate) last_output: Vec<Masked>,
     /// The line of its output that began its last series of errors.
-    pub(crate) logged_error: Option<String>,
+    pub(crate) logged_error: Option<Masked>,
 }
 
 impl AppHang {

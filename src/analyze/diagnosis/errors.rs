@@ -12,6 +12,7 @@ use crate::clock::SECOND_US;
 use crate::digits::{counted, joined, seconds};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::{api_key, error_named};
+use crate::masking::Masked;
 use crate::ordering::{CollectTree, Order};
 use crate::record::error_sums::{ErrorKey, ErrorSum};
 use crate::record::evidence::one_line;
@@ -29,7 +30,7 @@ struct ClientError {
     count: u64,
     /// Such as "20 records of `g` failed with INVALID_RECORD".
     what: String,
-    message: String,
+    message: Masked,
 }
 
 /// The errors of the clients that had failures. Their counts cover the whole run.
@@ -78,7 +79,7 @@ impl Analysis {
             let from_second = consumer.last_read.filter(|_| !has_failed).map_or(i64::MIN, |second| second + 1);
             for (kind, (count, seconds)) in consumer.error_times.iter().filter(|(_, (_, seconds))| seconds.end > from_second) {
                 let what = format!("`{}` had {}", consumer.name, counted(*count as usize, &format!("{} error", error_name(kind))));
-                let error = ClientError { first_us: seconds.start * SECOND_US, count: *count, what, message: String::new() };
+                let error = ClientError { first_us: seconds.start * SECOND_US, count: *count, what, message: Masked::default() };
                 all.extend((error.first_us < during_us.end && seconds.end * SECOND_US > during_us.start).then_some(error));
             }
         }
@@ -108,13 +109,13 @@ fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
     }
     let error = |((api, error), (count, second)): ((&str, &str), (u64, i64))| {
         let what = format!("{} of `{}` failed with {error}", counted(count as usize, &format!("{api} request")), app.name);
-        ClientError { first_us: second * SECOND_US, count, what, message: String::new() }
+        ClientError { first_us: second * SECOND_US, count, what, message: Masked::default() }
     };
     sums.into_iter().map(error).collect()
 }
 
 fn of_records((key, sum): (&ErrorKey, &ErrorSum)) -> ClientError {
-    let name = broker_code(&key.kind, key.code).map_or_else(|| one_line(&key.kind), |code| ErrorCode(code).name());
+    let name = broker_code(&key.kind, key.code).map_or_else(|| one_line(&key.kind).into(), |code| ErrorCode(code).name());
     let (records, group) = (counted(sum.count as usize, "record"), &key.group);
     let what = match key.outcome.as_str() {
         // One event can stand for several batches.
@@ -122,7 +123,7 @@ fn of_records((key, sum): (&ErrorKey, &ErrorSum)) -> ClientError {
         "failed" => format!("{records} of `{group}` failed with {name}"),
         _ => format!("{records} of `{group}` became indeterminate with {name}"),
     };
-    let message = if key.is_retry() { String::new() } else { one_line(sum.message(key)) };
+    let message = if key.is_retry() { Masked::default() } else { one_line(sum.message(key)) };
     ClientError { first_us: sum.first_us, count: sum.count, what, message }
 }
 

@@ -175,7 +175,7 @@ impl Signals {
             _ => return,
         };
         if self.moments.len() < MOMENTS_MAX {
-            self.moments.push(Change::of_cluster(ChangeKind::Config, &[], millis(time_us)..millis(time_us), one_line(&description)));
+            self.moments.push(Change::of_cluster(ChangeKind::Config, &[], millis(time_us)..millis(time_us), one_line(&description).into()));
         }
     }
 }

@@ -178,6 +178,7 @@ impl Signals {
                 Source::Wire(name) => (Some(name.as_str()), *node, Reporter::Wire),
                 Source::Node(node) => (None, Some(*node), Reporter::Client),
             };
+            let text: &str = text;
             let (what, count, text) = match signal {
                 Signal::Responses { api } => (What::Responses(*api), *count, text),
                 Signal::Waiting { api } => (What::Responses(*api), 0, text),
@@ -186,8 +187,8 @@ impl Signals {
                 Signal::Failed { stage } => (What::Failed(*stage), *count, text),
                 Signal::BufferFull => (What::BufferFull, *count, text),
                 Signal::Refetched => (What::Refetched, *count, text),
-                Signal::MemberJoined { member } => (What::MemberJoined, *count, member),
-                Signal::MemberLeft { member } => (What::MemberLeft, *count, member),
+                Signal::MemberJoined { member } => (What::MemberJoined, *count, member.as_str()),
+                Signal::MemberLeft { member } => (What::MemberLeft, *count, member.as_str()),
                 Signal::Logged { kind } => (What::Logged(kind.clone()), *count, text),
             };
             self.add(client, Key { what, node, reporter }, Sample { second: *second, count, max_us: *max_us }, text);
@@ -218,7 +219,7 @@ impl Signals {
         let is_after_break = series.within(&(new.second - BREAK_SECONDS..new.second + 1)).is_empty();
         if !text.is_empty() && (is_after_break || is_membership || series.texts.is_empty()) {
             let texts = series.texts.entry(new.second).or_default();
-            texts.extend((texts.len() < MEMBER_IDS_MAX).then(|| crate::record::evidence::one_line(text)));
+            texts.extend((texts.len() < MEMBER_IDS_MAX).then(|| crate::record::evidence::one_line(text).into()));
         }
         match series.samples.binary_search_by_key(&new.second, |sample| sample.second) {
             Ok(at) => {

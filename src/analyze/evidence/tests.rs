@@ -182,10 +182,10 @@ fn log_lines_are_bounded_masked_and_grouped_without_their_numbers() {
         "%3|1700000000.123|FAIL|rdkafka#producer-1| \x1b[31msasl.password=hunter2",
         &long,
     ];
-    lines.iter().for_each(|line| all.add_line(line));
+    lines.iter().for_each(|line| all.add_line(&(*line).into()));
     let found = all.take(Source::Client("app".to_owned()), 0).unwrap().observations;
     assert_eq!(Vec::from_iter(found.iter().map(|one| one.count)), [1, 1, 2]);
-    assert_eq!((found[0].text.len(), found[2].text.as_str()), (243, "WARN retry 1 of offset 17"));
+    assert_eq!((found[0].text.len(), &*found[2].text), (243, "WARN retry 1 of offset 17"));
     assert!(!format!("{found:?}").contains("hunter2") && !found[1].text.contains('\x1b'), "{found:?}");
 }
 

@@ -47,7 +47,7 @@ fn measure_with(
             LoadEvent::Produce { group: group.clone(), second, throttle_ms: is_throttled.into(), requests: ProduceCounts::default() };
         let row = Event::Second(Box::new(GroupSecond { group, second, counts, ..GroupSecond::default() }));
         if let Some(signal) = signal {
-            let observations = vec![Observation { signal: signal.clone(), node: None, count: 1, max_us: 0, text: String::new() }];
+            let observations = vec![Observation { signal: signal.clone(), node: None, count: 1, max_us: 0, text: "".into() }];
             events.push((1_000_000 * (second + 1), Evidence { source: Source::Client("g".to_owned()), second, observations }.into_event()));
         }
         events.extend([requests.into_event(), row].map(|event| (1_000_000 * (second + 1), event)));

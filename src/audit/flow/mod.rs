@@ -24,6 +24,7 @@ use crate::digits::counted;
 use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::wire::log::RecordEntry;
 use crate::kafka::wire::step_marker::StepMarker;
+use crate::masking::Masked;
 use crate::model::{FlowSpec, IdSource, InputCondition};
 use crate::record::effects::{Example, FindingKind, FlowCounts, FlowLatency, FlowOutcome};
 use crate::record::histogram::LatencyHistogram;
@@ -294,7 +295,7 @@ impl FlowCheck {
         (counts, ambiguous)
     }
 
-    fn unknown_reasons(&self, counts: &FlowCounts, ambiguous: u64) -> Vec<String> {
+    fn unknown_reasons(&self, counts: &FlowCounts, ambiguous: u64) -> Vec<Masked> {
         let (from, keeps_order) = (self.setup.spec.from.topic().map_or("`source`", TopicName::as_str), self.setup.spec.keeps_order);
         let feed_hint = if self.setup.spec.from.topic().is_some() { "feed it with a producer or --feed" } else { "check its query" };
         let of = |count: u64, noun, rest: &str| (count > 0).then(|| format!("{} {rest}", counted(count as usize, noun)));
@@ -316,6 +317,6 @@ impl FlowCheck {
             when(self.inputs.len() > 0 && counts.delivered == Some(0) && !is_explained, format!("no input had an output{hint}")),
             when(keeps_order && !self.inputs.has_all_keys(), format!("the order was checked for only {} keys", u16::MAX)),
         ];
-        self.gaps.iter().cloned().chain(unknown_reasons.into_iter().flatten()).collect()
+        self.gaps.iter().cloned().chain(unknown_reasons.into_iter().flatten()).map(|why| Masked::new(&why)).collect()
     }
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
-use crate::model::secret;
+use crate::masking::Masked;
 
 /// Includes the health checks of the other services.
 pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
@@ -59,9 +59,8 @@ impl Compose {
         if output.status.success() {
             return Ok(output.stdout);
         }
-        let errors = String::from_utf8_lossy(&output.stderr);
-        let last = errors.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default().replace(char::is_control, " ");
-        Err(format!("Compose failed: {}", secret::mask_text(last.trim())))
+        let last = Masked::new(&String::from_utf8_lossy(&output.stderr)).last_line(usize::MAX);
+        Err(format!("Compose failed: {}", last.unwrap_or_default()))
     }
 
     /// The merged and interpolated model of these files, with the services of all profiles.

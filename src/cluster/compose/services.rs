@@ -13,6 +13,7 @@ use super::file::change_strings;
 use super::program::unescaped;
 use crate::cluster::daemon::Daemon;
 use crate::cluster::{RunId, inventory};
+use crate::masking::Masker;
 use crate::model::{ComposeService, secret};
 use crate::ordering::CollectTree;
 
@@ -100,15 +101,7 @@ async fn describe_exit(daemon: &Daemon, service: &str, container: ContainerInspe
     let log = tokio::time::timeout(INSPECT_TIMEOUT, log.try_collect::<String>()).await.ok().and_then(Result::ok).unwrap_or_default();
     let config = container.config.unwrap_or_default();
     let secrets = secrets(config.cmd.as_deref(), config.env.as_deref());
-    let log = secrets
-        .iter()
-        .flat_map(|secret| secret.lines())
-        .filter(|line| !line.is_empty())
-        .fold(log, |log, line| log.replace(line, "********"));
-    let last = log.lines().rfind(|line| !line.trim().is_empty()).map(|line| {
-        let plain = secret::mask_text(&console::strip_ansi_codes(line)).replace(char::is_control, " ");
-        format!(": {}", String::from_iter(plain.trim().chars().take(LINE_CHARS_MAX)))
-    });
+    let last = Masker::new(secrets).mask(&log).last_line(LINE_CHARS_MAX).map(|line| format!(": {line}"));
     format!("the service `{service}` exited with code {code}{}", last.unwrap_or_default())
 }
 

@@ -13,6 +13,7 @@ use super::requests::{RequestCounter, RequestCounts};
 use crate::cluster::daemon::{engine_error, with_timeout};
 use crate::cluster::{Cluster, ClusterError, Node};
 use crate::ids::BrokerId;
+use crate::masking::Masked;
 
 /// Maximum bytes read of one node's log. The engine keeps no more than this (see `container`).
 pub(super) const LOG_BYTES_MAX: usize = 256 << 20;
@@ -38,6 +39,12 @@ pub(super) struct Log {
     pub(super) bytes_cut: u64,
     /// Request counts of the whole log, including the omitted part. `None` if the engine no longer has its start.
     pub(super) requests: Option<RequestCounts>,
+}
+
+impl Log {
+    fn masked(&self) -> Masked {
+        Masked::new(&String::from_utf8_lossy(&self.bytes))
+    }
 }
 
 /// A node's log, saved to a file.
@@ -88,12 +95,8 @@ impl DockerCluster {
 
     async fn save_log(&self, node: &Node, path: PathBuf) -> Result<SavedLog, ClusterError> {
         let log = self.read_log(node.id, LogRange::Last { bytes: SAVED_BYTES_MAX }).await?;
-        let mut bytes = log.bytes;
-        if log.bytes_cut > 0 {
-            let note = format!("[chaos: {} earlier bytes omitted]\n", log.bytes_cut);
-            bytes.splice(0..0, note.into_bytes());
-        }
-        tokio::fs::write(&path, bytes).await.map_err(write_error(&path))?;
+        let note = if log.bytes_cut > 0 { format!("[chaos: {} earlier bytes omitted]\n", log.bytes_cut) } else { String::new() };
+        tokio::fs::write(&path, note + &log.masked()).await.map_err(write_error(&path))?;
         Ok(SavedLog { node: node.id, path, bytes_cut: log.bytes_cut, requests: log.requests.filter(|_| !self.is_reused()) })
     }
 
@@ -112,7 +115,7 @@ impl DockerCluster {
     /// An indented excerpt of a node's log for an error message, or the reason why it cannot be read.
     pub(crate) async fn log_excerpt(&self, node: BrokerId) -> String {
         match self.read_log(node, LogRange::Lines(LINES_SEARCHED)).await {
-            Ok(log) => excerpt(&String::from_utf8_lossy(&log.bytes)),
+            Ok(log) => excerpt(&log.masked()),
             Err(error) => format!("  (its log cannot be read: {error})"),
         }
     }

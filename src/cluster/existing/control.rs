@@ -209,10 +209,8 @@ async fn run(words: &[String], input: &str, directory: &Path, within: Duration, 
     let _ = output.rewind().and_then(|()| output.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes));
     let text = String::from_utf8_lossy(&bytes).into_owned();
     let Some(problem) = problem else { return Ok(text) };
-    let text = secret::mask_node_output(&text, words, secrets);
-    let last = text.lines().rfind(|line| !line.trim().is_empty());
-    let printable = |line: &str| line.chars().filter(|one| !one.is_control()).take(300).collect::<String>();
-    Err(last.map_or_else(|| problem.clone(), |line| format!("{problem}: {}", printable(line))))
+    let last = secret::mask_node_output(&text, words, secrets).last_line(300);
+    Err(last.map_or_else(|| problem.clone(), |line| format!("{problem}: {line}")))
 }
 
 #[cfg(test)]

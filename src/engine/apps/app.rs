@@ -152,7 +152,7 @@ impl App {
             sleep(delay).await;
         }
         let mut output =
-            OutputLog::new(self.output.join(format!("{}-{instance}.log", self.spec.name)), self.env.secrets(&self.spec.program));
+            OutputLog::new(self.output.join(format!("{}-{instance}.log", self.spec.name)), self.env.masker(&self.spec.program));
         let mut on_exit = Vec::new();
         let launch = self.launches.fetch_add(1, Ordering::Relaxed);
         let launched = match self.wire.bootstrap(Some(instance)) {

@@ -1,4 +1,4 @@
-//! Saves what a process prints, with a size limit and without known secrets.
+//! Saves what a process prints, with a size limit, and masks each line before anything else is derived from it.
 
 use std::collections::VecDeque;
 use std::fs::{File, OpenOptions};
@@ -11,6 +11,7 @@ use crate::clock::Moment;
 use crate::cluster::guest::GuestOutput;
 use crate::engine::recorder::lock;
 use crate::engine::traffic::Printed;
+use crate::masking::{Masked, Masker};
 use crate::record::apps::QUOTED_LINES;
 
 /// A full file becomes `NAME.log.1` and replaces the one before, so the end of the output is always kept.
@@ -30,9 +31,9 @@ const ERROR_MARKERS: [&str; 7] = ["Exception: ", "Error: ", "panic: ", "ERROR", 
 const ERROR_SERIES_GAP: Duration = Duration::from_secs(5);
 
 /// An excerpt of a line. In a long line it starts at the word that contains `byte`, because a log prefix can be longer than the message.
-fn excerpt(line: &str, byte: usize) -> String {
+fn excerpt(line: &Masked, byte: usize) -> Masked {
     let start = line[..byte].rfind(' ').filter(|_| line.chars().count() > LAST_LINE_CHARS).map_or(0, |space| space + 1);
-    line[start..].chars().take(LAST_LINE_CHARS).collect()
+    line.excerpt(start, LAST_LINE_CHARS)
 }
 
 #[derive(Debug)]
@@ -40,25 +41,25 @@ pub(in crate::engine) struct OutputLog {
     path: PathBuf,
     file: Option<File>,
     error: Option<io::Error>,
-    secrets: Vec<String>,
-    /// The incomplete lines of standard output and standard error.
+    /// This and the next are of standard output and standard error.
+    maskers: [Masker; 2],
     partial: [Vec<u8>; 2],
-    last: VecDeque<String>,
+    /// The lines that a report may quote. They are shortened only when they are read.
+    last: VecDeque<Masked>,
     /// The first line of the last series of errors, and when that series ended.
-    logged_error: Option<(String, Moment)>,
+    logged_error: Option<(Masked, Moment)>,
     written_at: Moment,
-    /// Gets each line of an application.
+    /// Gets each line of an application. Only such a file keeps the secrets that chaos has not given to the process.
     pub(in crate::engine) printed: Option<Arc<Mutex<Printed>>>,
 }
 
 impl OutputLog {
-    pub(in crate::engine) fn new(path: PathBuf, mut secrets: Vec<String>) -> Self {
-        secrets = secrets.iter().flat_map(|secret| secret.lines()).filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
+    pub(in crate::engine) fn new(path: PathBuf, masker: Masker) -> Self {
         let mut this = Self {
             path,
             file: None,
             error: None,
-            secrets,
+            maskers: [masker.clone(), masker],
             partial: Default::default(),
             last: VecDeque::new(),
             logged_error: None,
@@ -85,7 +86,7 @@ impl OutputLog {
                 if stream == 0 {
                     on_line(&line);
                 }
-                text += &self.process_line(&line);
+                text += &self.process_line(stream, &line);
             }
         }
         self.save(&text);
@@ -93,51 +94,52 @@ impl OutputLog {
 
     /// Adds a line of chaos's own.
     pub(in crate::engine) fn note(&mut self, line: &str) {
-        let text = self.process_line(line);
+        let text = self.process_line(1, line);
         self.save(&text);
     }
 
-    pub(in crate::engine) fn last_lines(&self) -> Vec<String> {
-        self.last.iter().cloned().collect()
+    pub(in crate::engine) fn last_lines(&self) -> Vec<Masked> {
+        self.last.iter().map(|line| line.excerpt(0, LAST_LINE_CHARS)).collect()
     }
 
-    pub(in crate::engine) fn logged_error(&self) -> Option<(String, Moment)> {
+    pub(in crate::engine) fn logged_error(&self) -> Option<(Masked, Moment)> {
         self.logged_error.clone()
     }
 
     /// The error that was logged just now, if a stack trace or the like has pushed it out of the lines that a report quotes.
-    pub(in crate::engine) fn hidden_error(&self, now: Moment) -> Option<String> {
-        let is_shown = self.last.iter().rev().take(QUOTED_LINES).any(|line| ERROR_MARKERS.iter().any(|mark| line.contains(mark)));
+    pub(in crate::engine) fn hidden_error(&self, now: Moment) -> Option<Masked> {
+        let is_shown = self.last_lines().iter().rev().take(QUOTED_LINES).any(|line| ERROR_MARKERS.iter().any(|mark| line.contains(mark)));
         self.logged_error().filter(|(_, at)| !is_shown && now.since(*at) <= ERROR_SERIES_GAP).map(|(line, _)| line)
     }
 
     /// Returns the last lines.
-    pub(in crate::engine) fn finish(mut self) -> Vec<String> {
-        for partial in std::mem::take(&mut self.partial).iter().filter(|partial| !partial.is_empty()) {
-            self.note(&String::from_utf8_lossy(partial));
+    pub(in crate::engine) fn finish(mut self) -> Vec<Masked> {
+        for (stream, partial) in std::mem::take(&mut self.partial).iter().enumerate().filter(|(_, partial)| !partial.is_empty()) {
+            let text = self.process_line(stream, &String::from_utf8_lossy(partial));
+            self.save(&text);
         }
-        self.last.extend(self.error.map(|error| format!("chaos: the saved output is incomplete: {error}")));
-        self.last.into()
+        let incomplete = self.error.as_ref().map(|error| Masked::new(&format!("chaos: the saved output is incomplete: {error}")));
+        self.last_lines().into_iter().chain(incomplete).collect()
     }
 
-    /// Masks secrets and returns the line to save. Control characters are stripped from the last lines, which are shown in the terminal.
-    fn process_line(&mut self, line: &str) -> String {
-        let line =
-            self.secrets.iter().fold(line.trim_end_matches(['\r', '\n']).to_owned(), |line, secret| line.replace(secret, "********"));
-        if !line.trim().is_empty() && !super::verifiable::is_event(&line) {
-            let plain = console::strip_ansi_codes(&line).replace(char::is_control, " ");
-            self.last.push_back(plain.chars().take(LAST_LINE_CHARS).collect());
-            let mark = ERROR_MARKERS.iter().find_map(|mark| plain.find(mark));
+    /// Returns the line to save.
+    fn process_line(&mut self, stream: usize, line: &str) -> String {
+        let (masker, line) = (&mut self.maskers[stream], line.trim_end_matches(['\r', '\n']));
+        let masked = masker.mask(line);
+        let saved = if self.printed.is_some() { masker.without_values(line) } else { masked.to_string() };
+        if !masked.trim().is_empty() && !super::verifiable::is_event(line) {
+            let mark = ERROR_MARKERS.iter().find_map(|mark| masked.find(mark));
             if let Some(printed) = &self.printed {
-                lock(printed).add(&plain, mark.is_some());
+                lock(printed).add(&masked, mark.is_some());
             }
             if let Some(mark) = mark {
                 let first = self.logged_error.take().filter(|(_, at)| self.written_at.since(*at) <= ERROR_SERIES_GAP).map(|(line, _)| line);
-                self.logged_error = Some((first.unwrap_or_else(|| excerpt(&plain, mark)), self.written_at));
+                self.logged_error = Some((first.unwrap_or_else(|| excerpt(&masked, mark)), self.written_at));
             }
+            self.last.push_back(masked);
             self.last.drain(..self.last.len().saturating_sub(LAST_LINES));
         }
-        line + "\n"
+        saved + "\n"
     }
 
     fn save(&mut self, text: &str) {
@@ -166,11 +168,11 @@ mod tests {
     #[test]
     fn the_first_line_of_the_last_series_of_errors_is_kept() {
         let folder = tempfile::tempdir().unwrap();
-        let mut output = OutputLog::new(folder.path().join("app-0.log"), Vec::new());
+        let mut output = OutputLog::new(folder.path().join("app-0.log"), Masker::default());
         for (second, line) in [(1, "ERROR at start-up\n"), (20, "ERROR fenced\n"), (21, "state is ERROR\n"), (40, "INFO closed\n")] {
             output.write(Moment(second * 1_000_000), &GuestOutput::Err(line.into()), |_| {});
         }
-        assert_eq!(output.logged_error(), Some(("ERROR fenced".to_owned(), Moment(21_000_000))));
+        assert_eq!(output.logged_error(), Some(("ERROR fenced".into(), Moment(21_000_000))));
         let long = format!("{} ERROR due to a.FencedException: old epoch\n", "é".repeat(300));
         output.write(Moment(60_000_000), &GuestOutput::Err(long.into()), |_| {});
         assert_eq!(output.logged_error().unwrap().0, "a.FencedException: old epoch");
@@ -180,35 +182,49 @@ mod tests {
     fn a_recent_error_is_quoted_in_place_of_the_end_of_its_stack_trace() {
         let folder = tempfile::tempdir().unwrap();
         let hidden = |text: &'static str, second: u64| {
-            let mut output = OutputLog::new(folder.path().join("app-0.log"), Vec::new());
+            let mut output = OutputLog::new(folder.path().join("app-0.log"), Masker::default());
             output.write(Moment(0), &GuestOutput::Err(text.into()), |_| {});
             output.hidden_error(Moment(second * 1_000_000))
         };
         let node = "TypeError: no group\n    at run (a.js:1)\n  code: 22\n}\n";
-        assert_eq!([hidden(node, 1), hidden(node, 60)], [Some("TypeError: no group".to_owned()), None]);
+        assert_eq!([hidden(node, 1), hidden(node, 60)], [Some("TypeError: no group".into()), None]);
         assert_eq!(hidden("ERROR retrying\nTraceback\n  File a.py\n    run()\nKeyError: 1\n", 1), None);
     }
 
     #[test]
     fn warnings_become_evidence_without_secrets_and_a_flood_hides_no_error() {
         let folder = tempfile::tempdir().unwrap();
-        let mut output = OutputLog::new(folder.path().join("app-0.log"), vec!["hunter2".to_owned()]);
+        let mut output = OutputLog::new(folder.path().join("app-0.log"), Masker::new(["hunter2"]));
         let printed = Arc::clone(output.printed.insert(Arc::default()));
         let mut second = |text: String| {
             output.write(Moment(0), &GuestOutput::Out(text.into()), |_| {});
             let observations = lock(&printed).take("app", 0).into_iter().flat_map(|evidence| evidence.observations);
             Vec::from_iter(observations.map(|one| (one.count, one.text)))
         };
-        assert_eq!(second(format!("{}ERROR fenced\n", "INFO sent\n".repeat(5_000))), [(1, "ERROR fenced".to_owned())]);
-        assert_eq!(second("WARN tried hunter2\n".repeat(5_000)), [(1_000, "WARN tried ********".to_owned())]);
+        assert_eq!(second(format!("{}ERROR fenced\n", "INFO sent\n".repeat(5_000))), [(1, "ERROR fenced".into())]);
+        assert_eq!(second("WARN tried hunter2\n".repeat(5_000)), [(1_000, "WARN tried ********".into())]);
         assert_eq!(second("INFO sent\n".to_owned()), []);
+    }
+
+    #[test]
+    fn only_the_file_of_an_application_keeps_its_own_secrets() {
+        let folder = tempfile::tempdir().unwrap();
+        for (is_app, saved) in [(true, "ERROR password=admin-secret\n"), (false, "ERROR password=********\n")] {
+            let (path, printed) = (folder.path().join(is_app.to_string()), Arc::default());
+            let mut output = OutputLog::new(path.clone(), Masker::default());
+            output.printed = is_app.then(|| Arc::clone(&printed));
+            output.write(Moment(0), &GuestOutput::Err("ERROR password=admin-secret\n".into()), |_| {});
+            let derived = format!("{:?} {:?} {:?}", lock(&printed).take("app", 0), output.logged_error(), output.finish());
+            assert!(derived.contains("ERROR password") && !derived.contains("admin"), "{derived}");
+            assert_eq!(std::fs::read_to_string(path).unwrap(), saved);
+        }
     }
 
     #[test]
     fn output_is_bounded_masked_and_keeps_its_end() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("app-0.log");
-        let mut output = OutputLog::new(path.clone(), vec!["hunter2".to_owned()]);
+        let mut output = OutputLog::new(path.clone(), Masker::new(["hunter2"]));
         let mut lines = 0;
         let noise = GuestOutput::Out(format!("{}\n", "x".repeat(100_000)).into());
         (0..200).for_each(|_| output.write(Moment(0), &noise, |_| lines += 1));
@@ -216,7 +232,7 @@ mod tests {
             output.write(Moment(0), &GuestOutput::Err(chunk.into()), |_| lines += 1);
         }
         let last = output.finish();
-        assert_eq!((lines, last.len(), &last[8..]), (200, 10, &["password ******** ".to_owned(), "no line end".to_owned()][..]));
+        assert_eq!((lines, last.len(), &last[8..]), (200, 10, &["password ******** ".into(), "no line end".into()][..]));
         assert!(std::fs::read_to_string(&path).unwrap().ends_with("password ********\x07\nno line end\n"));
         let sizes: Vec<u64> = std::fs::read_dir(folder.path()).unwrap().map(|file| file.unwrap().metadata().unwrap().len()).collect();
         assert!(sizes.len() == 2 && sizes.iter().all(|size| *size <= FILE_BYTES_MAX), "{sizes:?}");

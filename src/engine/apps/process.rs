@@ -26,6 +26,7 @@ use crate::cluster::proxy::PrivateResolver;
 use crate::digits::joined;
 use crate::engine::workload::SetupContext;
 use crate::ids::HostPort;
+use crate::masking::{self, Masker};
 use crate::member::control::Act;
 use crate::member::launch::{exit_code_of, has_changed_state, pid_of};
 use crate::model::{AppSpec, Program};
@@ -77,14 +78,12 @@ impl LaunchEnv {
         }
     }
 
-    pub(in crate::engine) fn secrets(&self, program: &Program) -> Vec<String> {
-        program
-            .secrets
-            .iter()
-            .cloned()
-            .chain(self.access.passwords())
-            .chain(self.project.iter().flat_map(|project| project.secrets()))
-            .collect()
+    /// Knows every secret that the program is given, including the variables that it inherits.
+    pub(in crate::engine) fn masker(&self, program: &Program) -> Masker {
+        let inherited = Vec::from_iter(std::env::vars_os());
+        let inherited = masking::secrets_of(inherited.iter().filter_map(|(name, value)| name.to_str().zip(value.to_str())));
+        let of_project = self.project.iter().flat_map(|project| project.secrets());
+        Masker::new(program.secrets.iter().cloned().chain(self.access.passwords()).chain(of_project).chain(inherited))
     }
 }
 

@@ -12,6 +12,7 @@ use crate::cluster::guest::GuestOutput;
 use crate::engine::apps::output::OutputLog;
 use crate::engine::apps::process::{AppProcess, LaunchEnv};
 use crate::ids::HostPort;
+use crate::masking::Masked;
 use crate::member::control::Act;
 use crate::model::Program;
 use crate::record::effects::{CommandKind, CommandResult};
@@ -53,7 +54,7 @@ pub(super) struct CommandExit {
     /// The exit code, or why there is none.
     pub(super) exit: Result<i64, String>,
     was_stopped: bool,
-    last_output: Vec<String>,
+    last_output: Vec<Masked>,
 }
 
 impl CommandExit {
@@ -71,7 +72,7 @@ impl CommandExit {
 
 impl Command {
     pub(super) async fn run(&self, until: Until<impl Future<Output = ()>>, read: &mut ChunkReader<'_>) -> CommandExit {
-        let mut output = OutputLog::new(self.log.clone(), self.env.secrets(&self.program));
+        let mut output = OutputLog::new(self.log.clone(), self.env.masker(&self.program));
         let (exit, was_stopped) = match AppProcess::launch_local(&self.program, &self.env, &self.bootstrap).await {
             Ok(process) => self.monitor(process, until, read, &mut output).await,
             Err(error) => (Err(format!("could not be started: {error}")), false),

@@ -14,6 +14,7 @@ use crate::engine::recorder::lock;
 use crate::engine::workload::Progress;
 use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::wire::log::RecordEntry;
+use crate::masking::Masked;
 use crate::model::{FlowEnd, FlowSpec, Guarantee};
 use crate::record::effects::{FlowOutcome, FlowResult};
 
@@ -163,7 +164,7 @@ pub(super) async fn check(
         gap(topic, read).into_iter().for_each(|reason| check.note_gap(reason));
     }
     let (mut outcome, mut unnamed) = check.finish();
-    outcome.unknown.extend(input_gap);
+    outcome.unknown.extend(input_gap.as_deref().map(Masked::new));
     if !unnamed.is_empty() {
         progress(&format!("checking the flow {}: finding examples", spec.name));
         // The counts are valid without examples.

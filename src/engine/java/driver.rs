@@ -14,6 +14,7 @@ use crate::cluster::ClusterError;
 use crate::cluster::guest::{Guest, GuestEnd, GuestOutput};
 use crate::engine::java::clock_offset::{ClockOffset, RoundTrip};
 use crate::engine::java::line::{self, LINE_BYTES_MAX, Line};
+use crate::masking::{self, Masked, Masker};
 use crate::member::heartbeat;
 
 /// Time limit for the driver's first line. A JVM starts slowly on a busy machine.
@@ -96,12 +97,14 @@ impl JavaDriver {
     /// Sends a new driver its settings, waits until it is ready, and estimates the clock offset.
     pub(super) async fn handshake(guest: Guest, settings: &str, clock: &Clock) -> Result<Self, DriverError> {
         let Guest { input, output, mut end } = guest;
-        let mut reader = DriverOutput { output, partial: BytesMut::new(), searched: 0, errors: StderrTail::default() };
+        let masker = Masker::new(masking::secrets_of([("settings", settings)]));
+        let mut reader =
+            DriverOutput { output, partial: BytesMut::new(), searched: 0, errors: StderrTail { masker, ..StderrTail::default() } };
         let mut writer = DriverInput(input);
         writer.send(settings).await?;
         let first = reader.line(READY_TIMEOUT, &mut end).await?;
         if let Some(reason) = first.refused {
-            return Err(DriverError::Rejected(reason));
+            return Err(DriverError::Rejected(reader.errors.masker.mask(&reason).into()));
         }
         let Some((version, java, heap_bytes, on_metadata, on_memory)) = first.ready else {
             return Err(DriverError::Unknown("the first message is not `ready`".to_owned()));
@@ -152,7 +155,7 @@ impl DriverOutput {
         match tokio::time::timeout(within, self.text()).await {
             Err(_) => Err(DriverError::Silent { within, said: self.errors.text() }),
             Ok(Ok(Some(text))) => line::parse(&text).map_err(|source| DriverError::Malformed {
-                start: String::from_utf8_lossy(&text[..text.len().min(200)]).into_owned(),
+                start: self.errors.masker.mask(&String::from_utf8_lossy(&text)).excerpt(0, 200).into(),
                 source,
             }),
             Ok(Ok(None)) => {
@@ -190,7 +193,8 @@ impl DriverOutput {
 
 #[derive(Debug, Default)]
 struct StderrTail {
-    lines: VecDeque<String>,
+    lines: VecDeque<Masked>,
+    masker: Masker,
     partial: Vec<u8>,
 }
 
@@ -206,7 +210,7 @@ impl StderrTail {
     }
 
     fn end_line(&mut self) {
-        let line = String::from_utf8_lossy(&std::mem::take(&mut self.partial)).into_owned();
+        let line = self.masker.mask(&String::from_utf8_lossy(&std::mem::take(&mut self.partial)));
         self.lines.push_back(line);
         if self.lines.len() > ERROR_LINES {
             self.lines.pop_front();

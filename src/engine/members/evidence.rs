@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::clock::Moment;
 use crate::ids::BrokerId;
+use crate::masking::Masked;
 use crate::record::evidence::{Evidence, Observation, Observations, Signal, Source};
 use crate::record::second::second_of;
 
@@ -17,7 +18,7 @@ pub(super) struct GroupEvidence {
 }
 
 fn change(signal: Signal, node: BrokerId) -> Observation {
-    Observation { signal, node: Some(node), count: 1, max_us: 0, text: String::new() }
+    Observation { signal, node: Some(node), count: 1, max_us: 0, text: Masked::default() }
 }
 
 impl GroupEvidence {

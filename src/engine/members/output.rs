@@ -3,28 +3,37 @@
 use std::collections::VecDeque;
 
 use crate::clock::Moment;
+use crate::masking::{Masked, Masker};
 use crate::member::launch::SIGNAL_CONFIRMED;
 use crate::member::protocol::{Line, MemberEvent};
 
 const LINE_BYTES_MAX: usize = 8 << 20;
 const KEPT_LINES: usize = 10;
-const KEPT_BYTES: usize = 200;
+const KEPT_CHARS: usize = 200;
+
+/// A secret must be whole when it is masked.
+const MASKED_BYTES: usize = 8 << 10;
 
 #[derive(Debug, Default)]
 pub(super) struct OutputParser {
     line: Vec<u8>,
     last_line: Vec<u8>,
     error_line: Vec<u8>,
-    errors: VecDeque<String>,
+    errors: VecDeque<Masked>,
+    masker: Masker,
     /// The smallest difference between a line's arrival and its timestamp.
     clock_offset_us: Option<i64>,
 }
 
-fn printable(line: &[u8]) -> String {
-    String::from_utf8_lossy(&line[..line.len().min(KEPT_BYTES)]).replace(char::is_control, " ").trim().to_owned()
-}
-
 impl OutputParser {
+    pub(super) fn new(masker: Masker) -> Self {
+        Self { masker, ..Self::default() }
+    }
+
+    fn printable(&self, line: &[u8]) -> Masked {
+        self.masker.clone().mask(String::from_utf8_lossy(&line[..line.len().min(MASKED_BYTES)]).trim()).excerpt(0, KEPT_CHARS)
+    }
+
     /// Calls `each` for every complete line. An invalid line does not affect the following ones; the first is returned as the error.
     pub(super) fn events(&mut self, now: Moment, bytes: &[u8], mut each: impl FnMut(Moment, MemberEvent)) -> Result<(), String> {
         let mut result = Ok(());
@@ -38,8 +47,11 @@ impl OutputParser {
             match parsed {
                 Ok(Line { event, clock_us }) => each(clock_us.map_or(now, |clock_us| self.moment(now, clock_us)), event),
                 Err(reason) => {
-                    result =
-                        result.and(Err(format!("wrote an invalid line ({}): {}", printable(reason.as_bytes()), printable(&self.line))));
+                    result = result.and(Err(format!(
+                        "wrote an invalid line ({}): {}",
+                        self.printable(reason.as_bytes()),
+                        self.printable(&self.line)
+                    )));
                 }
             }
             std::mem::swap(&mut self.line, &mut self.last_line);
@@ -63,9 +75,10 @@ impl OutputParser {
                 is_confirmed = true;
                 continue;
             }
-            self.error_line.extend(chunk.iter().take(KEPT_BYTES.saturating_sub(self.error_line.len())));
+            self.error_line.extend(chunk.iter().take(MASKED_BYTES.saturating_sub(self.error_line.len())));
             if chunk.ends_with(b"\n") {
-                self.errors.push_back(printable(&std::mem::take(&mut self.error_line)));
+                let line = std::mem::take(&mut self.error_line);
+                self.errors.push_back(self.printable(&line));
                 self.errors.drain(..self.errors.len().saturating_sub(KEPT_LINES));
             }
         }
@@ -77,8 +90,8 @@ impl OutputParser {
     }
 
     /// The end of standard output, then that of standard error.
-    pub(super) fn last_lines(&self) -> Vec<String> {
-        let lines = [printable(&self.last_line), printable(&self.line)].into_iter().chain(self.errors.clone());
-        lines.chain([printable(&self.error_line)]).filter(|line| !line.is_empty()).collect()
+    pub(super) fn last_lines(&self) -> Vec<Masked> {
+        let lines = [self.printable(&self.last_line), self.printable(&self.line)].into_iter().chain(self.errors.clone());
+        lines.chain([self.printable(&self.error_line)]).filter(|line| !line.is_empty()).collect()
     }
 }

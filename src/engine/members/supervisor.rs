@@ -12,6 +12,7 @@ use super::group::Group;
 use super::output::OutputParser;
 use crate::clock::Moment;
 use crate::cluster::guest::GuestOutput;
+use crate::masking::{self, Masker};
 use crate::member::control::Act;
 use crate::member::launch::Process;
 use crate::member::protocol::MemberEvent;
@@ -48,11 +49,12 @@ pub(super) struct Supervisor {
 
 impl Supervisor {
     pub(super) fn new(group: Arc<Group>, member: u32, process: usize, reply: Reply) -> Self {
+        let masker = Masker::new(masking::secrets_of(group.connection.iter().map(|(name, value)| (*name, value.expose()))));
         Self {
             group,
             member,
             process,
-            output: OutputParser::default(),
+            output: OutputParser::new(masker),
             on_startup: Some(reply),
             on_signal: None,
             on_exit: Vec::new(),

@@ -84,8 +84,8 @@ async fn a_throttle_time_and_an_error_are_reported_once_with_the_brokers_values(
     let throttled = recorded.of_broker_2(&Signal::Throttled { api: PRODUCE });
     assert_eq!((throttled.count, throttled.max_us), (1, 300_000));
     let error = recorded.of_broker_2(&Signal::Error { api: PRODUCE, code: 87 });
-    assert_eq!((error.count, error.text.as_str()), (1, "Compacted topic cannot accept message without key"));
-    assert_eq!(recorded.errors, [error.text.as_str()]);
+    assert_eq!((error.count, &*error.text), (1, "Compacted topic cannot accept message without key"));
+    assert_eq!(recorded.errors, [&*error.text]);
 }
 
 #[tokio::test(start_paused = true)]

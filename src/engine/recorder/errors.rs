@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use crate::clock::Moment;
 use crate::ids::{BrokerId, ProducerIndex, TopicPartition};
 use crate::kafka::event::Failure;
+use crate::masking::Masked;
 use crate::record::channel::EventSink;
 use crate::record::event::Event;
 
@@ -43,7 +44,7 @@ impl RecordErrorCounts {
                 outcome: outcome.to_owned(),
                 kind,
                 code,
-                text: entry.text,
+                text: Masked::new(&entry.text).into(),
                 count: entry.count,
                 first_us: events.time_us(entry.first),
                 last_us: events.time_us(entry.last),

@@ -1,5 +1,6 @@
 //! The warnings and errors that the processes of an application have printed in the current second.
 
+use crate::masking::Masked;
 use crate::record::evidence::{Evidence, Observations, Source};
 
 /// Recognising a warning costs more than saving its line, so only this many lines are examined in a second. After them, as many again
@@ -16,11 +17,10 @@ pub(in crate::engine) struct Printed {
 }
 
 impl Printed {
-    /// The caller has masked the secrets that it knows.
-    pub(in crate::engine) fn add(&mut self, line: &str, is_error: bool) {
+    pub(in crate::engine) fn add(&mut self, line: &Masked, is_error: bool) {
         if self.examined < if is_error { 2 * LINES_MAX } else { LINES_MAX } {
             self.examined += 1;
-            self.observations.add_line(line.char_indices().nth(LINE_CHARS_MAX).map_or(line, |(end, _)| &line[..end]));
+            self.observations.add_line(&line.excerpt(0, LINE_CHARS_MAX));
         }
     }
 

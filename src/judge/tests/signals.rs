@@ -11,7 +11,7 @@ impl Script {
     /// The observations up to this time, apart from responses: the signal, broker, count, longest time in milliseconds, and text.
     fn signals(&mut self, ms: u64) -> Vec<(Signal, i32, u64, u64, String)> {
         let all = self.observations(ms).into_iter().filter(|one| !matches!(one.signal, Signal::Responses { .. }));
-        all.map(|one| (one.signal, one.node.unwrap().0, one.count, one.max_us / 1_000, one.text)).collect()
+        all.map(|one| (one.signal, one.node.unwrap().0, one.count, one.max_us / 1_000, one.text.into())).collect()
     }
 
     fn observations(&mut self, ms: u64) -> Vec<Observation> {
@@ -32,7 +32,7 @@ impl Script {
         let call =
             self.request(1, call(ms, 0, Body::Produce(Produce { acks: -1, batches, resent: resent.to_vec(), ..Produce::default() })));
         let content = Content::Partitions(vec![PartitionReply { rejected: rejected.to_vec(), ..of_partition(partition(), error) }]);
-        let messages = Vec::from_iter(error.map(|code| (code, "too\nlarge".to_owned())));
+        let messages = Vec::from_iter(error.map(|code| (code, "too\nlarge".into())));
         self.respond(ms + 5, 1, &call, &Reply { content, messages, ..Reply::default() });
     }
 
@@ -54,9 +54,9 @@ fn every_role_reports_responses_errors_and_throttles() {
         script.respond(130, 1, &call, &Reply { throttle_ms: Some(700), ..result(None) });
         let found = script.observations(1_000).into_iter().map(|one| (one.signal, one.count, one.max_us, one.text));
         let expected = [
-            (Signal::Responses { api: Some(0) }, 2, 30_000, String::new()),
-            (Signal::Error { api: Some(0), code: 10 }, 1, 0, "too large".to_owned()),
-            (Signal::Throttled { api: Some(0) }, 1, 700_000, String::new()),
+            (Signal::Responses { api: Some(0) }, 2, 30_000, "".into()),
+            (Signal::Error { api: Some(0), code: 10 }, 1, 0, "too large".into()),
+            (Signal::Throttled { api: Some(0) }, 1, 700_000, "".into()),
         ];
         assert_eq!(Vec::from_iter(found), expected);
         assert_eq!(script.observations(2_000), []);

@@ -5,6 +5,7 @@ use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::net::rpc::RpcError;
 use crate::kafka::net::security::ScramError;
 use crate::kafka::wire::error::ErrorCode;
+use crate::masking::Masked;
 
 /// Why an admin call failed.
 #[derive(Debug, thiserror::Error)]
@@ -122,5 +123,5 @@ fn summarised<'a>(noun: &str, failures: impl Iterator<Item = (String, ErrorCode,
 }
 
 fn reported(message: Option<&str>) -> String {
-    message.filter(|text| !text.is_empty()).map_or_else(String::new, |text| format!(": {text}"))
+    message.filter(|text| !text.is_empty()).map_or_else(String::new, |text| format!(": {}", Masked::new(text)))
 }

@@ -20,6 +20,7 @@ use crate::clock::{Moment, as_micros};
 use crate::ids::{AccessEvent, BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, Precondition, TopicId, TopicName, TopicPartition};
 pub(crate) use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::error::ErrorCode;
+use crate::masking::Masked;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ConnectionSource {
@@ -213,19 +214,19 @@ pub(crate) struct Reply {
     pub(crate) throttle_ms: Option<u32>,
     /// The broker's first message for each error, if the API has messages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) messages: Vec<(ErrorCode, String)>,
+    pub(crate) messages: Vec<(ErrorCode, Masked)>,
 }
 
 const MESSAGE_CHARS_MAX: usize = 300;
 
 impl Reply {
     pub(crate) fn message(&self, code: ErrorCode) -> Option<&str> {
-        self.messages.iter().find(|(known, _)| *known == code).map(|(_, message)| message.as_str())
+        self.messages.iter().find(|(known, _)| *known == code).map(|(_, message)| &**message)
     }
 
     pub(super) fn with_message(mut self, error_code: i16, message: Option<&StrBytes>) -> Self {
         let new = ErrorCode::from_wire(error_code).zip(message).filter(|(code, text)| !text.is_empty() && self.message(*code).is_none());
-        self.messages.extend(new.map(|(code, text)| (code, text.chars().take(MESSAGE_CHARS_MAX).collect())));
+        self.messages.extend(new.map(|(code, text)| (code, Masked::new(text).excerpt(0, MESSAGE_CHARS_MAX))));
         self
     }
 

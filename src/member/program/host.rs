@@ -13,6 +13,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::ranges::positions;
 use crate::clock::Clock;
+use crate::masking::Masked;
 use crate::member::heartbeat;
 use crate::member::librdkafka_evidence::broker_error;
 use crate::member::protocol::{Line, MemberEvent, Settings};
@@ -110,7 +111,7 @@ impl Host {
         self.commit_began.store(0, Ordering::Relaxed);
         self.report(MemberEvent::OffsetsCommitted { success: error.is_none(), error, offsets: positions(offsets), duration_us });
         let rejected = result.as_ref().err().and_then(|error| broker_error(Some(ApiKey::OffsetCommit as i16), error));
-        let observation = rejected.map(|signal| Observation { signal, node: None, count: 1, max_us: 0, text: String::new() });
+        let observation = rejected.map(|signal| Observation { signal, node: None, count: 1, max_us: 0, text: Masked::default() });
         Self::observed(self.clock.now().0.cast_signed(), Vec::from_iter(observation));
     }
 }

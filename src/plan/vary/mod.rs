@@ -22,6 +22,7 @@ use self::path::KeyPath;
 pub(crate) use self::set::set;
 use self::value::KeyValue;
 use super::{Parsed, Problems};
+use crate::masking;
 use crate::model::secret;
 
 pub use crate::compat::plan::{Cell, cells};
@@ -240,9 +241,9 @@ fn masked(text: &str) -> Option<String> {
     };
     // The rest of the path can contain topic and group names, which say nothing about the value.
     let property = path.split_once(".config.").map_or("", |(_, property)| property);
-    let is_secret = secret::has_secret_ending(path) || secret::is_secret(property);
+    let is_secret = masking::names::has_secret_ending(path) || secret::is_secret(property);
     let assignment = if is_secret { format!("password={values}") } else { values.to_owned() };
-    (secret::mask_text(&assignment) != assignment).then(|| format!("{path}={}", secret::MASK))
+    (secret::mask_text(&assignment) != assignment).then(|| format!("{path}={}", masking::MASK))
 }
 
 /// The argument at its first `=` outside quotes.

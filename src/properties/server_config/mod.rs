@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 
 use super::Scope;
 use crate::grammar::problem::{Severity, nearest};
+use crate::masking::MASK;
 use crate::model::is_script_setting;
-use crate::model::secret::MASK;
 
 /// The releases in the catalog, oldest first.
 pub(crate) const RELEASES: [&str; 4] = ["3.9.2", "4.0.2", "4.3.0", "4.4.0"];

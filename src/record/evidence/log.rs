@@ -32,5 +32,5 @@ pub(super) fn warning(line: &str) -> Option<&str> {
 /// The first words of a message, without those that contain a digit.
 pub(super) fn kind(message: &str) -> String {
     let stable = message.split_whitespace().flat_map(words).filter(|word| word.chars().all(|letter| !letter.is_ascii_digit()));
-    super::one_line(&Vec::from_iter(stable.take(KIND_WORDS)).join(" "))
+    Vec::from_iter(stable.take(KIND_WORDS)).join(" ").chars().take(super::TEXT_CHARS_MAX).collect()
 }

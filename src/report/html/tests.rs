@@ -257,7 +257,7 @@ fn a_stored_hunt_is_reported_and_the_applications_log_stays_text() {
     let state: serde_json::Value = serde_json::from_str(include_str!("../../../tests/data/hunt/state.json")).unwrap();
     let search: crate::hunt::Search = serde_json::from_value(state["search"].clone()).unwrap();
     let mut summary = search.summary(false);
-    summary.findings[0].evidence.log.push("<script>alert(1)</script>".to_owned());
+    summary.findings[0].evidence.log.push("<script>alert(1)</script>".into());
     summary.findings[0].detail.push_str("<b>");
     let folder = std::path::Path::new("my hunt");
     let text = hunt::text(&summary, folder, false);

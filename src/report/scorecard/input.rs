@@ -8,6 +8,7 @@ use super::FAULTS;
 use crate::analyze::findings::{CheckFinding, Verdict};
 use crate::analyze::labels::Labelled;
 use crate::analyze::verdict::{Class, Damage, app_setup_case};
+use crate::masking::Masked;
 use crate::model::suite::{APP_FAULTS, CLUSTER_FAULTS};
 
 /// The steps of 0.1.0 had no labels. For each of its faults: the action, and which top-level step with that action it is, or `None` for all.
@@ -183,8 +184,8 @@ pub(super) struct Exit {
     #[serde(default)]
     is_planned: bool,
     #[serde(default)]
-    pub(super) last_output: Vec<String>,
-    pub(super) logged_error: Option<String>,
+    pub(super) last_output: Vec<Masked>,
+    pub(super) logged_error: Option<Masked>,
 }
 
 #[derive(Debug, Deserialize)]

@@ -189,7 +189,7 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
             };
             let code = or_dash(one.exit.code.map(|code| code.to_string()));
             let error = one.exit.logged_error.as_ref().map(|error| format!("earlier: {error}"));
-            let last = error.or_else(|| one.exit.last_output.last().cloned()).unwrap_or_default();
+            let last = error.or_else(|| one.exit.last_output.last().map(ToString::to_string)).unwrap_or_default();
             exits.row([format!("{name}/{}", one.exit.instance), moment_ms(*at_ms), code, by.to_owned(), last]);
         }
     }

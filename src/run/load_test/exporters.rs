@@ -41,7 +41,7 @@ fn network_idle_seconds(text: &str) -> BTreeMap<String, Vec<f64>> {
     threads.extend(text.lines().filter_map(of_thread).map(|(listener, thread, seconds)| ((listener, thread), seconds)));
     let mut listeners: BTreeMap<String, Vec<f64>> = BTreeMap::new();
     for ((listener, _), seconds) in threads {
-        listeners.entry(one_line(listener)).or_default().push(seconds);
+        listeners.entry(one_line(listener).into()).or_default().push(seconds);
     }
     listeners
 }

@@ -10,6 +10,7 @@ use super::{CORRECTED, assert_stored, assert_superset, chaos_in, read_json, rewr
 
 const THIRD_RELEASE: &str = "0cbd7b34";
 const FIFTH_RELEASE: &str = "bd2a6543";
+const SIXTH_RELEASE: &str = "c5fd12c2";
 
 /// A part of an outage in these runs was charged to stale metadata, although the client had the right leader.
 const WITHOUT_STALE_METADATA: [&str; 2] = ["5fcbe246/history/", "0c850cb/runs/watch/"];
@@ -28,7 +29,7 @@ const WITH_OWN_SESSION: &str = "0c850cb/runs/groups/";
 
 /// The release whose reports are stored for an archive or a file in it, unless that is `0c850cb`.
 fn later_release(name: &str) -> Option<&'static str> {
-    [THIRD_RELEASE, "5fcbe246", FIFTH_RELEASE].into_iter().find(|release| name.starts_with(release))
+    [THIRD_RELEASE, "5fcbe246", FIFTH_RELEASE, SIXTH_RELEASE].into_iter().find(|release| name.starts_with(release))
 }
 
 fn has_applications(run_json: &Path) -> bool {
@@ -74,7 +75,7 @@ fn assert_same(name: &str, stored: &Path, found: &[u8]) {
     const PROSE: [&str; 4] = ["summary", "explanation", "change", "trade_off"];
     let texts = || (fs::read_to_string(stored).unwrap(), str::from_utf8(found).unwrap());
     let run_json = stored.with_file_name("run.json");
-    let is_current = name.starts_with(FIFTH_RELEASE);
+    let is_current = name.starts_with(FIFTH_RELEASE) || name.starts_with(SIXTH_RELEASE);
     let is_corrected = !is_current && has_unproven_limit(&run_json);
     let has_new_breakdown = WITHOUT_STALE_METADATA.iter().any(|run| name.starts_with(run)) || name.starts_with(WITH_OWN_SESSION);
     let lists_causes =
@@ -291,4 +292,25 @@ fn a_benchmark_and_a_hunt_of_the_fifth_release() {
         assert_files(&archive);
     }
     assert!(chaos_in(unpack("bd2a6543/bench").path(), &["plan", "check", "plan.toml"]).status.success());
+}
+
+#[test]
+fn a_benchmark_of_the_sixth_release() {
+    assert_reports("c5fd12c2/bench", 1);
+    assert_files("c5fd12c2/bench");
+}
+
+#[test]
+fn the_secrets_that_the_sixth_release_stored_are_in_no_report() {
+    let run = unpack("c5fd12c2/secrets");
+    let read = |name: &str| fs::read_to_string(run.path().join(name)).unwrap();
+    assert!(["madeup-python", "madeup-go", "madeup-node", "madeup-check"].iter().all(|secret| read("run.json").contains(secret)));
+    let printed = [&["--junit", "junit.xml"][..], &["--json"], &["--details"], &["--markdown"]].map(|flags| {
+        let output = chaos_in(run.path(), &[&["report", "."], flags].concat());
+        assert_eq!(output.status.code(), Some(1));
+        crate::program::text(&output)
+    });
+    for text in printed.into_iter().chain(["report.html", "junit.xml"].map(read)) {
+        assert!(!text.contains("madeup") && text.contains("map[password:********]"), "{text}");
+    }
 }

@@ -16,6 +16,7 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{WireError, correlation_id_of, decode_response, encode_request};
 use crate::kafka::wire::producer_messages::{API_VERSIONS_VERSION_MAX, DecodedApiVersions, decode_api_versions, encode_api_versions};
 use crate::kafka::wire::scram::ScramHash;
+use crate::masking::Masker;
 
 /// The only version that wraps tokens in Kafka requests. Supported since Kafka 1.0.
 const HANDSHAKE_VERSION: i16 = 1;

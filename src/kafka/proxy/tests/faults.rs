@@ -344,6 +344,6 @@ fn the_message_of_a_rejected_record_precedes_that_of_its_batch() {
         one.record_errors
             .extend(of_record.map(|text| BatchIndexAndErrorMessage::default().with_batch_index_error_message(Some(text.into()))));
         connection.exchange(9, &ProduceRequest::request(9), &response);
-        assert_eq!(connection.replies.last().unwrap().messages, [(ErrorCode(87), expected.to_owned())]);
+        assert_eq!(connection.replies.last().unwrap().messages, [(ErrorCode(87), expected.into())]);
     }
 }

@@ -1,0 +1,199 @@
+//! Masks the secrets in text from an application, a command or a broker. Pure.
+//!
+//! Such text becomes [`Masked`] where it enters, and events and reports hold only that type. A secret is recognised by its form (`forms`),
+//! and by its value if chaos has handed it over. Both also work through JSON, URL and XML escapes (`escapes`).
+
+mod escapes;
+mod forms;
+pub(crate) mod names;
+#[cfg(test)]
+mod tests;
+mod values;
+
+use std::ops::{Deref, Range};
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD_NO_PAD;
+use serde::{Deserialize, Deserializer, Serialize};
+
+use self::escapes::Unescaped;
+use self::forms::Scanner;
+use crate::ordering::Order;
+
+/// Replaces a value whose length need not be preserved.
+pub(crate) const MASK: &str = "********";
+
+/// A shorter value is masked only where it is a whole word.
+const VALUE_BYTES_MIN: usize = 4;
+
+/// A shorter piece of Base64 can occur by chance.
+const BASE64_CHARS_MIN: usize = 7;
+
+/// Text without secrets and colour codes. Deserializing masks it too, because runs before 1.2.0 stored some secrets.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, derive_more::Display)]
+pub(crate) struct Masked(String);
+
+impl Masked {
+    /// For a source to which chaos has given no secret. Otherwise use a [`Masker`].
+    pub(crate) fn new(text: &str) -> Self {
+        Masker::default().mask(text)
+    }
+
+    /// At most this many characters from a byte offset on, with spaces for control characters.
+    pub(crate) fn excerpt(&self, start: usize, chars_max: usize) -> Self {
+        // Masking it again makes it equal to what is read back later, wherever the cut was.
+        Self::new(&String::from_iter(self.0[start..].chars().take(chars_max).map(|one| if one.is_control() { ' ' } else { one })))
+    }
+
+    /// An excerpt of the last line that is not blank.
+    pub(crate) fn last_line(&self, chars_max: usize) -> Option<Self> {
+        let text = self.0.trim_end();
+        let line = text.rsplit('\n').next()?.trim_start();
+        (!line.is_empty()).then(|| Self(line.to_owned()).excerpt(0, chars_max))
+    }
+}
+
+impl Deref for Masked {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        &self.0
+    }
+}
+
+impl std::borrow::Borrow<str> for Masked {
+    fn borrow(&self) -> &str {
+        &self.0
+    }
+}
+
+impl From<Masked> for String {
+    fn from(text: Masked) -> Self {
+        text.0
+    }
+}
+
+impl<'de> Deserialize<'de> for Masked {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        String::deserialize(from).map(|text| Self::new(&text))
+    }
+}
+
+/// Deserializes a released field that can quote such text, but has to remain a `String`.
+pub(crate) fn read_masked<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    Masked::deserialize(from).map(String::from)
+}
+
+/// Masks the output of one source. It remembers a secret that continues on the next line.
+#[derive(Clone, Default, derive_more::Debug)]
+#[debug("Masker")]
+pub(crate) struct Masker {
+    /// The secrets that the source was given, and their encodings.
+    values: Vec<String>,
+    scanner: Scanner,
+}
+
+impl Masker {
+    pub(crate) fn new(secrets: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        let mut values = Vec::new();
+        for secret in secrets {
+            for line in secret.as_ref().lines().map(str::trim).filter(|line| !line.is_empty()) {
+                values.extend([line.to_owned(), line.replace(' ', "+")]);
+                values.extend((0..3).map(|offset| in_base64(line, offset)).filter(|encoded| encoded.len() >= BASE64_CHARS_MIN));
+            }
+        }
+        values.order_by(String::cmp);
+        values.dedup();
+        Self { values, scanner: Scanner::default() }
+    }
+
+    /// Takes whole lines.
+    pub(crate) fn mask(&mut self, text: &str) -> Masked {
+        let text = console::strip_ansi_codes(text);
+        let mut ranges = self.scanner.secrets_in(&text);
+        ranges.extend(self.values_in(&text));
+        ranges.extend(in_escapes(&text, |plain| [Scanner::default().secrets_in(plain), self.values_in(plain)].concat()));
+        Masked(replaced(&text, ranges))
+    }
+
+    /// The text as it was written, apart from the secrets that the source was given.
+    pub(crate) fn without_values(&self, text: &str) -> String {
+        let mut ranges = self.values_in(text);
+        if !self.values.is_empty() {
+            ranges.extend(in_escapes(text, |plain| self.values_in(plain)));
+        }
+        replaced(text, ranges)
+    }
+
+    fn values_in(&self, text: &str) -> Vec<Range<usize>> {
+        let is_word =
+            |at: &Range<usize>| !text[..at.start].ends_with(char::is_alphanumeric) && !text[at.end..].starts_with(char::is_alphanumeric);
+        let found = self.values.iter().flat_map(|value| text.match_indices(value.as_str())).map(|(at, value)| at..at + value.len());
+        found.filter(|at| at.len() >= VALUE_BYTES_MIN || is_word(at)).collect()
+    }
+}
+
+/// Where a text has secrets by their form, in order.
+pub(crate) fn secrets_in(text: &str) -> Vec<Range<usize>> {
+    let of_form = |text: &str| Scanner::default().secrets_in(text);
+    merged([of_form(text), in_escapes(text, of_form)].concat())
+}
+
+/// The secrets in variables or properties.
+pub(crate) fn secrets_of<'a>(variables: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<String> {
+    let mut all = Vec::new();
+    for (name, value) in variables {
+        let is_whole = names::extent_of(name).is_some() && !values::is_ordinary(name, value) && value.len() >= VALUE_BYTES_MIN;
+        all.extend(is_whole.then(|| value.to_owned()));
+        all.extend(secrets_in(value).into_iter().map(|range| value[range].to_owned()));
+    }
+    all
+}
+
+/// What `find` finds under each layer of escapes, as ranges of the text itself.
+fn in_escapes(text: &str, find: impl Fn(&str) -> Vec<Range<usize>>) -> Vec<Range<usize>> {
+    let in_layer = |layer: Unescaped| Vec::from_iter(find(&layer.text).into_iter().map(|range| layer.original(&range)));
+    Unescaped::layers(text).flat_map(in_layer).collect()
+}
+
+/// The Base64 characters that depend only on the value, if it follows this many bytes of a group of three.
+fn in_base64(value: &str, offset: usize) -> String {
+    let encoded = BASE64_STANDARD_NO_PAD.encode([&[0; 2][..offset], value.as_bytes()].concat());
+    encoded.get((offset * 4).div_ceil(3)..(offset + value.len()) * 4 / 3).unwrap_or_default().to_owned()
+}
+
+fn merged(mut ranges: Vec<Range<usize>>) -> Vec<Range<usize>> {
+    ranges.retain(|range| !range.is_empty());
+    ranges.order_by_key(|range| range.start);
+    ranges.dedup_by(|next, range| {
+        let is_joined = next.start <= range.end;
+        if is_joined {
+            range.end = range.end.max(next.end);
+        }
+        is_joined
+    });
+    ranges
+}
+
+fn replaced(text: &str, ranges: Vec<Range<usize>>) -> String {
+    let (mut masked, mut end) = (String::with_capacity(text.len()), 0);
+    for range in merged(ranges) {
+        masked.extend([&text[end..range.start], MASK]);
+        end = range.end;
+    }
+    masked + &text[end..]
+}
+
+#[cfg(test)]
+impl From<&str> for Masked {
+    fn from(text: &str) -> Self {
+        Self::new(text)
+    }
+}
+
+#[cfg(test)]
+impl PartialEq<&str> for Masked {
+    fn eq(&self, other: &&str) -> bool {
+        self.0 == *other
+    }
+}
