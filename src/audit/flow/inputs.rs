@@ -79,9 +79,8 @@ pub(super) struct Inputs {
     /// The partition being read, and the first slot of each partition.
     partition: Option<(TopicPartition, Option<ReadPosition>)>,
     partition_starts: Vec<usize>,
-    /// The numbers of that partition's keys, by their hash.
+    /// The numbers of the keys, by their hash. A key changes its partition when partitions are added.
     keys: FxHashMap<u64, u16>,
-    key_count: u16,
     has_untracked_keys: bool,
     pub(super) repeated: u64,
 }
@@ -104,7 +103,6 @@ impl Inputs {
         if self.partition.as_ref().is_none_or(|(current, _)| current != partition) {
             self.partition = Some((partition.clone(), readers.positions.get(partition).copied()));
             self.partition_starts.push(self.list.len());
-            self.keys.clear();
         }
         match self.partition.as_ref().and_then(|(_, position)| *position) {
             None => InputState::Unseen,
@@ -151,13 +149,18 @@ impl Inputs {
         if let Some(number) = self.keys.get(&hash) {
             return *number;
         }
-        if self.key_count == NO_KEY {
+        let number = self.keys.len() as u16;
+        if number == NO_KEY {
             self.has_untracked_keys = true;
-            return NO_KEY;
+        } else {
+            self.keys.insert(hash, number);
         }
-        self.keys.insert(hash, self.key_count);
-        self.key_count += 1;
-        self.key_count - 1
+        number
+    }
+
+    /// The input partitions are numbered in the order in which they were read.
+    pub(super) fn partition_of(&self, slot: u32) -> usize {
+        self.partition_starts.partition_point(|start| *start <= slot as usize)
     }
 
     pub(super) fn find(&self, id: Id) -> Option<u32> {

@@ -5,6 +5,7 @@
 mod findings;
 mod ids;
 mod inputs;
+mod order;
 mod readers;
 #[cfg(test)]
 mod tests;
@@ -12,13 +13,14 @@ mod tests;
 use std::borrow::Cow;
 use std::ops::ControlFlow;
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashSet;
 
 use self::findings::FlowFindings;
 pub(crate) use self::findings::PendingExamples;
 use self::ids::Id;
 pub(crate) use self::ids::{generated_id, has_id, stale_ids};
 use self::inputs::{InputState, Inputs, NO_TIME};
+use self::order::{KeyOrder, Position};
 pub(crate) use self::readers::{AppProgress, ReadPosition, Readers};
 use crate::digits::counted;
 use crate::ids::{TopicName, TopicPartition};
@@ -46,8 +48,8 @@ pub(crate) struct FlowCheck {
     inputs: Inputs,
     findings: FlowFindings,
     tally: FlowTally,
-    /// For each key number: the latest input with an output in the partition that is being read.
-    latest: FxHashMap<u16, u32>,
+    /// Of the output partition that is being read.
+    order: KeyOrder,
     output_partition: Option<TopicPartition>,
     latency: LatencyHistogram,
     /// The inputs that the current output names.
@@ -82,7 +84,7 @@ impl FlowCheck {
             inputs: Inputs::default(),
             findings: FlowFindings::default(),
             tally: FlowTally::default(),
-            latest: FxHashMap::default(),
+            order: KeyOrder::default(),
             output_partition: None,
             latency: LatencyHistogram::new(),
             named: Vec::new(),
@@ -155,7 +157,7 @@ impl FlowCheck {
     pub(crate) fn output(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
         if self.output_partition.as_ref() != Some(partition) {
             self.output_partition = Some(partition.clone());
-            self.latest.clear();
+            self.order = KeyOrder::default();
         }
         self.tally.outputs += 1;
         self.look_up_record(source, partition, entry);
@@ -176,12 +178,11 @@ impl FlowCheck {
             }
             self.tally.copied_timestamps += u64::from(at_ms <= input_ms);
             self.latency.record(u64::from(at_ms.max(input_ms).abs_diff(input_ms)) * 1_000);
-            let Some(latest) = input.key().map(|key| self.latest.entry(key).or_insert(slot)) else { continue };
-            if slot < *latest {
+            let position = || Position { partition: self.inputs.partition_of(slot), slot, time_ms: input_ms };
+            if input.key().is_some_and(|key| self.order.is_overtaken(key, position())) {
                 self.tally.out_of_order += 1;
                 self.findings.add(FindingKind::OutOfOrder, Some(input_ms), slot);
             }
-            *latest = slot.max(*latest);
         }
     }
 

@@ -135,6 +135,23 @@ fn only_inputs_of_one_key_have_an_order() {
 }
 
 #[test]
+fn a_key_keeps_its_order_when_it_moves_to_another_input_partition() {
+    // The first two inputs are in one partition, with the times 0 and 100 ms. The other two are in a new one.
+    let order = |moved_ms, outputs| {
+        let setup = setup("generated", committed(2));
+        let source = setup.spec.input_id.clone();
+        let added = TopicPartition { partition: PartitionIndex(1), ..partition("in") };
+        let mut check = FlowCheck::new(setup);
+        Log::of("a #0; a #1").visit(0, |entry| _ = check.input(&partition("in"), entry));
+        Log::of("a #2; b #3").visit(moved_ms, |entry| _ = check.input(&added, entry));
+        Log::of(outputs).visit(1_000, |entry| check.output(&source, &partition("out"), entry));
+        check.finish().0.counts.out_of_order.unwrap()
+    };
+    assert_eq!([order(200, "x #3; x #0; x #1; x #2"), order(200, "x #2; x #0; x #1; x #3")], [0, 2]);
+    assert_eq!(order(100, "x #0; x #2; x #1; x #3"), 0, "equal timestamps give no order");
+}
+
+#[test]
 fn a_copied_id_header_counts_only_where_there_is_no_other_id() {
     let outcome = check(setup("generated", committed(4)), FOUR, "x #0 chaos-id=#1; x total chaos-id=#2; x y own=#3", "");
     assert_eq!(counts(&outcome), "delivered=3 missing=1");
