@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::downtime::{Downtime, Stalls};
 use super::outbox::{Gap, Outbox, Role, absolute_us};
 use super::pace::Pace;
 use super::rules::Lifetime;
@@ -67,8 +68,7 @@ pub(super) struct Instance {
     pub(super) rebalancing_until: Moment,
     pub(super) pace: Pace,
     pub(super) lifetime: Lifetime,
-    /// The stall of a writer whose process has ended, up to that end. It continues until a later process writes.
-    downtime: Option<(TopicPartition, Gap)>,
+    downtime: Downtime,
     /// A `scale` step has removed it, so its silence is intended.
     pub(super) is_removed: bool,
     pub(super) transactional_id: Option<String>,
@@ -244,6 +244,7 @@ impl Instance {
                 AppEvent::Misrouted { instance, partition: of.clone(), node, leader, known_for_us: known_for.as_micros() as i64 },
             );
         }
+        self.downtime.sent(of, at - Duration::from_micros(age_us.clamp(0, absolute_us(at)).unsigned_abs()));
         pair.writes.sent(at, batch, age_us, self.interrupted_at)
     }
 
@@ -280,15 +281,15 @@ impl Instance {
         }
         let is_return = self.last_written.insert(of.topic.clone(), partition).is_some_and(|last| last != partition);
         writes.returns += u32::from(is_return);
-        if let Some(mut gap) = writes.acknowledged(at) {
-            // One blocked partition can silence the whole instance. That is one stall.
-            if let Some(silent_since) = self.pace.stalled_since(at)
-                && outbox.role == Role::App
-            {
-                gap.from = gap.from.min(self.pace.expected_at(silent_since));
-                self.pace.restart(at, false);
-            }
-            let gap = self.after_downtime(gap);
+        let mut own = writes.acknowledged(at);
+        // One blocked partition can silence the whole instance. That is one stall.
+        if let Some(gap) = own.as_mut().filter(|_| outbox.role == Role::App)
+            && let Some(silent_since) = self.pace.stalled_since(at)
+        {
+            gap.from = gap.from.min(self.pace.expected_at(silent_since));
+            self.pace.restart(at, false);
+        }
+        if let Some(gap) = self.downtime.acknowledged(at, of, own) {
             outbox.gap(at, (outbox.name.clone(), producer), of, gap);
             self.interrupted_at = self.interrupted_at.max((at.since(gap.from) >= BLOCKING_STALL).then_some(at));
         }
@@ -299,43 +300,64 @@ impl Instance {
         if let Some(from) = self.pace.advanced(at, self.interrupted_at, has_backlog) {
             self.report_silence(at, from, Some(at), outbox);
         }
-        self.end_downtime(at, Some(at), outbox);
+        let ended = self.downtime.resumed(at);
+        self.report(at, ended, outbox);
     }
 
     pub(super) fn report_silence(&mut self, at: Moment, from: Moment, until: Option<Moment>, outbox: &mut Outbox) {
-        let gap = self.after_downtime(Gap::silence(from, until));
         if let Some(partition) = self.pace.partition.as_ref()
             && outbox.role == Role::App
         {
+            let gap = self.downtime.continued(partition, Gap::silence(from, until));
             outbox.gap(at, self.identity(outbox), partition, gap);
         }
     }
 
-    /// The first stall of a new process continues the downtime of its predecessor.
-    fn after_downtime(&mut self, gap: Gap) -> Gap {
-        let earlier = self.downtime.take().filter(|(_, down)| down.from < gap.from);
-        earlier.map_or(gap, |(_, down)| Gap { until: gap.until, ..down })
-    }
-
-    /// Records the downtime, up to `until` or else up to the end of the process.
-    pub(super) fn end_downtime(&mut self, at: Moment, until: Option<Moment>, outbox: &mut Outbox) {
-        let Some((partition, down)) = self.downtime.take() else { return };
-        let until = until.or(down.until);
-        if until.is_some_and(|until| until.since(down.from) >= GAP_MIN) {
-            outbox.gap(at, self.identity(outbox), &partition, Gap { until, ..down });
-        }
-    }
-
-    /// Its process was stopped or has crashed. The stalls end here, except that the earliest one becomes the downtime of a writer.
-    pub(super) fn went_down(&mut self, at: Moment, outbox: &mut Outbox) {
-        let is_missed = self.pace.writes_by_itself() && !self.is_removed;
-        let due = self.pace.due_after(self.stopping_at.unwrap_or(at));
-        let mut stalls = self.take_stalls(at, |_, _| Some(Some(at))).into_iter();
-        if is_missed {
-            let silence = self.pace.partition.clone().zip(due).map(|(partition, from)| (partition, Gap::silence(from, Some(at))));
-            self.downtime = stalls.next().or(silence);
-        }
+    fn report(&self, at: Moment, stalls: Stalls, outbox: &mut Outbox) {
+        let stalls = stalls.into_iter().filter(|(_, gap)| gap.until.unwrap_or(at).since(gap.from) >= GAP_MIN);
         stalls.for_each(|(partition, gap)| outbox.gap(at, self.identity(outbox), &partition, gap));
+    }
+
+    /// Records the stalls of its former processes, up to this time. `None`: they never ended.
+    pub(super) fn end_downtime(&mut self, at: Moment, until: Option<Moment>, outbox: &mut Outbox) {
+        let ended = self.downtime.end(until);
+        self.report(at, ended, outbox);
+    }
+
+    /// It will have no process again. `has_others`: other instances are running.
+    pub(super) fn stays_down(&mut self, at: Moment, has_others: bool, outbox: &mut Outbox) {
+        let ended = if has_others { self.downtime.end_beside_others() } else { self.downtime.end(None) };
+        self.report(at, ended, outbox);
+    }
+
+    /// Another instance has written to this partition.
+    pub(super) fn replaced(&mut self, at: Moment, of: &TopicPartition, outbox: &mut Outbox) {
+        if self.downtime.is_open() {
+            let ended = self.downtime.replaced(at, of, self.pace.depends_on_input());
+            self.report(at, Vec::from_iter(ended.map(|gap| (of.clone(), gap))), outbox);
+        }
+    }
+
+    /// No input waits for the application. A new process that reads, and has received none, then has nothing to write.
+    pub(super) fn has_no_backlog(&mut self, at: Moment, outbox: &mut Outbox) {
+        let is_idle = || self.pace.awaits_input() && self.pairs.values().all(|pair| !pair.writes.is_waiting());
+        if self.downtime.is_open() && self.is_running() && self.is_reading && is_idle() {
+            self.end_downtime(at, Some(at), outbox);
+        }
+    }
+
+    /// Its process was stopped or has crashed. Its stalls go on, and an instance that writes without input misses its next write.
+    pub(super) fn went_down(&mut self, at: Moment, outbox: &mut Outbox) {
+        let due = self.pace.due_after(self.stopping_at.unwrap_or(at)).filter(|_| self.pace.writes_by_itself());
+        let mut stalls = self.take_stalls(at, |_, _| Some(Some(at)));
+        if stalls.is_empty() {
+            stalls.extend(self.pace.partition.clone().zip(due).map(|(partition, from)| (partition, Gap::silence(from, None))));
+        }
+        let ended = self.downtime.begin(at, stalls);
+        self.report(at, ended, outbox);
+        if self.is_removed {
+            self.end_downtime(at, Some(at), outbox);
+        }
     }
 
     pub(super) fn reassigned(&mut self, at: Moment, outbox: &mut Outbox) {
@@ -396,14 +418,17 @@ impl Instance {
         until: impl Fn(Moment, bool) -> Option<Option<Moment>>,
         outbox: &mut Outbox,
     ) -> Vec<TopicPartition> {
-        let stalls = self.take_stalls(at, until);
+        let mut stalls = self.take_stalls(at, &until);
+        stalls.extend(
+            self.downtime.end(until(at, false).unwrap_or(Some(at))).into_iter().filter(|(_, gap)| gap.from < gap.until.unwrap_or(at)),
+        );
         stalls.iter().for_each(|(partition, gap)| outbox.gap(at, self.identity(outbox), partition, *gap));
         stalls.into_iter().filter(|(_, gap)| gap.until.is_none()).map(|(partition, _)| partition).collect()
     }
 
     /// The open stalls, the earliest first. `until` gives the end of a stall from its start and whether a batch is unacknowledged: `None`
     /// for one that does not count, and `Some(None)` for one that never ended.
-    fn take_stalls(&mut self, at: Moment, until: impl Fn(Moment, bool) -> Option<Option<Moment>>) -> Vec<(TopicPartition, Gap)> {
+    fn take_stalls(&mut self, at: Moment, until: impl Fn(Moment, bool) -> Option<Option<Moment>>) -> Stalls {
         let silent_since = self.silent_since(at);
         let mut stalls: Vec<_> = self.stalls(at).map(|(name, from, is_waiting)| (name.clone(), from, is_waiting)).collect();
         stalls.retain(|(_, from, _)| at.since(*from) >= OPEN_STALL_MIN);
@@ -416,10 +441,9 @@ impl Instance {
         for (name, from, is_waiting) in stalls {
             let Some(until) = until(from, is_waiting) else { continue };
             let gap = self.pairs.get(&name).map_or(Gap::silence(from, until), |pair| pair.writes.gap(from, until));
-            gaps.push((name, self.after_downtime(gap)));
+            let gap = self.downtime.continued(&name, gap);
+            gaps.push((name, gap));
         }
-        let downtime = self.downtime.take().filter(|(_, down)| down.from < at);
-        gaps.extend(downtime.map(|(name, down)| (name, Gap { until: Some(at), ..down })));
         self.pairs.values_mut().for_each(|pair| pair.writes.forget());
         self.pace.restart(at, false);
         gaps

@@ -34,6 +34,7 @@ pub(crate) mod cause;
 pub(crate) mod checkers;
 mod connection;
 mod coordinators;
+mod downtime;
 mod evidence;
 pub(crate) mod history;
 mod in_flight;

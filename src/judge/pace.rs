@@ -150,6 +150,11 @@ impl Pace {
         self.last_input.is_some() && self.writes_without_input < INDEPENDENT_WRITES
     }
 
+    /// Whether it writes only in response to input, and has received none since its last progress or its start.
+    pub(super) fn awaits_input(&self) -> bool {
+        self.depends_on_input() && self.input.is_none()
+    }
+
     fn wrote_only_at_start(&self) -> bool {
         let is_brief = self.first.zip(self.since).is_some_and(|(first, last)| last.since(first) < START_UP_WRITES);
         is_brief && self.last_input.is_some() && !self.is_interrupted

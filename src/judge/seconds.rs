@@ -211,7 +211,10 @@ impl Tracker {
     /// period. A group still has the drain to recover in.
     pub(super) fn close(&mut self, at: Moment) {
         if self.outbox.role == Role::App {
-            self.conclude_early(at, self.has_process());
+            let has_process = self.has_process();
+            let down = self.instances.values_mut().filter(|instance| !instance.is_up());
+            down.for_each(|instance| instance.stays_down(at, has_process, &mut self.outbox));
+            self.conclude_early(at, has_process);
             self.outbox.group(at, GroupEvent::Closing);
             self.end_trace();
         }
@@ -225,7 +228,7 @@ impl Tracker {
             if !self.liveness.is_concluded && instance.state != Some(ProcessState::Exited) {
                 instance.end_stalls(at, |_, _| Some(None), &mut self.outbox);
             }
-            instance.end_downtime(at, None, &mut self.outbox);
+            instance.stays_down(at, true, &mut self.outbox);
             self.rejections.ended(instance, true);
             self.metrics.totals.indeterminate += instance.end();
             self.abandon_transactions(at, index);

@@ -419,6 +419,9 @@ impl Tracker {
                 continue;
             }
             instance.counts.acknowledged += u64::from(batch.records);
+            let is_app = self.outbox.role == Role::App;
+            let others = self.instances.values_mut().filter(|other| is_app && other.index != index);
+            others.for_each(|other| other.replaced(at, partition, &mut self.outbox));
             self.metrics.acknowledged(partition.partition, batch.records, at.since(sent_at));
             if let Some((claims, offset)) = self.claims.as_mut().zip(offset) {
                 claims.acknowledged(partition, offset, batch);
@@ -490,5 +493,8 @@ impl Tracker {
             }
         }
         self.update_reads(now);
+        if self.outbox.role == Role::App && !self.has_backlog {
+            self.instances.values_mut().for_each(|instance| instance.has_no_backlog(now, &mut self.outbox));
+        }
     }
 }

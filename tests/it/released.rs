@@ -4,6 +4,7 @@ mod collections;
 mod comparison;
 mod format;
 mod judge;
+mod outages;
 mod plans;
 mod reports;
 mod runs;

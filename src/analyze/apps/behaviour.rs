@@ -164,6 +164,10 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
         let starting = written_us.map(|until_us| resumed_us..until_us.min(resumed_us.saturating_add(TASK_START_TIME.as_micros() as i64)));
         behaviour.while_idle.extend(starting.map(|during| (during, down)));
     }
+    let ended = waits.down.iter().filter(|(_, during)| during.end == i64::MAX);
+    behaviour.ended_us = ended.map(|(instance, during)| (*instance, during.start)).collect_tree();
+    let have_all_ended = app.seconds.iter().all(|one| behaviour.ended_us.contains_key(&one.instance));
+    behaviour.all_ended_us = behaviour.ended_us.values().copied().max().filter(|_| have_all_ended);
     for one in waits.misrouted.iter().filter(|one| one.is_repeated()) {
         let misrouted = reason(Cause::StaleClientMetadata, Layer::Route, Some(one.node), Why::Misrouted);
         behaviour.of_instances.entry(one.instance).or_default().push((one.known_since_us..one.during.end, misrouted));

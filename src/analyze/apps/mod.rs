@@ -89,11 +89,13 @@ impl Apps {
         match (&event.event, self.drain_us) {
             (AppEvent::Process { instance, state }, None) => {
                 app.running.insert(*instance);
+                _ = if *state == ProcessState::Running { app.active.insert(*instance) } else { app.active.remove(instance) };
                 waits.record_state(*time_us, *instance, *state == ProcessState::Running);
             }
             (AppEvent::Process { state: ProcessState::Stopping, .. }, Some(_)) => _ = app.final_stop_ms.get_or_insert(at_ms),
             (AppEvent::Exit(exit), None) => {
                 app.running.remove(&exit.instance);
+                app.active.remove(&exit.instance);
                 waits.record_state(*time_us, exit.instance, false);
             }
             _ => {}

@@ -128,6 +128,9 @@ pub(crate) struct App {
     /// The instances that had a process at the end of the load.
     #[serde(skip)]
     pub(crate) running: BTreeSet<u32>,
+    /// Those of them whose process was neither paused nor being stopped.
+    #[serde(skip)]
+    pub(super) active: BTreeSet<u32>,
     /// The instances that stopped writing after an error, and exited with 0.
     #[serde(skip)]
     pub(crate) given_up: BTreeSet<u32>,
@@ -327,6 +330,10 @@ impl App {
         let requesting = self.seconds.iter().filter(|one| one.counts.errors.contains_key("Metadata UNKNOWN_TOPIC_OR_PARTITION"));
         let is_unused = self.topics.is_empty() && self.inputs.is_empty();
         self.missing_topics().next().is_some() && (is_unused || requesting.count() >= TOPIC_REQUESTED_SECONDS)
+    }
+
+    pub(crate) fn ends_without_process(&self) -> bool {
+        self.is_process() && self.active.is_empty()
     }
 
     pub(crate) fn has_crashed(&self) -> bool {

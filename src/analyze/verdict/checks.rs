@@ -272,7 +272,10 @@ impl Evidence<'_> {
     }
 
     fn unrecovered_pairs(&self, group: &GroupFinding) -> usize {
-        let numbers = self.analysis.intervals.groups.iter().filter(|(_, name)| owner_of(name) == group.name);
+        // Without a process, an outage never ends, but nothing hangs. Only a process that left writes unacknowledged has given up.
+        let down = self.app(&group.name).filter(|app| app.ends_without_process());
+        let counts = |name: &str| down.is_none_or(|app| name == app.name && app.exits.iter().any(|one| one.what.exit.is_done()));
+        let numbers = self.analysis.intervals.groups.iter().filter(|(_, name)| owner_of(name) == group.name && counts(name));
         numbers.filter_map(|(number, _)| self.outages.never.get(&number)).map(BTreeSet::len).sum()
     }
 

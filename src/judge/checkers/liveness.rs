@@ -130,7 +130,7 @@ impl Tracker {
             let stalled = read.wait.stalled_since(now, read.allowed(&self.reads.profile)).filter(|from| now.since(*from) >= OPEN_STALL_MIN);
             let open = if has_process || !self.settings.is_job { hung.map(|pending| pending.since).or(stalled) } else { None };
             if let Some(from) = open {
-                read.report_one(now, name, from..now, hung.is_none(), &mut self.outbox);
+                read.report_one(now, name, from..now, hung.is_none() && has_process, &mut self.outbox);
             }
             let earlier = read.wait.finish(open.unwrap_or(now));
             read.report(now, name, earlier, &mut self.outbox);
@@ -145,9 +145,7 @@ impl Tracker {
         let has_process = self.has_process();
         let instance = instance_of(&mut self.instances, index);
         if !instance.is_up() {
-            // A step that ends the last process for good has stopped all writes. A crash is reported at its own time.
-            let until = (instance.stopping_at.is_some() && !has_process).then_some(now);
-            return instance.end_downtime(now, until, &mut self.outbox);
+            return instance.stays_down(now, has_process, &mut self.outbox);
         }
         let until = if own().next().is_some() { None } else { Some(now) };
         let mut partitions = instance.end_stalls(now, |_, _| Some(until), &mut self.outbox);

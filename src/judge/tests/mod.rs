@@ -261,8 +261,8 @@ fn a_stall_begins_with_the_first_record_that_waited() {
 }
 
 #[test]
-fn a_client_that_never_resumes_hangs_unless_it_has_exited() {
-    for (code, expected) in [(None, &[(1_050, None)][..]), (Some(1), &[(1_050, Some(9_000))]), (Some(0), &[])] {
+fn the_stall_of_a_client_that_never_resumes_stays_open_unless_it_has_finished() {
+    for (code, expected) in [(None, &[(1_050, None)][..]), (Some(1), &[(1_050, None)]), (Some(0), &[])] {
         let mut script = Script::regular(0);
         script.lose(1_020, 1);
         code.into_iter().for_each(|code| script.exit(9_000, code));

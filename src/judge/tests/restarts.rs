@@ -56,3 +56,13 @@ fn a_group_that_rejoins_after_another_has_committed_was_not_replaced() {
     };
     assert_eq!([hangs(false, false), hangs(true, true), hangs(true, false)], [false, false, true]);
 }
+
+#[test]
+fn neither_a_kill_nor_a_restart_ends_a_stall() {
+    let mut script = Script::regular(0);
+    script.lose(1_020, 1);
+    script.kill(9_000);
+    script.start(12_000);
+    script.write(20_000, 2, 20_000);
+    assert_eq!(script.gaps(20_010), [(1_050, Some(20_005))]);
+}

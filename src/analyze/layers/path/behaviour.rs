@@ -32,6 +32,10 @@ pub(crate) struct AppBehaviour {
     pub(crate) of_commits: Periods,
     /// Periods that explain one instance's writes.
     pub(crate) of_instances: BTreeMap<u32, Periods>,
+    /// By instance: since when it has had no process, if it never had one again.
+    pub(crate) ended_us: BTreeMap<u32, i64>,
+    /// The same for all of its instances.
+    pub(crate) all_ended_us: Option<i64>,
     /// By topic and partition.
     pub(crate) of_reads: BTreeMap<(String, i32), Periods>,
     /// Periods that explain only otherwise unexplained time.
@@ -76,6 +80,24 @@ impl OutageExplainer<'_> {
     pub(super) fn apply_behaviour(&self, interval: &OutageInterval, segments: Vec<OutageSegment>) -> Vec<OutageSegment> {
         let group = self.intervals.groups.name(interval.pair.group);
         let Some(behaviour) = self.behaviours.get(owner_of(group)) else { return segments };
+        let explained = self.with_own_periods(behaviour, interval, segments);
+        let (ended_us, why) = match app_of_reader(group) {
+            Some(_) => (behaviour.all_ended_us, Why::OfGroup),
+            None => (behaviour.ended_us.get(&interval.pair.producer).copied(), Why::WriterDown),
+        };
+        let Some(ended_us) = ended_us.filter(|_| interval.first_ok_us.is_none()) else { return explained };
+        // No later fault adds to the outage of an application that is gone for good.
+        let mut segments = Vec::from_iter(explained.iter().filter_map(|segment| segment.clipped(i64::MIN, ended_us)));
+        let (from_us, until_us) = (ended_us.max(interval.first_due_us), explained.last().map_or(i64::MIN, |last| last.until_us));
+        if from_us < until_us {
+            let reason = reason(Cause::MemberDown, Layer::Delivery, None, why);
+            push(&mut segments, OutageSegment { reason, origin: Origin::at(None, ended_us), from_us, until_us });
+        }
+        segments
+    }
+
+    fn with_own_periods(&self, behaviour: &AppBehaviour, interval: &OutageInterval, segments: Vec<OutageSegment>) -> Vec<OutageSegment> {
+        let group = self.intervals.groups.name(interval.pair.group);
         let outage = interval.first_due_us..interval.first_ok_us.unwrap_or(self.end_us);
         let overlaps = |during: &Range<i64>| during.start < outage.end && outage.start < during.end;
 
