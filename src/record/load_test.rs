@@ -48,7 +48,7 @@ pub(crate) const FOLLOWER_DELAY: Duration = Duration::from_millis(30);
 pub(crate) struct Configuration {
     /// Properties of the first topic as each broker applies them, and of that broker.
     pub(crate) properties: Vec<(BrokerId, BTreeMap<String, String>)>,
-    /// The quotas that can apply to the run's client IDs, for any user.
+    /// The quotas that can apply to the run's client IDs and user. Before 1.2.0, also those of other users.
     pub(crate) quotas: Vec<(String, f64)>,
     /// The CPU limits of the brokers' containers.
     pub(crate) broker_cpus: Vec<(BrokerId, f64)>,

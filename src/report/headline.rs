@@ -82,6 +82,7 @@ impl Headline {
             stuck(diagnosis).or_else(|| slowest(findings, diagnosis)),
             throughput,
             next_to_throughput,
+            diagnosis.load_test.as_ref().and_then(traffic::lost_brokers),
             (has_throughput && diagnosis.is_unoptimised).then(traffic::unoptimised),
             diagnosis.load_test.as_ref().and_then(traffic::shortfall),
             (!only_reads).then(|| metadata(findings, diagnosis)),

@@ -207,13 +207,16 @@ impl BenchRun {
         let is_measured = diagnosis.load_test.is_some() || diagnosis.backlogs.iter().any(|backlog| backlog.drained.is_some());
         let unmeasured = (!is_measured).then(|| "the load ended before a whole second was measured".to_owned());
         let problem = reasons().find(|(code, _)| !is_late(code.class)).map(|(_, reason)| reason.clone()).or(unmeasured);
-        self.problem = problem.map(|problem| diagnosis.with_errors(problem));
+        let lost = diagnosis.load_test.as_ref().and_then(LoadTest::describe_lost_brokers);
+        self.problem = lost.clone().or(problem).map(|problem| diagnosis.with_errors(problem));
         self.errors = diagnosis.errors();
-        self.is_problem_of_cluster = reasons().any(|(code, _)| matches!(code.class, Class::Aborted | Class::Invalid | Class::Damage(_)));
+        self.is_problem_of_cluster =
+            lost.is_some() || reasons().any(|(code, _)| matches!(code.class, Class::Aborted | Class::Invalid | Class::Damage(_)));
         self.is_late = reasons().any(|(code, _)| is_late(code.class));
         self.backlogs.clone_from(&diagnosis.backlogs);
         if let Some(test) = &diagnosis.load_test {
-            self.load_test.get_or_insert_with(|| test.clone()).curves = test.curves.clone();
+            let own = self.load_test.get_or_insert_with(|| test.clone());
+            (own.curves, own.lost_brokers) = (test.curves.clone(), test.lost_brokers.clone());
             self.catch_up = CatchUp::of(&findings.steps, test);
         }
     }

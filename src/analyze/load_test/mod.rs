@@ -9,6 +9,7 @@
 
 mod backlogs;
 mod limit;
+pub(crate) mod lost_brokers;
 pub(crate) mod model;
 mod observed;
 mod results;
@@ -20,6 +21,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use self::backlogs::Backlogs;
+use self::lost_brokers::LostBrokers;
 use self::model::Backlog;
 use self::observed::{Observed, second_of};
 use crate::analyze::Analysis;
@@ -56,6 +58,7 @@ pub(super) struct LoadTestFold {
     last_ack_us: Option<i64>,
     last_arrival_us: Option<i64>,
     backlogs: Backlogs,
+    lost_brokers: LostBrokers,
 }
 
 /// One second under load, over all groups and workers.
@@ -94,6 +97,7 @@ impl LoadTestFold {
 
     pub(super) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms, parts: &RunParts) {
         self.backlogs.fold(timed, histograms, parts);
+        self.lost_brokers.fold(timed);
         if let Some(LoadEvent::Produce { throttle_ms, .. } | LoadEvent::Fetch { throttle_ms, .. }) = LoadEvent::of(&timed.fact) {
             self.was_throttled |= *throttle_ms > 0;
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::lost_brokers::LostBroker;
 use crate::analyze::findings::Quantiles;
 use crate::analyze::incident::parts::Advice;
 use crate::ids::BrokerId;
@@ -42,6 +43,9 @@ pub(crate) struct LoadTest {
     /// The brokers whose metrics were read at least twice.
     #[serde(skip)]
     pub(crate) brokers_with_metrics: Vec<BrokerId>,
+    /// The brokers that failed without a step.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) lost_brokers: Vec<LostBroker>,
     /// `None` if the load stayed below every limit.
     pub(crate) limit: Option<Limit>,
     /// The values in force, with the defaults, by `GROUP.PROPERTY`.
@@ -50,6 +54,10 @@ pub(crate) struct LoadTest {
 }
 
 impl LoadTest {
+    pub(crate) fn describe_lost_brokers(&self) -> Option<String> {
+        self.lost_brokers.iter().map(LostBroker::describe).reduce(|first, next| format!("{first}, and {next}"))
+    }
+
     /// The records per second that were both written and read.
     pub(crate) fn records_per_second(&self) -> Option<f64> {
         self.written_per_second.into_iter().chain(self.read_per_second).reduce(f64::min)

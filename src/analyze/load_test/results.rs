@@ -68,6 +68,7 @@ impl Analysis {
             is_throttled: fold.observed.is_throttled(),
             is_catching_up: !is_max && fold.long_queue_change() == Ordering::Less,
             brokers_with_metrics: fold.metrics.iter().filter(|(_, [first, last])| first.0 < last.0).map(|(node, _)| *node).collect(),
+            lost_brokers: fold.lost_brokers.findings(),
             limit: None,
             settings: settings(plan),
             curves: fold.curves(!plan.producers.is_empty()),

@@ -1,11 +1,13 @@
 //! The sentences of a benchmark, for the terminal and the page.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::{LATENCIES, PAGE, Report, p99_spread_us};
 use crate::analyze::bench::{BenchRun, Capacity, CatchUp, DEFAULT_BATCH_BYTES, Goal, Level, Purpose, describe_changes};
 use crate::analyze::load_test::model::{LimitKind, LoadTest};
-use crate::digits::{counted, grouped};
+use crate::digits::{counted, grouped, listed};
+use crate::ordering::Tree;
 use crate::report::headline::{ERRORS, HeadlineRow, traffic};
 use crate::report::summary::{labelled, limit_lines};
 use crate::report::text::format::span_us;
@@ -123,6 +125,12 @@ impl Report<'_> {
             Some(run) if self.bench.goal == Goal::Run => Self::rows_of_run(run),
             _ => self.rows_of_search(),
         };
+        let lost = self.bench.runs.iter().filter_map(|run| run.load_test.as_ref()).flat_map(|test| &test.lost_brokers);
+        let lost = Vec::from_iter(BTreeSet::of(lost.map(|lost| lost.broker)));
+        if let Some(rate) = rows.iter_mut().find(|row| !lost.is_empty() && ["Cluster", "Throughput"].contains(&row.label)) {
+            rate.text += &format!("; broker {} failed during the benchmark", listed(&lost));
+            rate.is_alarming = true;
+        }
         rows.extend(self.first.is_unoptimised().then(traffic::unoptimised));
         rows
     }

@@ -59,6 +59,10 @@ pub(in crate::report) fn shortfall(test: &LoadTest) -> Option<HeadlineRow> {
     Some(HeadlineRow { label, text: format!("the rate was not sustained: {why}"), is_alarming: true })
 }
 
+pub(super) fn lost_brokers(test: &LoadTest) -> Option<HeadlineRow> {
+    Some(HeadlineRow { label: "Brokers", text: test.describe_lost_brokers()?, is_alarming: true })
+}
+
 pub(in crate::report) fn backlog(backlog: &Backlog) -> HeadlineRow {
     let mut text = match (backlog.records, backlog.drained) {
         (None, _) => "the topics never held the backlog; lengthen the run, or raise the rate".to_owned(),

@@ -130,6 +130,12 @@ impl Security {
         if let Some(Sasl::Password(credentials, _)) = self.sasl.as_deref() { Some(credentials) } else { None }
     }
 
+    /// The user that Kafka's default principal builder gives a connection. `None`: a token or a certificate decides that.
+    pub(crate) fn principal(&self) -> Option<&str> {
+        let has_certificate = self.tls.as_ref().is_some_and(|tls| tls.client_auth_cert_resolver.has_certs());
+        if self.has_sasl() { Some(&self.credentials()?.user) } else { (!has_certificate).then_some("ANONYMOUS") }
+    }
+
     pub(crate) fn uses_oauth(&self) -> bool {
         matches!(self.sasl.as_deref(), Some(Sasl::OAuth(_)))
     }

@@ -222,7 +222,12 @@ impl<'a> Login<'a> {
     fn decode_authenticate(&self, frame: Bytes) -> Result<(Bytes, Option<Duration>), HandshakeError> {
         let response = decode_response::<SaslAuthenticateRequest>(frame, self.authenticate_version)?;
         if let Some(code) = ErrorCode::from_wire(response.error_code) {
-            let message = response.error_message.map(|message| message.to_string()).filter(|message| !message.is_empty());
+            let own = match self.proof {
+                Proof::Password(credentials, _) => Some(credentials.password.expose()),
+                Proof::Bearer(message) => message.expose().split('\u{1}').find_map(|pair| pair.strip_prefix("auth=Bearer ")),
+            };
+            let message =
+                response.error_message.filter(|message| !message.is_empty()).map(|message| Masker::new(own).mask(&message).into());
             return Err(HandshakeError::Denied(message.unwrap_or_else(|| code.default_message().to_owned())));
         }
         let lifetime = u64::try_from(response.session_lifetime_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
