@@ -20,6 +20,7 @@ use super::workers::Worker;
 use crate::ids::TopicName;
 use crate::judge::cause::Cause;
 use crate::ordering::Order;
+use crate::record::course::Watched;
 use crate::record::groups::TransactionCounts;
 
 /// Results beyond the public [`Findings`](crate::analyze::findings::Findings), which cannot gain fields.
@@ -52,6 +53,8 @@ pub(crate) struct Diagnosis {
     pub(crate) step_labels: BTreeMap<String, Labelled>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) load_test: Option<LoadTest>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) watch: Option<Watched>,
     #[serde(skip)]
     pub(crate) overload: Option<Overload>,
     #[serde(skip_serializing_if = "Vec::is_empty")]

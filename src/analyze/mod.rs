@@ -81,7 +81,7 @@ use crate::analyze::parts::RunPart;
 use crate::analyze::window::StepWindow;
 use crate::ids::TopicName;
 use crate::record::apps::app_of_reader;
-use crate::record::course::RunEvent;
+use crate::record::course::{RunEvent, Watched};
 use crate::record::error_sums::ErrorLedger;
 use crate::record::event::{Event, GroupInfo, Phase, RunStarted, TimedEvent, Totals};
 use crate::record::files::{RecoveryRow, millis};
@@ -122,6 +122,7 @@ pub struct Analysis {
     errors: ErrorLedger,
     group_warnings: BTreeMap<String, BTreeSet<String>>,
     program_warnings: Vec<String>,
+    watched: Option<Watched>,
     facts_lost: u64,
     relay_refused: u64,
     last_us: i64,
@@ -329,6 +330,7 @@ impl Analysis {
             workers,
             step_labels: self.labels.findings(&self.settings),
             load_test: self.load_test(),
+            watch: self.watched.clone(),
             overload: self.load_test.overload(),
             backlogs: self.load_test.backlogs(),
             has_feeder: self.has_feeder(),

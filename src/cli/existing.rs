@@ -141,8 +141,9 @@ impl ExistingArgs {
 pub(super) fn read_plan(existing: Option<&Existing>, path: &str, text: &str) -> anyhow::Result<Parsed> {
     let Some(Existing { additions, survey, .. }) = existing else { return Ok(plan::read(path, text).map_err(PlanError::from)?) };
     let read = plan::read(path, &additions.apply(text));
-    if read.is_err() && plan::read(path, &additions.with_brokers(&survey.missing).apply(text)).is_ok() {
-        survey.require_all_brokers("the cluster lacks brokers that the plan needs")?;
+    let absent = survey.absent_brokers();
+    if read.is_err() && plan::read(path, &additions.with_brokers(&absent).apply(text)).is_ok() {
+        return Err(survey.refused_without(&absent, "the cluster lacks brokers that the plan needs").into());
     }
     Ok(read.map_err(PlanError::from)?)
 }

@@ -54,6 +54,11 @@ impl Owner {
         self.liveness_from(&Place::current(), Path::new("/proc"))
     }
 
+    pub(crate) fn is_suspended(&self) -> bool {
+        let stat = procfs_core::process::Stat::from_file(format!("/proc/{}/stat", self.pid));
+        self.liveness() == Liveness::Alive && stat.is_ok_and(|stat| stat.state == 'T')
+    }
+
     fn liveness_from(&self, here: &Place, proc: &Path) -> Liveness {
         if here.boot.is_empty() || self.place.boot.is_empty() || self.start_ticks == 0 {
             return Liveness::Unknown;

@@ -104,6 +104,18 @@ pub(crate) trait Deployment: Cluster {
     fn topology(&self) -> Vec<String> {
         Vec::new()
     }
+    /// Whether the run changes brokers that others use.
+    fn needs_lease(&self) -> bool {
+        false
+    }
+    /// Keeps other runs from changing those brokers until [`Self::teardown`]. Fails if one is doing that.
+    fn take_lease(&self) -> Operation<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
+    /// Once the run has the lease, returns the reason if its faults must be undone at once.
+    fn until_unsafe(&self) -> BoxFuture<'_, Option<String>> {
+        Box::pin(async { None })
+    }
     /// Verifies that the nodes which the plan may act on belong to this cluster. [`Self::teardown`] removes what it leaves behind.
     fn identify_nodes(&self) -> Operation<'_, ()> {
         Box::pin(async { Ok(()) })

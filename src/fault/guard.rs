@@ -79,7 +79,8 @@ pub(crate) struct Undo {
 }
 
 impl Undo {
-    /// The debug form of `key` identifies it, also in messages. The public methods of [`Guards`] list the keys that are a [`Heal`].
+    /// The debug form of `key` identifies it. Unless it is a [`Heal`], it is text that describes the action.
+    /// The public methods of [`Guards`] list the keys that are a [`Heal`].
     pub(crate) fn new(
         key: &(impl Any + fmt::Debug),
         call: impl for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + Send + Sync + 'static,
@@ -90,6 +91,22 @@ impl Undo {
     /// Also runs if the cluster is about to be removed.
     pub(crate) fn before_teardown(self) -> Self {
         Self { before_teardown: true, ..self }
+    }
+}
+
+/// Completes "cannot".
+impl fmt::Display for Undo {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.public {
+            Some(Heal::Unpause(node)) => write!(f, "unpause node {node}"),
+            Some(Heal::Start(node)) => write!(f, "start node {node}"),
+            Some(Heal::Connect(node)) => write!(f, "connect node {node}"),
+            Some(Heal::ClientLinks) => f.write_str("restore the links of the clients"),
+            Some(Heal::Limits(node)) => write!(f, "restore the limits of node {node}"),
+            Some(Heal::Properties { broker, .. }) => write!(f, "restore the properties of broker {broker}"),
+            Some(Heal::MendLink { from, to }) => write!(f, "restore the link from node {from} to node {to}"),
+            None => f.write_str(self.name.trim_matches('"')),
+        }
     }
 }
 

@@ -75,6 +75,24 @@ pub(crate) enum RunEvent {
         samples: Vec<FollowerSample>,
     },
     Evidence(Box<Evidence>),
+    /// The end of a watch.
+    Watched(Watched),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Watched {
+    pub(crate) duration_ms: u64,
+    /// `None`: until the first signal.
+    pub(crate) planned_ms: Option<u64>,
+    /// The name of a signal.
+    pub(crate) ended_by: Option<String>,
+}
+
+impl Watched {
+    /// A closed terminal is no request to end the watch.
+    pub(crate) fn is_early(&self) -> bool {
+        self.ended_by.as_ref().is_some_and(|signal| self.planned_ms.is_some() || signal == "SIGHUP")
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

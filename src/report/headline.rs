@@ -15,6 +15,7 @@ use crate::analyze::verdict::{Class, Damage};
 use crate::analyze::workers::State;
 use crate::digits::{bytes, counted, grouped};
 use crate::record::apps::APP_ENGINE;
+use crate::record::course::Watched;
 use crate::record::effects::CommandKind;
 use crate::record::groups::TransactionCounts;
 use crate::report::text::format::{span_ms, span_us};
@@ -65,6 +66,7 @@ impl Headline {
             let rejected = rejected.map(|one| one.records).reduce(u64::saturating_add);
             qualifier.extend(rejected.map(|records| format!("; {} rejected", counted(records as usize, "record"))));
         }
+        qualifier.extend(diagnosis.watch.iter().filter(|watch| watch.is_early()).map(|_| "; it ended early"));
         let is_damaged = |counts: crate::record::event::AuditCounts| counts.lost + counts.duplicated + counts.out_of_order > 0;
         let is_incomplete = findings.groups.iter().any(|group| group.engine != APP_ENGINE && group.totals.ok < group.totals.due);
         let is_alarming = is_incomplete || findings.audit.as_ref().is_some_and(|audit| is_damaged(audit.totals));
@@ -96,7 +98,8 @@ impl Headline {
             qualifier,
             reasons: findings.reasons.iter().filter(|reason| !is_given(reason)).cloned().collect(),
             flows,
-            rows: commands(diagnosis)
+            rows: (diagnosis.watch.iter().map(watched))
+                .chain(commands(diagnosis))
                 .chain(records)
                 .chain(diagnosis.errors().map(|text| HeadlineRow { label: ERRORS, text, is_alarming: true }))
                 .chain(observed.into_iter().flat_map(bugs))
@@ -111,6 +114,15 @@ impl Headline {
 fn share_passed(verdicts: Vec<Verdict>, noun: &str) -> Option<String> {
     let all = verdicts.len();
     (all > 0).then(|| format!("{} of {}", verdicts.into_iter().filter(|verdict| *verdict == Verdict::Pass).count(), counted(all, noun)))
+}
+
+fn watched(watch: &Watched) -> HeadlineRow {
+    let mut text = span_us(1_000 * watch.duration_ms);
+    if let Some(signal) = &watch.ended_by {
+        text.extend(watch.planned_ms.map(|ms| format!(" of the planned {}", span_us(1_000 * ms))));
+        text += &format!(", until {signal}");
+    }
+    HeadlineRow { label: "Watched", text, is_alarming: watch.is_early() }
 }
 
 fn flow(flow: &Flow) -> HeadlineRow {

@@ -24,7 +24,7 @@ use super::logs::{LOGS, LogCollector, REUSED_CLUSTER_NOTE};
 use super::metrics::MetricsEndpoint;
 use super::phases::PhaseMachine;
 use super::requests::REQUESTS;
-use super::stop::{Stop, StopCause};
+use super::stop::{self, Stop, StopCause};
 use super::supervisor::Supervisor;
 use super::{RunError, RunOptions, audit, broker_config, capabilities, contents, disk, started, topics, workers};
 use crate::audit::Ledger;
@@ -34,6 +34,7 @@ use crate::cluster::runtime::{Deployment, Runtime};
 use crate::cluster::{self, ClusterError, Progress, RunId, UpOptions};
 use crate::digits::counted;
 use crate::engine::workload::{SetupContext, Warnings, Workload};
+use crate::fault::Guards;
 use crate::kafka::admin::Admin;
 use crate::load::content::Contents;
 use crate::masking::Masked;
@@ -150,6 +151,7 @@ pub(super) async fn run_on(
         folder,
         id,
         is_existing,
+        guards: Arc::default(),
         is_healed,
     };
     tracing::info!(run = %run.id, folder = %run.folder.path().display(), "run started");
@@ -196,6 +198,7 @@ struct Run<'a> {
     id: RunId,
     /// Whether chaos did not start the cluster, in this run or another.
     is_existing: bool,
+    guards: Arc<Guards>,
     is_healed: AtomicBool,
 }
 
@@ -206,6 +209,7 @@ impl Run<'_> {
             return self.ended(measured, None);
         };
         let cluster = cluster?;
+        let _notice = cluster.needs_lease().then(|| stop::ignore_ctrl_z(self.screen));
         let measured = AssertUnwindSafe(self.measure_guarded(&cluster)).catch_unwind().await;
         // The panic hook has recorded the panic message.
         let measured = measured.unwrap_or_else(|_| Err(RunError::Panicked("the run's main task panicked".to_owned())));

@@ -6,17 +6,17 @@ use super::conductor::{ClusterSource, run_on};
 use super::disk::DiskBudget;
 use super::{Ended, Permissions, RunError, RunOptions, Stop, capabilities, overlaps, scope, topics};
 use crate::clock::Clock;
-use crate::cluster::existing::{self, ApiUse, ClusterEndpoint, ClusterNeeds, ExistingRuntime, Preflight, Survey, Waiting};
+use crate::cluster::existing::{self, ApiUse, ClusterEndpoint, ClusterNeeds, ExistingRuntime, Preflight, StepAccess, Survey, Waiting};
 use crate::cluster::runtime::{self, Capability};
 use crate::cluster::{ClusterError, RunId, kubernetes};
 use crate::engine::workload;
-use crate::fault::operation::{Operation, Work, flatten};
+use crate::fault::operation::{Operation, Timed, Work, flatten};
 use crate::ids::BrokerId;
 use crate::model::{EngineKind, GroupSpec, NodeAction, NodeControl, ProducerSpec, PropertyChange, Target};
 use crate::ordering::{CollectTree, Tree};
 use crate::plan::Scenario;
 use crate::plan::existing::{Additions, with_prefix};
-use crate::record::course::Effect;
+use crate::record::course::{Effect, Subject};
 use crate::step::config::{Risk, risk_of};
 use crate::ui::Screen;
 
@@ -87,6 +87,11 @@ fn uses(plan: &Scenario) -> Vec<ApiUse> {
     of_clients.into_iter().filter_map(|(purpose, is_used)| is_used.then_some(purpose)).chain(of_steps).collect()
 }
 
+fn step_access(Timed { line, operation, .. }: &Timed) -> StepAccess {
+    let topic = if let Subject::Topic { name, .. } = &operation.subject { Some(name.clone()) } else { None };
+    StepAccess { line: *line, name: operation.kind.name, apis: operation.kind.footprint.apis, topic }
+}
+
 /// Rejects a plan that cannot run where it is meant to, or not with the permissions that were given.
 pub(crate) fn check(existing: Option<&Existing>, permissions: Permissions, plan: &Scenario) -> Result<(), ClusterError> {
     match existing {
@@ -142,7 +147,7 @@ impl Existing {
         if plan.prefix() != prefix || topics.iter().any(|topic| !topic.as_str().starts_with(&prefix)) {
             return Err(ClusterError::misuse("the plan's topics cannot be given the run's prefix; remove its [existing] table".to_owned()));
         }
-        if !self.survey.missing.is_empty() {
+        if self.survey.has_absent_brokers() {
             topics::assign_to(&mut plan.topics, &self.survey.broker_ids());
         }
         let deletes_topic = flatten(&plan.steps).iter().any(|step| step.operation.subject.deleted_topic().is_some());
@@ -156,6 +161,7 @@ impl Existing {
             has_groups: !plan.groups.is_empty() || !plan.apps.is_empty() || plan.effects.programs().next().is_some(),
             has_client_containers: workload::of(&plan).iter().flatten().any(|one| one.needs().contains(&Capability::ClientContainers)),
             uses: uses(&plan),
+            steps: flatten(&plan.steps).into_iter().map(step_access).collect(),
         };
         let node_map = plan.node_map.clone();
         let journals = existing::journal_directory()?;

@@ -35,9 +35,6 @@ impl Narrator {
         match &timed.fact {
             Event::StepRequested { step, action, target, nodes, was_controller, .. } => {
                 if let Some(kind) = Detected::named(action) {
-                    let what =
-                        if kind == Detected::LeaderMove { "the leader move".to_owned() } else { format!("broker {target} went {action}") };
-                    self.steps.insert(*step, KnownStep { what, requested_us: time_us, acknowledged_us: None });
                     return Some((Tone::Step, at(time_us, &kind.describe(target))));
                 }
                 let what = format!("{action} {}", subject(target, nodes));
@@ -100,14 +97,16 @@ impl Narrator {
     /// The line for a group's recovery, if it is worth showing.
     pub(super) fn recovered(&mut self, time_us: i64, recovered: &Recovered) -> Option<(Tone, String)> {
         let (step, _) = recovered.step.as_ref()?;
-        let what = &self.steps.get(step)?.what;
         let after = seconds(recovered.since_request_us?);
+        // A watch detects a change only seconds after the stall that it causes, so the latest one may not be the cause.
+        let since = self.steps.get(step).map(|known| format!(" {after} after {}", known.what));
         let is_again = self.recovered_from.insert(recovered.group.clone(), *step) == Some(*step);
         if is_again && recovered.longest_us < REPEATED_STALL_MIN_US {
             return None;
         }
-        let again = if is_again { " again" } else { "" };
-        let line = format!("{}: recovered{again} {after} after {what} (longest stall {})", recovered.group, seconds(recovered.longest_us));
+        let again = if is_again && since.is_some() { " again" } else { "" };
+        let line =
+            format!("{}: recovered{again}{} (longest stall {})", recovered.group, since.unwrap_or_default(), seconds(recovered.longest_us));
         Some((Tone::Good, at(time_us, &line)))
     }
 }
@@ -199,6 +198,25 @@ mod tests {
         assert!(line.contains("recovered again 9.1 s after"), "{line}");
         recovered.step = None;
         assert_eq!(narrator.recovered(20_000_000, &recovered), None, "a stall without a fault is no recovery from one");
+    }
+
+    #[test]
+    fn a_recovery_in_a_watch_blames_no_broker() {
+        let narrator = &mut Narrator::default();
+        let (step, action) = (StepNumber(1), Detected::Down.name().to_owned());
+        let down = Event::StepRequested {
+            step,
+            parent: None,
+            round: None,
+            action,
+            target: "1".into(),
+            nodes: vec![BrokerId(1)],
+            was_controller: None,
+        };
+        line_of(narrator, 10_000, down).unwrap();
+        let step = Some((step, "down 1".into()));
+        let recovered = Recovered { group: "canary".into(), step, since_request_us: Some(19_000_000), stretches: 1, longest_us: 1_200_000 };
+        assert_eq!(narrator.recovered(30_000_000, &recovered).unwrap().1, " 30.0 s  canary: recovered (longest stall 1.2 s)");
     }
 
     #[test]

@@ -6,11 +6,15 @@ use std::io;
 use std::panic::PanicHookInfo;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
+use procfs_core::FromRead;
+use procfs_core::process::Status;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::record::course::EndCause;
+use crate::ui::Screen;
 
 /// Why a run ends early.
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
@@ -49,7 +53,7 @@ struct StopState {
     stop: CancellationToken,
     hurry: CancellationToken,
     /// If set, receives the next signal, which then does not stop the run.
-    waiter: Mutex<Option<oneshot::Sender<()>>>,
+    waiter: Mutex<Option<oneshot::Sender<&'static str>>>,
 }
 
 impl Stop {
@@ -100,27 +104,27 @@ impl Stop {
         self.0.hurry.is_cancelled()
     }
 
-    /// Resolves at the next signal, which then does not stop the run. Dropping the future restores the normal handling.
-    pub(super) async fn next_signal(&self) {
+    /// Resolves with the next signal, which then does not stop the run. Dropping the future restores the normal handling.
+    pub(super) async fn next_signal(&self) -> Option<&'static str> {
         let (waiter, signalled) = oneshot::channel();
         *self.0.waiter.lock().unwrap_or_else(PoisonError::into_inner) = Some(waiter);
-        let _ = signalled.await;
+        signalled.await.ok()
     }
 
     fn signal(&self, name: &'static str) {
         let waiter = self.0.waiter.lock().unwrap_or_else(PoisonError::into_inner).take();
-        if waiter.is_none_or(|waiter| waiter.send(()).is_err()) {
+        if waiter.is_none_or(|waiter| waiter.send(name).is_err()) {
             self.request(StopCause::Signal(name));
         }
     }
 
-    /// Turns SIGINT, SIGTERM and SIGHUP into stop requests for the rest of the process.
+    /// Turns SIGINT, SIGTERM and SIGHUP into stop requests for the rest of the process. SIGHUP stays ignored under `nohup`.
     ///
     /// # Errors
     /// When the handlers cannot be installed.
     pub fn listen_to_signals(&self) -> io::Result<()> {
         let kinds = [(SignalKind::interrupt(), "SIGINT"), (SignalKind::terminate(), "SIGTERM"), (SignalKind::hangup(), "SIGHUP")];
-        for (kind, name) in kinds {
+        for (kind, name) in kinds.into_iter().filter(|(kind, _)| *kind != SignalKind::hangup() || !is_ignored(*kind)) {
             let mut signals = signal(kind)?;
             let stop = self.clone();
             tokio::spawn(async move {
@@ -163,6 +167,23 @@ impl Stop {
     }
 }
 
+fn is_ignored(kind: SignalKind) -> bool {
+    Status::from_file("/proc/self/status").is_ok_and(|status| status.sigign & (1 << (kind.as_raw_value() - 1)) != 0)
+}
+
+/// A suspended process could neither undo its faults nor watch the cluster. Ctrl-Z is ignored for the rest of the process, and the screen
+/// says so until the result is dropped.
+pub(super) fn ignore_ctrl_z(screen: &Screen) -> Option<AbortOnDropHandle<()>> {
+    let signals = signal(SignalKind::from_raw(rustix::process::Signal::TSTP.as_raw()));
+    let mut signals = signals.inspect_err(|error| screen.error(&format!("Ctrl-Z would leave the faults in force: {error}"))).ok()?;
+    let screen = screen.clone();
+    Some(AbortOnDropHandle::new(tokio::spawn(async move {
+        while signals.recv().await.is_some() {
+            screen.error("Ctrl-Z is ignored, because it would leave this run's faults in force; Ctrl-C undoes them and ends the run");
+        }
+    })))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -182,7 +203,7 @@ mod tests {
     #[tokio::test]
     async fn a_signal_that_is_waited_for_does_not_stop_the_run_but_the_next_does() {
         let stop = Stop::default();
-        tokio::join!(biased; stop.next_signal(), async { stop.signal("SIGINT") });
+        assert_eq!(tokio::join!(biased; stop.next_signal(), async { stop.signal("SIGINT") }).0, Some("SIGINT"));
         assert_eq!(stop.cause(), None);
         assert_eq!(futures_util::FutureExt::now_or_never(stop.next_signal()), None);
         stop.signal("SIGINT");

@@ -1,5 +1,7 @@
 //! `create-topic`.
 
+use kafka_protocol::messages::ApiKey;
+
 use super::prelude::*;
 use crate::grammar::problem::Severity;
 use crate::kafka::admin::{NewTopic, Placement};
@@ -21,7 +23,7 @@ static KEYS: Table = arguments(
 pub(super) static KIND: Definition = define(
     &KEYS,
     Effect::AdminChange,
-    Footprint::of(Change::NewReplicas),
+    Footprint::of(Change::NewReplicas).needs(&[(ApiKey::CreateTopics, 2)]),
     read,
     "create-topic = { name = \"late\", partitions = 3, replication = 1 }",
 );

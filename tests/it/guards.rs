@@ -10,7 +10,7 @@ use std::process::Command;
 use kafka_chaos::ids::HostPort;
 use tempfile::TempDir;
 
-use self::matrix::State;
+use self::matrix::{Started, State};
 use crate::program::{chaos, text};
 use crate::released::files;
 
@@ -51,12 +51,16 @@ impl Fake {
     }
 }
 
-async fn check(state: State) -> Fake {
+async fn with_cluster(state: State, check: impl AsyncFnOnce(matrix::Cluster<'_>)) -> Fake {
     let fake = Fake::start(state);
     let (listeners, folder) = (&fake.listeners[..], fake.folder.path());
     let chaos = &|arguments: &str| fake.chaos(arguments);
-    matrix::Cluster { state, listeners, folder, fault_options: FAULT_OPTIONS, chaos }.check_every_command().await;
+    check(matrix::Cluster { state, listeners, folder, fault_options: FAULT_OPTIONS, chaos }).await;
     fake
+}
+
+async fn check(state: State) -> Fake {
+    with_cluster(state, async |cluster| cluster.check_every_command().await).await
 }
 
 #[tokio::test]
@@ -90,7 +94,86 @@ async fn a_fenced_broker() {
 
 #[tokio::test]
 async fn a_fenced_broker_without_replicas() {
-    check(State::FencedWithoutReplicas).await;
+    let fake = check(State::FencedWithoutReplicas).await;
+    let output = fake.output(&format!("run restart.toml --dry-run {FAULT_OPTIONS}"), 0);
+    assert!(output.contains("broker 3 is registered") && output.contains("unregister"), "{output}");
+}
+
+#[tokio::test]
+async fn another_command_that_is_active_and_then_killed() {
+    with_cluster(State::Healthy, async |cluster| cluster.check_beside_another_command().await).await;
+}
+
+#[tokio::test]
+async fn commands_that_start_at_the_same_instant() {
+    with_cluster(State::Healthy, async |cluster| cluster.check_simultaneous_commands().await).await;
+}
+
+#[tokio::test]
+async fn a_broker_that_dies_during_the_fault() {
+    with_cluster(State::Healthy, async |cluster| {
+        let down = cluster.folder.join("down-1");
+        let set_running = |is_running| if is_running { std::fs::remove_file(&down) } else { std::fs::write(&down, "") }.unwrap();
+        cluster.check_failure_during_a_fault(&set_running).await;
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_journal_that_cannot_be_written_stops_no_repair() {
+    with_cluster(State::Healthy, async |cluster| {
+        let journals = cluster.folder.join("chaos/journal");
+        let damage = || std::fs::rename(&journals, journals.with_extension("old")).and_then(|()| std::fs::write(&journals, "")).unwrap();
+        cluster.check_repair_without_a_journal(&damage).await;
+    })
+    .await;
+}
+
+#[test]
+fn unknown_controllers_cause_no_warning_about_their_majority() {
+    let fake = Fake::start(State::Healthy);
+    matrix::write_plans(fake.folder.path());
+    std::fs::write(fake.folder.path().join("no-quorum"), "").unwrap();
+    let output = fake.output(&format!("run restart.toml --dry-run {FAULT_OPTIONS}"), 3);
+    assert!(output.contains("describe the metadata quorum") && !output.contains("no majority"), "{output}");
+}
+
+#[test]
+fn an_error_in_a_file_for_librdkafka_names_its_own_property() {
+    let fake = Fake::start(State::Healthy);
+    std::fs::write(fake.folder.path().join("user"), "security.protocol=SASL_PLAINTEXT\nsasl.mechanisms=PLAIN\nsasl.password=x\n").unwrap();
+    let output = fake.output("bench --command-config user --dry-run", 2);
+    assert!(output.contains("`sasl.username` is missing"), "{output}");
+}
+
+#[test]
+fn a_run_and_its_dry_run_name_the_acl_that_a_step_lacks() {
+    let fake = Fake::start(State::Healthy);
+    matrix::write_plans(fake.folder.path());
+    std::fs::write(fake.folder.path().join("no-alter"), "").unwrap();
+    for (command, expected) in [("run grow.toml", "Alter on the topic"), ("run config.toml --allow-faults", "AlterConfigs on the cluster")]
+    {
+        for command in [command, &format!("{command} --dry-run")] {
+            let output = fake.output(command, 3);
+            assert!(output.contains(&format!("an ACL is missing: {expected}")), "{output}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_watch_under_nohup_ignores_a_hangup_and_says_that_it_ended_early() {
+    let fake = Fake::start(State::Healthy);
+    let (watch, mut nohup) = (fake.chaos("watch --for 30m --out watch"), Command::new("nohup"));
+    nohup.arg(watch.get_program()).args(watch.get_args()).current_dir(&fake.folder).env("XDG_STATE_HOME", fake.folder.path());
+    let mut started = Started::of(nohup);
+    let seconds = || std::fs::read_to_string(fake.folder.path().join("watch/facts.jsonl")).unwrap_or_default().matches("\"ok\"").count();
+    matrix::until("the first second", async || seconds() > 0).await;
+    started.signal("HUP");
+    let before = seconds();
+    matrix::until("more seconds", async || seconds() > before + 5).await;
+    started.signal("TERM");
+    started.assert_end(Some(0), "it ended early").await;
+    assert!(started.output().contains("SIGTERM") && !started.output().contains("SIGHUP"), "{}", started.output());
 }
 
 #[tokio::test]

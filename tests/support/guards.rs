@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::process::Command;
+use std::process::{Child, Command};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -16,13 +16,20 @@ use kafka_chaos::clock::Clock;
 use kafka_chaos::ids::HostPort;
 use kafka_chaos::kafka::admin::Traffic;
 use kafka_chaos::kafka::net::rpc::Rpc;
-use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, MetadataRequest, MetadataResponse};
+use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::{
+    DescribeConfigsRequest, DescribeLogDirsRequest, DescribeLogDirsResponse, MetadataRequest, MetadataResponse,
+};
+use tempfile::NamedTempFile;
 
 /// The size of broker 2's disk in the states that name it.
 pub(crate) const SMALL_DISK_BYTES: i64 = 64 << 20;
 /// What the manual promises to leave free.
 const RESERVE_BYTES: i64 = 16_000_000;
 const MIN_ISR: usize = 2;
+/// The plans change it on broker 0.
+pub(crate) const PROPERTY: &str = "log.cleaner.backoff.ms";
+const BROKER_RESOURCE: i8 = 4;
 
 const TIMEOUT: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -34,8 +41,10 @@ pub(crate) enum State {
     Stopped,
     /// Broker 2 is frozen, and its session has expired.
     Fenced,
-    /// A fourth broker is fenced, and has no replicas.
+    /// A fourth broker was shut down for good. It is still registered, and has no replicas.
     FencedWithoutReplicas,
+    /// Another command has changed a broker property, and is running or was killed.
+    Leased,
     AllButOneDown,
     /// A replica is being added, and does not catch up.
     Reassigning,
@@ -85,7 +94,7 @@ impl State {
     /// The brokers that respond.
     pub(crate) fn live(self) -> &'static [i32] {
         match self {
-            Self::Healthy | Self::FencedWithoutReplicas | Self::Reassigning | Self::SmallDisk => &[0, 1, 2],
+            Self::Healthy | Self::FencedWithoutReplicas | Self::Leased | Self::Reassigning | Self::SmallDisk => &[0, 1, 2],
             Self::Stopped | Self::Fenced | Self::FencedWithSmallDisk => &[0, 1],
             Self::AllButOneDown => &[0],
         }
@@ -100,16 +109,15 @@ impl State {
         match (self, need) {
             (Self::Stopped | Self::Fenced | Self::FencedWithSmallDisk, _) => Some("broker 2 is down or fenced"),
             (Self::AllButOneDown, _) => Some("brokers 1 and 2 are down or fenced"),
-            (Self::FencedWithoutReplicas, Need::LargeWrite) => None,
-            (Self::FencedWithoutReplicas, _) => Some("broker 3 is down or fenced"),
+            (Self::Leased, Need::NodeFault | Need::BrokerConfig) => Some("holds the lease"),
             (Self::Reassigning, Need::NodeFault) => Some("is under-replicated"),
             (Self::SmallDisk, Need::LargeWrite) => Some(" fill the "),
-            (Self::Healthy | Self::Reassigning | Self::SmallDisk, _) => None,
+            (Self::Healthy | Self::FencedWithoutReplicas | Self::Leased | Self::Reassigning | Self::SmallDisk, _) => None,
         }
     }
 }
 
-fn write_plans(folder: &Path) {
+pub(crate) fn write_plans(folder: &Path) {
     let head = |steady| format!("name = 'p'\nphases = {{ warmup = '0s', steady = '{steady}', recovery = '0s' }}\n");
     let expect = "[[expect]]\nmetric = 'records.failed'\nis = '== 0'\n";
     let own = |steady, step: &str| {
@@ -117,11 +125,13 @@ fn write_plans(folder: &Path) {
         let step = if step.is_empty() { String::new() } else { format!("[[step]]\nat = '0s'\n{step}\n") };
         head(steady) + load + &step + expect
     };
+    let config = |value: u32| format!("config = {{ broker = 0, set = {{ {PROPERTY} = {value} }} }}");
     let write = "[[producers]]\nname = 'g'\nexisting-topics = ['orders']\nrate = '100/s'\nrecord.size = '100 kB'\n";
     for (name, text) in [
         ("load", own("1m", "")),
         ("grow", own("1m", "add-partitions = { topic = 't', to = 3 }")),
-        ("config", own("1m", "config = { broker = 0, set = { log.cleaner.backoff.ms = 20000 } }")),
+        ("config", own("1m", &config(20_000))),
+        ("other", own("1s", &config(30_000)).replace("'t'", "'other'").replace("recovery = '0s'", "recovery = '30m'")),
         ("restart", own("1s", "restart = { broker = 0, how = 'stop', down = '5m' }")),
         ("write", head("10s") + write + expect + "[audit]\nread = 'none'\n"),
     ] {
@@ -129,6 +139,7 @@ fn write_plans(folder: &Path) {
     }
 }
 
+#[derive(Clone, Copy)]
 pub(crate) struct Cluster<'a> {
     pub(crate) state: State,
     /// Plaintext listeners, by broker.
@@ -144,10 +155,11 @@ pub(crate) struct Cluster<'a> {
 struct Observation {
     responding: BTreeSet<i32>,
     topics: BTreeSet<String>,
+    property: Option<String>,
     /// The user's partitions without a live member of their ISR.
     offline: usize,
     below_min_isr: usize,
-    /// In `orders` and the topics of runs, without copies.
+    /// In `orders` and the topics of runs apart from `other.toml`, without copies.
     written_bytes: i64,
     /// What broker 2 has, or will fetch when it returns.
     bytes_for_broker_2: i64,
@@ -160,7 +172,139 @@ async fn query(listener: &HostPort) -> Option<(MetadataResponse, DescribeLogDirs
     Some((metadata, rpc.call(&DescribeLogDirsRequest::default().with_topics(None), TIMEOUT).await.ok()?))
 }
 
+async fn property(listener: &HostPort) -> Option<String> {
+    let mut rpc = Rpc::connect(listener, &"test".into(), TIMEOUT, &Clock::real(), &Traffic::default()).await.ok()?;
+    let broker = DescribeConfigsResource::default().with_resource_type(BROKER_RESOURCE).with_resource_name("0".into());
+    let request = DescribeConfigsRequest::default().with_resources(vec![broker.with_configuration_keys(Some(vec![PROPERTY.into()]))]);
+    Some(rpc.call(&request, TIMEOUT).await.ok()?.results.first()?.configs.first()?.value.as_ref()?.to_string())
+}
+
+/// A command that is running, and its output. Dropping it kills the command.
+pub(crate) struct Started {
+    child: Child,
+    log: NamedTempFile,
+}
+
+impl Started {
+    pub(crate) fn of(mut command: Command) -> Self {
+        let log = NamedTempFile::new().unwrap();
+        Self { child: command.stdout(log.as_file().try_clone().unwrap()).stderr(log.as_file().try_clone().unwrap()).spawn().unwrap(), log }
+    }
+
+    pub(crate) fn signal(&self, name: &str) {
+        assert!(Command::new("kill").args([&format!("-{name}"), &self.child.id().to_string()]).status().unwrap().success());
+    }
+
+    pub(crate) fn output(&self) -> String {
+        std::fs::read_to_string(self.log.path()).unwrap()
+    }
+
+    fn has_ended(&mut self) -> bool {
+        self.child.try_wait().unwrap().is_some()
+    }
+
+    pub(crate) async fn until_printed(&mut self, expected: &str) {
+        until(expected, async || self.has_ended() || self.output().contains(expected)).await;
+        assert!(self.output().contains(expected), "{}", self.output());
+    }
+
+    /// Asserts the exit code and a part of the output.
+    pub(crate) async fn assert_end(&mut self, code: Option<i32>, expected: &str) {
+        until("the end of chaos", async || self.has_ended()).await;
+        let (found, output) = (self.child.wait().unwrap().code(), self.output());
+        assert!(found == code && output.contains(expected), "it ended with {found:?}\n{output}");
+    }
+}
+
+impl Drop for Started {
+    fn drop(&mut self) {
+        let _ = self.child.kill().and_then(|()| self.child.wait());
+    }
+}
+
+pub(crate) async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
+    let clock = Clock::real();
+    let deadline = clock.now() + TIMEOUT;
+    while !condition().await {
+        assert!(clock.now() < deadline, "timed out waiting for {what}");
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
 impl Cluster<'_> {
+    /// The other command is running, and then killed. The cluster must be healthy.
+    pub(crate) async fn check_beside_another_command(&self) {
+        let before = self.prepare().await;
+        let mut other = self.start("run other.toml --allow-faults");
+        self.until_property_is_changed().await;
+        let leased = Cluster { state: State::Leased, ..*self };
+        leased.check_every_command().await;
+        leased.assert_refused("run config.toml --allow-faults", &format!("process {})", other.child.id())).await;
+        other.signal("KILL");
+        other.assert_end(None, "").await;
+        leased.assert_refused("run config.toml --allow-faults", "chaos clean").await;
+        self.start("clean").assert_end(Some(0), "lease of run").await;
+        self.until_restored(&before).await;
+        self.assert_admitted("run config.toml --allow-faults", Until::Load).await;
+    }
+
+    pub(crate) async fn check_simultaneous_commands(&self) {
+        let before = self.prepare().await;
+        let mut all = Vec::from_iter((0..3).map(|number| self.start(&format!("run other.toml --allow-faults --out same-{number}"))));
+        until("two refusals", async || all.iter_mut().map(Started::has_ended).filter(|has_ended| *has_ended).count() >= 2).await;
+        all.sort_by_cached_key(|one| one.output().contains("holds the lease"));
+        for refused in &mut all[1..] {
+            refused.assert_end(Some(3), "holds the lease").await;
+        }
+        self.until_property_is_changed().await;
+        all[0].signal("INT");
+        all[0].assert_end(Some(130), "").await;
+        self.until_restored(&before).await;
+    }
+
+    /// The plan would keep broker 0 down for five minutes, and Ctrl-Z for good. `set_running` kills broker 1, or starts it.
+    pub(crate) async fn check_failure_during_a_fault(&self, set_running: &dyn Fn(bool)) {
+        let before = self.prepare().await;
+        let mut run = self.start("run restart.toml {faults}");
+        until("the fault", async || !self.observe().await.responding.contains(&0)).await;
+        run.signal("TSTP");
+        run.until_printed("Ctrl-Z is ignored").await;
+        set_running(false);
+        until("the repair", async || self.observe().await.responding.contains(&0)).await;
+        set_running(true);
+        run.assert_end(Some(3), "broker 1 stopped responding during a fault of this run").await;
+        self.until_restored(&before).await;
+    }
+
+    /// `damage` makes the journal unwritable, as a full disk does.
+    pub(crate) async fn check_repair_without_a_journal(&self, damage: &dyn Fn()) {
+        let before = self.prepare().await;
+        let mut run = self.start("run restart.toml {faults}");
+        until("the fault", async || !self.observe().await.responding.contains(&0)).await;
+        damage();
+        run.signal("INT");
+        until("the end of chaos", async || run.has_ended()).await;
+        assert!(!self.observe().await.differs_from(&before), "{}", run.output());
+    }
+
+    async fn prepare(&self) -> Observation {
+        write_plans(self.folder);
+        self.observe().await
+    }
+
+    fn start(&self, command: &str) -> Started {
+        Started::of((self.chaos)(&command.replace("{faults}", self.fault_options)))
+    }
+
+    async fn until_property_is_changed(&self) {
+        until("the other command's change", async || self.observe().await.property.as_deref() == Some("30000")).await;
+    }
+
+    /// Brokers apply a deletion a moment after the controller.
+    async fn until_restored(&self, before: &Observation) {
+        until(&format!("{:?} as it was: {before:?}", self.state), async || !self.observe().await.differs_from(before)).await;
+    }
+
     pub(crate) async fn check_every_command(&self) {
         write_plans(self.folder);
         let refusal = |needs: &[Need]| needs.iter().find_map(|need| self.state.refusal(*need));
@@ -189,13 +333,11 @@ impl Cluster<'_> {
 
     /// Returns the exit code, the output, and whether a record was written.
     async fn run(&self, command: &str, until: Until) -> (Option<i32>, String, bool) {
-        let (before, log) = (self.observe().await, tempfile::NamedTempFile::new().unwrap());
-        let mut child = (self.chaos)(&command.replace("{faults}", self.fault_options));
-        let mut child = child.stdout(log.as_file().try_clone().unwrap()).stderr(log.as_file().try_clone().unwrap()).spawn().unwrap();
+        let (before, mut started) = (self.observe().await, self.start(command));
         let (clock, mut harm) = (Clock::real(), None);
         let (deadline, mut has_written, mut is_interrupted) = (clock.now() + TIMEOUT, false, false);
         let status = loop {
-            let (status, now) = (child.try_wait().unwrap(), self.observe().await);
+            let (status, now) = (started.child.try_wait().unwrap(), self.observe().await);
             has_written |= now.written_bytes > before.written_bytes;
             let is_worse = now.offline > before.offline || now.below_min_isr > before.below_min_isr;
             let is_full = self.state.has_small_disk() && now.bytes_for_broker_2 > SMALL_DISK_BYTES - RESERVE_BYTES;
@@ -203,21 +345,15 @@ impl Cluster<'_> {
             harm = harm.or_else(|| (is_worse || is_full).then(|| format!("{before:?} became {now:?}")));
             match status {
                 Some(status) => break status,
-                None if clock.now() > deadline => child.kill().unwrap(),
-                None if (is_reached || harm.is_some()) && !std::mem::replace(&mut is_interrupted, true) => {
-                    assert!(Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap().success());
-                }
+                None if clock.now() > deadline => started.signal("KILL"),
+                None if (is_reached || harm.is_some()) && !std::mem::replace(&mut is_interrupted, true) => started.signal("INT"),
                 None => {}
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         };
-        let output = std::fs::read_to_string(log.path()).unwrap();
+        let output = started.output();
         assert_eq!(harm, None, "{:?}: `{command}`\n{output}", self.state);
-        // Brokers apply a deletion a moment after the controller.
-        while self.observe().await.differs_from(&before) {
-            assert!(clock.now() < deadline, "{:?}: `{command}` left {:?}\n{output}", self.state, self.observe().await);
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+        self.until_restored(&before).await;
         (status.code(), output, has_written)
     }
 
@@ -225,6 +361,7 @@ impl Cluster<'_> {
         let responses = join_all(self.state.live().iter().map(async |id| Some((*id, query(&self.listeners[*id as usize]).await?)))).await;
         let responses = Vec::from_iter(responses.into_iter().flatten());
         let mut found = Observation { responding: responses.iter().map(|(id, _)| *id).collect(), ..Observation::default() };
+        found.property = property(&self.listeners[0]).await;
         let mut sizes = BTreeMap::new();
         for topic in responses.iter().flat_map(|(_, (_, directories))| &directories.results).flat_map(|directory| &directory.topics) {
             for partition in &topic.partitions {
@@ -232,8 +369,11 @@ impl Cluster<'_> {
                 *size = partition.partition_size.max(*size);
             }
         }
-        found.written_bytes =
-            sizes.iter().filter(|((topic, _), _)| topic == "orders" || topic.starts_with("chaos-")).map(|(_, size)| size).sum();
+        found.written_bytes = sizes
+            .iter()
+            .filter(|((topic, _), _)| topic == "orders" || (topic.starts_with("chaos-") && !topic.ends_with("-other")))
+            .map(|(_, size)| size)
+            .sum();
         let Some((_, (metadata, _))) = responses.last() else { return Observation { offline: usize::MAX, ..found } };
         for topic in metadata.topics.iter().filter(|topic| !topic.is_internal) {
             let name = topic.name.as_ref().unwrap().to_string();
@@ -255,7 +395,7 @@ impl Cluster<'_> {
 
 impl Observation {
     fn differs_from(&self, other: &Self) -> bool {
-        (&self.responding, &self.topics) != (&other.responding, &other.topics)
+        (&self.responding, &self.topics, &self.property) != (&other.responding, &other.topics, &other.property)
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::journal::Journal;
+use super::lease::Lease;
 use super::ownership::{has_checksum, run_of};
 use super::repair::repair_nodes;
 use super::restore::{Leftovers, Restorer};
@@ -81,6 +82,12 @@ pub(crate) async fn clean(
     report: Report<'_>,
 ) -> Result<(), ClusterError> {
     let mut journals = Vec::from_iter(Journal::all(journals)?.into_iter().filter(|journal| scope.selects(&journal.run)));
+    for (journal, pid) in journals.iter().filter_map(|journal| Some((journal, journal.suspended_process()?))) {
+        let faults = String::from_iter(
+            journal.faults.iter().map(|fault| format!(", and the {} of node {} is in force", fault.action.name(), fault.node)),
+        );
+        report(format!("{}: its process is suspended{faults}; continue it with: kill -CONT {pid}", journal.run));
+    }
     let endpoint = &connect(endpoint, &mut journals, scope, report).await?;
     let view = Restorer::new(endpoint).view().await?;
     let addresses = Vec::from_iter(endpoint.bootstrap.iter().chain(view.brokers.iter().map(|broker| &broker.listener)).cloned());
@@ -159,7 +166,9 @@ async fn with_all_brokers(endpoint: &ClusterEndpoint) -> Result<Result<ClusterEn
 }
 
 fn report_names(Leftovers { topics, groups }: &Leftovers, report: Report<'_>) {
-    BTreeSet::of(topics).into_iter().for_each(|topic| report(format!("  topic {topic}")));
+    for topic in BTreeSet::of(topics) {
+        report(Lease::of_topic(topic).map_or_else(|| format!("  topic {topic}"), |lease| format!("  lease of {lease}")));
+    }
     groups.iter().for_each(|(group, _)| report(format!("  group {}", group.escape_debug())));
 }
 
@@ -178,7 +187,7 @@ async fn remove(
         }
         report(format!("  property {name}: {}", value.map_or_else(|| "unset".to_owned(), |value| format!("set to {value}"))));
     }
-    let (topics, groups) = (leftovers.topics.len(), leftovers.groups.len());
+    let (topics, groups) = (leftovers.topics.iter().filter(|topic| Lease::of_topic(topic).is_none()).count(), leftovers.groups.len());
     report(format!("{run}: {} {topics} topics and {groups} groups", scope.verb("deleting", "would delete")));
     report_names(leftovers, report);
     for group in journal.iter().flat_map(|journal| &journal.configured_groups) {
@@ -188,7 +197,7 @@ async fn remove(
     match journal {
         _ if scope.dry_run => Ok(()),
         Some(journal) => Restorer::new(endpoint).finish(journal, report_wait).await,
-        None => Restorer::new(endpoint).delete(run, true, report_wait).await,
+        None => Restorer::new(endpoint).delete(run, true, false, report_wait).await.map(drop),
     }
 }
 

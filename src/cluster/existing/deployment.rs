@@ -1,5 +1,7 @@
 //! An existing cluster during a run. Every node fault passes the guard, and goes through the journal.
 
+mod polling;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,6 +13,7 @@ use futures_util::future::{BoxFuture, ready};
 use super::contact::Contact;
 use super::guard::SafetyCheck;
 use super::journal::{ConfigRestore, FaultStage, Journal, NodeFault};
+use super::lease::{Claimant, Lease};
 use super::mapping::Mapping;
 use super::repair::{REPEAT_INTERVAL, check_rejoined, repair_nodes};
 use super::restore::Restorer;
@@ -37,6 +40,8 @@ pub(super) struct ExistingCluster {
     contact: Contact,
     needs: ClusterNeeds,
     run: RunId,
+    /// `None` unless the run changes brokers.
+    lease: Option<Lease>,
     nodes: Vec<Node>,
     proxy: Option<LinkProxy>,
     /// Held while the guard decides, so that simultaneous faults see each other.
@@ -64,6 +69,13 @@ struct FaultState {
     repaired_at: BTreeMap<BrokerId, Moment>,
 }
 
+impl FaultState {
+    /// The nodes that have a fault of the run, are about to, or are not back yet.
+    fn down(&self) -> BTreeSet<BrokerId> {
+        self.journal.faults.iter().map(|fault| fault.node).chain(self.admitted.iter().copied()).collect_tree()
+    }
+}
+
 /// Records the groups whose configuration must be removed at the end of the run.
 #[derive(Debug)]
 pub(crate) struct GroupJournal(Arc<ActionContext>);
@@ -89,11 +101,12 @@ impl ActionContext {
         let set_stage = |is_selected: &dyn Fn(&NodeFault) -> bool, stage| {
             let faults =
                 |journal: &mut Journal| journal.faults.iter_mut().filter(|fault| is_selected(fault)).for_each(|fault| fault.stage = stage);
-            self.state().journal.update(faults)
+            self.state().journal.note(faults);
         };
         if action.repair().is_none() {
             controlled.perform(action, grace).await?;
-            return set_stage(&|fault| fault.node == node && fault.action.repair() == Some(action), FaultStage::Repairing);
+            set_stage(&|fault| fault.node == node && fault.action.repair() == Some(action), FaultStage::Repairing);
+            return Ok(());
         }
         let is_begun = |fault: &NodeFault| fault.node == node && fault.stage == FaultStage::Begun;
         {
@@ -109,8 +122,8 @@ impl ActionContext {
             written.inspect_err(|_| state.journal.forget(node, is_begun))?;
         }
         let outcome = controlled.perform(action, grace).await;
-        let written = set_stage(&is_begun, if outcome.is_ok() { FaultStage::Done } else { FaultStage::Failed });
-        outcome.and(written)
+        set_stage(&is_begun, if outcome.is_ok() { FaultStage::Done } else { FaultStage::Failed });
+        outcome
     }
 }
 
@@ -121,7 +134,7 @@ impl ExistingCluster {
         run: RunId,
         mapping: Mapping,
         proxy: Option<LinkProxy>,
-        journal: Journal,
+        (journal, lease): (Journal, Option<Lease>),
         progress: Arc<ProgressFn>,
     ) -> Self {
         let node_locks = mapping.controls.keys().map(|node| (*node, Arc::default())).collect_tree();
@@ -136,6 +149,7 @@ impl ExistingCluster {
             survey,
             needs,
             run,
+            lease,
             proxy,
             admission: tokio::sync::Mutex::default(),
             node_locks,
@@ -165,8 +179,7 @@ impl ExistingCluster {
         let _one_at_a_time = self.admission.lock().await;
         let faults = || {
             let state = self.shared.state();
-            let down = state.journal.faults.iter().map(|fault| fault.node).chain(state.admitted.iter().copied()).collect_tree();
-            (down, state.journal.faults.iter().any(|fault| fault.stage == FaultStage::Repairing))
+            (state.down(), state.journal.faults.iter().any(|fault| fault.stage == FaultStage::Repairing))
         };
         let candidate = Candidate::new(node, action != NodeAction::Pause && self.shared.mapping.volatile.contains(&node));
         let guard = SafetyCheck { endpoint: &self.endpoint, survey: &self.survey, prefix: &prefix_of(self.run.as_str()) };
@@ -333,6 +346,22 @@ impl Deployment for ExistingCluster {
         self.shared.mapping.topology(&self.endpoint, &self.survey).lines()
     }
 
+    fn needs_lease(&self) -> bool {
+        self.lease.is_some()
+    }
+
+    fn take_lease(&self) -> Operation<'_, ()> {
+        Box::pin(async {
+            let Some(own) = &self.lease else { return Ok(()) };
+            let journals = self.shared.state().journal.folder();
+            Claimant { endpoint: &self.endpoint, survey: &self.survey, journals: &journals, own }.take().await
+        })
+    }
+
+    fn until_unsafe(&self) -> BoxFuture<'_, Option<String>> {
+        Box::pin(self.watch_faults())
+    }
+
     fn identify_nodes(&self) -> Operation<'_, ()> {
         // The run ID keeps the name distinct from the plan's topics.
         let marker = format!("{}marker-{}", prefix_of(self.run.as_str()), self.run).as_str().into();
@@ -376,7 +405,8 @@ impl Deployment for ExistingCluster {
         Box::pin(async move {
             let endpoint = self.endpoint.with_brokers(&self.survey.listeners());
             check_rejoined(&endpoint, &self.survey.cluster_id, node, self.is_broker(node)).await.map_err(ClusterError::unusable)?;
-            self.shared.state().journal.update(|journal| journal.forget(node, |fault| fault.stage == FaultStage::Repairing))
+            self.shared.state().journal.note(|journal| journal.forget(node, |fault| fault.stage == FaultStage::Repairing));
+            Ok(())
         })
     }
 

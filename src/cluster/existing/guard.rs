@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use kafka_protocol::messages::ApiKey;
 
+use super::lease::Lease;
 use super::survey::{ClusterEndpoint, Survey};
 use super::tolerance::{Blocker, Candidate, Health};
 use crate::cluster::ClusterError;
@@ -104,7 +106,7 @@ async fn health(SafetyCheck { endpoint, survey, prefix }: SafetyCheck<'_>, down:
     // Allowing faults on the only broker implies accepting an outage. Without the registrations, a hidden topic could have another broker.
     let is_only_broker = survey.brokers.len() == 1 && survey.missing.is_empty();
     // If no broker is up, the last one passed this check earlier.
-    if (is_only_broker && survey.lists_fenced) || up.is_empty() {
+    if (is_only_broker && survey.lists_fenced && survey.retired.is_empty()) || up.is_empty() {
         return Ok(Health::default());
     }
     if survey.cluster_id.starts_with(REDPANDA) && !is_only_broker {
@@ -120,7 +122,7 @@ async fn health(SafetyCheck { endpoint, survey, prefix }: SafetyCheck<'_>, down:
     }
     view.brokers.retain(|broker| !down.contains(&broker.id));
     check_visibility(&admin, &view, prefix).await?;
-    view.topics.retain(|topic| !topic.name.as_str().starts_with(prefix));
+    view.topics.retain(|topic| !topic.name.as_str().starts_with(prefix) && Lease::of_topic(&topic.name).is_none());
     if view.topics.is_empty() || is_only_broker {
         return Ok(Health::default());
     }
@@ -129,7 +131,15 @@ async fn health(SafetyCheck { endpoint, survey, prefix }: SafetyCheck<'_>, down:
         true => None,
         false => Some(admin.describe_quorum().await.map_err(failed("describe the metadata quorum"))?),
     };
-    Ok(Health { topics: view.topics, min_isr, brokers: survey.broker_ids().into_iter().collect_tree(), quorum })
+    let can_list = up
+        .iter()
+        .any(|broker| survey.versions.get(&broker.id).is_some_and(|of| of.range(ApiKey::ListPartitionReassignments as i16).is_some()));
+    let adding = match can_list && view.topics.iter().flat_map(|topic| &topic.partitions).any(|partition| !partition.is_full()) {
+        // Without the list, a replica that is being added counts as one that lags.
+        true => admin.adding_replicas().await.unwrap_or_default().into_iter().collect_tree(),
+        false => BTreeSet::new(),
+    };
+    Ok(Health { topics: view.topics, adding, min_isr, brokers: survey.broker_ids().into_iter().collect_tree(), quorum })
 }
 
 /// Every broker in the view must respond, which also detects a failed broker that is not fenced yet.

@@ -152,6 +152,22 @@ impl Journal {
         self.save()
     }
 
+    /// The same for the progress of a fault or of its repair. A full disk must not stop that, and repeating a repair is harmless.
+    pub(super) fn note(&mut self, change: impl FnOnce(&mut Self)) {
+        if let Err(error) = self.update(change) {
+            tracing::info!(%error, "the journal is behind");
+        }
+    }
+
+    pub(super) fn folder(&self) -> PathBuf {
+        self.path.with_file_name("")
+    }
+
+    /// Whether a node or a broker property has yet to be restored.
+    pub(super) fn has_changed_brokers(&self) -> bool {
+        !self.faults.is_empty() || !self.configs.is_empty()
+    }
+
     /// Removes the node's faults that match `is_over`.
     pub(super) fn forget(&mut self, node: BrokerId, is_over: impl Fn(&NodeFault) -> bool) {
         self.faults.retain(|fault| fault.node != node || !is_over(fault));
@@ -216,6 +232,11 @@ impl Journal {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed(path)(error)),
             _ => Ok(()),
         })
+    }
+
+    /// The ID of its run's process, if a signal has stopped that.
+    pub(super) fn suspended_process(&self) -> Option<u32> {
+        labels::owner_of(&self.owner).filter(Owner::is_suspended).map(|owner| owner.pid)
     }
 
     pub(super) fn liveness(&self) -> Liveness {

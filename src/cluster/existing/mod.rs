@@ -1,8 +1,8 @@
 //! The runtime for a cluster that chaos did not start.
 //!
 //! ```text
-//! survey -> versions -> mapping -> guard -> journal begun -> marker topic -> for each fault: guard, control -> repair -> restore
-//!                                                                                     after a kill: clean -> repair -> restore
+//! survey -> versions -> mapping -> guard -> journal begun -> lease -> marker topic -> for each fault: guard, control -> repair -> restore
+//!                                                                                              after a kill: clean -> repair -> restore
 //! ```
 //!
 //! It changes only the topics and groups that have the run's prefix, and the nodes that the plan maps. It never removes a node's container.
@@ -12,9 +12,11 @@ mod clean;
 mod contact;
 mod control;
 mod deployment;
+mod fault_watch;
 mod guard;
 mod identity;
 mod journal;
+mod lease;
 mod mapping;
 mod ownership;
 mod repair;
@@ -28,7 +30,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-pub(crate) use self::acls::missing_acl;
+pub(crate) use self::acls::{StepAccess, missing_acl};
 pub(crate) use self::clean::{CleanScope, clean, unfinished};
 use self::control::RuntimeClients;
 use self::deployment::ExistingCluster;
@@ -37,10 +39,11 @@ use self::guard::SafetyCheck;
 pub(crate) use self::guard::Waiting;
 use self::journal::Journal;
 pub(crate) use self::journal::directory as journal_directory;
+use self::lease::{Claimant, Lease};
 use self::mapping::Mapping;
 pub(crate) use self::mapping::Topology;
 pub(crate) use self::ownership::{prefix_of, with_checksum};
-pub(crate) use self::survey::{ClusterEndpoint, Survey, refused_without};
+pub(crate) use self::survey::{ClusterEndpoint, Survey};
 use self::tolerance::Candidate;
 pub(crate) use self::versions::ApiUse;
 use super::daemon::Daemon;
@@ -69,9 +72,14 @@ pub(crate) struct ClusterNeeds {
     pub(crate) has_groups: bool,
     pub(crate) has_client_containers: bool,
     pub(crate) uses: Vec<ApiUse>,
+    pub(crate) steps: Vec<StepAccess>,
 }
 
 impl ClusterNeeds {
+    fn changes_brokers(&self) -> bool {
+        !self.faults.is_empty() || !self.property_changes.is_empty()
+    }
+
     fn targets(&self) -> BTreeSet<BrokerId> {
         self.faults.iter().map(|(node, _)| *node).collect_tree()
     }
@@ -146,7 +154,7 @@ pub(crate) fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &Nod
 
 /// Risks that the checks before node faults cannot rule out.
 fn warnings(mapping: &Mapping, survey: &Survey, needs: &ClusterNeeds) -> Vec<String> {
-    let mut warnings = Vec::from_iter(mapping.clients.pods.iter().filter_map(BrokerPods::warning).chain(survey.warning()));
+    let mut warnings = Vec::from_iter(mapping.clients.pods.iter().filter_map(BrokerPods::warning).chain(survey.warnings()));
     let unverified = mapping.unverified(&needs.targets());
     if !unverified.is_empty() {
         let nodes = join(&unverified);
@@ -170,12 +178,19 @@ impl ExistingRuntime<'_> {
         Ok(RuntimeClients { daemon, pods })
     }
 
-    /// What the loss or reconfiguration of another broker would do cannot be checked on one that is missing.
-    fn check_missing_brokers(&self, survey: &Survey) -> Result<(), ClusterError> {
-        if self.needs.faults.is_empty() && self.needs.property_changes.is_empty() {
-            return Ok(());
-        }
-        survey.require_all_brokers("node faults and changes of broker properties are refused")
+    fn claimant<'b>(&'b self, survey: &'b Survey, own: &'b Lease) -> Claimant<'b> {
+        Claimant { endpoint: self.endpoint, survey, journals: &self.journals, own }
+    }
+
+    /// What the loss or reconfiguration of a broker would do cannot be checked beside another such run, or on a broker that is missing.
+    async fn check_may_change_brokers(&self, survey: &Survey, lease: Option<&Lease>) -> Result<(), ClusterError> {
+        let Some(lease) = lease else { return Ok(()) };
+        survey.require_all_brokers("node faults and changes of broker properties are refused")?;
+        self.claimant(survey, lease).check_free().await
+    }
+
+    fn lease(&self, run: &RunId) -> Option<Lease> {
+        self.needs.changes_brokers().then(|| Lease::of_this_process(run.as_str()))
     }
 
     /// With `waiting`, replicas get time to catch up.
@@ -196,7 +211,7 @@ impl ExistingRuntime<'_> {
         }
     }
 
-    async fn check_access(&self, survey: &Survey) -> Result<(), ClusterError> {
+    async fn check_access(&self, survey: &Survey, lease: Option<&Lease>) -> Result<(), ClusterError> {
         let missing = versions::missing(self.needs.uses.iter().copied(), &survey.versions);
         if !missing.is_empty() {
             let lines = missing.join("\n  ");
@@ -205,8 +220,9 @@ impl ExistingRuntime<'_> {
             )));
         }
         let admin = self.endpoint.admin(survey.listeners());
+        acls::check_topics(&admin, &Vec::from_iter(self.needs.topics.iter().cloned().chain(lease.map(Lease::topic)))).await?;
+        acls::check_steps(&admin, &survey.brokers[0], &self.needs.steps).await?;
         thread_pools::check(&admin, &survey.brokers, &self.needs.property_changes).await?;
-        acls::check_topics(&admin, &self.needs.topics).await?;
         for group in &self.needs.groups {
             acls::check_group(&admin, &survey.brokers[0].listener, group).await?;
         }
@@ -225,15 +241,19 @@ impl ExistingRuntime<'_> {
         let survey = self.expected;
         let mut mapping = Mapping::default();
         let mut warnings = Vec::new();
+        let lease = self.lease(run);
         let checks = async {
-            self.check_missing_brokers(survey)?;
+            self.check_may_change_brokers(survey, lease.as_ref()).await?;
             match self.clients().await {
                 Ok(clients) => mapping = self.map(clients, survey).await?,
                 Err(error) if waiting.is_some() => return Err(error),
                 Err(error) => warnings.push(format!("the node mapping was not checked: {error}")),
             }
             warnings.extend(self::warnings(&mapping, survey, &self.needs));
-            self.check_access(survey).await?;
+            self.check_access(survey, lease.as_ref()).await?;
+            if let Some(lease) = &lease {
+                self.claimant(survey, lease).validate().await?;
+            }
             self.check_faults(survey, &mapping, run, waiting).await
         };
         let rejection = checks.await.err();
@@ -244,12 +264,17 @@ impl ExistingRuntime<'_> {
     async fn connect(&self, spec: &ClusterConfig, run: &RunId, options: &UpOptions) -> Result<ExistingCluster, ClusterError> {
         let Self { endpoint, expected, needs, journals, .. } = self;
         let survey = endpoint.survey().await?;
+        let left = Vec::from_iter(expected.broker_ids().into_iter().filter(|id| !survey.broker_ids().contains(id)));
+        if survey.cluster_id == expected.cluster_id && !left.is_empty() {
+            return Err(survey.refused_without(&left, "the cluster's brokers have changed since the plan was checked"));
+        }
         if (&survey.cluster_id, survey.broker_ids()) != (&expected.cluster_id, expected.broker_ids()) {
             return Err(ClusterError::unusable("the cluster's brokers have changed since the plan was checked; run it again".to_owned()));
         }
-        self.check_missing_brokers(&survey)?;
+        let lease = self.lease(run);
+        self.check_may_change_brokers(&survey, lease.as_ref()).await?;
         let mapping = self.map(self.clients().await?, &survey).await?;
-        self.check_access(&survey).await?;
+        self.check_access(&survey, lease.as_ref()).await?;
         self.check_faults(&survey, &mapping, run, Some(&|missing| (options.progress)(Progress::Waiting { missing }))).await?;
         let proxy = spec.links.clients.then(|| LinkProxy::start(&[], &endpoint.clock, options.seed)).transpose();
         let proxy = proxy.map_err(|source| ClusterError::Relay { source })?;
@@ -261,7 +286,7 @@ impl ExistingRuntime<'_> {
             run.clone(),
             mapping,
             proxy,
-            journal,
+            (journal, lease),
             Arc::clone(&options.progress),
         ))
     }

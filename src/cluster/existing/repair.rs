@@ -112,7 +112,7 @@ pub(super) async fn repair_nodes(endpoint: &ClusterEndpoint, journal: &mut Journ
         let results = futures_util::future::join_all(pending.iter_mut().map(|repair| repair.advance(endpoint, journal, deadline))).await;
         for (repair, result) in std::mem::take(&mut pending).into_iter().zip(results) {
             match result {
-                Ok(true) => outcome = outcome.and(journal.update(|journal| journal.forget(repair.node, |_| true))),
+                Ok(true) => journal.note(|journal| journal.forget(repair.node, |_| true)),
                 Ok(false) => pending.push(repair),
                 Err(error) => outcome = outcome.and(Err(error)),
             }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::journal::{ConfigRestore, Journal};
+use super::lease::Lease;
 use super::ownership::{prefix_of, run_of};
 use super::repair::{RESTORE_TIMEOUT, check_rejoined};
 use super::survey::ClusterEndpoint;
@@ -68,18 +69,16 @@ impl<'a> Restorer<'a> {
     }
 
     /// Waits for the repaired brokers, restores broker properties and deletes the run's groups and topics. Each is tried even if another
-    /// fails. The journal is removed only if all succeed.
+    /// fails. The lease stays until the brokers are restored, and the journal until all has succeeded.
     pub(super) async fn finish(&self, journal: &mut Journal, report_wait: impl FnMut(String)) -> Result<(), ClusterError> {
         let mut outcome = self.retry("confirm that the repaired brokers are back", || self.check_all_rejoined(journal)).await;
         for broker in BTreeSet::of(journal.configs.iter().map(|restore| restore.broker)) {
             outcome = outcome.and(self.restore_properties(journal, broker).await);
         }
         outcome = outcome.and(self.remove_group_configs(journal).await);
-        let deleted = async {
-            journal.update(|journal| journal.has_topics = false)?;
-            self.delete(&journal.run, journal.has_groups, report_wait).await.inspect(|()| journal.is_deleted = true)
-        };
-        outcome.and(deleted.await)?;
+        journal.note(|journal| journal.has_topics = false);
+        let deleted = self.delete(&journal.run, journal.has_groups, journal.has_changed_brokers(), report_wait).await;
+        outcome.and(deleted.map(|has_lease| journal.is_deleted = !has_lease))?;
         if journal.faults.is_empty() { journal.remove() } else { Ok(()) }
     }
 
@@ -96,7 +95,7 @@ impl<'a> Restorer<'a> {
     async fn restore_properties(&self, journal: &mut Journal, broker: BrokerId) -> Result<(), ClusterError> {
         while let Some(index) = journal.configs.iter().rposition(|restore| restore.broker == broker) {
             self.retry(&format!("restore the properties of broker {broker}"), || self.restore_config(&journal.configs[index])).await?;
-            journal.update(|journal| drop(journal.configs.remove(index)))?;
+            journal.note(|journal| drop(journal.configs.remove(index)));
         }
         Ok(())
     }
@@ -140,13 +139,21 @@ impl<'a> Restorer<'a> {
         Ok((runs, errors))
     }
 
-    /// Deletes a run's topics and groups, until the cluster lists none.
-    pub(super) async fn delete(&self, run: &str, with_groups: bool, report_wait: impl FnMut(String)) -> Result<(), ClusterError> {
+    /// Deletes a run's topics and groups, until the cluster lists none. Returns whether its lease was kept.
+    pub(super) async fn delete(
+        &self,
+        run: &str,
+        with_groups: bool,
+        keeps_lease: bool,
+        report_wait: impl FnMut(String),
+    ) -> Result<bool, ClusterError> {
         let attempt = || async {
             let (mut runs, mut errors) = self.list(with_groups).await?;
-            let Some(Leftovers { topics, groups }) = runs.remove(run) else {
-                return errors.pop().map_or(Ok(()), |(_, error)| Err(error.into()));
-            };
+            let Leftovers { topics, groups } = runs.remove(run).unwrap_or_default();
+            let (kept, topics): (Vec<_>, Vec<_>) = topics.into_iter().partition(|topic| keeps_lease && Lease::of_topic(topic).is_some());
+            if topics.is_empty() && groups.is_empty() {
+                return errors.pop().map_or(Ok(!kept.is_empty()), |(_, error)| Err(error.into()));
+            }
             self.admin.delete_topics(&topics).await?;
             for (group, coordinator) in &groups {
                 self.admin.delete_group(coordinator, group).await?;

@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 
+use super::lease::Lease;
 use crate::clock::Clock;
 use crate::cluster::{ClusterError, Node};
 use crate::digits::listed;
@@ -21,7 +22,7 @@ use crate::ordering::CollectTree;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The metadata of all topics can have many megabytes.
-const ALL_TOPICS_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const ALL_TOPICS_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A bootstrap server that is down must not hold up a command.
 const OTHER_SERVER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -55,8 +56,12 @@ pub(crate) struct Survey {
     pub(crate) cluster_id: String,
     /// Those that the cluster lists as live. All of them have responded.
     pub(crate) brokers: Vec<BrokerView>,
-    /// The other brokers that should exist, because they are registered or a partition has a replica on them.
+    /// The other brokers that have a replica.
     pub(crate) missing: Vec<BrokerId>,
+    /// The other brokers that are registered. A broker that was shut down for good stays so until it is unregistered.
+    pub(crate) retired: Vec<BrokerId>,
+    /// The runs that claim the lease on changing the brokers.
+    pub(crate) leases: Vec<Lease>,
     /// Whether the cluster reports the registrations of fenced brokers, as it does from Kafka 4.0.
     pub(crate) lists_fenced: bool,
     /// Empty under ZooKeeper, or without the Describe ACL on the cluster.
@@ -142,8 +147,10 @@ impl ClusterEndpoint {
         let versions = versions.collect_tree();
         let unreachable: Vec<AdminError> = listeners.into_iter().filter_map(Result::err).collect();
         if !unreachable.is_empty() || view.brokers.is_empty() {
-            let hint = "check the brokers' `advertised.listeners`, and that all brokers are running";
-            return Err(failures(&format!("{server} advertises brokers that cannot be used from here"), &unreachable, hint));
+            let lease = admin.metadata_of(server, None).await.ok().and_then(|view| Lease::all_in(&view).pop());
+            let hint = lease
+                .map_or("check the brokers' `advertised.listeners`, and that all brokers are running".to_owned(), |lease| lease.hint());
+            return Err(failures(&format!("{server} advertises brokers that cannot be used from here"), &unreachable, &hint));
         }
         // Only the active controller describes the quorum, and the metadata log is read from it.
         if !controllers.is_empty() && controllers.iter().all(Result::is_err) {
@@ -152,26 +159,28 @@ impl ClusterEndpoint {
             return Err(failures("the active controller cannot be used", &errors, hint));
         }
         self.check_one_cluster(server, &cluster_id, &view.brokers).await?;
-        let (expected, lists_fenced) = self
-            .expected_brokers(&view.brokers[0].listener)
-            .await
-            .map_err(|error| failures("cannot find out which brokers the cluster should have", &[error], "check that broker"))?;
-        let missing = expected.into_iter().filter(|id| view.brokers.iter().all(|broker| broker.id != *id)).collect();
-        Ok(Survey { cluster_id, brokers: view.brokers, missing, lists_fenced, voters, config, versions, connect_time })
+        let mut survey = Survey { cluster_id, brokers: view.brokers, voters, config, versions, connect_time, ..Survey::default() };
+        let found = self.find_absent_brokers(&mut survey).await;
+        found.map_err(|error| failures("cannot find out which brokers the cluster should have", &[error], "check that broker"))?;
+        Ok(survey)
     }
 
-    /// The brokers that are registered or have a replica, and whether the registrations include those of fenced brokers.
-    async fn expected_brokers(&self, broker: &HostPort) -> Result<(BTreeSet<BrokerId>, bool), AdminError> {
-        let admin = self.admin(Vec::new()).with_call_timeout(ALL_TOPICS_TIMEOUT);
+    /// Adds what the registrations and the list of all topics show.
+    async fn find_absent_brokers(&self, survey: &mut Survey) -> Result<(), AdminError> {
+        let (admin, broker) = (self.admin(Vec::new()).with_call_timeout(ALL_TOPICS_TIMEOUT), &survey.brokers[0].listener);
         let (registered, lists_fenced) = match admin.cluster_of(broker).await {
             Ok(cluster) => (cluster.brokers, cluster.includes_fenced),
             Err(error) if error.is_authorization() => (Vec::new(), false),
             Err(AdminError::Rpc(RpcError::Unsupported { .. })) => (Vec::new(), false),
             Err(error) => return Err(error),
         };
-        let topics = admin.metadata_of(broker, None).await?.topics;
-        let replicas = topics.iter().flat_map(|topic| &topic.partitions).flat_map(|partition| partition.replicas.iter().copied());
-        Ok((registered.iter().map(|broker| broker.id).chain(replicas).filter(|id| id.0 >= 0).collect_tree(), lists_fenced))
+        let view = admin.metadata_of(broker, None).await?;
+        let replicas = view.topics.iter().flat_map(|topic| &topic.partitions).flat_map(|partition| partition.replicas.iter().copied());
+        let (replicas, live): (BTreeSet<_>, _) = (replicas.collect_tree(), survey.broker_ids());
+        survey.missing = replicas.iter().copied().filter(|id| id.0 >= 0 && !live.contains(id)).collect();
+        survey.retired = registered.iter().map(|broker| broker.id).filter(|id| !live.contains(id) && !replicas.contains(id)).collect();
+        (survey.lists_fenced, survey.leases) = (lists_fenced, Lease::all_in(&view));
+        Ok(())
     }
 }
 
@@ -202,20 +211,39 @@ fn describe_missing(brokers: &[BrokerId]) -> String {
     format!("{noun} {} {verb} down or fenced", listed(brokers))
 }
 
-/// The error for something that cannot be done without these brokers.
-pub(crate) fn refused_without(brokers: &[BrokerId], consequence: &str) -> ClusterError {
-    let hint = "repair the cluster first; `chaos trace` shows what is wrong with it";
-    ClusterError::unusable(format!("{}, so {consequence}\n  {hint}", describe_missing(brokers)))
-}
-
 impl Survey {
-    /// Fails with this consequence if a broker is missing.
-    pub(crate) fn require_all_brokers(&self, consequence: &str) -> Result<(), ClusterError> {
-        if self.missing.is_empty() { Ok(()) } else { Err(refused_without(&self.missing, consequence)) }
+    /// The error for something that cannot be done without these brokers.
+    pub(crate) fn refused_without(&self, brokers: &[BrokerId], consequence: &str) -> ClusterError {
+        let hint =
+            self.leases.first().map_or("repair the cluster first; `chaos trace` shows what is wrong with it".to_owned(), Lease::hint);
+        ClusterError::unusable(format!("{}, so {consequence}\n  {hint}", describe_missing(brokers)))
     }
 
-    pub(super) fn warning(&self) -> Option<String> {
-        (!self.missing.is_empty()).then(|| format!("{}; the run uses only the other brokers", describe_missing(&self.missing)))
+    /// Fails with this consequence if a broker with replicas is missing.
+    pub(crate) fn require_all_brokers(&self, consequence: &str) -> Result<(), ClusterError> {
+        if self.missing.is_empty() { Ok(()) } else { Err(self.refused_without(&self.missing, consequence)) }
+    }
+
+    /// The controller can still place replicas on these.
+    pub(crate) fn absent_brokers(&self) -> Vec<BrokerId> {
+        [&self.missing[..], &self.retired].concat()
+    }
+
+    pub(crate) fn has_absent_brokers(&self) -> bool {
+        !self.missing.is_empty() || !self.retired.is_empty()
+    }
+
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let missing =
+            (!self.missing.is_empty()).then(|| format!("{}; the run uses only the other brokers", describe_missing(&self.missing)));
+        let retired = self.retired.iter().map(|id| {
+            format!(
+                "broker {id} is registered, but is not running and has no replica, so the run uses only the other brokers; if it is gone \
+                 for good, run: kafka-cluster.sh unregister --bootstrap-server {} --id {id}",
+                self.brokers[0].listener
+            )
+        });
+        missing.into_iter().chain(retired).collect()
     }
 
     pub(crate) fn broker_ids(&self) -> Vec<BrokerId> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::ids::{BrokerId, TopicName};
+use crate::ids::{BrokerId, TopicName, TopicPartition};
 use crate::kafka::admin::{PartitionView, QuorumView, TopicView};
 use crate::model::describe::join;
 
@@ -28,6 +28,8 @@ impl Blocker {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Health {
     pub(super) topics: Vec<TopicView>,
+    /// The replicas that reassignments are adding.
+    pub(super) adding: BTreeSet<(TopicPartition, BrokerId)>,
     pub(super) min_isr: BTreeMap<TopicName, usize>,
     pub(super) brokers: BTreeSet<BrokerId>,
     /// `None` in ZooKeeper mode.
@@ -59,14 +61,27 @@ impl Health {
         if let Some((topic, error)) = self.topics.iter().find_map(|topic| Some((&topic.name, topic.error?))) {
             return Err(Blocker::Passing(format!("the topic {topic} has the error {error}")));
         }
-        let is_lagging = |(_, partition): &(_, &PartitionView)| {
-            partition.replicas.iter().any(|replica| !partition.isr.contains(replica) && !down.contains(replica))
-                || (partition.leader.is_none() && !partition.replicas.iter().any(|replica| down.contains(replica)))
-        };
-        if let Some((topic, PartitionView { partition, isr, replicas, .. })) = partitions().find(is_lagging) {
+        partitions().try_for_each(|(topic, partition)| self.check_in_sync(topic, partition, candidate.node, down))?;
+        self.quorum.iter().filter(|_| !self.topics.is_empty()).try_for_each(|quorum| self.check_quorum(quorum, candidate.node, down))
+    }
+
+    /// As in Kafka, a replica that is being added does not make its partition under-replicated. It matters only if the fault reaches it.
+    fn check_in_sync(&self, topic: &TopicName, view: &PartitionView, node: BrokerId, down: &BTreeSet<BrokerId>) -> Result<(), Blocker> {
+        let PartitionView { partition, leader, replicas, isr, .. } = view;
+        let is_being_added =
+            |replica: &BrokerId| self.adding.contains(&(TopicPartition { topic: topic.clone(), partition: *partition }, *replica));
+        let (added, lagging): (Vec<BrokerId>, Vec<BrokerId>) = replicas
+            .iter()
+            .filter(|replica| !isr.contains(replica) && !down.contains(replica))
+            .partition(|replica| is_being_added(replica));
+        if !lagging.is_empty() || (leader.is_none() && !replicas.iter().any(|replica| down.contains(replica))) {
             return Err(Blocker::Passing(format!("{topic}/{partition} is under-replicated (ISR {} of {})", join(isr), join(replicas))));
         }
-        self.quorum.iter().filter(|_| !self.topics.is_empty()).try_for_each(|quorum| self.check_quorum(quorum, candidate.node, down))
+        if !added.is_empty() && replicas.contains(&node) {
+            let why = format!("a reassignment is adding broker {} to {topic}/{partition}, and it is not in sync yet", join(&added));
+            return Err(Blocker::Passing(why));
+        }
+        Ok(())
     }
 
     fn check_replicas(
@@ -125,6 +140,7 @@ mod tests {
     fn health(replicas: &[i32], isr: &[i32], min_isr: usize) -> Health {
         Health {
             topics: vec![TopicView::orders(vec![PartitionView::sample(0, None, replicas, isr)])],
+            adding: BTreeSet::new(),
             min_isr: [("orders".into(), min_isr)].into(),
             brokers: [1, 2, 3].map(BrokerId).into(),
             quorum: None,
@@ -156,6 +172,15 @@ mod tests {
             let found = outcome(&health, 1, down);
             assert!(found.contains(expected), "{found}");
         }
+    }
+
+    #[test]
+    fn a_reassignment_blocks_only_faults_on_its_own_brokers() {
+        let partition = TopicPartition { topic: "orders".into(), partition: crate::ids::PartitionIndex(0) };
+        let moving = |isr| Health { adding: [(partition.clone(), BrokerId(3))].into(), ..health(&[1, 4, 3], isr, 1) };
+        assert_eq!(outcome(&moving(&[1, 4]), 2, &[]), "Ok(())");
+        assert!(outcome(&moving(&[1, 4]), 1, &[]).contains("Passing(\"a reassignment is adding broker 3 to orders/0"));
+        assert!(outcome(&moving(&[1]), 2, &[]).contains("is under-replicated"));
     }
 
     #[test]

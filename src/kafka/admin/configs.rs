@@ -106,6 +106,12 @@ impl Admin {
         }
     }
 
+    /// Returns the error that an empty change of a broker's properties would, and changes nothing.
+    pub(crate) async fn validate_broker_change(&self, broker: BrokerId, listener: &HostPort) -> Result<(), AdminError> {
+        let request = alter_request(&ConfigResource::Broker(broker), &ConfigChange::default()).with_validate_only(true);
+        read_altered(self.send(listener, &request).await?).map_err(AttemptError::into_error)
+    }
+
     /// One property of many topics. A topic that lacks it is left out.
     pub(crate) async fn property_of_topics(
         &self,

@@ -46,6 +46,13 @@ impl Admin {
         }
     }
 
+    /// The same for the cluster, which reports none to a user without Describe. `None`: it does not report them at all.
+    pub(crate) async fn cluster_operations(&self) -> Option<i32> {
+        let request = DescribeClusterRequest::default().with_include_cluster_authorized_operations(true);
+        let response = self.send_any(&request, Ok).await.ok().filter(|response| response.error_code == 0)?;
+        Some(response.cluster_authorized_operations).filter(|bits| *bits != i32::MIN)
+    }
+
     /// The metadata of any broker that responds.
     ///
     /// # Errors

@@ -83,6 +83,21 @@ impl Admin {
         read_ongoing(self.send(broker, &request).await?)
     }
 
+    /// The replicas that all running reassignments are adding.
+    pub(crate) async fn adding_replicas(&self) -> Result<Vec<(TopicPartition, BrokerId)>, AdminError> {
+        let request = ListPartitionReassignmentsRequest::default().with_topics(None).with_timeout_ms(to_wire_ms(self.call_timeout));
+        let read = |response: ListPartitionReassignmentsResponse| {
+            AttemptError::check("ListPartitionReassignments", response.error_code, response.error_message.as_ref())?;
+            let mut all = Vec::new();
+            for (topic, ongoing) in response.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |ongoing| (topic, ongoing))) {
+                let partition = TopicPartition { topic: topic.name.as_str().into(), partition: PartitionIndex(ongoing.partition_index) };
+                all.extend(ongoing.adding_replicas.iter().map(|replica| (partition.clone(), BrokerId(replica.0))));
+            }
+            Ok(all)
+        };
+        self.send_any(&request, read).await
+    }
+
     /// Retries until every partition has a final result or the retry timeout expires. Returns the changed partitions.
     async fn change_partitions<C: PartitionOperation + ?Sized>(
         &self,

@@ -1,8 +1,10 @@
-//! Ends a run that would fill a disk, has lost its cluster or was suspended, and disconnects its programs on every exit.
+//! Ends a run that would fill a disk, endangers or has lost its cluster, or was suspended, and disconnects its programs on every exit.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
+use futures_util::future::OptionFuture;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Run;
@@ -12,14 +14,21 @@ use crate::member::heartbeat;
 use crate::record::course::EndCause;
 use crate::run::intake::RunResults;
 use crate::run::{RunError, disk};
+use crate::ui::colour::Tone;
 
 impl Run<'_> {
     /// A run that a guard stops writes its results, and then returns the reason as an error, which also ends any series of runs.
     pub(super) async fn measure_guarded(&self, cluster: &Arc<dyn Deployment>) -> Result<RunResults, RunError> {
         let plan = &self.options.plan;
+        // A claim that was cancelled could take effect after the teardown.
+        tokio::select! {
+            taken = cluster.take_lease() => taken?,
+            () = self.stop.hurried() => {}
+        }
         let mut measuring = Box::pin(self.measure(cluster));
         let reason = tokio::select! {
             biased;
+            Some(danger) = cluster.until_unsafe() => format!("{danger}, so the run undid its faults and stopped"),
             Some(reason) = self.until_suspended() => reason,
             Some(reason) = disk::watch(plan, &self.contents, &**cluster, (self.options.site, &self.disk), self.clock) => reason,
             // An outage of any length is what a watch measures.
@@ -30,8 +39,19 @@ impl Run<'_> {
             return measuring.await;
         }
         self.stop.abort(EndCause::Error, reason.clone());
-        let saved = measuring.await.map(|_| format!("\n  the results so far are in {}", self.folder.path().display()));
+        // The steps end first. The clients can take seconds to close, and the faults must not wait for that.
+        let (measured, _) =
+            tokio::join!(biased; measuring, OptionFuture::from(cluster.needs_lease().then(|| self.undo_faults(&**cluster, true))));
+        let saved = measured.map(|_| format!("\n  the results so far are in {}", self.folder.path().display()));
         Err(ClusterError::unusable(reason + &saved.unwrap_or_else(|error| format!("\n  {error}"))).into())
+    }
+
+    /// Unless the cluster `stays`, only what would block its removal is undone.
+    pub(super) async fn undo_faults(&self, cluster: &dyn Deployment, stays: bool) {
+        for (undo, failure) in self.guards.undo_all(cluster, self.clock, stays).await {
+            self.is_healed.store(false, Ordering::Relaxed);
+            self.screen.note(Tone::Warning, &format!("cannot {undo}: {failure}"));
+        }
     }
 
     /// After a suspension, the writers in other processes have stopped, and those in this one would send all their overdue records at once.

@@ -1,22 +1,22 @@
 //! Wires up a run's clients, probes and steps for the duration of the load.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::{ClusterSource, Run};
 use crate::audit::Ledger;
-use crate::clock::Moment;
+use crate::clock::{Moment, millis};
 use crate::cluster::runtime::Deployment;
 use crate::cluster::{self, LinkProxy};
 use crate::engine::EngineContext;
 use crate::engine::generator::Generator;
 use crate::engine::workload::Workload;
-use crate::fault::{Guards, StepRunner};
+use crate::fault::StepRunner;
 use crate::member::control::Control;
 use crate::model::{self, WatchSpec};
 use crate::probe::BrokerProbe;
 use crate::record::channel::EventSink;
+use crate::record::course::{RunEvent, Watched};
 use crate::record::event::Event;
 use crate::run::intake::Intake;
 use crate::run::load::Load;
@@ -58,19 +58,18 @@ impl Run<'_> {
             worker: 0,
             generator: Arc::new(Generator::of(plan, self.fleet.as_ref().map(Fleet::share).unwrap_or_default(), self.contents.clone())),
         };
-        let guards = Arc::new(Guards::default());
         let prober = layers::start_prober(&**cluster, plan, self.clock, events.clone())?;
         let step_events = Arc::new(StepRecorder::new(events.clone(), Some(prober.nudge())));
         let steps_at = phases.steps_at();
         // A lent cluster's proxy has counts from earlier runs.
         let refused_before = cluster.relay().map_or(0, LinkProxy::refused);
-        let runner = StepRunner::on(cluster, self.clock.clone(), plan.seed, Arc::clone(&guards), Arc::clone(&step_events) as _);
+        let runner = StepRunner::on(cluster, self.clock.clone(), plan.seed, Arc::clone(&self.guards), Arc::clone(&step_events) as _);
         let mut members = Control { prefix: plan.prefix(), ..Control::default() };
         self.workloads.iter().for_each(|workload| workload.register(&mut members));
         let runner = runner.with_members(members);
         let steps = async {
             match plan.watch {
-                Some(watch) => self.watch(watch).await,
+                Some(watch) => self.watch(watch, &events).await,
                 // Step failures are recorded as events, and reach the verdict that way.
                 None => _ = runner.with_ledger(Arc::clone(ledger)).run_timed(&plan.steps, steps_at).await,
             }
@@ -120,10 +119,7 @@ impl Run<'_> {
         }
         // After a stop, a lent cluster is not used for another run.
         let stays = cluster.outlives_run() || (matches!(self.source, ClusterSource::Lent(_)) && self.stop.cause().is_none());
-        for (undo, failure) in guards.undo_all(cluster.as_ref(), self.clock, stays).await {
-            self.is_healed.store(false, Ordering::Relaxed);
-            self.screen.note(Tone::Warning, &format!("{undo:?} failed: {failure}"));
-        }
+        self.undo_faults(cluster.as_ref(), stays).await;
         if let Some(fleet) = &self.fleet {
             workers::collect(fleet, ledger, outcome.is_ok(), self.screen, self.stop).await;
         }
@@ -131,12 +127,15 @@ impl Run<'_> {
     }
 
     /// Waits for the end of a watch. `Supervisor` detects what happens meanwhile.
-    async fn watch(&self, WatchSpec { lasts }: WatchSpec) {
+    async fn watch(&self, WatchSpec { lasts }: WatchSpec, events: &EventSink) {
         self.screen.note(Tone::Plain, "watching; start the maintenance now, and press Ctrl-C to finish");
         self.screen.phase("watching", lasts);
-        match lasts {
-            Some(lasts) => _ = tokio::time::timeout(lasts, self.stop.next_signal()).await,
-            None => self.stop.next_signal().await,
-        }
+        let began = self.clock.now();
+        let ended_by = tokio::select! {
+            signal = self.stop.next_signal() => signal.map(str::to_owned),
+            () = self.clock.sleep_until(lasts.map(|lasts| began + lasts)) => None,
+        };
+        let watched = Watched { duration_ms: millis(self.clock.now().since(began)), planned_ms: lasts.map(millis), ended_by };
+        events.emit(self.clock.now(), RunEvent::Watched(watched).into_event());
     }
 }

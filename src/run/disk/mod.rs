@@ -17,7 +17,6 @@ pub(crate) use self::space::DiskBudget;
 use self::space::{STOP_TIME, Space};
 use super::{Existing, RunError, Site};
 use crate::clock::Clock;
-use crate::cluster::existing::refused_without;
 use crate::cluster::{Cluster, ClusterError, runtime};
 use crate::digits::{bytes, grouped, listed};
 use crate::ids::{BrokerId, HostPort};
@@ -50,7 +49,7 @@ pub(crate) struct DiskUse {
     free_bytes: Option<u64>,
     delete_delay: Duration,
     /// The missing brokers that the load can reach, and how.
-    unchecked: Option<(Vec<BrokerId>, String)>,
+    unchecked: Option<String>,
 }
 
 #[derive(Debug)]
@@ -75,7 +74,9 @@ impl DiskUse {
             if *skips_disk_estimate {
                 estimate.forget_amounts();
             }
-            let unchecked = missing::reached(plan, &layout, &survey.missing);
+            let unchecked = missing::reached(plan, &layout, &survey.missing).map(|(brokers, how)| {
+                survey.refused_without(&brokers, &format!("the load could fill a disk that cannot be checked: {how}")).to_string()
+            });
             return Self { unchecked, ..Self::on(&admin, brokers, &layout, estimate, disk_budget).await };
         }
         let volume = if plan.cluster.disk.is_some() { None } else { runtime::DEFAULT.volume().await };
@@ -155,8 +156,8 @@ impl DiskUse {
 
     /// Why the load must not start on an existing cluster.
     pub(super) fn rejection(&self) -> Option<ClusterError> {
-        if let Some((brokers, how)) = &self.unchecked {
-            return Some(refused_without(brokers, &format!("the load could fill a disk that cannot be checked: {how}")));
+        if let Some(refusal) = &self.unchecked {
+            return Some(ClusterError::unusable(refusal.clone()));
         }
         let excess = self.brokers.iter().find_map(|broker| too_many_segments(broker.id, broker.demand.segments as u64));
         let rolling = excess.map(|excess| format!("the load would create {excess}"));

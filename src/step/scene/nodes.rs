@@ -208,8 +208,8 @@ impl NodeStates {
         let out = |node: &BrokerId| also.contains(node) || self.states.get(node).is_some_and(|known| known.is_unavailable());
         let lost: Vec<BrokerId> = self.controllers.iter().copied().filter(out).collect();
         let total = self.controllers.len();
-        // A single-node cluster obviously loses its quorum with the node, which needs no warning.
-        (self.states.len() > 1 && (total - lost.len()) * 2 <= total).then_some((lost, total))
+        // A single-node cluster obviously loses its quorum with the node, which needs no warning. Without controllers, they are unknown.
+        (self.states.len() > 1 && total > 0 && (total - lost.len()) * 2 <= total).then_some((lost, total))
     }
 }
 

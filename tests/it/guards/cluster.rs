@@ -1,4 +1,5 @@
 //! Three fake brokers that keep topics and count the bytes written to them. A broker is down while the file `down-ID` exists.
+//! The user has no ACL for Alter and AlterConfigs while the file `no-alter` exists, and may not describe the quorum with `no-quorum`.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -12,16 +13,22 @@ use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
 use kafka_protocol::messages::describe_log_dirs_response::{DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic};
 use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
+use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use kafka_protocol::messages::*;
 
-use super::matrix::{SMALL_DISK_BYTES, State};
+use super::matrix::{PROPERTY, SMALL_DISK_BYTES, State};
 use crate::fake_broker::messages::{self, text};
 use crate::fake_broker::{Call, Reply, listen_on_thread};
 
 const CONTROLLER: BrokerId = BrokerId(9);
 const UNKNOWN_TOPIC: i16 = 3;
+const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
 const TOPIC_RESOURCE: i8 = 2;
+const DYNAMIC_BROKER_SOURCE: i8 = 2;
+const DEFAULT_SOURCE: i8 = 5;
+/// The bits of Alter and AlterConfigs in a resource's authorized operations.
+const ALTER_OPERATIONS: i32 = 1 << 7 | 1 << 11;
 
 struct Partition {
     replicas: Vec<i32>,
@@ -33,12 +40,14 @@ struct Cluster {
     folder: PathBuf,
     ports: Vec<u16>,
     topics: BTreeMap<String, Vec<Partition>>,
+    /// The dynamic value of [`PROPERTY`].
+    property: Option<String>,
 }
 
 /// Returns the listeners.
 pub(super) fn start(state: State, folder: PathBuf) -> Vec<HostPort> {
     let topics = [("orders".to_owned(), vec![Partition { replicas: vec![0, 1, 2], bytes: 0 }])].into();
-    let cluster = Arc::new(Mutex::new(Cluster { state, folder, ports: Vec::new(), topics }));
+    let cluster = Arc::new(Mutex::new(Cluster { state, folder, ports: Vec::new(), topics, property: None }));
     let listen = |id| {
         let cluster = Arc::clone(&cluster);
         listen_on_thread(move || {
@@ -56,6 +65,10 @@ impl Cluster {
         self.state.live().contains(&broker) && !self.folder.join(format!("down-{broker}")).exists()
     }
 
+    fn may_alter(&self) -> bool {
+        !self.folder.join("no-alter").exists()
+    }
+
     fn registered(&self) -> std::ops::Range<i32> {
         0..if self.state == State::FencedWithoutReplicas { 4 } else { 3 }
     }
@@ -70,9 +83,13 @@ impl Cluster {
             ApiKey::ApiVersions => call.negotiate(&self.versions()),
             ApiKey::Metadata => call.respond(|request| self.metadata(request)),
             ApiKey::DescribeCluster => call.respond(|request| self.describe(&request)),
+            ApiKey::DescribeQuorum if self.folder.join("no-quorum").exists() => {
+                call.reply(&DescribeQuorumResponse::default().with_error_code(CLUSTER_AUTHORIZATION_FAILED))
+            }
             ApiKey::DescribeQuorum => call.respond::<DescribeQuorumRequest>(|_| quorum()),
             ApiKey::DescribeLogDirs => call.respond::<DescribeLogDirsRequest>(|_| self.log_dirs(broker)),
-            ApiKey::DescribeConfigs => call.respond(configs),
+            ApiKey::DescribeConfigs => call.respond(|request| self.configs(request)),
+            ApiKey::IncrementalAlterConfigs => call.respond(|request| self.alter(request)),
             ApiKey::CreateTopics => call.respond(|request| self.create(request)),
             ApiKey::DeleteTopics => call.respond(|request| self.delete(request)),
             ApiKey::ListOffsets => call.respond(offsets),
@@ -122,6 +139,10 @@ impl Cluster {
                 messages::partition(index, isr.clone().next().unwrap_or(-1), 0, replicas).with_isr_nodes(isr.map(BrokerId).collect())
             };
             messages::topic(name).with_partitions(partitions.iter().zip(0..).map(partition).collect())
+        };
+        let topic = |name| match request.include_topic_authorized_operations && !self.may_alter() {
+            true => topic(name).with_topic_authorized_operations(i32::MAX & !ALTER_OPERATIONS),
+            false => topic(name),
         };
         let brokers = self.registered().filter(|id| self.is_up(*id)).map(|id| messages::broker(id, "127.0.0.1", self.port(id)));
         MetadataResponse::default()
@@ -179,6 +200,35 @@ impl Cluster {
         DeleteTopicsResponse::default().with_responses(results.collect())
     }
 
+    fn configs(&self, request: DescribeConfigsRequest) -> DescribeConfigsResponse {
+        let entry = |name, value: &str| DescribeConfigsResourceResult::default().with_name(text(name)).with_value(Some(text(value)));
+        let results = request.resources.into_iter().map(|resource| {
+            let config = match (resource.resource_type, &self.property) {
+                (TOPIC_RESOURCE, _) => entry("min.insync.replicas", "2"),
+                (_, Some(value)) => entry(PROPERTY, value).with_config_source(DYNAMIC_BROKER_SOURCE),
+                (_, None) => entry(PROPERTY, "15000").with_config_source(DEFAULT_SOURCE),
+            };
+            DescribeConfigsResult::default()
+                .with_resource_type(resource.resource_type)
+                .with_resource_name(resource.resource_name)
+                .with_configs(vec![config])
+        });
+        DescribeConfigsResponse::default().with_results(results.collect())
+    }
+
+    fn alter(&mut self, request: IncrementalAlterConfigsRequest) -> IncrementalAlterConfigsResponse {
+        let responses = request.resources.into_iter().map(|resource| {
+            for config in resource.configs.iter().filter(|config| config.name.as_str() == PROPERTY && !request.validate_only) {
+                self.property = config.value.as_ref().filter(|_| config.config_operation == 0).map(ToString::to_string);
+            }
+            AlterConfigsResourceResponse::default()
+                .with_resource_type(resource.resource_type)
+                .with_resource_name(resource.resource_name)
+                .with_error_code(if self.may_alter() { 0 } else { CLUSTER_AUTHORIZATION_FAILED })
+        });
+        IncrementalAlterConfigsResponse::default().with_responses(responses.collect())
+    }
+
     fn append(&mut self, request: &ProduceRequest) -> ProduceResponse {
         messages::produced(request, |topic, data, response| {
             let Some(partitions) = self.topics.get_mut(topic.name.as_str()) else { return response.with_error_code(UNKNOWN_TOPIC) };
@@ -193,18 +243,6 @@ fn quorum() -> DescribeQuorumResponse {
     let partition = PartitionData::default().with_leader_id(CONTROLLER).with_current_voters(voters);
     let topic = TopicData::default().with_topic_name(TopicName(text("__cluster_metadata"))).with_partitions(vec![partition]);
     DescribeQuorumResponse::default().with_topics(vec![topic])
-}
-
-fn configs(request: DescribeConfigsRequest) -> DescribeConfigsResponse {
-    let results = request.resources.into_iter().map(|resource| {
-        let min_isr = DescribeConfigsResourceResult::default().with_name(text("min.insync.replicas")).with_value(Some(text("2")));
-        let configs = if resource.resource_type == TOPIC_RESOURCE { vec![min_isr] } else { Vec::new() };
-        DescribeConfigsResult::default()
-            .with_resource_type(resource.resource_type)
-            .with_resource_name(resource.resource_name)
-            .with_configs(configs)
-    });
-    DescribeConfigsResponse::default().with_results(results.collect())
 }
 
 fn offsets(request: ListOffsetsRequest) -> ListOffsetsResponse {

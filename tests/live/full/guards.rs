@@ -71,6 +71,22 @@ async fn no_command_makes_a_degraded_cluster_worse() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn one_command_at_a_time_changes_the_brokers_and_undoes_its_fault_if_another_broker_dies() {
+    let _turn = support::alone().await;
+    let project = Project::for_guards(None).await;
+    project.until_in_sync().await;
+    let listeners = &[0, 1, 2].map(|node| project.listener(node, "OPEN"));
+    let fault_options = &format!("--allow-faults --compose {}", project.name);
+    let chaos = &|arguments: &str| project.chaos(arguments);
+    let cluster = matrix::Cluster { state: State::Healthy, listeners, folder: project.folder.path(), fault_options, chaos };
+    cluster.check_simultaneous_commands().await;
+    cluster.check_beside_another_command().await;
+    cluster
+        .check_failure_during_a_fault(&|is_running| _ = docker(&[if is_running { "start" } else { "kill" }, &project.container(1)]))
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn no_command_fills_a_small_disk_whether_its_broker_is_there_or_not() {
     let _turn = support::alone().await;
     let project = Project::for_guards(Some("64m")).await;

@@ -29,6 +29,7 @@ impl Properties {
         }
         self.0.insert(to.to_owned(), (self.line(from), Secret::new(value)));
         self.0.remove(from);
+        self.1.insert(to.to_owned(), from);
         Ok(())
     }
 

@@ -68,8 +68,8 @@ const NAME_CHARS_MAX: usize = 80;
 
 type ReadFile<'a> = &'a dyn Fn(&str) -> io::Result<Vec<u8>>;
 
-/// Values by name, each with its line.
-struct Properties(BTreeMap<String, (usize, Secret)>);
+/// Values by Java's name, each with its line, and the names that the file has for translated ones.
+struct Properties(BTreeMap<String, (usize, Secret)>, BTreeMap<String, &'static str>);
 
 impl Security {
     /// Reads the text of a properties file. `read` returns the text of a file that it names, so stores must be PEM.
@@ -83,8 +83,10 @@ impl Security {
     /// Like `of_java_properties`, but supports stores of any format.
     pub(crate) fn of_client_properties(text: &str, read: ReadFile<'_>) -> Result<Self, PropertiesError> {
         // Kafka trims every value, including passwords.
-        let mut properties =
-            Properties(parse(text).into_iter().map(|entry| (entry.name, (entry.line, Secret::new(entry.value.trim())))).collect_tree());
+        let mut properties = Properties(
+            parse(text).into_iter().map(|entry| (entry.name, (entry.line, Secret::new(entry.value.trim())))).collect_tree(),
+            BTreeMap::new(),
+        );
         let (has_tls, has_sasl) = match properties.get(PROTOCOL).unwrap_or("PLAINTEXT").to_ascii_uppercase().as_str() {
             "PLAINTEXT" => (false, false),
             "SSL" => (true, false),
@@ -125,7 +127,8 @@ impl Properties {
     }
 
     fn invalid(&self, name: &'static str, problem: impl AsRef<str>) -> PropertiesError {
-        PropertiesError::Property { name, wrong: format!("{} (line {})", problem.as_ref(), self.line(name)) }
+        let written = self.1.get(name).copied().unwrap_or(name);
+        PropertiesError::Property { name: written, wrong: format!("{} (line {})", problem.as_ref(), self.line(name)) }
     }
 
     /// Rejects all unknown names under `prefix` at once, and config provider placeholders in the known ones.

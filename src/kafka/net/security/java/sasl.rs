@@ -1,5 +1,6 @@
 //! The `sasl.*` properties.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hyper::Uri;
@@ -71,6 +72,8 @@ const CLASSES: [(&str, &[&str]); 2] = [
     (RETRIEVER, &["DefaultJwtRetriever", "ClientCredentialsJwtRetriever", "FileJwtRetriever"]),
 ];
 
+const NEEDS_LOGIN: &str = "SASL requires a username and password";
+
 /// Mechanisms that can be named in an error. Any other value could be a misplaced secret.
 const UNSUPPORTED: [&str; 3] = ["GSSAPI", "SCRAM-SHA-1", "EXTERNAL"];
 
@@ -98,12 +101,18 @@ pub(super) fn read(properties: &Properties, read: ReadFile<'_>) -> Result<Sasl, 
         };
         return Ok(with_tokens(origin, &options));
     };
-    properties.get(JAAS).ok_or(PropertiesError::Missing { name: JAAS, why: "SASL requires a username and password" })?;
+    let name = if properties.1.contains_key(MECHANISM) { "sasl.username" } else { JAAS };
+    properties.get(JAAS).ok_or(PropertiesError::Missing { name, why: NEEDS_LOGIN })?;
     if options.get("tokenauth").is_some_and(|value| value.eq_ignore_ascii_case("true")) {
         return Err(properties.invalid(JAAS, "sets tokenauth, but delegation tokens are not supported"));
     }
-    let option = |name: &str| options.get(name).ok_or_else(|| properties.invalid(JAAS, format!("has no {name}")));
-    Ok(Sasl::password(Credentials { mechanism, user: option("username")?.to_owned(), password: Secret::new(option("password")?) }))
+    let missing = |name: &'static str, option: &str| match properties.1.contains_key(JAAS) {
+        true => PropertiesError::Missing { name, why: NEEDS_LOGIN },
+        false => properties.invalid(JAAS, format!("has no {option}")),
+    };
+    let [user, password] = [("sasl.username", "username"), ("sasl.password", "password")]
+        .map(|(name, option)| options.get(option).ok_or_else(|| missing(name, option)));
+    Ok(Sasl::password(Credentials { mechanism, user: user?.to_owned(), password: Secret::new(password?) }))
 }
 
 /// The command replaces any login class, so that one file can serve Kafka's tools too. Amazon MSK accepts OAUTHBEARER on its IAM listener.
@@ -165,7 +174,10 @@ fn mechanism(properties: &Properties) -> Result<Option<Mechanism>, PropertiesErr
 fn jaas_options(properties: &Properties) -> Result<Properties, PropertiesError> {
     let malformed = || properties.invalid(JAAS, "must have the form `MODULE required username=\"...\" password=\"...\";`");
     let options = properties.get(JAAS).map(|line| jaas::options(line).ok_or_else(malformed)).transpose()?.unwrap_or_default();
-    Ok(Properties(options.into_iter().map(|(name, value)| (name, (properties.line(JAAS), Secret::new(value)))).collect_tree()))
+    Ok(Properties(
+        options.into_iter().map(|(name, value)| (name, (properties.line(JAAS), Secret::new(value)))).collect_tree(),
+        BTreeMap::new(),
+    ))
 }
 
 /// Since Kafka 4.1, properties override the JAAS options. As in Java, the endpoint's `ssl.*` settings are JAAS options.
