@@ -80,7 +80,7 @@ impl OutageExplainer<'_> {
     pub(super) fn apply_behaviour(&self, interval: &OutageInterval, segments: Vec<OutageSegment>) -> Vec<OutageSegment> {
         let group = self.intervals.groups.name(interval.pair.group);
         let Some(behaviour) = self.behaviours.get(owner_of(group)) else { return segments };
-        let explained = self.with_own_periods(behaviour, interval, segments);
+        let explained = self.with_own_periods(behaviour, interval, &segments);
         let (ended_us, why) = match app_of_reader(group) {
             Some(_) => (behaviour.all_ended_us, Why::OfGroup),
             None => (behaviour.ended_us.get(&interval.pair.producer).copied(), Why::WriterDown),
@@ -96,7 +96,7 @@ impl OutageExplainer<'_> {
         segments
     }
 
-    fn with_own_periods(&self, behaviour: &AppBehaviour, interval: &OutageInterval, segments: Vec<OutageSegment>) -> Vec<OutageSegment> {
+    fn with_own_periods(&self, behaviour: &AppBehaviour, interval: &OutageInterval, segments: &[OutageSegment]) -> Vec<OutageSegment> {
         let group = self.intervals.groups.name(interval.pair.group);
         let outage = interval.first_due_us..interval.first_ok_us.unwrap_or(self.end_us);
         let overlaps = |during: &Range<i64>| during.start < outage.end && outage.start < during.end;
@@ -119,9 +119,9 @@ impl OutageExplainer<'_> {
 
         let periods = certain.iter().chain(own.iter().chain(&while_idle).map(|(during, _)| during)).chain(lost_contact.iter().copied());
         let mut cuts: BTreeSet<i64> = periods.flat_map(|during| [during.start, during.end]).collect_tree();
-        cuts.extend(borrowed.iter().chain(&segments).flat_map(|segment| [segment.from_us, segment.until_us]));
+        cuts.extend(borrowed.iter().chain(segments).flat_map(|segment| [segment.from_us, segment.until_us]));
         let mut explained = Vec::new();
-        for segment in &segments {
+        for segment in segments {
             let inner: Vec<i64> = cuts.range(segment.from_us..=segment.until_us.max(segment.from_us)).copied().collect();
             let mut pieces = Vec::new();
             for cut in inner.windows(2) {
