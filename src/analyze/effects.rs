@@ -129,7 +129,7 @@ impl FindingKind {
 fn incident_of(finding: &FlowFinding, apps: &[String], incidents: &[Incident]) -> Option<u32> {
     let of_steps = || incidents.iter().filter(|incident| !incident.steps.is_empty() && !incident.is_partial);
     let is_own = |incident: &&Incident| incident.named_group.as_ref().is_none_or(|group| apps.contains(group));
-    closest(finding, of_steps().filter(is_own)).or_else(|| closest(finding, of_steps()))
+    closest(finding, apps, of_steps().filter(is_own)).or_else(|| closest(finding, apps, of_steps()))
 }
 
 /// The later of the incident's repair and the end of its outage.
@@ -139,8 +139,17 @@ fn recovered_ms(incident: &Incident) -> i64 {
 
 /// Inputs are affected during an incident, or just before it if they are still in the application's memory at the fault. Findings that
 /// extend long before or after the incident have another cause.
-fn closest<'a>(finding: &FlowFinding, incidents: impl Iterator<Item = &'a Incident> + Clone) -> Option<u32> {
+fn closest<'a>(finding: &FlowFinding, apps: &[String], incidents: impl Iterator<Item = &'a Incident> + Clone) -> Option<u32> {
     let (first_ms, last_ms) = finding.first_ms.zip(finding.last_ms)?;
+    // The outage of another application does not make the incident longer for this flow.
+    let recovered_ms = |incident: &Incident| {
+        let own = incident.by_client.iter().filter(|(name, own)| !own.is_of_app || apps.contains(name)).map(|(_, own)| recovered_ms(own));
+        if incident.by_client.is_empty() {
+            recovered_ms(incident)
+        } else {
+            own.fold(incident.end_ms.unwrap_or(incident.start_ms), i64::max)
+        }
+    };
     let end_ms = |incident: &Incident| if incident.end_ms.is_some() { recovered_ms(incident) } else { i64::MAX - AFTERMATH_MS };
     let is_near =
         |ms: i64| incidents.clone().any(|incident| (incident.start_ms - BUFFERED_MS..=end_ms(incident) + AFTERMATH_MS).contains(&ms));
