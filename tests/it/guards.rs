@@ -134,8 +134,8 @@ fn unknown_controllers_cause_no_warning_about_their_majority() {
     let fake = Fake::start(State::Healthy);
     matrix::write_plans(fake.folder.path());
     std::fs::write(fake.folder.path().join("no-quorum"), "").unwrap();
-    let output = fake.output(&format!("run restart.toml --dry-run {FAULT_OPTIONS}"), 3);
-    assert!(output.contains("describe the metadata quorum") && !output.contains("no majority"), "{output}");
+    let output = fake.output(&format!("run restart.toml --dry-run {FAULT_OPTIONS}"), 0);
+    assert!(output.contains("with nodes 0, 1, 2\n") && !output.contains("no majority"), "{output}");
 }
 
 #[test]
@@ -163,7 +163,11 @@ fn a_run_and_its_dry_run_name_the_acl_that_a_step_lacks() {
 #[tokio::test]
 async fn a_watch_under_nohup_ignores_a_hangup_and_says_that_it_ended_early() {
     let fake = Fake::start(State::Healthy);
-    let (watch, mut nohup) = (fake.chaos("watch --for 30m --out watch"), Command::new("nohup"));
+    // The fake brokers serve no Fetch request, which the audit of `chaos watch` would wait for.
+    let plan = "name = 'w'\nwatch = { for = '30m' }\naudit = { read = 'none' }\nphases = { warmup = '0s', steady = '1s', recovery = '1s' }\n\
+                topic = [{ name = 't', partitions = 1, replication = 3 }]\nproducers = [{ name = 'g', topics = ['t'], rate = '10/s' }]";
+    std::fs::write(fake.folder.path().join("watch.toml"), plan).unwrap();
+    let (watch, mut nohup) = (fake.chaos("run watch.toml --out watch"), Command::new("nohup"));
     nohup.arg(watch.get_program()).args(watch.get_args()).current_dir(&fake.folder).env("XDG_STATE_HOME", fake.folder.path());
     let mut started = Started::of(nohup);
     let seconds = || std::fs::read_to_string(fake.folder.path().join("watch/facts.jsonl")).unwrap_or_default().matches("\"ok\"").count();

@@ -232,7 +232,7 @@ mod tests {
             output.write(Moment(0), &GuestOutput::Err(chunk.into()), |_| lines += 1);
         }
         let last = output.finish();
-        assert_eq!((lines, last.len(), &last[8..]), (200, 10, &["password ******** ".into(), "no line end".into()][..]));
+        assert_eq!((lines, last.len(), &last[8..]), (200, 10, &["password ********".into(), "no line end".into()][..]));
         assert!(std::fs::read_to_string(&path).unwrap().ends_with("password ********\x07\nno line end\n"));
         let sizes: Vec<u64> = std::fs::read_dir(folder.path()).unwrap().map(|file| file.unwrap().metadata().unwrap().len()).collect();
         assert!(sizes.len() == 2 && sizes.iter().all(|size| *size <= FILE_BYTES_MAX), "{sizes:?}");

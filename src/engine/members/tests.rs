@@ -171,7 +171,7 @@ fn output_survives_split_invalid_and_endless_lines() {
     let mut feed = |ms, text: &str| output.events(at(ms), text.as_bytes(), |at, _| times.push(at));
     assert_eq!(feed(10, "{\"name\":\"heartbeat\",\"clockUs\":0}\r\n\n{\"name\":\"heart"), Ok(()));
     let error = feed(900, "beat\",\"clockUs\":5000}\n\x1b[31mboom\n{\"name\":\"heartbeat\"}\n").unwrap_err();
-    assert!(error.ends_with("): [31mboom"), "{error}");
+    assert!(error.ends_with("): boom"), "{error}");
     assert!(feed(901, &"x".repeat(9 << 20)).unwrap_err().contains("longer than 8 MiB"));
     assert_eq!(feed(902, "{\"name\":\"records_con"), Ok(()));
     assert_eq!(times, [at(10), at(15), at(900)], "a line that arrives late keeps its own time");

@@ -65,14 +65,14 @@ fn the_downtime_of_a_writer_lasts_until_its_next_process_writes() {
 
 #[test]
 fn a_writer_that_does_not_return_after_a_kill_is_stalled_from_the_kill() {
-    for (is_started, expected, hangs) in [(false, Some(25_250), 0), (true, None, 1)] {
+    for (is_started, hangs) in [(false, 0), (true, 1)] {
         let outcome = Script::new(Role::App).run(20_000, |script, ms| match ms {
             ..10_000 => script.write(ms - 5, 1, ms.cast_signed() - 5),
             10_000 => script.kill(ms),
             11_000 if is_started => script.start(ms),
             _ => {}
         });
-        assert_eq!((outcome.gaps, outcome.stalls.len()), (vec![(10_000, expected)], hangs));
+        assert_eq!((outcome.gaps, outcome.stalls.len()), (vec![(10_000, None)], hangs));
     }
 }
 

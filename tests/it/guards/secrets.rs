@@ -36,7 +36,7 @@ fn readable(path: &std::path::Path, bytes: &[u8]) -> String {
 fn no_output_of_a_run_a_suite_or_a_hunt_has_a_secret_that_the_application_printed() {
     const GIVEN: &str = "handed-over-by-chaos";
     let first: u64 = std::env::var("PROPTEST_RNG_SEED").map_or_else(|_| std::process::id().into(), |seed| seed.parse().unwrap());
-    let commands = ["run app.toml --allow-exec", "suite --faults reset --feed orders", "hunt --for 20s --feed orders"];
+    let commands = ["run app.toml --allow-exec", "suite --faults app-kill --feed orders", "hunt --for 20s --feed orders"];
     for (seed, command) in (first..).zip(commands.iter().cycle().take(6)) {
         let (fake, (lines, secrets)) = (Fake::start(State::Healthy), planted(seed));
         let write = |name: &str, text: &str| std::fs::write(fake.folder.path().join(name), text).unwrap();

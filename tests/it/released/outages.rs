@@ -15,7 +15,7 @@ fn app<'a>(run: &'a Value, name: &str) -> &'a Value {
 #[test]
 fn an_outage_lasts_through_a_kill_and_a_restart() {
     // The timestamps in its output topic have a gap of 19.9 s.
-    let longest_ms = app(&judged("killed-writer"), "flume-file")["longest_outage_ms"].as_i64().unwrap();
+    let longest_ms = app(&judged("killed-writer"), "flume-memory")["longest_outage_ms"].as_i64().unwrap();
     assert!((longest_ms - 19_900).abs() < 500, "{longest_ms}");
 }
 

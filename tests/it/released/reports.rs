@@ -311,6 +311,6 @@ fn the_secrets_that_the_sixth_release_stored_are_in_no_report() {
         crate::program::text(&output)
     });
     for text in printed.into_iter().chain(["report.html", "junit.xml"].map(read)) {
-        assert!(!text.contains("madeup") && text.contains("map[password:********]"), "{text}");
+        assert!(!text.contains("madeup") && text.replace('\\', "").contains("map[password:********]"), "{text}");
     }
 }

@@ -7,13 +7,14 @@ use super::{Answer, Case, Recording, is};
 use crate::ids::{BrokerId, ProducerIndex, orders};
 use crate::record::apps::{APP_ENGINE, AppAudit, AppEnvelope, AppEvent, AppKind, AppSecond, GroupUse, Progress, Resumed, WireCounts};
 use crate::record::broker_second::Usage;
-use crate::record::course::RunEvent;
+use crate::record::course::{RunEvent, Watched};
 use crate::record::effects::{FlowCounts, FlowLatency, FlowOutcome, FlowResult};
 use crate::record::event::{Event, Totals};
 use crate::record::groups::{
     Anomaly, AnomalyKind, CoordinatorView, GroupAudit, GroupEvent, Pause, ProcessState, Sample as GroupSample, TransactionCounts,
 };
 use crate::record::histogram::LatencyHistogram;
+use crate::record::layer_events::BrokerReport;
 use crate::record::load_test::LoadEvent;
 use crate::record::sample::layers::succeeded;
 use crate::record::sample::scenarios::{MOVED, STEADY, cluster, killed};
@@ -436,6 +437,25 @@ pub(super) fn a_backlog() -> Case {
             "Build chaos is not optimised; to measure throughput, use `cargo install --locked --path .`",
             "Backlog 750 records drained in 4.00 s at 250 records/s (25.0 kB/s); producers before: 100 records/s; meanwhile: 50 records/s",
         ],
+    }
+}
+
+pub(super) fn a_watch_that_loses_a_broker_and_ends_early() -> Case {
+    Case {
+        record: || {
+            let mut sample = Sample::new(&[("steady", 1)]).started(|run| PLAN.clone_into(&mut run.plan_text));
+            for second in -2..20 {
+                if let Some((_, listed)) = [(0, &[1, 2][..]), (7, &[1])].into_iter().find(|(at, _)| *at == second) {
+                    let shows = BrokerReport::Brokers { brokers: listed.iter().copied().map(BrokerId).collect() };
+                    sample = sample.at(second * 1_000, Event::BrokerShows { node: BrokerId(1), not_before_us: None, shows });
+                }
+                sample = sample.second("steady", second, |_| {});
+            }
+            let watched = Watched { duration_ms: 10_000, planned_ms: Some(60_000), ended_by: Some("SIGTERM".to_owned()) };
+            recording(sample.at(20_000, RunEvent::Watched(watched).into_event()), 20_000)
+        },
+        answers: Vec::new(),
+        summary: &["Watched 10.0 s of the planned 60.0 s, until SIGTERM", "Brokers broker 2 went down or was fenced at 7.0 s"],
     }
 }
 

@@ -175,6 +175,7 @@ cases![
     constructed::an_application_with_a_feeder,
     constructed::failing_commits,
     constructed::a_backlog,
+    constructed::a_watch_that_loses_a_broker_and_ends_early,
 ];
 
 #[test]
