@@ -37,24 +37,19 @@ pub(super) fn read(arguments: &Fields<'_>, change: NodeChange, scene: &mut Scene
         scene.report(Problem::error(span.clone(), no_effect.message).hint(no_effect.hint));
     }
     if matches!(change, NodeChange::TakeDown | NodeChange::Pause | NodeChange::Restart | NodeChange::Disconnect) {
-        warn_of_lost_quorum(&scene.nodes.named(&target), span, scene);
+        warn_of_lost_quorum(&target, span, scene);
     }
     Some(target)
 }
 
-pub(super) fn warn_of_lost_quorum(also: &[BrokerId], span: Range<usize>, scene: &Scene<'_>) {
-    if let Some((lost, total)) = scene.nodes.lost_quorum(also) {
-        let names: Vec<String> = lost.iter().map(ToString::to_string).collect();
+pub(super) fn warn_of_lost_quorum(target: &Target, span: Range<usize>, scene: &Scene<'_>) {
+    if let Some((lost, total)) = scene.nodes.lost_quorum(&scene.nodes.example_of(target)) {
+        let names = if target.is_fixed() { format!(" (nodes {})", crate::digits::joined(&lost, ", ")) } else { String::new() };
         if scene.nodes.uses_zookeeper {
-            let message =
-                format!("with {} of {total} servers down or cut off (nodes {}), ZooKeeper has no majority", lost.len(), names.join(", "));
+            let message = format!("with {} of {total} servers down or cut off{names}, ZooKeeper has no majority", lost.len());
             return scene.report(Problem::warning(span, message).hint("no leader can be elected until ZooKeeper recovers"));
         }
-        let message = format!(
-            "with {} of {total} controllers down or cut off (nodes {}), the metadata quorum has no majority",
-            lost.len(),
-            names.join(", ")
-        );
+        let message = format!("with {} of {total} controllers down or cut off{names}, the metadata quorum has no majority", lost.len());
         let hint = "no leader can be elected until the quorum recovers; \
                     to affect only brokers, use dedicated controllers: `brokers = 3`, `controllers = 1`";
         scene.report(Problem::warning(span, message).hint(hint));

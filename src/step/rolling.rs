@@ -60,7 +60,7 @@ pub(super) fn roll(brokers: &[BrokerId], span: Range<usize>, scene: &mut Scene<'
         }
     }
     if let Some(risky) = risky {
-        warn_of_lost_quorum(&[risky], span, scene);
+        warn_of_lost_quorum(&Target::Node(risky), span, scene);
     }
 }
 

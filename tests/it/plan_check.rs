@@ -366,6 +366,27 @@ fn a_lost_quorum_is_a_warning_and_not_with_dedicated_controllers() {
 }
 
 #[test]
+fn a_cluster_that_cannot_do_what_the_plan_asks_is_a_warning() {
+    let warnings = |cluster: &str, step: &str| {
+        let load = "topic = [{ name = 't', partitions = 1, replication = 1 }]\nproducers = [{ name = 'p', topics = ['t'], rate = '1/s' }]";
+        let text = format!("name = 'x'\n{load}\ncluster = {{ {cluster} }}\n[[step]]\nat = '0s'\nrestart = {{ broker = {step} }}");
+        plan::parse("plan.toml", &text).unwrap().warnings
+    };
+    let transactions = "config = { 'transaction.state.log.replication.factor' = 3 }";
+    for (cluster, target, expected) in [
+        ("nodes = 2", "'controller'", Some("with 1 of 2 controllers down or cut off, the metadata quorum has no majority")),
+        ("nodes = 2", "'leader-of(t/0)'", Some("with 1 of 2 controllers")),
+        ("nodes = 3", "'controller'", None),
+        ("brokers = 2, controllers = 1", "'leader-of(t/0)'", None),
+        (&format!("nodes = 1, {transactions}"), "1", Some("is 3, but the cluster starts with 1 broker")),
+        (&format!("nodes = 3, {transactions}"), "1", None),
+    ] {
+        let found = warnings(cluster, target);
+        assert!(expected.map_or(found.is_empty(), |text| found.to_string().contains(text)), "{cluster}, {target}: {found}");
+    }
+}
+
+#[test]
 fn a_valid_plan_is_parsed_into_the_model() {
     let plan = plan::parse("plan.toml", BASE).unwrap().plan;
     let topics: Vec<&str> = plan.topics.iter().map(|topic| topic.name.as_str()).collect();

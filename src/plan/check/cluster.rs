@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::cluster::runtime::Capability;
+use crate::digits::counted;
 use crate::grammar::problem::{Problem, Severity};
 use crate::grammar::raw::Fields;
 use crate::model::secret::holds_secret;
@@ -43,6 +44,22 @@ pub(super) fn read(fields: &Fields<'_>, files: &Files) -> Cluster {
     }
     spec.image = image(fields).map(str::to_owned);
     Cluster { spec, layout }
+}
+
+/// Kafka does not create an internal topic while it lacks brokers for its replicas.
+pub(super) fn warn_of_internal_topics(fields: &Fields<'_>, spec: &ClusterConfig, layout: Layout) {
+    let brokers = layout.brokers().len();
+    for (property, users) in [
+        ("offsets.topic.replication.factor", "consumer groups"),
+        ("transaction.state.log.replication.factor", "transactions"),
+        ("share.coordinator.state.topic.replication.factor", "share groups"),
+    ] {
+        if let Some(replicas) = spec.config.get(property).and_then(|value| value.parse().ok()).filter(|count: &usize| *count > brokers) {
+            let message = format!("`{property}` is {replicas}, but the cluster starts with {}", counted(brokers, "broker"));
+            let hint = format!("{users} cannot start without that topic; lower it, or add brokers");
+            fields.problems.push(Problem::warning(fields.key_span("config"), message).hint(hint));
+        }
+    }
 }
 
 /// Enables a capability that a step requires.

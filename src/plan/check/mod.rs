@@ -58,6 +58,9 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     // The node IDs of an existing cluster follow no layout.
     let is_own = existing.is_none() && node_map.is_empty();
     let layout = cluster.layout.filter(|_| is_own && (root.table("cluster").is_some() || !root.has("cluster")));
+    if let Some(layout) = layout {
+        cluster::warn_of_internal_topics(&cluster_fields, &cluster.spec, layout);
+    }
     let phase_fields = root.table("phases").unwrap_or_else(|| Fields::new(&PHASES, &empty, 0..0, root.problems));
     let audit_fields = root.table("audit").unwrap_or_else(|| Fields::new(&AUDIT, &empty, 0..0, root.problems));
     let audit = audit(&audit_fields);

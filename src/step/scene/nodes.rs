@@ -161,6 +161,17 @@ impl NodeStates {
         }
     }
 
+    /// The nodes of a target. For a role, one of those that can have it: if possible, one that is no controller.
+    pub(crate) fn example_of(&self, target: &Target) -> Vec<BrokerId> {
+        let candidates = match target {
+            _ if target.is_fixed() => return self.named(target),
+            Target::Controller if !self.uses_zookeeper => &self.controllers,
+            _ => &self.brokers,
+        };
+        let available = candidates.iter().filter(|node| self.states.get(node).is_none_or(|known| !known.is_unavailable()));
+        Vec::from_iter(available.min_by_key(|node| self.controllers.contains(node)).copied())
+    }
+
     fn apply_to_node(&mut self, change: NodeChange, node: BrokerId, line: usize) -> Option<NoEffect> {
         let known = self.states.get_mut(&node)?;
         let rejection = no_effect(change, node, *known);
