@@ -136,7 +136,7 @@ impl Observations {
     /// Adds a line of a log, if it is a warning or an error.
     pub(crate) fn add_line(&mut self, line: &Masked) {
         if let Some(message) = log::warning(line) {
-            self.add(Signal::Logged { kind: log::kind(message) }, None, 1, Duration::ZERO, || message.to_owned());
+            self.add(Signal::Logged { kind: log::kind(&message) }, None, 1, Duration::ZERO, || message);
         }
     }
 
