@@ -24,6 +24,9 @@ const SLOW_MIN_US: u64 = 250_000;
 const REPEATED_MIN: u64 = 5;
 const CPU_MIN_US: u64 = 500_000;
 
+/// By default, a leader holds a Fetch request for this long while it has no new records.
+const FETCH_WAIT_US: u64 = 500_000;
+
 /// With fewer healthy seconds, or fewer requests in them, no rate is known.
 const HEALTHY_MIN: usize = 3;
 
@@ -151,6 +154,9 @@ impl Comparison<'_> {
             What::Responses(_) | What::Delivered => {
                 let usual_us = usual(before().map(|sample| sample.max_us).filter(|us| *us > 0));
                 let limit_us = usual_us.map_or(WAITING_AFTER.as_micros() as u64, |us| (FACTOR * us).max(SLOW_MIN_US));
+                // librdkafka reports one round trip for all APIs, Fetch included.
+                let may_poll = matches!(key.what, What::Responses(api) if api.is_none() || super::proofs::is_fetch(api));
+                let limit_us = if may_poll { limit_us.max(FETCH_WAIT_US + SLOW_MIN_US) } else { limit_us };
                 let found =
                     self.unusual(super::describe::kind(&key.what), key, series, healthy, &|sample| u64::from(sample.max_us > limit_us))?;
                 Some(Found { usual: usual_us, ..found })

@@ -110,8 +110,12 @@ pub(crate) fn cause_of_error(code: i16) -> Option<Cause> {
     })
 }
 
+pub(super) fn is_fetch(api: Option<i16>) -> bool {
+    [ApiKey::Fetch, ApiKey::ShareFetch].iter().any(|key| Some(*key as i16) == api)
+}
+
 fn is_long_poll(api: Option<i16>) -> bool {
-    api.is_some_and(|api| [ApiKey::Fetch, ApiKey::ShareFetch, ApiKey::JoinGroup, ApiKey::SyncGroup].iter().any(|key| *key as i16 == api))
+    is_fetch(api) || [ApiKey::JoinGroup, ApiKey::SyncGroup].iter().any(|key| Some(*key as i16) == api)
 }
 
 impl Signals {

@@ -97,6 +97,15 @@ fn a_change_has_its_own_times_even_far_beyond_the_stall() {
 }
 
 #[test]
+fn an_idle_long_poll_is_no_slow_response() {
+    for (api, ms, is_slow) in [(Some(1), 515, false), (None, 515, false), (Some(1), 1_500, true), (PRODUCE, 515, true)] {
+        let responses = |ms| (Signal::Responses { api }, 3, 2, ms, "");
+        let listed = changes(&[(0..STALL.start, responses(27)), (STALL, responses(ms))]);
+        assert_eq!(listed.iter().any(|change| change.contains("waited up to")), is_slow, "{api:?}: {listed:?}");
+    }
+}
+
+#[test]
 fn a_change_of_membership_names_the_members() {
     let joined = |(second, id): (i64, &str)| (second..second + 1, (Signal::MemberJoined { member: id.to_owned() }, 2, 1, 0, ""));
     let rows = [(20, "a"), (20, "b"), (21, "c"), (22, "d"), (29, "e")].map(joined);
