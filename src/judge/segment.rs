@@ -12,6 +12,11 @@ pub(crate) enum Why {
     Fenced,
     /// The broker was down, and came back or the run ended before it was fenced.
     NotFenced,
+    /// The controllers elected a new leader.
+    ControllerElection,
+    /// Half of them were down.
+    NoMajority,
+    /// None was active for longer than an election takes.
     NoController,
     NoZooKeeper,
     /// A new controller in ZooKeeper mode first removes a failed leader, and then elects another.
@@ -27,8 +32,20 @@ pub(crate) enum Why {
         isr: usize,
         min_isr: usize,
     },
-    /// The leader removed the follower from the ISR afterwards, or its high watermark did not advance.
+    /// The coordinator's partition had no replica in sync.
+    InternalOffline {
+        topic: InternalTopic,
+        partition: u32,
+        replicas: usize,
+    },
+    /// The leader removed the follower from the ISR afterwards.
+    RemovedFromIsr,
+    /// The leader appended records, and its high watermark did not advance.
     NotReplicated,
+    /// Its high watermark advanced, but over a second late.
+    SlowCommits,
+    /// A broker kept rejecting one batch for its sequence number.
+    OutOfSequence,
     LogDirectory,
     /// The broker ran, but did not respond to the probes either.
     Unresponsive,

@@ -39,6 +39,11 @@ pub(crate) fn shipped(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("plans/{name}.toml"))
 }
 
+/// The experiments of a kind that test advice.
+pub(crate) fn experiments(kind: &str) -> Vec<toml::Value> {
+    include_str!("../data/advice.toml").parse::<toml::Table>().unwrap().remove(kind).unwrap().try_into().unwrap()
+}
+
 /// The entries that `CHAOS_TEST_PLANS` names, else all. A name that matches none fails the test, so that a typo cannot pass.
 pub(crate) fn selected<T>(mut all: Vec<T>, name_of: impl Fn(&T) -> &str) -> Vec<T> {
     if let Ok(names) = std::env::var("CHAOS_TEST_PLANS") {

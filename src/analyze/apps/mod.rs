@@ -275,15 +275,6 @@ impl Apps {
         self.all.values()
     }
 
-    /// Whether one request without a response took most of the time that the incident's cause has. Runs of 0.1.0 did not record such waits.
-    pub(super) fn may_need_lower_timeout(&self, app: &App, incident: &Incident) -> bool {
-        let is_main_wait = |one: &Unanswered| {
-            let [from_ms, until_ms] = [one.during.start, one.during.end].map(millis);
-            from_ms <= incident.end_ms.unwrap_or(i64::MAX) && incident.start_ms < until_ms && 2 * (until_ms - from_ms) > incident.cause_ms()
-        };
-        !app.tracks_progress || self.waits[&app.name].unanswered.iter().any(is_main_wait)
-    }
-
     /// An application, as opposed to a group.
     pub(super) fn process(&self, name: &str) -> Option<&App> {
         self.all.get(name).filter(|app| app.is_process())
@@ -364,10 +355,10 @@ impl Analysis {
             if let Some(group) = group
                 && app.counts.commits + app.counts.failed_commits > 0
             {
-                behaviour.of_commits = self.layers.below_min_isr(InternalTopic::Offsets, &group.group_id, &self.settings);
+                behaviour.of_commits = self.layers.coordinator_blocks(InternalTopic::Offsets, &group.group_id, &self.settings);
             }
             for id in &app.transactional_ids {
-                behaviour.common.splice(..0, self.layers.below_min_isr(InternalTopic::Transactions, id, &self.settings));
+                behaviour.common.splice(..0, self.layers.coordinator_blocks(InternalTopic::Transactions, id, &self.settings));
             }
             Some((app.name.clone(), behaviour))
         };

@@ -127,7 +127,7 @@ fn a_cause_needs_its_observation_within_the_stall() {
     ];
     for (row, cause) in table {
         let during = incident(&[(STALL, row.clone())]);
-        assert_eq!((during.cause, during.cause_ms(), during.advice.len()), (cause, 10_000, 1));
+        assert_eq!((during.cause, during.cause_ms(), during.advice.len()), (cause, 10_000, 0));
         assert_eq!(incident(&[(15..19, row)]).cause, Cause::Unknown, "{cause:?} was over before the stall");
     }
 }

@@ -43,8 +43,7 @@ pub(super) fn describe(spec: &GroupSpec, timeline: &Timeline, history: &History)
     }
     let idle = timeline.view(peak_us).map_or(0, |view| view.processes.len()).saturating_sub(owners);
     if idle > 0 {
-        let remedy = if history.owners.len() > owners { "use another assignor" } else { "add partitions" };
-        text += &format!("; {} had no partition, so {remedy}", counted(idle, "other member"));
+        text += &format!("; {} had no partition", counted(idle, "other member"));
     }
     Some(text)
 }

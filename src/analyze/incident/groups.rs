@@ -1,18 +1,18 @@
 //! The impact of each episode on each consumer group.
 
-use super::app_advice;
+use super::advice::{Case, Proof};
 use super::attribution::Attribution;
-use super::group_advice::GroupContext;
+use super::damage::model::DamageCause;
+use super::damage::skips;
 use super::model::GroupImpact;
 use super::parts::stated_ms;
 use crate::analyze::Analysis;
-use crate::analyze::groups::model::{ConsumerGroup, GroupTotals, History, PartitionPause, Source, kept, length_ms};
+use crate::analyze::groups::model::{ConsumerGroup, GroupTotals, History, PartitionPause, Source, Trigger, kept, length_ms};
 use crate::analyze::layers::text::{because, span};
 use crate::clock::SECOND_US;
 use crate::digits::{counted, grouped, seconds};
 use crate::judge::cause::Cause;
-use crate::judge::segment::Why;
-use crate::model::{Commit, GroupSpec};
+use crate::model::GroupSpec;
 use crate::ordering::Order;
 use crate::record::course::InternalTopic;
 
@@ -45,51 +45,41 @@ fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> b
     let pauses = kept(&history.pauses, keep);
     let rebalances = kept(&history.rebalances, keep);
     let longest = pauses.iter().copied().max_by_key(|pause| length_ms(&pause.during));
+    let skip = skips::of(analysis, group, keep).into_iter().max_by_key(|skip| skip.records).map(|skip| skip.cause);
     let cause = match longest {
         Some(pause) => pause.cause,
-        None if totals.skipped > Some(0) && spec.is_some_and(|spec| spec.commit == Commit::BeforeProcessing) => {
-            Cause::CommittedBeforeProcessing
-        }
-        None if totals.skipped > Some(0) => Cause::OffsetReset,
+        None if skip == Some(DamageCause::CommittedBeforeProcessing) => Cause::CommittedBeforeProcessing,
+        None if skip == Some(DamageCause::OffsetReset) => Cause::OffsetReset,
+        None if totals.skipped > Some(0) => Cause::Unknown,
         None if rebalances.is_empty() => Cause::None,
         None => Cause::Rebalance,
     };
     let periods = || pauses.iter().map(|pause| &pause.during).chain(rebalances.iter().map(|rebalance| &rebalance.during));
-    let triggers: Vec<_> = rebalances.iter().map(|rebalance| rebalance.trigger).collect();
     let end_us = periods().map(|during| during.end).max();
     let total_partitions = history.partitions_at(end_us.unwrap_or(i64::MAX)).max(totals.paused_partitions);
     let commits = spec.zip(longest).and_then(|(spec, pause)| costly_commits(history, spec, pause));
-    let mut advice = match spec {
-        Some(spec) => {
-            let cause_ms = longest.map_or(0, cause_ms);
-            let waits_for_commits = commits.is_some();
-            GroupContext {
-                settings: &analysis.settings,
-                spec,
-                totals: &totals,
-                triggers: &triggers,
-                cause_ms,
-                total_partitions,
-                waits_for_commits,
-            }
-            .advice(longest.map(|pause| pause.cause))
-        }
-        None => Vec::from_iter(
-            longest.and_then(|pause| app_advice::timer(analysis.apps.process(&group.name)?, pause.cause, Why::OfGroup, cause_ms(pause))),
-        ),
-    };
-    if let Some(observed) = longest.and_then(|pause| super::observed_advice::of(pause.observed?, None)) {
-        advice = vec![observed];
-    }
+    let mut proofs = Vec::from_iter(skip.map(Proof::Damage));
+    // More members would wait for the same commits.
+    proofs.extend(longest.filter(|_| commits.is_none()).map(|pause| Proof::Pause(pause.cause)));
+    proofs.extend(rebalances.iter().any(|one| one.trigger == Trigger::PollTimeout).then_some(Proof::Pause(Cause::MaxPollInterval)));
+    proofs.extend((totals.reprocessed > Some(0)).then_some(Proof::Reprocessed));
     let mut explanation = explanation(analysis, &group.name, longest, &totals);
     explanation.extend(commits);
     if let Some(pause) = longest.filter(|pause| pause.cause == Cause::CoordinatorUnavailable) {
-        let periods = analysis.layers.below_min_isr(InternalTopic::Offsets, &group.group_id, &analysis.settings);
+        let periods = analysis.layers.coordinator_blocks(InternalTopic::Offsets, &group.group_id, &analysis.settings);
         if let Some((_, reason)) = periods.iter().find(|(during, _)| during.contains(&pause.during.start.midpoint(pause.during.end))) {
             explanation += &format!(" During the pause, {}.", because(*reason, &group.name));
-            advice.insert(0, super::cluster_advice::more_replicas(InternalTopic::Offsets));
+            proofs.push(Proof::OffsetsReplicas);
         }
     }
+    let case = Case {
+        during_us: longest.map_or(0..0, |pause| pause.during.clone()),
+        cause_ms: longest.map_or(0, cause_ms),
+        has_resumed: longest.is_none_or(|pause| pause.resumed),
+        group: Some((&totals, total_partitions)),
+        ..Case::new(analysis, &group.name, proofs)
+    };
+    let advice = case.advice();
     GroupImpact {
         name: group.name.clone(),
         cause,

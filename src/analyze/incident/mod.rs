@@ -7,25 +7,21 @@
 //!
 //! The per-step metrics (`outage`) and the waterfalls (`layers`) are derived from the same attribution.
 
-mod access_advice;
 pub(super) mod advice;
-mod app_advice;
 pub(super) mod attribution;
 mod changes;
-pub(super) mod cluster_advice;
 pub(crate) mod damage;
 mod episodes;
-mod group_advice;
 mod groups;
 pub(crate) mod model;
-mod observed_advice;
 pub(crate) mod parts;
+mod replicas;
 mod slowdown;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use self::advice::AdviceContext;
+use self::advice::{Case, Proof};
 use self::attribution::{Attribution, BACKLOG_US, OutageShare};
 use self::changes::{Changes, joined};
 use self::model::{GroupImpact, Incident, Overlap};
@@ -38,17 +34,17 @@ use crate::analyze::layers::text::because;
 use crate::analyze::outage::Pair;
 use crate::analyze::summary::capitalize;
 use crate::digits::seconds;
-use crate::ids::{PartitionIndex, TopicName, TopicPartition};
+use crate::ids::{PartitionIndex, StepNumber, TopicName, TopicPartition};
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, OutageSegment, Reason, Why};
 use crate::ordering::{CollectTree, Order};
 use crate::record::apps::{StallKind, app_of_reader, owner_of};
-use crate::record::course::Effect;
+use crate::record::course::{Effect, InternalTopic};
 use crate::record::files::millis;
 use crate::record::layer_events::Layer;
 
-/// A client that already requests metadata because of errors gets the new leader within this time.
-const PROMPT_REFRESH_MS: i64 = 2_000;
+/// A batch that was retried this close to the end of the run was stuck until then.
+const LAST_RETRY_US: i64 = 2_000_000;
 
 struct IncidentBuilder<'a> {
     analysis: &'a Analysis,
@@ -178,10 +174,8 @@ impl IncidentBuilder<'_> {
             Some(bottleneck) if bottleneck.layer == Layer::ClientCache => {
                 (incident.group, incident.partition) = (bottleneck.group.clone(), bottleneck.partition.clone());
                 incident.explanation = format!("No write stalled, but {}.", bottleneck.in_words);
-                self.conclude(
-                    &mut incident,
-                    Reason { cause: Cause::StaleClientMetadata, layer: bottleneck.layer, node: None, why: Why::NotRefreshed },
-                );
+                let reason = Reason { cause: Cause::StaleClientMetadata, layer: bottleneck.layer, node: None, why: Why::NotRefreshed };
+                self.conclude(&mut incident, reason, Some(Proof::PeriodicRefresh));
             }
             Some(bottleneck) => incident.explanation += &format!(" {}.", capitalize(&bottleneck.in_words)),
             None => {}
@@ -263,7 +257,6 @@ impl IncidentBuilder<'_> {
         let segments: Vec<_> = whole.into_iter().filter_map(|segment| segment.clipped(longest.from_us, longest.until_us)).collect();
         (incident.longest_outage_ms, incident.breakdown) = (millis(longest.for_us()), breakdown(&segments, longest.from_us));
         let Some(main) = main_segment(incident, &segments) else { return };
-        let (cause, sums) = (main.reason.cause, incident.by_cause());
         let name = TopicPartition { topic: topic.into(), partition: PartitionIndex(interval.pair.partition) };
         let during_ms = millis(main.from_us)..millis(main.until_us);
         let subject = match (app_of_reader(group), self.analysis.apps.process(owner_of(group))) {
@@ -275,30 +268,21 @@ impl IncidentBuilder<'_> {
         incident.explanation = self.with_reason(&format!("{subject} {partition} waited"), incident, main.reason, group);
         let blocked = self.blocked_partition(shares, longest, main);
         incident.explanation.extend(blocked.iter().map(|blocked| format!(" It was waiting for {blocked}.")));
-        let (remark, of_cluster) = if blocked.is_none() { cluster_advice::of(self.analysis, main, &name).unzip() } else { (None, None) };
-        incident.explanation.extend(remark);
-        let could_be_age = |(part, sum_ms): &(Cause, i64)| {
-            let depends_on_refresh = matches!(part, Cause::StaleClientMetadata | Cause::StaleBroker | Cause::SlowBroker | Cause::Unknown);
-            depends_on_refresh && (*part == cause || *sum_ms > PROMPT_REFRESH_MS)
-        };
-        // For an application, metadata age is a plausible suspect only if a leader has moved.
-        let is_suspected = self.analysis.apps.process(owner_of(group)).is_none()
-            || matches!(cause, Cause::SessionTimeout | Cause::ControllerElection | Cause::UnreachableLeader | Cause::LeaderNotReady);
-        let is_suspected = is_suspected && !matches!(main.reason.why, Why::Observed(_));
-        if is_suspected && !sums.iter().any(could_be_age) && !self.explainer.learned_by_age(interval) {
-            incident.explanation += " metadata.max.age.ms played no part.";
-        }
+        incident.explanation.extend(replicas::remark(self.analysis, main, &name).filter(|_| blocked.is_none()));
         (incident.group, incident.partition) = (Some(group.to_owned()), blocked.or(Some(partition)));
-        let mut reason = main.reason;
-        // An earlier refresh would only have started that wait sooner, so the advice addresses the wait.
-        if reason.why == Why::NotRefreshed && segments.iter().any(|one| one.from_us >= main.until_us && one.reason.why == Why::InFlight) {
-            incident.explanation += " After the refresh, it still waited for its requests to the former leader.";
-            reason.why = Why::InFlight;
-        }
-        self.conclude(incident, reason);
-        if let Some(advice) = of_cluster {
-            incident.advice = advice;
-        }
+        // An earlier refresh would only have started that wait sooner.
+        let is_stale = main.reason.why == Why::NotRefreshed;
+        let waits_on = is_stale && segments.iter().any(|one| one.from_us >= main.until_us && one.reason.why == Why::InFlight);
+        incident.explanation.extend(waits_on.then_some(" After the refresh, it still waited for its requests to the former leader."));
+        let is_of_connection = matches!(
+            main.reason.cause,
+            Cause::StaleBroker | Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::UnansweredRequest
+        );
+        let timer = match is_stale && !waits_on && self.explainer.learned_by_age(interval) {
+            true => Some(Proof::PeriodicRefresh),
+            false => (is_of_connection && self.explainer.ended_by_timeout(interval)).then_some(Proof::RequestTimeout),
+        };
+        self.conclude(incident, main.reason, timer);
     }
 
     /// Completes a statement such as `Writes to orders/0 waited`, with the time and the reason.
@@ -311,30 +295,28 @@ impl IncidentBuilder<'_> {
         format!("{statement} {} s because {because}", time(&[reason.cause]))
     }
 
-    fn conclude(&self, incident: &mut Incident, reason: Reason) {
+    /// `timer` is the client's timer that ended the outage.
+    fn conclude(&self, incident: &mut Incident, reason: Reason, timer: Option<Proof>) {
         (incident.cause, (incident.layer, incident.node), incident.why) = (reason.cause, location(reason), Some(reason.why));
-        let Analysis { settings, steps, signals, .. } = self.analysis;
-        let cores_used = signals.cores_used(reason.node, &incident.stall_us);
-        let context = AdviceContext { settings, steps, incident, why: reason.why, cores_used };
-        let is_own_topic = reason.why == Why::NoLeader && !context.is_planned_topic();
-        let app = incident.group.as_deref().and_then(|group| self.analysis.apps.process(owner_of(group)));
-        if let Why::Access(obstacle) = reason.why {
-            incident.advice = access_advice::of(&context, app, obstacle);
-            return;
-        }
-        if let Some(advice) = observed_advice::of(reason, app) {
-            incident.advice = vec![advice];
-            return;
-        }
-        incident.advice = match app {
-            Some(app) if is_own_topic => vec![app_advice::more_replicas(app)],
-            // No timeout helps against connections that are refused or reset, or if the retries time out too.
-            Some(app) if reason.cause == Cause::UnreachableLeader && !self.analysis.apps.may_need_lower_timeout(app, incident) => {
-                Vec::new()
+        let proof = match reason.why {
+            Why::OfGroup | Why::Rebalancing => Proof::Pause(reason.cause),
+            Why::InternalBelowMinIsr { topic: InternalTopic::Offsets, .. } | Why::InternalOffline { topic: InternalTopic::Offsets, .. } => {
+                Proof::OffsetsReplicas
             }
-            Some(app) if !app_advice::is_of_cluster(reason.cause) => app_advice::of(app, incident, reason.why),
-            _ => advice::of(&context),
+            why => Proof::Outage(why),
         };
+        let partition = incident.partition.as_deref().and_then(|name| name.rsplit_once('/'));
+        let case = Case {
+            partition: partition
+                .and_then(|(topic, at)| Some(TopicPartition { topic: topic.into(), partition: PartitionIndex(at.parse().ok()?) })),
+            node: reason.node,
+            step: incident.steps.first().copied().map(StepNumber),
+            during_us: incident.stall_us.clone(),
+            cause_ms: incident.cause_ms(),
+            has_resumed: !incident.is_open(),
+            ..Case::new(self.analysis, owner_of(incident.group.as_deref().unwrap_or_default()), timer.into_iter().chain([proof]).collect())
+        };
+        incident.advice = case.advice();
     }
 
     /// An incident for each hang that no outage shows, such as one before the first write.
@@ -368,7 +350,7 @@ impl IncidentBuilder<'_> {
                 _ => format!("Writes of `{app}`"),
             };
             incident.explanation = self.with_reason(&format!("{subject} made no progress for"), &incident, main.reason, app);
-            self.conclude(&mut incident, main.reason);
+            self.conclude(&mut incident, main.reason, None);
             incident.by_client.insert(app.clone(), incident.clone());
             incidents.push(incident);
         }
@@ -391,7 +373,7 @@ impl IncidentBuilder<'_> {
         let pairs: BTreeSet<_> = batches.iter().map(|batch| (&batch.group, batch.producer, &batch.partition)).collect_tree();
         let in_use = self.analysis.intervals.in_use(from_us, until_us, &self.attribution.basis).count();
         let reason = retries.reason();
-        let end = if self.analysis.end_us() - until_us <= PROMPT_REFRESH_MS * 1_000 { ", the end of the run," } else { "" };
+        let end = if self.analysis.end_us() - until_us <= LAST_RETRY_US { ", the end of the run," } else { "" };
         let mut incident = Incident {
             group: Some(group.clone()),
             partition: Some(partition.clone()),
@@ -410,7 +392,7 @@ impl IncidentBuilder<'_> {
             ),
             ..without_impact("stuck record".to_owned(), episode.map_or_else(Vec::new, |at| self.steps_of(at)), from_us, Some(until_us))
         };
-        self.conclude(&mut incident, reason);
+        self.conclude(&mut incident, reason, None);
         Some(incident)
     }
 }

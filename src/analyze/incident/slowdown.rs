@@ -5,9 +5,8 @@ use std::ops::Range;
 
 use kafka_protocol::messages::ApiKey;
 
-use super::advice::{Trial, change, planned};
 use super::model::Incident;
-use super::parts::{Advice, stated_ms};
+use super::parts::stated_ms;
 use crate::analyze::Analysis;
 use crate::analyze::layers::text::span;
 use crate::analyze::load::quantiles;
@@ -29,9 +28,8 @@ const RISE_MIN_US: i64 = 50_000;
 /// A follower needs this long for an empty replica, with one backoff.
 const COPY_MIN_US: i64 = 2_000_000;
 
-/// The suggested throttle is this part of the observed rate, and at least this many bytes per second.
-const THROTTLE_DIVISOR: u64 = 8;
-const THROTTLE_MIN: u64 = 1_000_000;
+/// A broker that has just started is slow anyway, so a catch-up counts only from this many bytes per second.
+const CATCH_UP_RATE_MIN: u64 = 1_000_000;
 
 struct Latency<'a> {
     group: &'a str,
@@ -68,8 +66,7 @@ pub(super) fn explain(analysis: &Analysis, incident: &mut Incident, episode: Opt
     let end_us = analysis.end_us();
     let length_us = |copy: &Copying| copy.during.end.min(end_us) - copy.during.start;
     let copies = analysis.replication.copies.iter().filter(|copy| during.contains(&copy.during.start) && length_us(copy) >= COPY_MIN_US);
-    // A broker that has just started is slow anyway. No throttle would have changed a small catch-up.
-    let copies = copies.filter(|copy| copy.is_reassignment || copy.rate() >= Some(THROTTLE_MIN));
+    let copies = copies.filter(|copy| copy.is_reassignment || copy.rate() >= Some(CATCH_UP_RATE_MIN));
     if let Some(copy) = copies.filter(|copy| !overlaps_other_outage(analysis, copy, episode)).max_by_key(|copy| length_us(copy)) {
         with_copy(analysis, incident, copy, length_us(copy));
     } else if waits_for_writes(incident)
@@ -87,13 +84,13 @@ fn overlaps_other_outage(analysis: &Analysis, copy: &Copying, episode: Option<us
     overlapping.any(|share| share.episode != episode || share.from_us < start - COPY_MIN_US)
 }
 
-/// A stall keeps a cause that is more specific than slowness. Returns whether the incident has the new one.
-fn attribute(incident: &mut Incident, cause: Cause, brokers: &[BrokerId], group: Option<&str>) -> bool {
+/// A stall keeps a cause that is more specific than slowness.
+fn attribute(incident: &mut Incident, cause: Cause, brokers: &[BrokerId], group: Option<&str>) {
     let former = incident.cause;
     // A high watermark that pauses does not show whether a follower has stopped. The samples show which one is slow.
     let is_slow_follower = (former, incident.node, cause) == (Cause::FollowerLag, None, Cause::SlowBroker);
     if !matches!(former, Cause::None | Cause::Unknown | Cause::SlowBroker) && !waits_for_writes(incident) && !is_slow_follower {
-        return false;
+        return;
     }
     (incident.cause, incident.layer) = (cause, Some(Layer::Delivery.name().to_owned()));
     incident.node = if let [only] = brokers { Some(only.0) } else { None };
@@ -106,7 +103,6 @@ fn attribute(incident: &mut Incident, cause: Cause, brokers: &[BrokerId], group:
         Some(partition) => format!("Writes to {partition} waited {}.", span(stated_ms(&incident.breakdown, &[cause]) * 1_000)),
         None => "No write stalled.".to_owned(),
     };
-    true
 }
 
 fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, length_us: i64) {
@@ -116,8 +112,8 @@ fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, lengt
         if copy.is_reassignment { (Cause::Reassignment, "new replica") } else { (Cause::ReplicaCatchUp, "lagging replica") };
     let is_within = |ms: i64| (copy.during.start - COPY_MIN_US..copy.during.end).contains(&(ms * 1_000));
     let is_own_stall = incident.breakdown.first().is_none_or(|first| is_within(first.start_ms));
-    if latency.has_risen() && is_own_stall && attribute(incident, cause, &brokers, Some(latency.group)) {
-        incident.advice = vec![lower_throttle(analysis, incident, copy, length_us)];
+    if latency.has_risen() && is_own_stall {
+        attribute(incident, cause, &brokers, Some(latency.group));
     } else if !latency.has_risen() && !copy.is_reassignment {
         return;
     }
@@ -130,24 +126,6 @@ fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, lengt
         span(length_us),
         latency.describe()
     );
-}
-
-fn lower_throttle(analysis: &Analysis, incident: &Incident, copy: &Copying, length_us: i64) -> Advice {
-    let step = incident.steps.first().and_then(|step| planned(&analysis.settings, &analysis.steps, StepNumber(*step), "reassign"));
-    let mut trial =
-        Trial { setting: "replication throttle", value: copy.throttle.map(|rate| format!("{}/s", bytes(rate))), changes: Vec::new() };
-    if let (Some((at, arguments)), Some(rate), None) = (step, copy.throttle.or(copy.rate()), analysis.settings.existing()) {
-        let vary = |key, default: &str, to: String| {
-            change(&format!("step.{at}.reassign.{key}"), arguments.get(key).and_then(toml::Value::as_str).unwrap_or(default), to)
-        };
-        let within = 60 + 2 * THROTTLE_DIVISOR * length_us.unsigned_abs() / 1_000_000;
-        let lower = (rate / THROTTLE_DIVISOR).max(THROTTLE_MIN).div_ceil(1_000_000);
-        if rate > THROTTLE_MIN {
-            trial.changes = vec![vary("throttle", "none", format!("{lower}MB/s")), vary("within", "60s", format!("{within}s"))];
-        }
-    }
-    let change = "Limit the copy with leader.replication.throttled.rate and follower.replication.throttled.rate.";
-    trial.advice(&analysis.settings, change, "It then takes longer, and never ends if the throttle is below the rate of new records.")
 }
 
 fn with_slow_replica(analysis: &Analysis, incident: &mut Incident, during: &Range<i64>) {
@@ -163,13 +141,7 @@ fn with_slow_replica(analysis: &Analysis, incident: &mut Incident, during: &Rang
         return;
     }
     let brokers = Vec::from_iter(slow.iter().map(|one| one.broker));
-    if attribute(incident, Cause::SlowBroker, &brokers, latency.as_ref().map(|latency| latency.group)) {
-        // Advice on CPU time applies only if the plan has limited it.
-        incident.advice.retain(|advice| advice.value.is_some());
-        let trial = Trial { setting: "replica placement", value: None, changes: Vec::new() };
-        let change = "Stop the slow broker, or move its replicas: writes with acks=all wait for the slowest replica in the ISR.";
-        incident.advice.push(trial.advice(&analysis.settings, change, "The partitions have one replica less until it is replaced."));
-    }
+    attribute(incident, Cause::SlowBroker, &brokers, latency.as_ref().map(|latency| latency.group));
     let role = |SlowReplica { broker, as_follower, as_leader }: &SlowReplica| match as_follower >= as_leader {
         true => format!("follower {broker} was behind its leader in {}", counted(*as_follower, "sample")),
         false => format!("all followers of leader {broker} were behind in {}", counted(*as_leader, "sample")),

@@ -50,19 +50,25 @@ fn configured_min_isr(topic: InternalTopic, settings: &Settings) -> Option<usize
 }
 
 impl Layers {
-    /// When the partition of a group or transactional ID had replicas in sync, but too few. Empty if its minimum is unknown.
-    pub(crate) fn below_min_isr(&self, topic: InternalTopic, key: &str, settings: &Settings) -> Vec<(Range<i64>, Reason)> {
-        let Some((partitions, configured)) = self.internal.changes.get(&topic).zip(configured_min_isr(topic, settings)) else {
-            return Vec::new();
-        };
+    /// The replication factor that the metadata log has.
+    pub(crate) fn internal_replicas(&self, topic: InternalTopic) -> Option<usize> {
+        self.internal.changes.get(&topic)?.values().filter_map(|changes| Some(changes.last()?.replicas)).min()
+    }
+
+    /// When the partition of a group or transactional ID had no replica in sync, or fewer than its known minimum.
+    pub(crate) fn coordinator_blocks(&self, topic: InternalTopic, key: &str, settings: &Settings) -> Vec<(Range<i64>, Reason)> {
+        let Some(partitions) = self.internal.changes.get(&topic) else { return Vec::new() };
         let partition = partition_of(key, partitions.len());
         let changes = partitions.get(&partition).map_or(&[][..], Vec::as_slice);
         let ends = changes.iter().skip(1).map(|next| next.at_us).chain([i64::MAX]);
         let mut periods = Vec::new();
         for (&IsrSize { at_us, replicas, isr }, until_us) in changes.iter().zip(ends) {
-            let min_isr = configured.min(replicas);
+            let min_isr = configured_min_isr(topic, settings).map_or(0, |configured| configured.min(replicas));
             let is_reconfigured = self.log.min_isr(topic.name(), until_us).is_some_and(|(set_us, _)| set_us >= 0);
-            if (1..min_isr).contains(&isr) && !is_reconfigured {
+            if isr == 0 {
+                let why = Why::InternalOffline { topic, partition, replicas };
+                periods.push((at_us..until_us, reason(Cause::NoLiveReplica, Layer::Delivery, None, why)));
+            } else if (1..min_isr).contains(&isr) && !is_reconfigured {
                 let why = Why::InternalBelowMinIsr { topic, partition, isr, min_isr };
                 periods.push((at_us..until_us, reason(Cause::NotEnoughReplicas, Layer::Delivery, None, why)));
             }

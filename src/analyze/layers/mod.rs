@@ -154,6 +154,13 @@ impl Layers {
         states.flat_map(|state| self.index.nodes(state.isr)).copied().collect_tree()
     }
 
+    /// The number of controllers or ZooKeeper servers, and how many of them were down in a period.
+    pub(crate) fn voters_down(&self, settings: &Settings, during_us: &std::ops::Range<i64>) -> (usize, usize) {
+        let servers = settings.plan.iter().filter(|_| self.uses_zookeeper).flat_map(|plan| plan.cluster.layout.controllers());
+        let voters: BTreeSet<BrokerId> = servers.chain(self.quorum.voters().iter().copied()).collect_tree();
+        (voters.len(), voters.iter().filter(|voter| self.health.was_down(**voter, during_us)).count())
+    }
+
     /// A broker's `max.connections.per.ip` at a time, if it is known to have one.
     pub(crate) fn connection_limit(&self, node: BrokerId, time_us: i64, settings: &Settings) -> Option<i64> {
         let set_for = |name: &str| self.log.connection_limits.iter().rfind(|(at_us, of, _)| *at_us <= time_us && of == name)?.2;

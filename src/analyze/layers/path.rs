@@ -135,6 +135,16 @@ impl<'a> OutageExplainer<'a> {
         learned.any(|learned| during.contains(&learned.time_us) && super::text::reason(self.layers, &learned) == "age")
     }
 
+    /// Whether the outage ended when the client's request timeout first expired on a connection.
+    pub(crate) fn ended_by_timeout(&self, interval: &OutageInterval) -> bool {
+        let clients = &self.layers.clients;
+        let Some((wait, until_us)) = self.wait(interval).zip(interval.first_ok_us) else { return false };
+        let ended = clients.connections_ended(clients.client_of(wait.producer_key).unwrap_or(wait.producer_key), wait.from_us..=until_us);
+        let timeouts = Vec::from_iter(ended.filter(|ended| ended.is_timeout));
+        let last = timeouts.split_last().filter(|(last, _)| until_us - last.time_us <= 2 * delivery::BACKOFF_US);
+        last.is_some_and(|(last, earlier)| earlier.iter().all(|other| other.node != last.node))
+    }
+
     /// The outages of a producer that ended within `margin_us` of a time.
     fn ending_near(&self, producer_key: ProducerKey, time_us: i64, margin_us: i64) -> impl Iterator<Item = &Wait> {
         let waits = self.waits.get(&producer_key).map_or(&[][..], Vec::as_slice);

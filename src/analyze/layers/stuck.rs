@@ -29,7 +29,7 @@ pub(crate) struct RetryLoop {
 
 impl RetryLoop {
     pub(crate) fn reason(&self) -> Reason {
-        Reason { cause: Cause::SequenceStuck, layer: Layer::Delivery, node: Some(self.node), why: Why::Rejected(OUT_OF_ORDER) }
+        Reason { cause: Cause::SequenceStuck, layer: Layer::Delivery, node: Some(self.node), why: Why::OutOfSequence }
     }
 }
 

@@ -7,9 +7,8 @@ use super::remarks::describe_leader;
 use super::scan::LateLayer;
 use super::step::{ExplainedWait, LayerStep};
 use crate::analyze::evidence::describe::api_prefix;
-use crate::digits::seconds;
+use crate::digits::{counted, seconds};
 use crate::ids::BrokerId;
-use crate::judge::cause::Cause;
 use crate::judge::segment::{Observed, OutageSegment, Reason, Why};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
@@ -108,16 +107,15 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
     match reason.why {
         Why::Fenced => format!("{broker} stayed in the ISR until its session expired and the controller fenced it"),
         Why::NotFenced => format!("{broker} was down, but the controller had not fenced it"),
-        Why::NoController if reason.cause == Cause::NoQuorum => {
-            "the controllers had no quorum, so no leader or ISR could change".to_owned()
-        }
-        Why::NoController => "no leader or ISR could change until a new controller was elected".to_owned(),
+        Why::NoMajority => "the controllers had no quorum, so no leader or ISR could change".to_owned(),
+        Why::NoController => "no controller was active, so no leader or ISR could change".to_owned(),
+        Why::ControllerElection => "no leader or ISR could change until a new controller was elected".to_owned(),
         Why::NoZooKeeper => "ZooKeeper was unavailable, so no leader or ISR could change".to_owned(),
         Why::Electing => "the new controller had removed the failed leader but not yet elected another".to_owned(),
         Why::NoLeader => format!("{broker} was down and no other in-sync replica could lead"),
         Why::Gone => "the partition had been deleted".to_owned(),
         Why::BelowMinIsr => "fewer replicas were in sync than min.insync.replicas requires".to_owned(),
-        Why::NotReplicated => format!("{broker} had stopped replicating but was still in the ISR"),
+        Why::RemovedFromIsr | Why::NotReplicated => format!("{broker} had stopped replicating but was still in the ISR"),
         Why::LogDirectory => format!("a log directory of {broker} had failed"),
         Why::Unresponsive => format!("{broker} was running but took over a second to respond"),
         Why::Uncommitted => "the change was not yet committed to the metadata log".to_owned(),
@@ -130,9 +128,10 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
         Why::InFlight => format!("earlier batches were still in flight to the former leader, {broker}"),
         Why::TakingOver => format!("{broker} and its followers were still adjusting to the change"),
         Why::Rejected(code) => format!("{broker} returned {}", ErrorCode(code)),
+        Why::OutOfSequence => format!("{broker} returned {}", ErrorCode(super::clients::OUT_OF_ORDER)),
         Why::TimedOut => format!("`{group}` got no response from {broker} until its own request timeout expired"),
         Why::NotReached => format!("`{group}` could not reach the leader, {broker}"),
-        Why::Late => format!("{broker}, or the network to it, was slow"),
+        Why::Late | Why::SlowCommits => format!("{broker}, or the network to it, was slow"),
         Why::Unreported => format!("of an unknown cause: the client of `{group}` does not report which leader it uses"),
         Why::Injected => format!("the proxy injected a protocol fault, and `{group}` had to wait or retry"),
         Why::Rebalancing => format!("the consumer group of `{group}` was rebalancing"),
@@ -162,6 +161,9 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
         Why::OldCoordinatorAddress => format!("its coordinator, {broker}, had a new address, and `{group}` sent no heartbeat there"),
         Why::InternalBelowMinIsr { topic, partition, isr, min_isr } => {
             format!("the coordinator's partition {}/{partition} had an ISR of {isr}, below its minimum of {min_isr}", topic.name())
+        }
+        Why::InternalOffline { topic, partition, replicas } => {
+            format!("the coordinator's partition {}/{partition} has {}, and none was in sync", topic.name(), counted(replicas, "replica"))
         }
         Why::ConnectionsClosed => format!("{broker} was running, but the new connections of `{group}` were closed at once"),
         Why::Disconnected => format!("{broker} responded to `{group}`, but its connections there kept being closed"),

@@ -26,20 +26,17 @@ fn own(name: &str) -> PathBuf {
 #[tokio::test]
 async fn advice_removes_the_damage() {
     let _turn = support::alone().await;
-    let cases = vec![
-        (shipped("acks-1-loss"), &[][..], "lost", "acks_before_replication"),
-        (shipped("unclean-election"), &[], "lost", "unclean_election"),
-        (shipped("duplicates-without-idempotence"), &[], "duplicated", "retry_without_idempotence"),
-        (shipped("power-loss"), &["--set", "cluster.kafka=3.9.2"], "lost", "power_loss"),
-        (own("disk-replaced"), &[], "lost", "disk_replaced"),
-        (own("in-flight"), &[], "reordered", "requests_in_flight"),
-    ];
-    for (plan, options, kind, cause) in plans::selected(cases, |(plan, ..)| plan.file_stem().unwrap().to_str().unwrap()) {
+    for experiment in plans::selected(plans::experiments("damage"), |experiment| experiment["name"].as_str().unwrap()) {
+        let [name, kind, cause] = ["name", "kind", "cause"].map(|key| experiment[key].as_str().unwrap());
+        let plan = Some(own(name)).filter(|plan| plan.exists()).unwrap_or_else(|| shipped(name));
+        let options = Vec::from_iter(experiment.get("set").into_iter().flat_map(|set| ["--set", set.as_str().unwrap()]));
         // The results stay on disk if an assertion fails while they exist.
-        let results = run_once(&plan, options);
+        let results = run_once(&plan, &options);
         let run = &results.run;
         let damage = &run["damage"][0];
         assert_eq!([&damage["kind"], &damage["cause"]], [kind, cause], "{}", run["summary"]);
+        let settings = Value::from_iter(damage["advice"].as_array().unwrap().iter().map(|advice| advice["setting"].clone()));
+        assert_eq!(settings, serde_json::to_value(&experiment["advice"]).unwrap());
         for advice in damage["advice"].as_array().unwrap() {
             let results = run_once(&plan, &Vec::from_iter(advised(advice).iter().map(String::as_str)));
             let changed = &results.run;

@@ -15,23 +15,6 @@ async fn java_members_agree_with_kafka() {
     check_protocols(&plan.replace("[[consumer-groups]]", "[[consumer-groups]]\nengine = \"java\""));
 }
 
-/// A group of `causes.toml`, the setting that its advice must name, and the result that the change must reduce.
-const ADVICE: [(&str, &str, &str); 13] = [
-    ("crashed", "session.timeout.ms", "longest_pause_ms"),
-    ("kip848", "group.consumer.session.timeout.ms", "longest_pause_ms"),
-    ("repeating", "commit", "reprocessed"),
-    ("skipping", "commit", "skipped"),
-    ("static", "group.instance.id", "longest_pause_ms"),
-    ("cooperative", "heartbeat.interval.ms", "longest_pause_ms"),
-    ("stateful", "partition.assignment.strategy", "paused_partitions"),
-    ("expelled", "max.poll.records", "rebalances"),
-    ("slow", "count", "longest_pause_ms"),
-    ("late", "metadata.max.age.ms", "new_partition_ms"),
-    ("latest", "auto.offset.reset", "skipped"),
-    ("abandoned", "transaction.timeout", "longest_blocked_ms"),
-    ("blocked", "transaction.duration", "longest_blocked_ms"),
-];
-
 /// The `PATH=VALUES` arguments of a suggested command.
 fn suggested<'a>(run: &'a Value, name: &str, setting: &str) -> Vec<&'a str> {
     let impacts = run["incidents"].as_array().unwrap().iter().flat_map(|incident| incident["consumer_groups"].as_array().unwrap());
@@ -40,16 +23,25 @@ fn suggested<'a>(run: &'a Value, name: &str, setting: &str) -> Vec<&'a str> {
     found["command"].as_str().unwrap().split(' ').filter(|word| word.contains('=')).map(|word| word.trim_matches('\'')).collect()
 }
 
-/// The groups are independent, so one comparison makes all the changes.
 #[tokio::test]
 async fn advice_for_groups_helps() {
     let _turn = support::alone().await;
+    let all = plans::experiments("group");
+    for plan in plans::selected(vec!["causes", "offsets-replica"], |plan| plan) {
+        let row = |row: &'_ toml::Value| [&row["name"], &row["advice"][0], &row["reduces"]].map(|text| text.as_str().unwrap().to_owned());
+        changes_help(plan, &Vec::from_iter(all.iter().filter(|row| row["plan"].as_str() == Some(plan)).map(row)));
+    }
+}
+
+/// The groups of a plan are independent, so one comparison makes all the changes.
+fn changes_help(plan: &str, experiments: &[[String; 3]]) {
     let folder = tempfile::tempdir().unwrap();
-    let plan = plans::write(folder.path(), include_str!("../../data/groups/causes.toml"));
+    let source = std::fs::read_to_string(format!("{}/tests/data/groups/{plan}.toml", env!("CARGO_MANIFEST_DIR"))).unwrap();
+    let plan = plans::write(folder.path(), &source);
     let out = folder.path().join("out");
     let first = run_plan(&plan, &[]);
     let mut compare = chaos(&["compare", plan.to_str().unwrap(), "--repeat", "1", "--out", out.to_str().unwrap()]);
-    for (at, change) in ADVICE.iter().flat_map(|(name, setting, _)| suggested(&first.run, name, setting)).enumerate() {
+    for (at, change) in experiments.iter().flat_map(|[name, setting, _]| suggested(&first.run, name, setting)).enumerate() {
         compare.args([if at == 0 { "--vary" } else { "--along" }, change]);
     }
     let output = compare.output().unwrap();
@@ -59,12 +51,12 @@ async fn advice_for_groups_helps() {
         let entries = manifest["runs"].as_array().unwrap().iter().filter(|run| run["cell"] == variant);
         entries.map(|run| run_json(&out.join("runs").join(run["folder"].as_str().unwrap()))).collect::<Vec<_>>()
     });
-    let is_useless = |(name, setting, field): &&(&str, &str, &str)| {
+    let is_useless = |[name, setting, field]: &&[String; 3]| {
         let [before, after] =
             runs.each_ref().map(|runs| runs.iter().map(|run| group(run, name)[field].as_u64().unwrap()).collect::<Vec<_>>());
         support::progress(&format!("advice: {name}, {setting}, {field}: {before:?} -> {after:?}"));
         after.iter().max() >= before.iter().min()
     };
-    let useless: Vec<_> = ADVICE.iter().filter(is_useless).collect();
+    let useless: Vec<_> = experiments.iter().filter(is_useless).collect();
     assert!(useless.is_empty(), "{useless:?}");
 }

@@ -3,30 +3,30 @@
 //! The audit gives the position of lost records in the log, and the metadata log gives the election that removed them. The audit cannot
 //! date duplicates, so they are attributed to the incidents in which their producers retried.
 
-mod advice;
 mod flows;
 mod loss;
 pub(crate) mod model;
+pub(super) mod skips;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use self::loss::Loss;
 use self::model::{Damage, DamageCause, Harm};
+use self::skips::Skipped;
+use super::advice::{Case, Proof};
 use super::model::Incident;
 use crate::analyze::Analysis;
-use crate::analyze::apps::model::App;
+use crate::analyze::apps::model::{App, Timed};
 use crate::analyze::effects::Flow;
 use crate::analyze::groups::model::ConsumerGroup;
 use crate::analyze::settings::MAX_IN_FLIGHT;
 use crate::digits::counted;
 use crate::ids::TopicPartition;
 use crate::judge::bug::BugKind;
-use crate::model::Commit;
 use crate::ordering::Order;
-use crate::record::apps::{SkipReason, owner_of};
+use crate::record::apps::{Resumed, SkipReason, owner_of};
 use crate::record::audit::AuditCounts;
-use crate::record::groups::{Anomaly, AnomalyKind};
 
 /// A request that a step interrupts was sent this long before it, at most.
 const IN_FLIGHT_MS: i64 = 1_000;
@@ -56,7 +56,7 @@ pub(in crate::analyze) fn of(analysis: &Analysis, incidents: &[Incident], apps: 
     for (group, by_partition) in analysis.audit.damaged() {
         findings.extend(builder.repeats(group, by_partition));
     }
-    findings.extend(analysis.consumer_groups().iter().filter_map(|group| builder.skips(group)).flatten());
+    findings.extend(analysis.consumer_groups().iter().flat_map(|group| builder.skips(group)));
     for app in apps.iter().filter(|app| app.is_process()) {
         findings.extend(builder.of_app(app));
         findings.extend(builder.not_fetched(app));
@@ -180,31 +180,12 @@ impl DamageBuilder<'_> {
         }
     }
 
-    /// A group's skipped records that retention removed, and the others.
-    fn skips(&self, group: &ConsumerGroup) -> Option<[DamageFinding; 2]> {
-        let spec = self.analysis.settings.consumer_group(&group.name)?;
-        let resets_to_end = spec.property("auto.offset.reset").is_none_or(|reset| reset.eq_ignore_ascii_case("latest"));
-        let cause = match spec.commit {
-            Commit::BeforeProcessing => DamageCause::CommittedBeforeProcessing,
-            _ if resets_to_end => DamageCause::OffsetReset,
-            _ => DamageCause::Unknown,
+    fn skips(&self, group: &ConsumerGroup) -> Vec<DamageFinding> {
+        let finding = |Skipped { cause, records, partition }| {
+            let finding = self.skip_finding(&group.name, records, cause);
+            if cause == DamageCause::Retention { DamageFinding { partition, incidents: Vec::new(), ..finding } } else { finding }
         };
-        // The log's start is known only at the end, so retention must not take the blame for a skip that has a cause of its own.
-        let has_own_cause = |skip: &Anomaly| {
-            (resets_to_end && skip.first_offset == 0) || (cause == DamageCause::CommittedBeforeProcessing && group.totals.rebalances > 0)
-        };
-        let mut removed: BTreeMap<&TopicPartition, u64> = BTreeMap::new();
-        for (_, skip) in group.history.anomalies.iter().flatten().filter(|(_, one)| one.kind == AnomalyKind::Skipped && !has_own_cause(one))
-        {
-            let kept = (skip.last_offset + 1).saturating_sub(self.analysis.audit.log_start_offset(&skip.partition).unwrap_or(0));
-            *removed.entry(&skip.partition).or_default() += skip.records.saturating_sub(kept);
-        }
-        let by_retention = DamageFinding {
-            partition: removed.iter().max_by_key(|(_, records)| **records).map(|(partition, _)| (*partition).clone()),
-            incidents: Vec::new(),
-            ..self.skip_finding(&group.name, removed.values().sum(), DamageCause::Retention)
-        };
-        Some([self.skip_finding(&group.name, group.totals.skipped?.saturating_sub(by_retention.records), cause), by_retention])
+        skips::of(self.analysis, group, &|_| true).into_iter().map(finding).collect()
     }
 
     /// The audit of an application has counts, but no log positions.
@@ -220,7 +201,10 @@ impl DamageBuilder<'_> {
         };
         let dropped = app.lost_without_ack().filter(|_| !app.writes_without_acks());
         let is_non_idempotent = !counts.requests.contains_key("InitProducerId");
-        let ended = app.exits.iter().filter(|exit| exit.what.exit.code != Some(0));
+        let ended = app.exits.iter().filter(|exit| {
+            let is_at_commit = |one: &Timed<Resumed>| one.at_ms >= exit.at_ms && one.what.committed == Some(one.what.offset);
+            exit.what.exit.code != Some(0) && app.resumed.iter().any(is_at_commit)
+        });
         let skipped = match app.bugs.iter().find(|bug| bug.bug == BugKind::OffsetJump) {
             Some(jump) => (DamageCause::OffsetReset, vec![jump.at_ms]),
             None if ended.clone().next().is_some() => (DamageCause::CommittedBeforeProcessing, ended.map(|exit| exit.at_ms).collect()),
@@ -283,7 +267,8 @@ impl DamageBuilder<'_> {
     }
 
     fn complete(&self, finding: DamageFinding) -> Damage {
-        let advice = advice::of(self.analysis, &finding);
+        let case = Case::new(self.analysis, finding.group.as_deref().unwrap_or_default(), vec![Proof::Damage(finding.cause)]);
+        let advice = Case { partition: finding.partition.clone(), ..case }.advice();
         let DamageFinding { kind, cause, records, group, partition, incidents, why } = finding;
         let of_group = group.as_ref().map_or_else(String::new, |group| format!(" of `{group}`"));
         let verb = if records == 1 { "was" } else { "were" };

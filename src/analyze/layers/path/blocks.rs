@@ -147,7 +147,7 @@ fn waiting_for(failure: &ReplicaFailure) -> (Reason, Origin) {
     let (cause, layer, why) = match failure.evidence {
         FailureEvidence::Fenced => (Cause::SessionTimeout, Layer::Detected, Why::Fenced),
         FailureEvidence::Down => (Cause::SessionTimeout, Layer::Detected, Why::NotFenced),
-        FailureEvidence::RemovedByLeader => (Cause::FollowerLag, Layer::Delivery, Why::NotReplicated),
+        FailureEvidence::RemovedByLeader => (Cause::FollowerLag, Layer::Delivery, Why::RemovedFromIsr),
         FailureEvidence::Slow => (Cause::SlowBroker, Layer::Delivery, Why::Unresponsive),
     };
     (reason(cause, layer, Some(failure.node), why), failure.origin())

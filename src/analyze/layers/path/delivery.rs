@@ -132,7 +132,7 @@ impl Walk<'_> {
             (AppendProgress::Uncommitted, _) if is_long && !followers.is_empty() => {
                 reason(Cause::FollowerLag, Layer::Delivery, (followers.len() == 1).then(|| followers[0]), Why::NotReplicated)
             }
-            (AppendProgress::Lagging, _) => slow,
+            (AppendProgress::Lagging, _) => Reason { why: Why::SlowCommits, ..slow },
             _ if proofs.keeps_disconnecting(leader, &(self.at_us..to_us)) => unreachable(Why::Disconnected),
             (_, Some(ended)) => unreachable(if ended.is_timeout { Why::TimedOut } else { Why::NotReached }),
             _ if self.client.is_none() && has_moved => reason(Cause::Unknown, Layer::Delivery, Some(leader), Why::Unreported),

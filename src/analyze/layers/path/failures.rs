@@ -61,18 +61,20 @@ fn onset(steps: &StepLedger, node: BrokerId, around: Range<i64>) -> Option<i64> 
 }
 
 pub(super) fn controller_gaps(layers: &Layers, settings: &Settings, steps: &StepLedger, end_us: i64) -> Vec<ControllerGap> {
-    let servers = settings.plan.iter().filter(|_| layers.uses_zookeeper).flat_map(|plan| plan.cluster.layout.controllers());
-    let voters: BTreeSet<BrokerId> = servers.chain(layers.quorum.voters().iter().copied()).collect_tree();
     let fetch_timeout_us = settings.timeout_us(QUORUM_FETCH_TIMEOUT);
     let gap = |(lost_us, found_us): (i64, i64)| {
         let former = layers.quorum.active_before(lost_us);
         let from_us = former.and_then(|former| onset(steps, former, lost_us - 2 * SECOND_US..lost_us)).unwrap_or(lost_us);
         let elected = layers.log.events_near(found_us).find(|event| event.kind == EventKind::Elected);
-        let down = voters.iter().filter(|voter| layers.health.was_down(**voter, &(lost_us..found_us))).count();
-        let has_no_majority = down > 0 && 2 * down >= voters.len();
+        let (voters, down) = layers.voters_down(settings, &(lost_us..found_us));
+        let has_no_majority = down > 0 && 2 * down >= voters;
         let is_too_long = found_us - lost_us > ELECTION_MAX_US + 2 * fetch_timeout_us;
-        let cause = if has_no_majority || is_too_long { Cause::NoQuorum } else { Cause::ControllerElection };
-        let why = if layers.uses_zookeeper && cause == Cause::NoQuorum { Why::NoZooKeeper } else { Why::NoController };
+        let (cause, why) = match (has_no_majority, is_too_long) {
+            (false, false) => (Cause::ControllerElection, Why::ControllerElection),
+            _ if layers.uses_zookeeper => (Cause::NoQuorum, Why::NoZooKeeper),
+            (true, _) => (Cause::NoQuorum, Why::NoMajority),
+            (false, true) => (Cause::NoQuorum, Why::NoController),
+        };
         ControllerGap { during: from_us..elected.map_or(found_us, |event| event.written.time_us), cause, why }
     };
     layers.quorum.without_controller(0, end_us).into_iter().map(gap).collect()

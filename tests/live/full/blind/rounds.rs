@@ -16,14 +16,12 @@ pub(super) const TRAFFIC: [&[&str]; 3] = [
 
 pub(super) fn plan(scenario: &Table, leader: i32, traffic: &[&str]) -> String {
     let text = |key: &str, default: &str| scenario.get(key).map_or(default, |value| value.as_str().unwrap()).to_owned();
-    let partitions = scenario.get("partitions").map_or(2, |count| count.as_integer().unwrap() as usize);
-    let assignment = |replicas: String| vec![format!("[{replicas}]"); partitions].join(", ");
     let groups = if scenario.contains_key("groups") { list(scenario, "groups") } else { traffic.to_vec() };
     let groups: Vec<_> =
         groups.iter().map(|group| format!("{{ {group}, topics = ['orders'], config = {{ {} }} }}", text("producer", ""))).collect();
     let mut plan = format!(
         "name = '{}'
-outage-threshold = '{}'
+outage-threshold = '2s'
 topic = [{{ name = 'orders', assignment = [{}], config = {{ {} }} }}]
 producers = [{}]
 audit = {{ within = '3s' }}
@@ -34,8 +32,7 @@ phases = {{ warmup = '3s', steady = '2s', recovery = '{}' }}
 config = {{ {} }}
 ",
         name(scenario),
-        text("threshold", "2s"),
-        assignment(text("replicas", &format!("{leader}, {}", 3 - leader))),
+        format_args!("[{0}], [{0}]", text("replicas", &format!("{leader}, {}", 3 - leader))),
         text("topic", ""),
         groups.join(", "),
         text("recovery", "3s"),
@@ -45,6 +42,5 @@ config = {{ {} }}
     for steps in scenario.get("steps").into_iter().flat_map(toml::Value::as_table) {
         plan.extend(steps.keys().flat_map(|at| list(steps, at).into_iter().map(move |step| format!("[[step]]\nat = '{at}'\n{step}\n"))));
     }
-    let follower = 3 - leader;
-    plan.replace("$MOVED", &assignment(format!("{follower}, {leader}"))).replace("$ORIGINAL", &assignment(format!("{leader}, {follower}")))
+    plan
 }

@@ -1,0 +1,247 @@
+//! The conditions and trials of the rules that change clients. chaos cannot change an application, so its trials have no changes.
+
+use std::time::Duration;
+
+use super::{Case, Trial, change, entry, if_lower, lowered, third};
+use crate::analyze::apps::model::App;
+use crate::analyze::settings::{MAX_AGE, MAX_IN_FLIGHT, Property, REQUEST_TIMEOUT, property};
+use crate::ids::GroupProtocol;
+use crate::model::units::show_duration;
+use crate::model::{Commit, GroupSpec, TransactionSpec};
+use crate::record::apps::GroupUse;
+
+/// A rebalance that takes longer than this many heartbeat intervals has waited for something else.
+const REBALANCE_HEARTBEATS: i64 = 5;
+
+const SESSION_TIMEOUT: Property = property("session.timeout.ms", 45_000);
+const MIN_SESSION_TIMEOUT: Property = property("group.min.session.timeout.ms", 6_000);
+const HEARTBEAT_INTERVAL: Property = property("heartbeat.interval.ms", 3_000);
+
+impl Case<'_> {
+    fn app(&self) -> Option<&App> {
+        self.analysis.apps.process(self.client)
+    }
+
+    fn group_of_app(&self) -> Option<&GroupUse> {
+        self.app()?.work.as_ref()?.group.as_ref()
+    }
+
+    fn members(&self) -> Option<&GroupSpec> {
+        self.analysis.settings.consumer_group(self.client)
+    }
+
+    pub(super) fn protocol(&self) -> Option<GroupProtocol> {
+        match self.members() {
+            Some(spec) => Some(if spec.uses_consumer_protocol() { GroupProtocol::Consumer } else { GroupProtocol::Classic }),
+            None => self.group_of_app()?.protocol,
+        }
+    }
+
+    /// A shorter timeout would only hide a crash, or expel a running member sooner.
+    pub(super) fn has_lost_member(&self) -> bool {
+        self.app().is_none_or(|app| {
+            let mut earlier = app.exits.iter().filter(|one| one.at_ms * 1_000 < self.during_us.end);
+            earlier.next_back().is_some_and(|one| one.what.exit.is_planned)
+        })
+    }
+
+    fn lower_of_producers(&self, property: Property, lower: impl Fn(i64) -> i64) -> Option<Trial> {
+        if_lower(lowered(&entry("producers", self.client), property, self.analysis.settings.of_group(self.client, property), lower))
+    }
+
+    /// `default` is the value where the plan sets none.
+    fn set_of_producers(&self, setting: &'static str, default: Option<&str>, to: &str) -> Trial {
+        let value = self.analysis.settings.group(self.client).and_then(|spec| spec.config.get(setting).map(String::as_str).or(default));
+        let path = format!("{}.config.\"{setting}\"", entry("producers", self.client));
+        let changes = value.filter(|value| *value != to).map(|value| change(&path, value, to));
+        Trial { setting, value: value.map(str::to_owned), changes: changes.into_iter().collect() }
+    }
+
+    fn of_members(&self, property: Property) -> Option<i64> {
+        self.members()?.property(property.name).map_or(Some(property.default), |text| text.parse().ok())
+    }
+
+    fn lower_of_members(&self, property: Property, lower: impl Fn(i64) -> i64) -> Option<Trial> {
+        if_lower(lowered(&entry("consumer-groups", self.client), property, self.of_members(property), lower))
+    }
+
+    /// `key` is below the group's entry in the plan.
+    fn set_of_members(&self, setting: &'static str, key: &str, from: &str, to: &str) -> Option<Trial> {
+        let path = format!("{}.{key}", entry("consumer-groups", self.client));
+        (from != to).then(|| Trial { setting, value: Some(from.to_owned()), changes: vec![change(&path, from, to)] })
+    }
+
+    fn set_property_of_members(&self, property: &'static str, from: &str, to: &str) -> Option<Trial> {
+        self.set_of_members(property, &format!("config.\"{property}\""), from, to)
+    }
+
+    /// The plan's entry and the transactions of the slowest writer of the group's topics, and whether their duration explains the pause.
+    fn slowest_transactions(&self) -> Option<(String, TransactionSpec, bool)> {
+        let (settings, topics) = (&self.analysis.settings, &self.members()?.topics);
+        let copiers = settings.consumer_groups().iter().filter(|other| other.output.iter().any(|topic| topics.contains(topic)));
+        let writes = |name| settings.group(name).is_some_and(|group| group.topics.iter().any(|topic| topics.contains(topic)));
+        let producers = settings.plan.iter().flat_map(|plan| &plan.transactions).filter(|(name, _)| writes(name));
+        let writers = copiers
+            .filter_map(|other| Some((entry("consumer-groups", &other.name), other.transaction?)))
+            .chain(producers.map(|(name, spec)| (entry("producers", name), *spec)));
+        let (owner, spec) = writers.max_by_key(|(_, spec)| (spec.duration, spec.timeout))?;
+        // A pause can reach into the next incident, which then owns the blocked time.
+        Some((owner, spec, 2 * spec.duration.as_millis() as i64 >= self.group?.0.longest_blocked_ms.max(self.cause_ms)))
+    }
+}
+
+fn shortened(owner: &str, setting: &'static str, now: Duration, then: Duration) -> Option<Trial> {
+    let changes = vec![change(&format!("{owner}.{setting}"), format!("{}ms", now.as_millis()), format!("{}ms", then.as_millis()))];
+    (then < now).then(|| Trial { setting, value: Some(show_duration(now)), changes })
+}
+
+pub(super) fn all_acks(case: &Case<'_>) -> Option<Trial> {
+    Some(case.set_of_producers("acks", None, "all"))
+}
+
+/// Also changes the settings that conflict with it.
+pub(super) fn idempotence(case: &Case<'_>) -> Option<Trial> {
+    let mut trial = case.set_of_producers("enable.idempotence", Some("false"), "true");
+    let number = |name: &str| case.analysis.settings.group(case.client)?.config.get(name)?.trim().parse::<i64>().ok();
+    for (setting, conflicts, to) in [
+        ("acks", number("acks") >= Some(0), "all"),
+        ("retries", number("retries") == Some(0), "2147483647"),
+        (MAX_IN_FLIGHT.name, number(MAX_IN_FLIGHT.name) > Some(5), "5"),
+    ] {
+        trial.changes.extend(case.set_of_producers(setting, None, to).changes.into_iter().filter(|_| conflicts));
+    }
+    Some(trial)
+}
+
+pub(super) fn one_request_in_flight(case: &Case<'_>) -> Option<Trial> {
+    case.lower_of_producers(MAX_IN_FLIGHT, |_| 1)
+}
+
+pub(super) fn request_timeout(case: &Case<'_>) -> Option<Trial> {
+    case.lower_of_producers(REQUEST_TIMEOUT, third)
+}
+
+pub(super) fn rebootstrap(case: &Case<'_>) -> Option<Trial> {
+    let trial = case.set_of_producers("metadata.recovery.strategy", None, "rebootstrap");
+    (trial.value.as_deref() == Some("none") && !case.has_resumed).then_some(trial)
+}
+
+pub(super) fn metadata_age(case: &Case<'_>) -> Option<Trial> {
+    case.lower_of_producers(MAX_AGE, |now| (now / 2).clamp(1_000, 5_000))
+}
+
+/// Only an application that has resumed shows that a refresh cures it.
+pub(super) fn member_metadata_age(case: &Case<'_>) -> Option<Trial> {
+    let name = Some("topic.metadata.refresh.interval.ms").filter(|name| case.members().is_some_and(|spec| spec.property(name).is_some()));
+    let trial = case.lower_of_members(Property { name: name.unwrap_or(MAX_AGE.name), ..MAX_AGE }, |now| (now / 4).clamp(1_000, 5_000));
+    trial.filter(|_| case.protocol() == Some(GroupProtocol::Classic) && (case.has_resumed || case.app().is_none()))
+}
+
+pub(super) fn commit_after_processing(case: &Case<'_>) -> Option<Trial> {
+    match case.members() {
+        Some(spec) => case.set_of_members("commit", "commit", spec.commit.name(), "sync"),
+        None => Some(Trial { setting: "commit", value: None, changes: Vec::new() }),
+    }
+}
+
+pub(super) fn commit_each_batch(case: &Case<'_>) -> Option<Trial> {
+    let spec = case.members().filter(|spec| spec.commit == Commit::Auto)?;
+    case.set_of_members("commit", "commit", spec.commit.name(), "sync")
+}
+
+pub(super) fn reset_to_earliest(case: &Case<'_>) -> Option<Trial> {
+    const RESET: &str = "auto.offset.reset";
+    case.members()?.property(RESET).is_none_or(|reset| reset.eq_ignore_ascii_case("latest")).then_some(())?;
+    case.set_property_of_members(RESET, "latest", "earliest")
+}
+
+pub(super) fn smaller_polls(case: &Case<'_>) -> Option<Trial> {
+    let interval_us = case.of_members(property("max.poll.interval.ms", 300_000))? * 1_000;
+    let fitting = interval_us.checked_div(4 * case.members()?.process.as_micros() as i64)?.max(1);
+    case.lower_of_members(property("max.poll.records", 500), |_| fitting)
+}
+
+/// A session must hold two heartbeats.
+pub(super) fn member_session_timeout(case: &Case<'_>) -> Option<Trial> {
+    (case.protocol()? == GroupProtocol::Classic && case.has_lost_member()).then_some(())?;
+    let minimum = case.of_members(HEARTBEAT_INTERVAL).map(|ms| 2 * ms).max(case.analysis.settings.of_brokers(MIN_SESSION_TIMEOUT));
+    match case.group_of_app().map(|group| group.session_timeout_ms) {
+        Some(now) if now.map(u64::cast_signed).zip(minimum).is_some_and(|(now, minimum)| now <= minimum) => None,
+        Some(now) => Some(Trial { setting: SESSION_TIMEOUT.name, value: now.map(|ms| ms.to_string()), changes: Vec::new() }),
+        None => case.lower_of_members(SESSION_TIMEOUT, |now| (now / 3_000 * 1_000).max(minimum.unwrap_or(now))),
+    }
+}
+
+pub(super) fn heartbeat_interval(case: &Case<'_>) -> Option<Trial> {
+    let interval_ms = case.of_members(HEARTBEAT_INTERVAL).unwrap_or(HEARTBEAT_INTERVAL.default);
+    let learns_by_heartbeat = case.app().is_none_or(|app| app.counts.errors.contains_key("Heartbeat REBALANCE_IN_PROGRESS"));
+    let applies = case.protocol()? == GroupProtocol::Classic && learns_by_heartbeat && case.cause_ms <= REBALANCE_HEARTBEATS * interval_ms;
+    case.lower_of_members(HEARTBEAT_INTERVAL, |now| (now / 5).max(500)).filter(|_| applies)
+}
+
+pub(super) fn dynamic_membership(case: &Case<'_>) -> Option<Trial> {
+    const ID: &str = "group.instance.id";
+    case.set_property_of_members(ID, case.members().filter(|spec| spec.count > 1)?.property(ID)?, "\"\"")
+}
+
+pub(super) fn cooperative_assignor(case: &Case<'_>) -> Option<Trial> {
+    const STRATEGY: &str = "partition.assignment.strategy";
+    let (totals, _) = case.group?;
+    let spec = case.members().filter(|spec| totals.revoked > totals.moved && !spec.uses_consumer_protocol())?;
+    case.set_property_of_members(STRATEGY, spec.property(STRATEGY).unwrap_or("range").split(',').next()?, "cooperative-sticky")
+}
+
+pub(super) fn more_members(case: &Case<'_>) -> Option<Trial> {
+    let (_, partitions) = case.group?;
+    let count = Some(case.members()?.count).filter(|count| u64::from(*count) < partitions)?;
+    case.set_of_members("count", "count", &count.to_string(), &(2 * count.max(1)).to_string())
+}
+
+pub(super) fn shorter_transactions(case: &Case<'_>) -> Option<Trial> {
+    let (owner, spec, _) = case.slowest_transactions().filter(|(.., explains)| *explains)?;
+    shortened(&owner, "transaction.duration", spec.duration, spec.duration / 4)
+}
+
+pub(super) fn transaction_timeout(case: &Case<'_>) -> Option<Trial> {
+    let (owner, spec, _) = case.slowest_transactions().filter(|(.., explains)| !explains)?;
+    shortened(&owner, "transaction.timeout", spec.timeout, (spec.timeout / 4).max(2 * spec.duration).max(Duration::from_secs(2)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analyze::Analysis;
+    use crate::analyze::groups::model::History;
+    use crate::analyze::incident::advice::Proof;
+    use crate::judge::cause::Cause;
+
+    const PLAN: &str = r#"
+name = "sample"
+topic = [{ name = "orders", partitions = 1, replication = 1 }]
+producers = [{ name = "writer", engine = "java", topics = ["orders"], rate = "1/s", transaction = { duration = "1s" } }]
+consumer-groups = [{ name = "reader", topics = ["orders"] }, { name = "other", engine = "java", topics = ["orders"] }]
+cluster = { nodes = 1 }
+"#;
+
+    fn advised(client: &str, cause: Cause, cause_ms: i64) -> Vec<String> {
+        let mut analysis = Analysis::new();
+        analysis.settings.plan = Some(crate::plan::read("plan.toml", PLAN).unwrap().plan.into());
+        let totals = History::default().totals(&|_| true);
+        let case = Case { cause_ms, group: Some((&totals, 1)), ..Case::new(&analysis, client, vec![Proof::Pause(cause)]) };
+        case.advice().into_iter().map(|advice| advice.setting).collect()
+    }
+
+    #[test]
+    fn shorter_transactions_are_advised_only_if_their_duration_explains_the_pause() {
+        assert_eq!(
+            [1_100, 9_200].map(|ms| advised("reader", Cause::OpenTransaction, ms)),
+            [["transaction.duration"], ["transaction.timeout"]]
+        );
+    }
+
+    #[test]
+    fn only_the_library_of_the_experiment_gets_a_name() {
+        let settings = ["reader", "other"].map(|client| advised(client, Cause::StaleClientMetadata, 1_000));
+        assert_eq!(settings, [["topic.metadata.refresh.interval.ms"], ["metadata refresh interval"]]);
+    }
+}

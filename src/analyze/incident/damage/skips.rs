@@ -1,0 +1,46 @@
+//! Why a built-in consumer group skipped records, from the owners of their partition and the start of its log.
+
+use std::collections::BTreeMap;
+
+use super::model::DamageCause;
+use crate::analyze::Analysis;
+use crate::analyze::groups::model::{ConsumerGroup, Source};
+use crate::ids::TopicPartition;
+use crate::model::Commit;
+use crate::record::groups::AnomalyKind;
+
+pub(in crate::analyze::incident) struct Skipped {
+    pub(in crate::analyze::incident) cause: DamageCause,
+    pub(in crate::analyze::incident) records: u64,
+    /// The one with most of them.
+    pub(super) partition: Option<TopicPartition>,
+}
+
+/// One entry for each cause.
+pub(in crate::analyze::incident) fn of(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> bool) -> Vec<Skipped> {
+    let Some(spec) = analysis.settings.consumer_group(&group.name) else { return Vec::new() };
+    let mut sums: BTreeMap<DamageCause, BTreeMap<&TopicPartition, u64>> = BTreeMap::new();
+    for (_, skip) in group.history.anomalies.iter().flatten().filter(|(source, one)| one.kind == AnomalyKind::Skipped && keep(*source)) {
+        let owners = group.history.owners.get(&skip.partition).map_or(&[][..], Vec::as_slice);
+        let had_other_owner = owners.iter().any(|(_, during)| during.end <= skip.at_us);
+        let in_log = (skip.last_offset + 1).saturating_sub(analysis.audit.log_start_offset(&skip.partition).unwrap_or(0)).min(skip.records);
+        // The offset that a first owner finds, or moves on to, is nobody's commit.
+        let cause = match (had_other_owner, spec.commit) {
+            (false, _) => DamageCause::OffsetReset,
+            (true, Commit::BeforeProcessing) => DamageCause::CommittedBeforeProcessing,
+            (true, _) => DamageCause::Unknown,
+        };
+        // The start of the log is known only at the end, so retention may have come after a skip with another cause.
+        let is_ambiguous = cause == DamageCause::CommittedBeforeProcessing || skip.first_offset == 0;
+        let of_removed = if is_ambiguous { DamageCause::Unknown } else { DamageCause::Retention };
+        for (cause, records) in [(cause, in_log), (of_removed, skip.records - in_log)].into_iter().filter(|(_, records)| *records > 0) {
+            *sums.entry(cause).or_default().entry(&skip.partition).or_default() += records;
+        }
+    }
+    let skipped = |(cause, counts): (DamageCause, BTreeMap<&TopicPartition, u64>)| Skipped {
+        cause,
+        records: counts.values().sum(),
+        partition: counts.iter().max_by_key(|(_, records)| **records).map(|(partition, _)| (*partition).clone()),
+    };
+    sums.into_iter().map(skipped).collect()
+}

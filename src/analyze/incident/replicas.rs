@@ -1,0 +1,35 @@
+//! What is known of the replicas of a partition that had too few.
+
+use std::collections::BTreeSet;
+
+use crate::analyze::Analysis;
+use crate::ids::TopicPartition;
+use crate::judge::segment::{OutageSegment, Why};
+use crate::ordering::Tree;
+use crate::record::files::millis;
+
+/// A further sentence for the explanation.
+pub(super) fn remark(analysis: &Analysis, main: &OutageSegment, partition: &TopicPartition) -> Option<String> {
+    match main.reason.why {
+        Why::BelowMinIsr => early_stop(analysis, main, partition),
+        Why::NoLeader => early_stop(analysis, main, partition).or_else(|| only_rack(analysis, partition)),
+        _ => None,
+    }
+}
+
+/// A broker left the ISR while another replica was running again, but still catching up.
+fn early_stop(analysis: &Analysis, main: &OutageSegment, partition: &TopicPartition) -> Option<String> {
+    let stopped = main.origin.node?;
+    let returned = analysis.series.catching_up(partition, millis(main.origin.time_us)).into_iter().find(|node| *node != stopped)?;
+    Some(format!(" Broker {returned} had been started again, but had not rejoined the ISR when broker {stopped} left it."))
+}
+
+/// Several replicas share one rack, although the cluster has others.
+fn only_rack(analysis: &Analysis, partition: &TopicPartition) -> Option<String> {
+    let (plan, replicas) = (analysis.settings.plan.as_ref()?, analysis.layers.replicas_of(partition));
+    let brokers = plan.existing.as_ref().map_or_else(|| plan.cluster.layout.brokers(), |existing| existing.brokers.clone());
+    let racks = || brokers.iter().copied().zip(plan.cluster.racks.iter().cycle());
+    let used = BTreeSet::of(racks().filter(|(node, _)| replicas.contains(node)).map(|(_, rack)| rack));
+    let rack = used.first().filter(|_| replicas.len() > 1 && used.len() == 1 && racks().any(|(_, rack)| !used.contains(rack)))?;
+    Some(format!(" All replicas of {partition} are in rack {rack}."))
+}
