@@ -131,7 +131,6 @@ impl Cause {
             Self::OpenTransaction => "an open transaction held back the last stable offset",
             Self::StaleClientMetadata => "the group had not discovered the new partition",
             Self::FetchStalled => "its owner was polling but did not receive the records that the leader had",
-            Self::ApplicationStalled => "the application did not continue, although its leader and coordinator were running",
             _ => return None,
         })
     }

@@ -55,28 +55,25 @@ pub(crate) enum Why {
     /// Another broker had not applied the change.
     NotApplied,
     NotRefreshed,
-    /// The leader had returned, and the client had never learned of another.
-    HadLeader,
     /// The client refreshed its metadata only after a request timed out.
     RefreshedOnTimeout,
     /// A Metadata request or a new connection got no response.
     Unanswered,
     /// Earlier batches were still in flight to the former leader.
     InFlight,
-    /// The leader was taking over the partition.
-    TakingOver,
+    /// The new leader did not serve the probes yet.
+    NotServing,
+    /// The client knew the new leader, and had not sent to it yet.
+    NotRouted,
     Rejected(i16),
     /// The client's own request timeout ended the connection.
     TimedOut,
-    NotReached,
+    /// The leader's log did not grow.
+    NotAppended,
+    /// The client's connections to the leader failed or ended.
+    ConnectionsFailed,
     /// The leader was running, and the client's new connections were closed before their first response.
     ConnectionsClosed,
-    /// The same, but after their first response.
-    Disconnected,
-    /// Acknowledgements kept arriving, but late.
-    Late,
-    /// The client does not report which leader it uses.
-    Unreported,
     Injected,
     Rebalancing,
     /// The process that had been reading the partition exited or was paused.
@@ -119,6 +116,26 @@ pub(crate) enum Why {
     /// It could reach the cluster, but made no progress.
     Idle,
     Unobserved,
+}
+
+impl Reason {
+    /// Whether it says only what the client or its leader was doing meanwhile. Only another reason may follow "because".
+    pub(crate) fn is_wait_state(self) -> bool {
+        matches!(self.cause, Cause::Unknown | Cause::ApplicationStalled | Cause::FetchStalled)
+            || matches!(
+                self.why,
+                Why::SlowCommits
+                    | Why::ConnectionsFailed
+                    | Why::ConnectionsClosed
+                    | Why::Loop(_)
+                    | Why::NoResponse(_)
+                    | Why::LateResponse(_)
+                    | Why::Repeats(..)
+                    | Why::InTransaction
+                    | Why::NoCoordinator
+                    | Why::Reauthenticating
+            )
+    }
 }
 
 /// A cause that the client itself observed.

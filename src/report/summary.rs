@@ -119,7 +119,7 @@ impl Summary<'_> {
         incidents.order_by_key(|incident| (incident.cause == Cause::NoReadableRecords && !incident.has_skips(), incident.is_beside_app));
         let available = self.limit(CAUSES_MAX) - self.damage().len();
         // A client can have had errors without any stall.
-        incidents.extend(self.diagnosis.incidents.iter().filter(|one| one.cause == Cause::None && !one.unexplained_changes().is_empty()));
+        incidents.extend(self.diagnosis.incidents.iter().filter(|one| one.cause == Cause::None && !one.shown_changes().is_empty()));
         incidents.into_iter().filter(|incident| causes.insert(incident.cause)).take(available).collect()
     }
 
@@ -168,7 +168,7 @@ pub(super) fn incidents_text(summary: Summary<'_>, style: Style) -> Paragraphs {
     let mut paragraphs = vec![[text_lines(table(&listed), style), prose(&footnotes)].concat()];
     for incident in summary.explained() {
         let label = format!("Incident {}", incident.incident);
-        paragraphs.push(summary.explanation_text(&label, &incident.explanation, incident.unexplained_changes(), &incident.advice));
+        paragraphs.push(summary.explanation_text(&label, &incident.explanation, &incident.shown_changes(), &incident.advice));
     }
     paragraphs.push(summary.changes(&summary.diagnosis.other_changes).iter().flat_map(|change| labelled("Also seen", change)).collect());
     paragraphs
@@ -228,10 +228,12 @@ pub(super) fn incidents_markdown(summary: Summary<'_>) -> Paragraphs {
     let mut table = Table::new(&INCIDENT_COLUMNS);
     listed.iter().for_each(|incident| table.row(cells(incident, usize::MAX)));
     let mut paragraphs = vec![markdown_lines(&table), footnotes.iter().map(|footnote| escape(footnote)).collect()];
-    let changes = |label: &str, all| Vec::from_iter(summary.changes(all).iter().map(|change| format!("- **{label}:** {}", escape(change))));
+    let changes = |label: &str, all: &[Change]| {
+        Vec::from_iter(summary.changes(all).iter().map(|change| format!("- **{label}:** {}", escape(change))))
+    };
     for incident in summary.explained() {
         let mut own = explanation_markdown(&format!("Incident {}", incident.incident), &incident.explanation, &incident.advice);
-        own.insert(1, changes("Changed", incident.unexplained_changes()));
+        own.insert(1, changes("Changed", &incident.shown_changes()));
         paragraphs.extend(own);
     }
     paragraphs.push(changes("Also seen", &summary.diagnosis.other_changes));

@@ -135,7 +135,6 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
         let why = if *is_late { Why::LateResponse(key) } else { Why::NoResponse(key) };
         let waited = reason(Cause::UnansweredRequest, Layer::Route, Some(*node), why);
         if ["Produce", "Fetch", "ShareFetch", "Metadata", "ApiVersions"].contains(&api.as_str()) {
-            behaviour.lost_contact.push(during.clone());
             behaviour
                 .leader_waits
                 .push((during.clone(), if *is_late { waited } else { Reason { cause: Cause::UnreachableLeader, ..waited } }));

@@ -337,6 +337,11 @@ impl Comparison<'_> {
         if let Some(at) = placed.iter().position(|(_, change)| change.kind <= ChangeKind::BufferFull).filter(|at| *at >= SHOWN) {
             placed[SHOWN - 1..=at].rotate_right(1);
         }
+        // The same for its own log, beside the many lines of the brokers.
+        let is_own_line = |change: &Change| change.kind == ChangeKind::Logged && change.client.is_some();
+        if let Some(at) = placed.iter().position(|(_, change)| is_own_line(change)).filter(|at| *at >= CHANGES_MAX) {
+            placed[CHANGES_MAX - 1..=at].rotate_right(1);
+        }
         placed.into_iter().map(|(_, change)| change).take(CHANGES_MAX).collect()
     }
 }

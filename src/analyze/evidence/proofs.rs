@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use kafka_protocol::messages::ApiKey;
 
-use super::{Reporter, Sample, Signals, What};
-use crate::analyze::layers::text::because;
+use super::{Sample, Signals, What};
+use crate::analyze::layers::text::ending;
 use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;
@@ -29,7 +29,7 @@ const DELAY_MIN_US: u64 = 500_000;
 pub(crate) struct Proof {
     pub(crate) reason: Reason,
     /// When it was observed.
-    seen_us: Range<i64>,
+    pub(crate) seen_us: Range<i64>,
     /// The time that it can explain.
     pub(crate) during_us: Range<i64>,
     pub(crate) message: String,
@@ -44,10 +44,6 @@ pub(crate) struct Proofs {
     pub(crate) waits: Vec<Proof>,
     /// Errors and failed connections that prove no cause.
     pub(crate) failures: Vec<Proof>,
-    /// Those of the failures in which the other side ended a connection that had been working.
-    disconnects: Vec<Proof>,
-    /// Whether the client reports its waits at all.
-    pub(crate) has_round_trips: bool,
 }
 
 impl Proof {
@@ -79,21 +75,13 @@ impl Proofs {
         causes.iter().map(|proof| proof.reason).find(|reason| 2 * explained_us(reason) >= stall_us.end - stall_us.start)
     }
 
-    /// Whether a broker kept responding on new connections, which then ended, for at least half of a stall.
-    pub(crate) fn keeps_disconnecting(&self, node: BrokerId, stall_us: &Range<i64>) -> bool {
-        self.disconnects.iter().filter(|proof| proof.reason.node == Some(node)).any(|Proof { seen_us, .. }| {
-            let shared_us = seen_us.end.min(stall_us.end) - seen_us.start.max(stall_us.start);
-            seen_us.end - seen_us.start > RETRY_US && 2 * shared_us >= stall_us.end - stall_us.start
-        })
-    }
-
-    /// The rest of a sentence after "because", and the message that came with the reason if that says more.
+    /// The end of a sentence about the stall, and the message that came with the reason if that says more.
     pub(crate) fn sentence(&self, reason: Reason, group: &str, stall_us: &Range<i64>) -> String {
-        let because = because(reason, group);
+        let ending = ending(reason, group);
         let own = self.causes.iter().filter(|proof| proof.reason.cause == reason.cause && proof.is_within(stall_us));
-        match own.map(|proof| proof.message.trim_end_matches('.')).find(|message| !because.contains(message)) {
-            Some(message) => format!("{because}. The message was: {message}."),
-            None => format!("{because}."),
+        match own.map(|proof| proof.message.trim_end_matches('.')).find(|message| !ending.contains(message)) {
+            Some(message) => format!("{ending}. The message was: {message}."),
+            None => format!("{ending}."),
         }
     }
 }
@@ -147,7 +135,6 @@ impl Signals {
                 What::Throttled(api) => (&mut proofs.causes, observed(Cause::Throttled, Layer::Delivery, Observed::Throttled(api)), 0),
                 What::BufferFull => (&mut proofs.causes, observed(Cause::BufferFull, Layer::Delivery, Observed::BufferFull), RETRY_US),
                 What::Responses(api) if !is_long_poll(api) => {
-                    proofs.has_round_trips |= key.reporter >= Reporter::Client && series.samples.iter().any(|sample| sample.max_us > 0);
                     let late = api.map_or(unknown, |api| reason(Cause::UnansweredRequest, Layer::Route, key.node, Why::LateResponse(api)));
                     (&mut proofs.waits, late, 0)
                 }
@@ -169,9 +156,6 @@ impl Signals {
                         list.push(Proof { reason, seen_us, during_us, message });
                     }
                 }
-            }
-            if key.what == What::Failed(Stage::Established) && key.reporter >= Reporter::Client {
-                proofs.disconnects.extend_from_slice(&list[first..]);
             }
         }
         // A full buffer follows from any of the others, and a failed login is more specific than the errors of records after it.

@@ -94,6 +94,7 @@ impl Attribution {
                 let is_own = matches!(
                     segment.reason.why,
                     Why::Idle
+                        | Why::Unobserved
                         | Why::Failing
                         | Why::Loop(_)
                         | Why::Repeats(..)
@@ -111,9 +112,7 @@ impl Attribution {
                     .map(|at| on_topic.filter(|_| self.episodes[at].first.subject.linked_clients().is_some()).unwrap_or(at).max(at));
                 let on_app =
                     self.latest(&segment, |first| is_own && first.subject.members().is_some_and(|(name, _)| name == owner_of(group)));
-                previous
-                    .or_else(|| self.unsettled_among(origin, &|subject| explainer.targets(subject, group) != Some(false)).max(on_app))
-                    .or_else(|| self.unsettled(origin))
+                previous.or_else(|| self.unsettled_among(origin, &|subject| explainer.targets(subject, group) != Some(false)).max(on_app))
             });
             shares.push(OutageShare { interval, episode, from_us, until_us });
             if segment.reason.cause == Cause::Unknown {

@@ -12,9 +12,11 @@ use crate::analyze::layers::text::{because, span};
 use crate::clock::SECOND_US;
 use crate::digits::{counted, grouped, seconds};
 use crate::judge::cause::Cause;
+use crate::judge::segment::{Why, reason};
 use crate::model::GroupSpec;
 use crate::ordering::Order;
 use crate::record::course::InternalTopic;
+use crate::record::layer_events::Layer;
 
 /// Longer than the default session timeout of a member.
 const SETTLES_US: i64 = 60 * SECOND_US;
@@ -115,12 +117,13 @@ fn cause_ms(pause: &PartitionPause) -> i64 {
 
 fn explanation(analysis: &Analysis, group: &str, longest: Option<&PartitionPause>, totals: &GroupTotals) -> String {
     let mut text = longest.map_or(format!("No partition of `{group}` paused for longer than the threshold."), |pause| {
-        let why = match (pause.observed, pause.cause.of_group()) {
-            (Some(reason), _) => format!(" because {}", analysis.signals.proofs(group).sentence(reason, group, &pause.during)),
-            (None, Some(why)) => format!(" because {why}."),
-            (None, None) => ", for an unknown reason.".to_owned(),
+        let (length_ms, stated_ms) = (length_ms(&pause.during), stated_ms(&pause.breakdown, &[pause.cause]));
+        let of_group = pause.cause.of_group().map(|_| reason(pause.cause, Layer::Delivery, None, Why::OfGroup));
+        let (length_ms, ending) = match pause.observed.or(of_group) {
+            Some(reason) => (stated_ms, analysis.signals.proofs(group).sentence(reason, group, &pause.during)),
+            None => (length_ms, ".".to_owned()),
         };
-        format!("`{group}` did not process {} for {} s{why}", pause.partition, seconds(stated_ms(&pause.breakdown, &[pause.cause]) * 1_000))
+        format!("`{group}` did not process {} for {} s{ending}", pause.partition, seconds(length_ms * 1_000))
     });
     if totals.rebalances > 0 {
         text += &format!(" Rebalances: {} (partitions revoked: {}, moved: {}).", totals.rebalances, totals.revoked, totals.moved);

@@ -287,12 +287,10 @@ impl IncidentBuilder<'_> {
 
     /// Completes a statement such as `Writes to orders/0 waited`, with the time and the reason.
     fn with_reason(&self, statement: &str, incident: &Incident, reason: Reason, group: &str) -> String {
-        let time = |causes: &[Cause]| seconds(stated_ms(&incident.breakdown, causes) * 1_000);
-        if matches!(reason.why, Why::Idle | Why::Failing | Why::Unobserved) {
-            return format!("{statement} {} s, for an unknown reason.", time(&[Cause::Unknown, Cause::ApplicationStalled]));
-        }
-        let because = self.explainer.proofs(group).sentence(reason, group, &incident.stall_us);
-        format!("{statement} {} s because {because}", time(&[reason.cause]))
+        let causes = [reason.cause];
+        let length_ms =
+            if because(reason, group).is_empty() { incident.longest_outage_ms } else { stated_ms(&incident.breakdown, &causes) };
+        format!("{statement} {} s{}", seconds(length_ms * 1_000), self.explainer.proofs(group).sentence(reason, group, &incident.stall_us))
     }
 
     /// `timer` is the client's timer that ended the outage.
@@ -332,7 +330,7 @@ impl IncidentBuilder<'_> {
             if self.attribution.shares.iter().any(is_shown) || incidents.iter().any(|other| other.group.as_ref() == Some(app)) {
                 continue;
             }
-            let segments = self.explainer.explain_by_observations(app, during.clone());
+            let segments = self.explainer.explain_by_observations(app, during);
             let mut incident = Incident {
                 group: Some(app.clone()),
                 is_of_app: true,

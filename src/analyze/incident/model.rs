@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use serde::Serialize;
 
-use super::parts::{Advice, CauseSegment, Change};
+use super::parts::{Advice, CauseSegment, Change, ChangeKind};
 use crate::analyze::groups::model::GroupTotals;
 use crate::digits::grouped;
 use crate::judge::cause::Cause;
@@ -171,10 +171,12 @@ impl Incident {
         self.never_recovered > 0 || self.is_hang
     }
 
-    /// The changes that a summary adds to the explanation, because that leaves the cause open, or no step says what led to it.
-    pub(crate) fn unexplained_changes(&self) -> &[Change] {
+    /// The changes that a summary adds to the explanation. Beside a proven cause and its step, those are an application's own errors.
+    pub(crate) fn shown_changes(&self) -> Vec<Change> {
         let has_problem = self.cause == Cause::None && self.clients.iter().any(|client| client.longest_outage_ms.is_none());
-        if self.cause.is_symptom() || has_problem || self.steps.is_empty() { &self.changes } else { &[] }
+        let is_open = self.cause.is_symptom() || has_problem || self.steps.is_empty();
+        let is_error = |change: &Change| self.is_of_app && change.client.is_some() && change.kind == ChangeKind::Logged;
+        self.changes.iter().filter(|change| is_open || is_error(change)).cloned().collect()
     }
 
     /// Rows for a report: the incident as the worst affected application and the worst affected producers saw it; then each affected group.

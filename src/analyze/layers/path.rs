@@ -1,17 +1,18 @@
 //! Divides an outage into segments, each with the observed reason why records were not acknowledged.
 //!
-//! Three kinds of evidence are tried in order. An application's interruptions (`interruptions`) are checked after the first.
+//! Each source gives evidence for the time that it has observed, and `cover` takes the strongest for each moment:
 //!
-//! 1. `blocks`: the partition could not accept writes from any client.
-//! 2. `propagation`: its last change had not reached a broker or the client.
-//! 3. `delivery`: the traffic between the client and the leader.
+//! - `blocks`: the partition could not accept writes from any client.
+//! - `propagation`: its last change had not reached a broker or the client.
+//! - `delivery`: the leader's responses and its log.
+//! - `behaviour` and `interruptions`: an application's processes and requests.
+//! - `observed`: the client's own errors, waits and connections.
 //!
-//! For an application, its own behaviour (`behaviour`) then overrides all but the first. For any client, a cause that it observed
-//! itself (`observed`) replaces a symptom. Unexplained time is `unknown`. Steps only help to date a failure; their kind is never read.
+//! Steps only help to date a failure; their kind is never read.
 
 pub(crate) mod behaviour;
 mod blocks;
-mod connections;
+mod cover;
 mod delivery;
 mod failures;
 mod observed;
@@ -22,6 +23,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use self::behaviour::AppBehaviour;
+use self::cover::Rank;
 use self::failures::ControllerGap;
 use super::Layers;
 use super::index::{PartitionKey, ProducerKey};
@@ -33,7 +35,6 @@ use crate::analyze::settings::Settings;
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
-use crate::ordering::Order;
 use crate::record::layer_events::Layer;
 use crate::record::step::StepLedger;
 
@@ -62,7 +63,7 @@ pub(crate) struct OutageExplainer<'a> {
     intervals: &'a OutageIntervals,
     end_us: i64,
     controller_gaps: Vec<ControllerGap>,
-    /// The outages of each producer, ordered by their end.
+    /// The outages of each producer.
     waits: BTreeMap<ProducerKey, Vec<Wait>>,
     blocks: RefCell<BTreeMap<BlocksKey, Rc<[OutageSegment]>>>,
     /// By application.
@@ -101,7 +102,6 @@ impl<'a> OutageExplainer<'a> {
                 this.waits.entry(wait.producer_key).or_default().push(wait);
             }
         }
-        this.waits.values_mut().for_each(|waits| waits.order_by_key(|wait| wait.until_us.unwrap_or(end_us)));
         this
     }
 
@@ -117,12 +117,13 @@ impl<'a> OutageExplainer<'a> {
 
     /// Consecutive segments that cover the whole outage.
     pub(crate) fn explain(&self, interval: &OutageInterval) -> Vec<OutageSegment> {
-        let (from_us, until_us) = (interval.first_due_us, interval.first_ok_us.unwrap_or(self.end_us));
-        let segments = match self.wait(interval) {
-            Some(wait) => self.with_closed_connections(wait, self.walk(wait, true)),
-            None => vec![OutageSegment { reason: UNOBSERVED, origin: Origin::at(None, from_us), from_us, until_us }],
-        };
-        self.with_observations(interval, self.apply_behaviour(interval, segments))
+        let outage = interval.first_due_us..interval.first_ok_us.unwrap_or(self.end_us);
+        let (group, wait) = (self.intervals.groups.name(interval.pair.group), self.wait(interval));
+        let mut evidence = Vec::from_iter(wait.into_iter().flat_map(|wait| self.walk(wait)).map(|one| (rank_on_path(one.reason), one)));
+        evidence.extend(wait.and_then(|wait| self.closed_connections(wait, &outage)));
+        evidence.extend(self.of_application(interval, &outage));
+        evidence.extend(self.observed(group, &outage, wait.and_then(|wait| self.last_leader(wait))));
+        cover::segments(&outage, evidence)
     }
 
     /// Whether a periodic refresh gave the client a new leader during the outage.
@@ -145,14 +146,6 @@ impl<'a> OutageExplainer<'a> {
         last.is_some_and(|(last, earlier)| earlier.iter().all(|other| other.node != last.node))
     }
 
-    /// The outages of a producer that ended within `margin_us` of a time.
-    fn ending_near(&self, producer_key: ProducerKey, time_us: i64, margin_us: i64) -> impl Iterator<Item = &Wait> {
-        let waits = self.waits.get(&producer_key).map_or(&[][..], Vec::as_slice);
-        let end_of = |wait: &Wait| wait.until_us.unwrap_or(self.end_us);
-        let first = waits.partition_point(|wait| end_of(wait) < time_us - margin_us);
-        waits[first..].iter().take_while(move |wait| end_of(wait) <= time_us + margin_us)
-    }
-
     /// For how long a producer's partition was in an outage between two times.
     pub(super) fn stalled_us(&self, producer_key: ProducerKey, partition: PartitionKey, from_us: i64, until_us: i64) -> i64 {
         let waits = self.waits.get(&producer_key).into_iter().flatten().filter(|wait| wait.partition == partition);
@@ -173,7 +166,7 @@ impl<'a> OutageExplainer<'a> {
         self.layers.log.state_at(wait.partition, wait.until_us.unwrap_or(self.end_us))?.leader
     }
 
-    fn walk(&self, wait: Wait, may_borrow: bool) -> Vec<OutageSegment> {
+    fn walk(&self, wait: Wait) -> Vec<OutageSegment> {
         let end_us = wait.until_us.unwrap_or(self.end_us);
         let group = self.layers.index.group_name(wait.producer_key.group);
         let needs_followers = self.needs_followers(group);
@@ -186,7 +179,6 @@ impl<'a> OutageExplainer<'a> {
             wait,
             client: self.layers.clients.client_of(wait.producer_key),
             needs_followers,
-            may_borrow,
             at_us: wait.from_us,
             limit_us: end_us,
             end_us,
@@ -208,16 +200,31 @@ impl<'a> OutageExplainer<'a> {
             let changes = self.layers.log.changes_of(wait.partition).filter(|change| change.kind != ChangeKind::Other);
             let next_change_us = changes.map(|change| change.written.earliest_us()).find(|written_us| *written_us > walk.at_us);
             walk.limit_us = next_change_us.into_iter().fold(walk.limit_us, i64::min);
-            // A client can back off for long after a protocol fault. That lasts until the partition next changes.
-            let has_changed = || self.layers.log.changes_of(wait.partition).any(|change| change.written.earliest_us() == walk.at_us);
-            if let Some(last) = walk.segments.last().copied().filter(|last| last.reason.why == Why::Injected && !has_changed()) {
-                walk.advance(last.reason, last.origin, end_us);
-                continue;
-            }
             let last = walk.propagate(past);
             walk.deliver(last);
         }
         walk.segments
+    }
+}
+
+fn rank_on_path(reason: Reason) -> Rank {
+    match reason.why {
+        Why::Unobserved | Why::NotAppended | Why::ProcessDown => Rank::Unobserved,
+        Why::Rebalancing => Rank::Rebalancing,
+        Why::NotRefreshed | Why::RefreshedOnTimeout | Why::Unanswered | Why::TimedOut | Why::Unresponsive | Why::SlowCommits => {
+            Rank::PathState
+        }
+        _ if reason.cause == Cause::Unknown => Rank::PathState,
+        Why::Uncommitted
+        | Why::StaleLeader
+        | Why::NotApplied
+        | Why::InFlight
+        | Why::NotServing
+        | Why::NotRouted
+        | Why::Rejected(_)
+        | Why::OutOfSequence
+        | Why::NotReplicated => Rank::Propagation,
+        _ => Rank::Blocked,
     }
 }
 
@@ -228,8 +235,6 @@ struct Walk<'a> {
     /// `None`: the client does not report its metadata cache.
     client: Option<ProducerKey>,
     needs_followers: bool,
-    /// Whether an outage on another partition may explain this one.
-    may_borrow: bool,
     /// Everything before this is explained.
     at_us: i64,
     /// The partition's next change or block.

@@ -198,7 +198,7 @@ fn the_cause_is_unknown_if_the_client_reports_no_leaders() {
     let stream = propagated(stream.record(503, MOVED.changed(), 10_020), &[1, 2, 3], 10_030).gap(STEADY, 10_030, None).end(40_000);
     let bottleneck = bottleneck(&stream, 1);
     assert_eq!((bottleneck.layer, bottleneck.node, bottleneck.is_stuck), (Layer::Delivery, Some(3), true));
-    let text = "orders/0: from 10.0 s to the end of the run because of an unknown cause: the client of `steady` does not report which leader it uses";
+    let text = "orders/0: from 10.0 s to the end of the run";
     assert_eq!(bottleneck.in_words, text);
 }
 
@@ -225,7 +225,7 @@ fn a_client_that_waits_for_a_paused_leader_has_stale_metadata() {
 fn the_bottleneck_of_an_unfenced_failure_is_detection() {
     let stream = cluster().step(1, "pause", "2", 10_000).silent(2, 10_100).step(2, "unpause", "2", 16_000).shows_count(2, 3, 16_050);
     let found = bottleneck(&stream.gap(STEADY, 10_020, Some(16_100)).end(40_000), 1);
-    let text = "orders/0: 6.1 of 6.1 s because broker 2 was down, but the controller had not fenced it";
+    let text = "orders/0: 6.0 of 6.1 s because broker 2 was down, but the controller had not fenced it";
     assert_eq!(outline(&found), (Layer::Detected, Some(2), None, false, text));
     let stream = cluster().step(1, "kill", "2", 10_000).silent(2, 10_100).gap(STEADY, 10_020, None).end(18_000);
     let text = "orders/0: from 10.0 s to the end of the run because broker 2 was down, but the controller had not fenced it";

@@ -86,21 +86,26 @@ pub(super) fn reason(layers: &Layers, discovery: &Discovery) -> String {
 
 /// A wait that ended: `orders/3: 9.0 of 9.3 s because the controller had not yet fenced broker 2`.
 pub(super) fn delayed_in(layers: &Layers, path: &ExplainedWait, segment: &OutageSegment, for_us: i64, of_us: i64) -> String {
-    let because = because(segment.reason, layers.index.group_name(path.wait.producer_key.group));
-    format!("{}: {} of {} s because {because}", layers.index.partition_name(path.wait.partition), seconds(for_us), seconds(of_us))
+    let ending = ending(segment.reason, layers.index.group_name(path.wait.producer_key.group));
+    format!("{}: {} of {} s{ending}", layers.index.partition_name(path.wait.partition), seconds(for_us), seconds(of_us))
 }
 
 /// A wait that did not end.
 pub(super) fn stuck_in(layers: &Layers, path: &ExplainedWait, segment: &OutageSegment) -> String {
-    let because = because(segment.reason, layers.index.group_name(path.wait.producer_key.group));
-    format!(
-        "{}: from {} s to the end of the run because {because}",
-        layers.index.partition_name(path.wait.partition),
-        seconds(segment.from_us)
-    )
+    let ending = ending(segment.reason, layers.index.group_name(path.wait.producer_key.group));
+    format!("{}: from {} s to the end of the run{ending}", layers.index.partition_name(path.wait.partition), seconds(segment.from_us))
 }
 
-/// The reason as the rest of a sentence, after "because".
+/// What follows a statement about a stall: its cause, its wait state, or nothing.
+pub(crate) fn ending(reason: Reason, group: &str) -> String {
+    match because(reason, group) {
+        clause if clause.is_empty() => clause,
+        clause if reason.is_wait_state() => format!("; meanwhile, {clause}"),
+        clause => format!(" because {clause}"),
+    }
+}
+
+/// The reason as a clause. Empty if nothing was observed.
 pub(crate) fn because(reason: Reason, group: &str) -> String {
     let group = crate::record::apps::owner_of(group);
     let broker = reason.node.map_or_else(|| "a replica".to_owned(), |node| format!("broker {node}"));
@@ -115,28 +120,29 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
         Why::NoLeader => format!("{broker} was down and no other in-sync replica could lead"),
         Why::Gone => "the partition had been deleted".to_owned(),
         Why::BelowMinIsr => "fewer replicas were in sync than min.insync.replicas requires".to_owned(),
-        Why::RemovedFromIsr | Why::NotReplicated => format!("{broker} had stopped replicating but was still in the ISR"),
+        Why::NotReplicated => format!("the leader had appended records that {broker} had not replicated"),
+        Why::RemovedFromIsr => format!("{broker} had stopped replicating but was still in the ISR"),
         Why::LogDirectory => format!("a log directory of {broker} had failed"),
         Why::Unresponsive => format!("{broker} was running but took over a second to respond"),
         Why::Uncommitted => "the change was not yet committed to the metadata log".to_owned(),
         Why::StaleLeader => format!("{broker} had stale metadata and still acted as the leader"),
         Why::NotApplied => format!("{broker} had not applied the controller's change"),
         Why::NotRefreshed => format!("`{group}` had not refreshed its metadata"),
-        Why::HadLeader => format!("of an unknown cause: the leader had returned, and `{group}` knew of no other"),
         Why::RefreshedOnTimeout => format!("`{group}` kept using the former leader until a request timed out"),
         Why::Unanswered => format!("`{group}` waited for metadata from {broker}, which did not respond"),
         Why::InFlight => format!("earlier batches were still in flight to the former leader, {broker}"),
-        Why::TakingOver => format!("{broker} and its followers were still adjusting to the change"),
+        Why::NotServing => format!("the new leader, {broker}, did not serve the partition yet"),
+        Why::NotRouted => format!("`{group}` had not begun to send to the new leader, {broker}"),
         Why::Rejected(code) => format!("{broker} returned {}", ErrorCode(code)),
         Why::OutOfSequence => format!("{broker} returned {}", ErrorCode(super::clients::OUT_OF_ORDER)),
         Why::TimedOut => format!("`{group}` got no response from {broker} until its own request timeout expired"),
-        Why::NotReached => format!("`{group}` could not reach the leader, {broker}"),
-        Why::Late | Why::SlowCommits => format!("{broker}, or the network to it, was slow"),
-        Why::Unreported => format!("of an unknown cause: the client of `{group}` does not report which leader it uses"),
+        Why::NotAppended => format!("the leader, {broker}, appended no record"),
+        Why::ConnectionsFailed => format!("connections of `{group}` to the leader, {broker}, failed or ended"),
+        Why::SlowCommits => "the leader committed records over a second after it had appended them".to_owned(),
         Why::Injected => format!("the proxy injected a protocol fault, and `{group}` had to wait or retry"),
         Why::Rebalancing => format!("the consumer group of `{group}` was rebalancing"),
         Why::ProcessDown => format!("the instance of `{group}` that read it was down, and no other had taken over"),
-        Why::Loop(api) => format!("`{group}` sent {} requests in a loop, although the cluster could serve it", api_name(api)),
+        Why::Loop(api) => format!("`{group}` sent {} requests in a loop", api_name(api)),
         Why::NoResponse(api) | Why::LateResponse(api) => {
             format!("`{group}` waited for the response to its {} request to {broker}", api_name(api))
         }
@@ -166,11 +172,9 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
             format!("the coordinator's partition {}/{partition} has {}, and none was in sync", topic.name(), counted(replicas, "replica"))
         }
         Why::ConnectionsClosed => format!("{broker} was running, but the new connections of `{group}` were closed at once"),
-        Why::Disconnected => format!("{broker} responded to `{group}`, but its connections there kept being closed"),
         Why::OfGroup => reason.cause.of_group().unwrap_or(reason.cause.label()).to_owned(),
         Why::Observed(what) => observed(what, reason.node, group),
-        Why::Idle => format!("`{group}` did not continue, for an unknown reason"),
-        Why::Unobserved | Why::Failing => "of an unknown cause".to_owned(),
+        Why::Idle | Why::Unobserved | Why::Failing => String::new(),
     }
 }
 

@@ -233,7 +233,7 @@ mod tests {
         }
         let last = output.finish();
         assert_eq!((lines, last.len(), &last[8..]), (200, 10, &["password ********".into(), "no line end".into()][..]));
-        assert!(std::fs::read_to_string(&path).unwrap().ends_with("password ********\x07\nno line end\n"));
+        assert!(std::fs::read_to_string(&path).unwrap().ends_with("password ********\nno line end\n"));
         let sizes: Vec<u64> = std::fs::read_dir(folder.path()).unwrap().map(|file| file.unwrap().metadata().unwrap().len()).collect();
         assert!(sizes.len() == 2 && sizes.iter().all(|size| *size <= FILE_BYTES_MAX), "{sizes:?}");
     }

@@ -180,8 +180,8 @@ impl<'a> Instance<'a> {
     }
 
     /// The longest run of seconds of a stall in which a condition holds.
-    fn longest(&self, stall: &StallSegment, holds: impl Fn(&AppSecond) -> bool) -> &'a [&'a AppSecond] {
-        self.within(stall.segment.from_us, stall.segment.until_us).split(|one| !holds(one)).max_by_key(|run| run.len()).unwrap_or_default()
+    fn longest(&self, stall: &Range<i64>, holds: impl Fn(&AppSecond) -> bool) -> &'a [&'a AppSecond] {
+        self.within(stall.start, stall.end).split(|one| !holds(one)).max_by_key(|run| run.len()).unwrap_or_default()
     }
 
     /// The peak second of a flood. A single second does not count: a client sends its queued requests when it reconnects.

@@ -19,7 +19,10 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
                 Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::ProtocolFault | Cause::StaleAddress | Cause::Unknown
             )
     };
-    instance.stalls().filter(is_client_side).find_map(|stall| {
+    // Its wait state can change while it has no connection.
+    let mut stalls = Vec::from_iter(instance.stalls().filter(is_client_side).map(|stall| stall.segment.from_us..stall.segment.until_us));
+    stalls.dedup_by(|next, stall| (next.start == stall.end).then(|| stall.end = next.end).is_some());
+    stalls.iter().find_map(|stall| {
         let cut_off = instance.longest(stall, |one| one.established + one.counts.responses + one.counts.bootstrap_connections == 0);
         if cut_off.len() < DISCONNECTED_FOR.as_secs() as usize {
             return None;

@@ -11,7 +11,8 @@ const SILENT_FOR: Duration = Duration::from_secs(10);
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
     instance.stalls().filter(|stall| stall.segment.reason.why == Why::NotRefreshed).find_map(|stall| {
-        let silent = instance.longest(stall, |one| one.counts.metadata_requests == 0 && one.established > 0);
+        let silent = instance
+            .longest(&(stall.segment.from_us..stall.segment.until_us), |one| one.counts.metadata_requests == 0 && one.established > 0);
         if silent.len() < SILENT_FOR.as_secs() as usize {
             return None;
         }

@@ -47,7 +47,7 @@ fn found_with(
 fn each_bug_is_distinguished_from_similar_harmless_behaviour() {
     use BugKind::*;
     let stale = Some((Cause::StaleClientMetadata, Why::NotRefreshed));
-    let unreachable = Some((Cause::UnreachableLeader, Why::NotReached));
+    let unreachable = Some((Cause::UnreachableLeader, Why::ConnectionsFailed));
     let is_cut_off = |one: &mut AppSecond| one.established = u64::from(one.second < 20);
     type Row = (&'static str, Box<dyn Fn(&mut AppSecond)>, Option<(Cause, Why)>, &'static [BugKind]);
     let rows: [Row; 14] = [

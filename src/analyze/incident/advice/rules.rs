@@ -73,8 +73,8 @@ pub(super) const RULES: &[Rule] = &[
         proofs: &[Damage(DamageCause::RequestsInFlight), Outage(Why::OutOfSequence)],
         trial: of_clients::one_request_in_flight,
         setting: Client { idea: "requests in flight", name: Some((Native, "max.in.flight.requests.per.connection")) },
-        change: "Allow only one per connection, so that no batch can overtake another.",
-        trade_off: "The producer sends only one request per round trip to each broker.",
+        change: "Allow only one, so that no batch can overtake another.",
+        trade_off: "Each request then waits for the previous response.",
         experiments: &[
             ("in-flight", "max.in.flight.requests.per.connection"),
             ("first-batch-overtaken", "max.in.flight.requests.per.connection"),
@@ -100,8 +100,8 @@ pub(super) const RULES: &[Rule] = &[
         proofs: &[Outage(Why::Fenced)],
         trial: of_cluster::session_timeout,
         setting: Common,
-        change: "Lower it on the controllers, to no less than two heartbeat intervals, to fence a failed broker sooner.",
-        trade_off: "A GC pause or network delay longer than the timeout fences a healthy broker.",
+        change: "Lower it on the controllers, but not below two heartbeats.",
+        trade_off: "A longer GC pause or network delay then fences a healthy broker.",
         experiments: &[("leader-killed", "broker.session.timeout.ms")],
     },
     Rule {

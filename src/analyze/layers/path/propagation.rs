@@ -144,12 +144,12 @@ impl<'a> Walk<'a> {
         if self.had_another_leader(update, client, learned) {
             self.until_learned(update, client, Some(learned));
         } else {
-            self.advance(Reason { why: Why::HadLeader, ..UNOBSERVED }, update.origin, learned.time_us);
+            self.advance(UNOBSERVED, update.origin, learned.time_us);
         }
         self.until_earlier_batches_end(update, client, learned);
         let routed_us = self.layers.clients.routed(self.wait.partition, client, leader, learned.time_us);
         if let Some(routed_us) = routed_us.filter(|routed_us| *routed_us - self.at_us <= BACKOFF_US) {
-            self.advance(reason(Cause::LeaderNotReady, Layer::Route, Some(leader), Why::TakingOver), update.origin, routed_us);
+            self.advance(reason(Cause::LeaderNotReady, Layer::Route, Some(leader), Why::NotRouted), update.origin, routed_us);
         }
     }
 
@@ -222,7 +222,7 @@ impl<'a> Walk<'a> {
             Serving::Rejected(code) => (Some(code), update.written_us() + PROBED_FOR_US),
             Serving::NotProbed => return,
         };
-        let taking_over = reason(Cause::LeaderNotReady, Layer::Servable, Some(leader), Why::TakingOver);
+        let taking_over = reason(Cause::LeaderNotReady, Layer::Servable, Some(leader), Why::NotServing);
         match code {
             Some(code) => self.advance(Reason { layer: Layer::Servable, ..rejection(leader, code) }, update.origin, to_us),
             None => self.advance(taking_over, update.origin, to_us.min(update.written_us() + STALE_AFTER_US)),

@@ -12,12 +12,12 @@ use crate::record::sample::scenarios::{MOVED, STEADY, cluster, propagated};
 use crate::record::sample::{Pair, Sample};
 use crate::record::second::GroupSecond;
 
-/// The quorum has lost its majority, and then a broker is killed.
+/// No controller is active, and then a broker is killed.
 #[test]
 fn without_a_majority_nothing_is_committed() {
     let stream = cluster().followed(None, 9_000).step(1, "kill", "2", 10_000).silent(2, 10_050).gap(STEADY, 10_020, None).end(40_000);
     let bottleneck = bottleneck(&stream, 1);
-    let text = "orders/0: from 10.0 s to the end of the run because the controllers had no quorum, so no leader or ISR could change";
+    let text = "orders/0: from 10.0 s to the end of the run because no controller was active, so no leader or ISR could change";
     assert_eq!(outline(&bottleneck), (Layer::Committed, None, None, true, text));
     assert_eq!((bottleneck.for_ms, bottleneck.of_ms), (29_980, 29_980));
 }
@@ -142,12 +142,12 @@ fn moved_and_known_until(ok_ms: Option<i64>) -> Sample {
 #[test]
 fn requests_that_do_not_reach_the_new_leader_are_stuck_on_their_route() {
     let stream = log_of_new_leader(log_of_new_leader(moved_and_known(), 12, 70, 70), 30, 70, 70);
-    let text = "orders/0: from 10.2 s to the end of the run because `steady` could not reach the leader, broker 3";
+    let text = "orders/0: from 10.2 s to the end of the run; meanwhile, the leader, broker 3, appended no record";
     assert_eq!(outline(&bottleneck(&stream.routed(STEADY, 3, 10_205).end(40_000), 1)), (Layer::Route, Some(3), Some("steady"), true, text));
     // Without a connection they cannot even be sent, and the log is not sampled.
-    let stream = moved_and_known().disconnected(STEADY, 3, ("setup_timeout", 0), 20_400);
+    let stream = moved_and_known().disconnected(STEADY, 3, ("setup_timeout", 0), 38_400);
     let stream = (0..3).fold(stream, |stream, _| stream.disconnected(STEADY, 3, ("closing", 0), 39_900)).end(40_000);
-    let text = "orders/0: from 10.2 s to the end of the run because `steady` could not reach the leader, broker 3";
+    let text = "orders/0: from 38.0 s to the end of the run; meanwhile, connections of `steady` to the leader, broker 3, failed or ended";
     assert_eq!(outline(&bottleneck(&stream, 1)), (Layer::Route, Some(3), Some("steady"), true, text));
 }
 
@@ -178,7 +178,7 @@ fn a_connection_that_never_becomes_ready_is_stuck_on_its_route() {
 #[test]
 fn a_leader_that_clients_cannot_reach_is_named_without_any_change() {
     let stream = log_of_new_leader(log_of_new_leader(cluster().step(1, "link", "clients -> 2", 10_000), 12, 70, 70), 30, 70, 70);
-    let stream = stream.disconnected(STEADY, 2, ("request_timeout", 1), 20_000);
+    let stream = stream.disconnected(STEADY, 2, ("request_timeout", 1), 39_900);
     let bottleneck = bottleneck(&stream.gap(STEADY, 10_050, None).end(40_000), 1);
     assert_eq!((bottleneck.layer, bottleneck.node, bottleneck.is_stuck), (Layer::Route, Some(2), true));
 }
@@ -205,7 +205,7 @@ fn a_dead_replica_in_the_isr_is_the_bottleneck() {
 #[test]
 fn a_leader_that_appends_but_never_acknowledges_is_stuck_in_delivery() {
     let stream = log_of_new_leader(log_of_new_leader(moved_and_known(), 12, 70, 60), 30, 90, 60);
-    let text = "orders/0: from 10.2 s to the end of the run because broker 1 had stopped replicating but was still in the ISR";
+    let text = "orders/0: from 10.2 s to the end of the run because the leader had appended records that broker 1 had not replicated";
     assert_eq!(
         outline(&bottleneck(&stream.routed(STEADY, 3, 10_205).end(40_000), 1)),
         (Layer::Delivery, Some(1), Some("steady"), true, text)
@@ -250,19 +250,17 @@ fn the_parts_of_a_wait_in_one_layer_are_summed() {
 
 /// The wait ended without a disconnection, and the leader committed other clients' records.
 #[test]
-fn a_leader_that_serves_other_clients_is_slow_rather_than_unreachable() {
+fn a_wait_state_covers_only_the_time_in_which_it_was_observed() {
     let moved = || moved_and_known_until(Some(14_300)).routed(STEADY, 3, 10_205);
     let serving = || log_of_new_leader(log_of_new_leader(moved(), 11, 70, 70), 13, 90, 90);
     let mut waited = Observations::default();
     waited.add(Signal::Responses { api: Some(0) }, Some(BrokerId(3)), 1, std::time::Duration::from_secs(4), String::new);
     let stream = serving().at(15_000, waited.take(Source::Client("steady".to_owned()), 14).unwrap().into_event()).end(40_000);
-    let text = "orders/0: 4.1 of 4.3 s because broker 3, or the network to it, was slow";
-    assert_eq!(outline(&bottleneck(&stream, 1)), (Layer::Delivery, Some(3), Some("steady"), false, text));
-    assert_eq!(bottleneck(&serving().end(40_000), 1).in_words, "orders/0: 4.1 of 4.3 s because of an unknown cause");
-    let stream = log_of_new_leader(log_of_new_leader(moved(), 11, 70, 70), 13, 90, 90);
-    let text = "orders/0: 4.1 of 4.3 s because `steady` could not reach the leader, broker 3";
-    let stream = stream.disconnected(STEADY, 3, ("reset", 1), 14_000).end(40_000);
+    let text = "orders/0: 4.1 of 4.3 s; meanwhile, `steady` waited for the response to its Produce request to broker 3";
     assert_eq!(outline(&bottleneck(&stream, 1)), (Layer::Route, Some(3), Some("steady"), false, text));
+    assert_eq!(bottleneck(&serving().end(40_000), 1).in_words, "orders/0: 4.1 of 4.3 s");
+    // A connection that ends at 14 s says nothing about the time from 10.2 s until then.
+    assert_eq!(bottleneck(&serving().disconnected(STEADY, 3, ("lost", 1), 14_000).end(40_000), 1).in_words, "orders/0: 3.8 of 4.3 s");
 }
 
 #[test]
@@ -278,8 +276,8 @@ fn a_producer_that_got_an_error_from_the_leader_has_reached_it() {
         let idle = log_of_new_leader(log_of_new_leader(moved, 11, 70, 70), 13, 70, 70);
         bottleneck(&idle.at(12_000, observed.take(Source::Client("steady".to_owned()), 11).unwrap().into_event()).end(40_000), 1).in_words
     };
-    assert_eq!(explained(Signal::Error { api: Some(0), code: 49 }), "orders/0: 4.1 of 4.3 s because of an unknown cause");
-    let unreachable = "orders/0: 4.1 of 4.3 s because `steady` could not reach the leader, broker 3";
+    assert_eq!(explained(Signal::Error { api: Some(0), code: 49 }), "orders/0: 4.1 of 4.3 s");
+    let unreachable = "orders/0: 4.1 of 4.3 s; meanwhile, connections of `steady` to the leader, broker 3, failed or ended";
     assert_eq!(explained(Signal::Failed { stage: Stage::Connect }), unreachable);
 }
 
@@ -291,7 +289,7 @@ fn the_bottleneck_threshold_follows_the_baseline() {
         stream.learned(STEADY, MOVED, 1, 4, 10_060).routed(STEADY, 3, 11_660).gap(STEADY, 10_030, Some(11_670)).end(40_000)
     };
     let quick = bottleneck(&moved(), 1);
-    let text = "orders/0: 1.6 of 1.6 s because broker 3 and its followers were still adjusting to the change";
+    let text = "orders/0: 1.6 of 1.6 s";
     assert_eq!(outline(&quick), (Layer::Delivery, Some(3), Some("steady"), false, text));
     let slow = |metrics: &mut GroupSecond| {
         let mut latency = LatencyHistogram::new();
@@ -327,16 +325,16 @@ fn batches_behind_those_of_an_old_leader_wait_for_it() {
 fn samples_after_a_wait_do_not_explain_it() {
     let stream = log_of_new_leader(log_of_new_leader(moved_and_known_until(Some(30_000)), 12, 70, 60), 28, 90, 60);
     let stream = log_of_new_leader(stream.routed(STEADY, 3, 10_205), 33, 95, 95);
-    let text = "orders/0: 19.8 of 20.0 s because broker 1 had stopped replicating but was still in the ISR";
+    let text = "orders/0: 19.8 of 20.0 s because the leader had appended records that broker 1 had not replicated";
     assert_eq!(outline(&bottleneck(&stream.end(40_000), 1)), (Layer::Delivery, Some(1), Some("steady"), false, text));
 }
 
 #[test]
 fn the_cause_is_unknown_without_observations() {
     let stream = moved_and_known().routed(STEADY, 3, 10_205).end(40_000);
-    let text = "orders/0: from 10.2 s to the end of the run because of an unknown cause";
+    let text = "orders/0: from 10.2 s to the end of the run";
     assert_eq!(outline(&bottleneck(&stream, 1)), (Layer::Delivery, Some(3), Some("steady"), true, text));
     let stream = moved_and_known().routed(STEADY, 3, 10_205).rejected(STEADY, 3, 19, 39_000).end(40_000);
-    let text = "orders/0: from 39.0 s to the end of the run because broker 3 returned NOT_ENOUGH_REPLICAS (19)";
+    let text = "orders/0: from 37.0 s to the end of the run because broker 3 returned NOT_ENOUGH_REPLICAS to `steady`";
     assert_eq!(outline(&bottleneck(&stream, 1)), (Layer::Delivery, Some(3), Some("steady"), true, text));
 }

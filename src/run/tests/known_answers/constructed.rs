@@ -444,6 +444,7 @@ pub(super) fn a_watch_that_loses_a_broker_and_ends_early() -> Case {
     Case {
         record: || {
             let mut sample = Sample::new(&[("steady", 1)]).started(|run| PLAN.clone_into(&mut run.plan_text));
+            sample = sample.at(-2_000, LoadEvent::Started.into_event());
             for second in -2..20 {
                 if let Some((_, listed)) = [(0, &[1, 2][..]), (7, &[1])].into_iter().find(|(at, _)| *at == second) {
                     let shows = BrokerReport::Brokers { brokers: listed.iter().copied().map(BrokerId).collect() };
