@@ -101,7 +101,7 @@ fn the_groups_of_applications_get_the_causes_and_advice_of_consumer_groups() {
     assert_eq!(replayed("skipped-records")["consumer_groups"][0]["skipped"], 201);
     let streams = replayed("streams-one-replica");
     let kill = streams["incidents"].as_array().unwrap().iter().find(|incident| incident["name"] == "kill broker 2").unwrap();
-    assert_eq!([&kill["cause"], &kill["advice"][0]["setting"]], ["no_live_replica", "replication.factor"]);
+    assert_eq!([&kill["cause"], &kill["advice"][0]["setting"]], ["no_live_replica", "replication factor"]);
 }
 
 /// The `run.json` of a recording after `change` has edited its events.

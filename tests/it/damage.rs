@@ -22,7 +22,6 @@ fn each_cause_leads_the_report_with_its_incident_and_advice() {
         ("damage/unclean-election", "lost", "unclean_election", "kill broker 1", "\"unclean.leader.election.enable\"=true,false"),
         ("damage/power-loss", "lost", "power_loss", "power-loss broker 1", "cluster.kafka=3.9.2,4.3.0"),
         ("damage/disk-replaced", "lost", "disk_replaced", "kill broker 1", "topic.orders.assignment=[[1]],[[1,2]]"),
-        ("damage/topic-deleted", "lost", "topic_deleted", "recreate-topic orders", "delete.topic.enable"),
         ("damage/duplicates", "duplicated", "retry_without_idempotence", "kill broker", "plain.config.\"enable.idempotence\"=false,true"),
         ("damage/in-flight", "reordered", "requests_in_flight", "protocol", "writer.config.\"enable.idempotence\"=false,true"),
         ("groups/causes", "skipped", "committed_before_processing", "kill member skipping/0", "consumer-groups.skipping.commit="),
@@ -48,6 +47,7 @@ fn each_cause_leads_the_report_with_its_incident_and_advice() {
 #[test]
 fn a_loss_is_shown_beside_pass_unless_an_expectation_covers_it() {
     let (folder, run) = replayed("damage/topic-deleted");
+    assert_eq!(json!([run["damage"][0]["cause"], run["damage"][0]["incidents"]]), json!(["topic_deleted", [1]]));
     let expected = format!("topic-deleted  PASS (the plan has no expectations; {} records lost", run["audit"]["totals"]["lost"]);
     assert!(summary(&folder, &[]).starts_with(&expected), "{}", summary(&folder, &[]));
     assert!(summary(&replayed("damage/acks-1-loss").0, &[]).starts_with("acks-1-loss  PASS (3 of 3 expectations)\n"));
@@ -65,8 +65,8 @@ fn retention_is_the_cause_of_what_a_group_skipped_and_the_counts_of_readers_are_
     let (summary, run) = judged("damage/retention");
     let own = run["damage"].as_array().unwrap().iter().filter(|damage| damage["group"] == "builtin");
     // Of 13,200 records, the group processed 1,606, and 2,751 were still in the log.
-    let expected = json!([["skipped", "retention", 13_200 - 1_606 - 2_751, "retention.bytes"]]);
-    assert_eq!(Value::from_iter(own.map(|of| json!([of["kind"], of["cause"], of["records"], of["advice"][0]["setting"]]))), expected);
+    let expected = json!([["skipped", "retention", 13_200 - 1_606 - 2_751]]);
+    assert_eq!(Value::from_iter(own.map(|of| json!([of["kind"], of["cause"], of["records"]]))), expected);
     assert!(summary.contains("2 readers skipped up to ") && !summary.contains("the cause is unknown"), "{summary}");
 }
 
@@ -77,24 +77,37 @@ fn advice<'a>(run: &'a Value, cause: &str) -> Vec<Vec<&'a str>> {
 }
 
 #[test]
-fn a_roll_that_does_not_wait_for_the_isr_is_told_to_wait() {
+fn a_roll_that_does_not_wait_for_the_isr_gets_that_observation_and_no_further_replica() {
     let (summary, run) = judged("damage/roll-without-isr");
     let advice = advice(&run, "not_enough_replicas");
-    assert!(!advice.is_empty() && advice.iter().all(|settings| settings == &["restart procedure"]), "{advice:?}");
+    assert!(!advice.is_empty() && advice.iter().all(Vec::is_empty), "{advice:?}");
     assert!(summary.contains("Broker 1 had been started again, but had not rejoined the ISR when broker 2 left it."), "{summary}");
 }
 
 #[test]
-fn brokers_that_are_down_together_are_no_hasty_roll() {
+fn a_topic_without_a_spare_replica_keeps_its_minimum_isr() {
     let (_, run) = replayed("blind/causes/below-min-isr");
     let advice = advice(&run, "not_enough_replicas");
-    assert!(!advice.is_empty() && !advice.concat().contains(&"restart procedure"), "{advice:?}");
+    assert_eq!(advice, [["replication factor"]]);
 }
 
 #[test]
-fn replicas_in_one_rack_get_advice_on_their_placement() {
+fn replicas_in_one_rack_get_no_further_replica() {
     let (summary, run) = judged("apps/histories/zone-loss");
-    assert_eq!(advice(&run, "no_live_replica"), [["replica placement"]], "{summary}");
+    assert_eq!(advice(&run, "no_live_replica"), [[""; 0]], "{summary}");
+}
+
+#[test]
+fn the_commit_mode_of_a_plan_is_no_cause_by_itself() {
+    let (folder, run) = replayed("groups/causes");
+    let path = folder.path().join("facts.jsonl");
+    let events = std::fs::read_to_string(&path).unwrap();
+    let changed = events.replacen(r#"name = \"latest\""#, r#"name = \"latest\"\ncommit = \"before-processing\""#, 1);
+    assert_ne!(changed, events);
+    std::fs::write(path, changed).unwrap();
+    for run in [run, serde_json::from_str(&summary(&folder, &["--json"])).unwrap()] {
+        assert_eq!(run["damage"].as_array().unwrap().iter().find(|damage| damage["group"] == "latest").unwrap()["cause"], "offset_reset");
+    }
 }
 
 #[test]

@@ -114,12 +114,15 @@ fn without_corrected_rows(report: &str) -> String {
     kept.replace("\n\n\n", "\n\n")
 }
 
+fn comparable(stored: &str, found: &str) -> [String; 2] {
+    [&REWORDED.iter().fold(stored.to_owned(), |text, (old, new)| text.replace(old, new)), found].map(without_corrected_rows)
+}
+
 /// Asserts that `found` is the content of a stored file. A failure shows the first line that differs.
 #[track_caller]
 fn assert_stored(what: &str, stored: &Path, found: impl AsRef<[u8]>) {
     let stored = fs::read_to_string(stored).unwrap_or_else(|error| panic!("{what} is not stored: {error}"));
-    let stored = without_corrected_rows(&REWORDED.iter().fold(stored, |text, (old, new)| text.replace(old, new)));
-    let found = without_corrected_rows(str::from_utf8(found.as_ref()).unwrap());
+    let [stored, found] = comparable(&stored, str::from_utf8(found.as_ref()).unwrap());
     let mut found_lines = found.split_inclusive('\n');
     for (index, line) in stored.split_inclusive('\n').enumerate() {
         assert_eq!(found_lines.next(), Some(line), "{what}, line {}: the left is new, the right is stored", index + 1);

@@ -105,7 +105,7 @@ fn clients_use_only_prefixed_names(project: &Project) {
     assert!(results.events(&["audit_partition"]).iter().map(|event| &event["topic"]).eq([&topic; 3].map(String::as_str)));
     assert_eq!((&results.run["audit"]["totals"]["lost"], results.run["versions"].get("kafka")), (&0.into(), None));
     assert!(
-        incidents(&results).iter().any(|(name, cause)| name.starts_with("link") && *cause == "unreachable_leader"),
+        incidents(&results).iter().any(|(name, cause)| name.starts_with("link") && *cause == "unanswered_request"),
         "{}",
         results.stdout
     );

@@ -17,11 +17,13 @@ fn only_the_application_that_suffers_gets_the_cause() {
 #[test]
 fn the_summary_has_the_errors_of_the_logs_and_no_advice_that_cannot_help() {
     for (name, expected, wrong) in [
-        ("fetch-quota", "Advice consumer_byte_rate", "socket.timeout.ms"),
+        ("fetch-quota", "which had exceeded a quota", "Advice"),
         // The same quota, in a history without throttle times.
         ("late-fetch", "waited for the response to its Fetch request", "Advice"),
         // No response fits into its timeout.
         ("narrow-link", "waited for the response to its", "Advice"),
+        // It gives up on records during a roll, and says so only in its log.
+        ("dropped-sends", "not published after", "played no part"),
         ("timestamp-limit", "494 Produce requests of `backfill` failed with INVALID_TIMESTAMP", "of `live` failed"),
         ("assignor-mismatch", "got INCONSISTENT_GROUP_PROTOCOL 14 times in JoinGroup responses", "Advice"),
         ("shared-transactional-id", "`ledger` got INVALID_PRODUCER_EPOCH", "Advice"),
@@ -43,11 +45,8 @@ fn a_name_or_a_credential_is_the_cause_only_for_the_client_that_mishandles_it() 
         ("auth-spring-outage", &["PASS [sasl_failed]", "PASS [sasl_failed]", "HANG [sasl_failed]"]),
     ]);
     for (name, expected) in [
-        ("dns-java-stale-ip", "`bad` did not look it up again. Advice networkaddress.cache.ttl"),
-        ("dns-java-first-ip", "`bad` did not use the second. Advice client.dns.lookup"),
-        ("dns-java-stale-ip", "java.security"),
-        ("password-rotation", "Create a second user"),
-        ("password-rotation", "--vary step.0.protocol.overlap=0s,"),
+        ("dns-java-stale-ip", "`bad` did not look it up again."),
+        ("dns-java-first-ip", "`bad` did not use the second."),
         // The program has logged 21 authentication errors.
         ("password-rotation", "21 logins of `reads-once` failed"),
         ("expired-token", "`stale` presented a token that had expired"),
@@ -72,7 +71,6 @@ fn a_slow_follower_a_slow_leader_and_a_reassignment_are_named() {
         assert_eq!(json!([incident["cause"], incident["node"]]), json!([cause, node]));
         assert!(incident["explanation"].as_str().unwrap().contains(words), "{incident}");
     }
-    assert!(moved["incidents"][0]["advice"][0]["command"].as_str().unwrap().contains("--vary step.0.reassign.throttle=none,"));
 }
 
 #[test]

@@ -55,7 +55,7 @@ fn a_replaced_consumer_waits_for_the_session_of_its_old_member() {
         ("abandoned-member", &["PASS [member_session_timeout]"]),
         ("offsets-min-isr", &["PASS commit_rewind [member_session_timeout]"]),
     ]);
-    assert!(summary("abandoned-member", &[]).contains("Advice session.timeout.ms"));
+    assert!(!summary("abandoned-member", &[]).contains("Advice"), "no process has ended, so a lower timeout would only hide that");
 }
 
 #[test]

@@ -58,28 +58,28 @@ fn a_group_that_falls_behind_has_its_rates() {
 }
 
 #[test]
-fn advice_fits_what_the_client_did() {
+fn the_summary_shows_what_the_client_did_and_no_advice_that_cannot_help() {
     for (name, expected, wrong) in [
-        ("commit-per-record", "Commit asynchronously, or after more records", "Add members"),
+        ("commit-per-record", "waited for 268 commits", "Advice"),
         ("slow-member", "Add members", "Commit asynchronously"),
         ("long-linger", "waits for its linger.ms of 1000", "lengthen the warm-up"),
-        ("fetch-minimum", "Advice fetch.max.wait.ms = 5000", "unknown"),
+        ("fetch-minimum", "waited up to 5.0 s for responses", "unknown"),
         ("foreign-transaction", "an open transaction held back the last stable offset", "fetch stalled"),
-        ("request-too-large", "the producer's max.request.size", "Advice batch.size"),
-        ("poll-timeout", "Do less work between two polls", "session.timeout.ms"),
-        ("crash-loop", "Find out from apps/poison-0.log", "kept advancing"),
+        ("request-too-large", "the max.request.size configuration", "Advice"),
+        ("poll-timeout", "exceeded max.poll.interval.ms", "Advice"),
+        ("crash-loop", "a process of `poison` exited, 3 times", "Advice"),
         ("relay-stops-writing", "check what became of its input", "irregular"),
         ("shared-queue", "`service` waited for the response to its Produce request to broker 2", "CPU"),
         ("never-polls", "Queue full", "irregular"),
-        ("generated-group-id", "Advice group.id: Keep it across restarts", "held the committed offset"),
+        ("generated-group-id", "before a restart and", "held the committed offset"),
         ("generated-group-id", " assignment", "0 rebalances"),
-        ("socket-limit", "its connections there kept being closed", "got NETWORK_EXCEPTION"),
-        ("socket-limit", "Look for the reason in the broker's log", "request.timeout.ms"),
+        ("socket-limit", "connections of `exporter` to the leader, broker 1, failed or ended", "got NETWORK_EXCEPTION"),
+        ("socket-limit", "Invalid receive", "Advice"),
         ("changed-assignor", "got INCONSISTENT_GROUP_PROTOCOL", "unknown reason"),
-        ("rare-heartbeats", "Keep the heartbeat interval below a third", "Lower it"),
+        ("rare-heartbeats", "session timed out", "Advice"),
         ("commit-off-by-one", "1 offset before its last position", "Advice transactions"),
         ("small-segments", "topic orders got segment.bytes=1048576", "max.request.size"),
-        ("idle-members", "2 other members had no partition, so use another assignor", "Add members"),
+        ("idle-members", "2 other members had no partition", "Add members"),
     ] {
         judged(name);
         let summary = summary(name, &[]);

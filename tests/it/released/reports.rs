@@ -1,125 +1,109 @@
-//! Every stored run gives the reports that `chaos report` of `0c850cb` gives for it, or of a later release that recorded it. Only the
-//! corrected throughput, two limits, parts of a few outages and some explanations differ, and the reports have more rows and fields.
+//! Every stored run gives the measurements that `chaos report` of `0c850cb` gives for it, or of a later release that recorded it.
 //!
-//! A run with applications, or one before `0cbd7b34` with damage, keeps every value. Its text has snapshots.
+//! Its explanations may differ. A snapshot for each archive lists every cause, piece of advice and line of text that does.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::{CORRECTED, assert_stored, assert_superset, chaos_in, read_json, rewritten, runs_in, unpack};
+use serde_json::Value;
+
+use super::{CORRECTED, assert_stored, assert_superset, chaos_in, comparable, read_json, rewritten, runs_in, unpack};
 
 const THIRD_RELEASE: &str = "0cbd7b34";
 const FIFTH_RELEASE: &str = "bd2a6543";
 const SIXTH_RELEASE: &str = "c5fd12c2";
 
-/// A part of an outage in these runs was charged to stale metadata, although the client had the right leader.
-const WITHOUT_STALE_METADATA: [&str; 2] = ["5fcbe246/history/", "0c850cb/runs/watch/"];
+/// Text and its parts, which the reports show.
+const PROSE: [&str; 6] = ["summary", "explanation", "in_words", "warnings", "breakdown", "waterfall/segments"];
 
-/// The last in-sync replica was killed before the other had returned, so the advice is now to wait for a full ISR.
-const WITH_EARLY_STOP: &str = "0c850cb/recordings/groups/unclean-election/";
+/// The fields of `run.json` that hold an explanation.
+const EXPLAINING: [&str; 7] = ["cause", "layer", "node", "advice", "held", "held_median", "changes"];
 
-/// The explanation gave 4.7 s for an outage of 4.8 s that the table charged to one cause.
-const WITH_TWO_LENGTHS: &str = "0c850cb/recordings/blind/causes/follower-frozen/";
+/// The files that repeat those fields.
+const EXPLAINING_FILES: [&str; 7] =
+    ["summary.txt", "details.txt", "report.md", "junit.xml", "incidents.csv", "group-incidents.csv", "group-pauses.csv"];
 
-/// The warm-up was faster than the baseline, so the warning no longer advises a longer one.
-const WITH_FAST_WARM_UP: [&str; 3] = ["bd2a6543/bench/runs/06/", "bd2a6543/bench/runs/08/", "bd2a6543/bench/runs/10/"];
+/// The fourth release named a limit of a healthy broker on loopback, from one connection's padding and from waiting requests.
+const WITH_UNPROVEN_LIMIT: &str = "5fcbe246/bench/";
 
-/// In parts of two pauses, the only member of a group was said to wait for its own session.
-const WITH_OWN_SESSION: &str = "0c850cb/runs/groups/";
+/// In the trials, writes were rejected for 9 s, and the release ended that outage with a kill after 6 s. In the last run, it blamed the
+/// step that ended the rejections for the stalls that they had left.
+const WITH_CORRECTED_OUTAGES: [&str; 3] =
+    ["bd2a6543/hunt/trials/2/", "bd2a6543/hunt/trials/3/", "0c850cb/recordings/blind/causes/first-batch-overtaken/"];
+const OUTAGES: [&str; 6] = ["incidents", "longest_outage_ms", "metrics", "outages", "outside_steps", "layers"];
 
 /// The release whose reports are stored for an archive or a file in it, unless that is `0c850cb`.
 fn later_release(name: &str) -> Option<&'static str> {
     [THIRD_RELEASE, "5fcbe246", FIFTH_RELEASE, SIXTH_RELEASE].into_iter().find(|release| name.starts_with(release))
 }
 
-fn has_applications(run_json: &Path) -> bool {
-    read_json(run_json)["apps"].as_array().is_some_and(|apps| apps.iter().any(|app| app["kind"] == "process"))
+/// How the explanations differ from the stored ones, run by run.
+#[derive(Default)]
+struct Differences {
+    lines: Vec<String>,
+    of_run: BTreeSet<String>,
 }
 
-fn has_damage(run_json: &Path) -> bool {
-    let run = read_json(run_json);
-    let of_producers = ["lost", "duplicated", "out_of_order"].map(|count| &run["audit"]["totals"][count]);
-    let of_groups = run["consumer_groups"].as_array().into_iter().flatten().map(|group| &group["skipped"]);
-    let of_apps = run["apps"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .flat_map(|app| ["lost", "duplicated", "out_of_order", "skipped"].map(|count| &app[count]));
-    of_producers.into_iter().chain(of_groups).chain(of_apps).any(|count| count.as_u64() > Some(0))
-}
-
-/// The fourth release named these limits on a healthy broker on loopback, from one connection's padding and from waiting requests.
-fn has_unproven_limit(run_json: &Path) -> bool {
-    matches!(read_json(run_json)["load_test"]["limit"]["kind"].as_str(), Some("link" | "batching"))
-}
-
-/// These explanations claimed more than had been observed, lacked advice, or spoke of one producer as of several.
-fn has_replaced_explanation(run_json: &Path) -> bool {
-    let text = fs::read_to_string(run_json).unwrap();
-    let replaced = ["reported no failure", "leader and coordinator were running", "\"broker CPU limit\"", "\"not_authorized\""];
-    let has_one_producer = read_json(run_json)["growth"].as_array().into_iter().flatten().any(|growth| growth["producers"] == 1);
-    has_one_producer || replaced.iter().any(|words| text.contains(words))
-}
-
-/// `run.json` without the sentence about errors, which no release had.
-fn without_errors(found: &[u8]) -> serde_json::Value {
-    let mut found: serde_json::Value = serde_json::from_slice(found).unwrap();
-    if let Some(sentences) = found.get_mut("summary").and_then(serde_json::Value::as_array_mut) {
-        sentences.retain(|sentence| !sentence.as_str().unwrap().starts_with("Errors: "));
+impl Differences {
+    fn add(&mut self, name: &str, line: String) {
+        let heading = format!("# {}", name.rsplit_once('/').unwrap().0);
+        if !self.of_run.contains(&heading) {
+            self.of_run = BTreeSet::from([heading.clone()]);
+            self.lines.push(heading);
+        }
+        // The reports of one run share many lines.
+        if self.of_run.insert(line.replace(|one: char| !one.is_alphanumeric(), "")) {
+            self.lines.push(line);
+        }
     }
-    found
-}
 
-/// Compares a file with the stored one, which has the stored `run.json` beside it.
-fn assert_same(name: &str, stored: &Path, found: &[u8]) {
-    const PROSE: [&str; 4] = ["summary", "explanation", "change", "trade_off"];
-    let texts = || (fs::read_to_string(stored).unwrap(), str::from_utf8(found).unwrap());
-    let run_json = stored.with_file_name("run.json");
-    let is_current = name.starts_with(FIFTH_RELEASE) || name.starts_with(SIXTH_RELEASE);
-    let is_corrected = !is_current && has_unproven_limit(&run_json);
-    let has_new_breakdown = WITHOUT_STALE_METADATA.iter().any(|run| name.starts_with(run)) || name.starts_with(WITH_OWN_SESSION);
-    let lists_causes =
-        name.ends_with("/incidents.csv") || matches!(name.strip_prefix(WITH_OWN_SESSION), Some("group-incidents.csv" | "group-pauses.csv"));
-    let has_new_warning = WITH_FAST_WARM_UP.iter().any(|run| name.starts_with(run));
-    let is_explained_again = has_replaced_explanation(&run_json) || name.starts_with(WITH_EARLY_STOP);
-    let is_reworded = is_corrected
-        || is_explained_again
-        || has_new_breakdown
-        || name.starts_with(WITH_TWO_LENGTHS)
-        || has_new_warning
-        || has_applications(&run_json)
-        || (later_release(name).is_none() && has_damage(&run_json));
-    match stored.extension().and_then(|end| end.to_str()).filter(|end| is_reworded || *end == "json") {
-        Some("json") if is_corrected => {
-            let found: serde_json::Value = serde_json::from_slice(found).unwrap();
-            assert_eq!(found["load_test"]["limit"]["is_confirmed"], false, "{name}");
-            assert_superset(name, &read_json(stored), &found, &["load_test/limit"]);
+    fn of_json(&mut self, name: &str, path: &str, stored: &Value, found: &Value) {
+        let key = path.rsplit('/').next().unwrap();
+        let brief = |value: &Value| match key {
+            "advice" if value.is_array() => Value::from_iter(value.as_array().unwrap().iter().map(|advice| advice["setting"].clone())),
+            "changes" if value.is_array() => value.as_array().unwrap().len().into(),
+            _ => value.clone(),
+        };
+        match (&brief(stored), &brief(found)) {
+            (stored, found) if stored == found || PROSE.iter().chain(&CORRECTED).any(|end| path.ends_with(&format!("/{end}"))) => {}
+            (Value::Object(stored), Value::Object(found)) => {
+                stored
+                    .iter()
+                    .for_each(|(key, value)| self.of_json(name, &format!("{path}/{key}"), value, found.get(key).unwrap_or(&Value::Null)));
+            }
+            (Value::Array(stored), Value::Array(found)) if stored.len() == found.len() && key != "advice" => {
+                (0..stored.len()).for_each(|at| self.of_json(name, &format!("{path}/{at}"), &stored[at], &found[at]));
+            }
+            // `assert_superset` has compared those within their precision.
+            (stored, _) if stored.is_f64() => {}
+            (stored, found) => self.add(name, format!("{path}: {stored} -> {found}")),
         }
-        Some("json") => {
-            let unpinned = [
-                &CORRECTED[..],
-                if is_reworded { &PROSE } else { &[] },
-                if is_explained_again { &["advice", "in_words"] } else { &[] },
-                if has_new_warning { &["warnings"] } else { &[] },
-                if has_new_breakdown { &["breakdown", "waterfall/segments"] } else { &[] },
-            ]
-            .concat();
-            assert_superset(name, &read_json(stored), &without_errors(found), &unpinned);
+    }
+
+    /// Compares a file with the stored one.
+    fn compare(&mut self, name: &str, stored: &Path, found: &[u8]) {
+        let (file, is_corrected) = (name.rsplit('/').next().unwrap(), WITH_CORRECTED_OUTAGES.iter().any(|run| name.starts_with(run)));
+        if file.ends_with(".json") {
+            let (stored, found) = (read_json(stored), serde_json::from_slice::<Value>(found).unwrap());
+            let limit: &[&str] = if name.starts_with(WITH_UNPROVEN_LIMIT) { &["load_test/limit"] } else { &[] };
+            let outages: &[&str] = if is_corrected { &OUTAGES } else { &[] };
+            assert_superset(name, &stored, &found, &[&CORRECTED[..], &PROSE, &EXPLAINING, limit, outages].concat());
+            self.of_json(name, "", &stored, &found);
+        } else if EXPLAINING_FILES.contains(&file) || (is_corrected && file.ends_with(".csv")) {
+            let [stored, found] = comparable(&fs::read_to_string(stored).unwrap(), str::from_utf8(found).unwrap());
+            for (sign, text, other) in [('-', &stored, &found), ('+', &found, &stored)] {
+                let other = BTreeSet::from_iter(other.lines().map(|line| Vec::from_iter(line.split_whitespace())));
+                let own = text.lines().filter(|line| !other.contains(&Vec::from_iter(line.split_whitespace())));
+                own.for_each(|line| self.add(name, format!("{sign} {line}")));
+            }
+        } else {
+            assert_stored(name, stored, found);
         }
-        Some("txt" | "md") => {
-            let (stored, found) = texts();
-            assert!(found.starts_with(stored.lines().next().unwrap().trim_end_matches(')')), "{name}");
-            insta::assert_snapshot!(name.replace(['/', '.'], "_"), found);
-        }
-        Some("csv") if (has_new_breakdown || is_explained_again) && lists_causes => {
-            insta::assert_snapshot!(name.replace(['/', '.'], "_"), texts().1);
-        }
-        // The rest is the summary, which has its snapshot.
-        Some("xml") => {
-            let (stored, found) = texts();
-            assert_eq!(found.split("<system-out>").next(), stored.split("<system-out>").next(), "{name}");
-        }
-        _ => assert_stored(name, stored, found),
+    }
+
+    fn assert_known(self, archive: &str, kind: &str) {
+        insta::assert_snapshot!(format!("{}_{kind}", archive.replace(['/', '.'], "_")), self.lines.join("\n"));
     }
 }
 
@@ -129,13 +113,14 @@ fn assert_reports(archive: &str, count: usize) {
     let reports = unpack(&format!("{}/reports", later_release(archive).unwrap_or("0c850cb")));
     let runs = runs_in(folder.path());
     assert_eq!(runs.len(), count, "runs in {archive}");
+    let mut differences = Differences::default();
     for run in runs {
         let name = Path::new(archive).join(&run);
         let run = folder.path().join(run);
-        let assert_file = |file: &str, found: &[u8]| {
-            assert_same(&name.join(file).display().to_string(), &reports.path().join(&name).join(file), found);
+        let mut assert_file = |file: &str, found: &[u8]| {
+            differences.compare(&name.join(file).display().to_string(), &reports.path().join(&name).join(file), found);
         };
-        let assert_printed = |file: &str, flags: &[&str]| {
+        let mut assert_printed = |file: &str, flags: &[&str]| {
             let output = chaos_in(&run, &[&["report", "."], flags].concat());
             assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{}", name.display());
             assert_file(file, &output.stdout);
@@ -149,25 +134,28 @@ fn assert_reports(archive: &str, count: usize) {
             assert_file(file, &fs::read(run.join(file)).unwrap());
         }
     }
+    differences.assert_known(archive, "reports");
 }
 
 /// Writes the events of an archive's runs into new directories, which must get the data files that the live runs wrote.
 fn assert_files(archive: &str) {
     let folder = unpack(archive);
+    let mut differences = Differences::default();
     for run in runs_in(folder.path()) {
         let stored = folder.path().join(&run);
         let new = rewritten(&stored);
         let paths = fs::read_dir(&stored).unwrap().map(|entry| entry.unwrap().path());
         let is_data = |path: &PathBuf| path.extension().is_some_and(|end| end == "csv" || end == "hlog" || end == "json");
-        let paths: Vec<PathBuf> = paths.filter(is_data).collect();
+        let paths: BTreeSet<PathBuf> = paths.filter(is_data).collect();
         assert!(paths.contains(&stored.join("run.json")) && paths.contains(&stored.join("steps.csv")), "{paths:?}");
         for path in paths {
             let file = path.file_name().unwrap();
             let name = Path::new(archive).join(&run).join(file).display().to_string();
             let found = fs::read(new.path().join(file)).unwrap_or_else(|error| panic!("{name} is not written: {error}"));
-            assert_same(&name, &path, &found);
+            differences.compare(&name, &path, &found);
         }
     }
+    differences.assert_known(archive, "files");
 }
 
 /// For the archives that `0c850cb` wrote itself.
