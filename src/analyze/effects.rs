@@ -142,7 +142,7 @@ fn recovered_ms(incident: &Incident) -> i64 {
 fn closest<'a>(finding: &FlowFinding, apps: &[String], incidents: impl Iterator<Item = &'a Incident> + Clone) -> Option<u32> {
     let (first_ms, last_ms) = finding.first_ms.zip(finding.last_ms)?;
     // The outage of another application does not make the incident longer for this flow.
-    let recovered_ms = |incident: &Incident| {
+    let own_recovery_ms = |incident: &Incident| {
         let own = incident.by_client.iter().filter(|(name, own)| !own.is_of_app || apps.contains(name)).map(|(_, own)| recovered_ms(own));
         if incident.by_client.is_empty() {
             recovered_ms(incident)
@@ -150,7 +150,7 @@ fn closest<'a>(finding: &FlowFinding, apps: &[String], incidents: impl Iterator<
             own.fold(incident.end_ms.unwrap_or(incident.start_ms), i64::max)
         }
     };
-    let end_ms = |incident: &Incident| if incident.end_ms.is_some() { recovered_ms(incident) } else { i64::MAX - AFTERMATH_MS };
+    let end_ms = |incident: &Incident| if incident.end_ms.is_some() { own_recovery_ms(incident) } else { i64::MAX - AFTERMATH_MS };
     let is_near =
         |ms: i64| incidents.clone().any(|incident| (incident.start_ms - BUFFERED_MS..=end_ms(incident) + AFTERMATH_MS).contains(&ms));
     if !is_near(first_ms) || !is_near(last_ms) {
@@ -159,7 +159,7 @@ fn closest<'a>(finding: &FlowFinding, apps: &[String], incidents: impl Iterator<
     // The overlap, or the distance as a negative number.
     let closest = incidents.max_by_key(|incident| match finding.repeated_ms {
         // Inputs can wait in the topic through one incident, and be repeated by the next.
-        Some(ms) => ms.min(recovered_ms(incident)) - ms.max(incident.start_ms),
+        Some(ms) => ms.min(own_recovery_ms(incident)) - ms.max(incident.start_ms),
         None => last_ms.min(end_ms(incident)) - first_ms.max(incident.start_ms),
     });
     closest.map(|incident| incident.incident)

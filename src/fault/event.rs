@@ -5,7 +5,7 @@ use std::fmt;
 use crate::clock::Moment;
 use crate::fault::operation::Operation;
 use crate::fault::target::ResolvedNode;
-use crate::ids::StepNumber;
+use crate::ids::{BrokerId, StepNumber};
 
 /// The position of a step within its parent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -77,6 +77,9 @@ pub(crate) trait StepObserver: fmt::Debug + Send + Sync {
 
     /// The change was confirmed from outside. Not called for groups.
     fn observed(&self, step: StepNumber, at: Moment, detail: String);
+
+    /// A broker that is down has lost its whole disk, or what it had not flushed.
+    fn removed_data(&self, _node: BrokerId, _is_whole_disk: bool, _at: Moment) {}
 
     /// Always called, unless the run is cut off.
     fn finished(&self, step: StepNumber, at: Moment, outcome: Outcome);

@@ -22,7 +22,7 @@ use crate::audit::Ledger;
 use crate::clock::{Clock, Moment};
 use crate::cluster::runtime::Deployment;
 use crate::cluster::{Cluster, Node};
-use crate::ids::{HostPort, StepNumber};
+use crate::ids::{BrokerId, HostPort, StepNumber};
 use crate::kafka::admin::{Admin, AdminError, ErrorCode};
 use crate::member::control::Control;
 
@@ -283,6 +283,10 @@ pub(crate) struct Attempt {
 impl Attempt {
     pub(crate) fn cluster(&self) -> &dyn Cluster {
         &*self.injector.cluster
+    }
+
+    pub(crate) fn report_removed_data(&self, node: BrokerId, is_whole_disk: bool) {
+        self.observer.removed_data(node, is_whole_disk, self.injector.clock.now());
     }
 
     /// Reports the step as requested, once.

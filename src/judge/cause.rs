@@ -121,13 +121,13 @@ impl Cause {
     pub(crate) fn of_group(self) -> Option<&'static str> {
         Some(match self {
             Self::MemberSessionTimeout => "the coordinator waited for a silent member's session to expire",
-            Self::MemberDown => "its member was down and no other member took over",
+            Self::MemberDown => "its member was down or starting, and no other member took over",
             Self::Rebalance => "it was being reassigned",
             Self::StateLoad => "its owner was loading state",
             Self::MaxPollInterval => "a member exceeded max.poll.interval.ms and lost its partitions",
             Self::SlowProcessing => "its owner was busy with other partitions",
             Self::CoordinatorUnavailable => "a commit or rebalance waited for the coordinator",
-            Self::NoReadableRecords => "nothing new was readable: its leader was down, or writes were delayed",
+            Self::NoReadableRecords => "its leader had no new records, or could not be reached",
             Self::OpenTransaction => "an open transaction held back the last stable offset",
             Self::StaleClientMetadata => "the group had not discovered the new partition",
             Self::FetchStalled => "its owner was polling but did not receive the records that the leader had",

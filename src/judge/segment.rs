@@ -119,9 +119,14 @@ pub(crate) enum Why {
 }
 
 impl Reason {
+    /// Whether there is nothing to say of it, apart from the client's requests.
+    pub(crate) fn is_blank(self) -> bool {
+        matches!(self.why, Why::Idle | Why::Unobserved | Why::Failing)
+    }
+
     /// Whether it says only what the client or its leader was doing meanwhile. Only another reason may follow "because".
     pub(crate) fn is_wait_state(self) -> bool {
-        matches!(self.cause, Cause::Unknown | Cause::ApplicationStalled | Cause::FetchStalled)
+        matches!(self.cause, Cause::Unknown | Cause::ApplicationStalled | Cause::FetchStalled | Cause::NoReadableRecords)
             || matches!(
                 self.why,
                 Why::SlowCommits
@@ -194,6 +199,16 @@ pub(crate) struct OutageSegment {
 impl OutageSegment {
     pub(crate) fn for_us(&self) -> i64 {
         self.until_us - self.from_us
+    }
+
+    /// Extends the last segment instead, if this one continues it.
+    pub(crate) fn append_to(self, all: &mut Vec<Self>) {
+        match all.last_mut() {
+            Some(last) if (last.reason, last.origin.node, last.until_us) == (self.reason, self.origin.node, self.from_us) => {
+                last.until_us = self.until_us;
+            }
+            _ => all.push(self),
+        }
     }
 
     /// The part of it between two times.

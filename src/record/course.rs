@@ -75,6 +75,11 @@ pub(crate) enum RunEvent {
         samples: Vec<FollowerSample>,
     },
     Evidence(Box<Evidence>),
+    /// A broker that is down has lost its whole disk, or the ends of its logs that it had not flushed.
+    DataRemoved {
+        node: BrokerId,
+        is_whole_disk: bool,
+    },
     /// The end of a watch.
     Watched(Watched),
 }
@@ -273,6 +278,14 @@ impl Subject {
     pub(crate) fn topic(&self) -> Option<&TopicName> {
         match self {
             Self::Topic { name, change } if *change != TopicChange::Config => Some(name),
+            _ => None,
+        }
+    }
+
+    /// The topic whose ACLs change.
+    pub(crate) fn guarded_topic(&self) -> Option<&str> {
+        match self {
+            Self::Permission { resource, name, .. } if resource == "topic" => Some(name),
             _ => None,
         }
     }

@@ -180,6 +180,7 @@ fn app(app: &App) -> Vec<HeadlineRow> {
             failures.advice.iter().map(|advice| note("Advice", format!("{}: {} {}", advice.setting, advice.change, advice.trade_off))),
         );
     }
+    rows.extend(apps::logged(app).map(|text| note("Logged", text)));
     rows.extend(apps::lag(app).map(|text| note("Lag", text)));
     rows.extend(apps::resumed(app).filter(|_| app.replaced_group.is_none()).map(|text| note("Offsets", text)));
     rows.extend(bugs(app));

@@ -7,7 +7,7 @@ use procfs_core::{CpuPressure, FromRead};
 
 use crate::clock::Moment;
 use crate::fault::{NumberedStep, Outcome, ResolvedNode, StepObserver};
-use crate::ids::StepNumber;
+use crate::ids::{BrokerId, StepNumber};
 use crate::masking::Masked;
 use crate::probe::StepNudge;
 use crate::record::channel::EventSink;
@@ -77,6 +77,10 @@ impl StepObserver for StepRecorder {
         self.sink.emit(at, Event::StepObserved { step, detail });
     }
 
+    fn removed_data(&self, node: BrokerId, is_whole_disk: bool, at: Moment) {
+        self.sink.emit(at, RunEvent::DataRemoved { node, is_whole_disk }.into_event());
+    }
+
     fn finished(&self, step: StepNumber, at: Moment, outcome: Outcome) {
         let detail = Masked::new(outcome.reason()).into();
         let outcome = match outcome {
@@ -101,7 +105,6 @@ mod tests {
 
     use super::*;
     use crate::fault::Scope;
-    use crate::ids::BrokerId;
     use crate::model::{Down, Target};
     use crate::record::channel;
     use crate::record::course::{NodeEffect, Subject};

@@ -50,6 +50,9 @@ async fn inject(step: Attempt, node: BrokerId) -> Confirmed {
     // The node is down even if its logs cannot be cut, so the undo stays.
     step.injector.guards.hold(undo(node));
     step.inject(step.injector.call_runtime(fault)).await?;
+    if truncation.bytes > 0 {
+        step.report_removed_data(node, false);
+    }
     let (at, detail) = confirm_down(&step, node).await?;
     Ok((at, format!("{detail}; cut {} from {}", bytes(truncation.bytes), counted(truncation.partitions, "partition log"))))
 }

@@ -129,6 +129,9 @@ pub(super) async fn start_as<L: Future<Output = PollResult<String>>>(
     let start = async {
         if let Some(replacement) = replacement {
             step.cluster().replace(node, replacement).await?;
+            if replacement.has_empty_disk {
+                step.report_removed_data(node, true);
+            }
         }
         step.cluster().start(node).await
     };

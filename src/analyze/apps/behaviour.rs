@@ -38,6 +38,7 @@ const FATAL_ERROR_WITHIN: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug)]
 pub(super) struct Unanswered {
+    pub(super) instance: u32,
     pub(super) during: Range<i64>,
     pub(super) api: String,
     pub(super) node: BrokerId,
@@ -130,7 +131,7 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
     // A request that has been repeated since the warm-up is routine, such as a lag check.
     let routine: BTreeSet<String> = slow.iter().filter(|one| one.during.start < 0).map(|one| one.api.clone()).collect_tree();
     behaviour.while_idle.extend(slow.into_iter().filter(|one| !routine.contains(&one.api)).filter_map(looping));
-    for Unanswered { during, api, node, is_late } in &waits.unanswered {
+    for Unanswered { during, api, node, is_late, .. } in &waits.unanswered {
         let Some(key) = api_key(api) else { continue };
         let why = if *is_late { Why::LateResponse(key) } else { Why::NoResponse(key) };
         let waited = reason(Cause::UnansweredRequest, Layer::Route, Some(*node), why);

@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use super::model::{App, CommitFailures};
 use crate::analyze::Analysis;
-use crate::analyze::incident::advice::{Case, Proof};
-use crate::analyze::layers::text::because;
+use crate::analyze::incident::advice::{Case, Proven};
+use crate::analyze::layers::text::clause;
 use crate::clock::SECOND_US;
 use crate::record::apps::AppSecond;
 use crate::record::course::InternalTopic;
@@ -30,11 +30,11 @@ pub(super) fn failures(analysis: &Analysis, app: &App) -> Option<CommitFailures>
     let group = app.work.as_ref()?.group.as_ref()?.id.as_ref()?;
     let periods = analysis.layers.coordinator_blocks(InternalTopic::Offsets, group, &analysis.settings);
     let reason = periods.iter().find(|(during, _)| during.contains(&(start.midpoint(end) * SECOND_US))).map(|(_, reason)| *reason);
-    let meanwhile = reason.map(|reason| format!("; {}", because(reason, &app.name))).unwrap_or_default();
+    let meanwhile = reason.and_then(|reason| clause(reason, &app.name)).map(|clause| format!("; {clause}")).unwrap_or_default();
     Some(CommitFailures {
         start_ms: start * 1_000,
         duration_ms: (end - start) * 1_000,
         explanation: format!("every commit of `{}` failed from {start} s to {end} s{meanwhile}", app.name),
-        advice: reason.and_then(|_| Case::new(analysis, &app.name, vec![Proof::OffsetsReplicas]).advice().pop()),
+        advice: reason.and_then(|_| Case::new(analysis, &app.name, vec![Proven::OffsetsReplicas]).advice().pop()),
     })
 }

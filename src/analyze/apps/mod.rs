@@ -10,6 +10,7 @@ pub(crate) mod model;
 #[cfg(test)]
 mod tests;
 mod unsupported;
+mod wait_states;
 mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +21,7 @@ use self::behaviour::{StallEvidence, Unanswered};
 use self::model::{App, AppExit, AppImpact, AppWork, OffsetSample, OpenTransaction, RejectedRecords, RuleResult, Skip, Timed};
 use self::unsupported::UnsupportedRequest;
 use super::Analysis;
+use super::evidence::proof::Proof;
 use super::findings::Findings;
 use super::incident::model::Incident;
 use super::layers::path::OutageExplainer;
@@ -218,8 +220,8 @@ impl Apps {
             AppEvent::ResolverLost => app.has_lost_resolver = true,
             AppEvent::Input { topic } => _ = app.inputs.insert(topic),
             AppEvent::Progress(what) => app.progress.push(Timed { at_ms, what }),
-            AppEvent::Unanswered { api, node, for_us, is_late, .. } => {
-                waits.unanswered.push(Unanswered { during: time_us - for_us..*time_us, api, node, is_late });
+            AppEvent::Unanswered { instance, api, node, for_us, is_late } => {
+                waits.unanswered.push(Unanswered { instance, during: time_us - for_us..*time_us, api, node, is_late });
             }
             AppEvent::CoordinatorLost { node, for_us } => waits.lost_coordinators.push((time_us - for_us..*time_us, node)),
             AppEvent::LongTransaction { for_us } => waits.transactions.push(time_us - for_us..*time_us),
@@ -289,6 +291,8 @@ impl Analysis {
             let group = findings.groups.iter().find(|group| group.name == app.name);
             if app.is_process() {
                 (app.longest_outage_ms, app.failed) = (millis(longest_us), app.is_verifiable().then_some(app.counts.reported_failed));
+                app.logged = self.signals.new_log_lines(&app.name);
+                app.waited_per_second = self.signals.waited_per_second(&app.name);
                 if app.audit == AppAudit::default() && !app.is_audited {
                     app.audit.not_audited = Some(self.audit.skipped().unwrap_or("the run ended first").to_owned());
                 }
@@ -406,7 +410,8 @@ impl Analysis {
             }
             let instance = app_of_reader(group).is_none().then_some(interval.pair.producer);
             let partition = format!("{}/{}", all.topics.name(interval.pair.topic), interval.pair.partition);
-            let stall = |segment| StallSegment { instance, partition: partition.clone(), began_us: interval.first_due_us, segment };
+            let stall =
+                |proof: Proof| StallSegment { instance, partition: partition.clone(), began_us: interval.first_due_us, segment: *proof };
             stalls.extend(explainer.explain(interval).into_iter().map(stall));
         }
         (stalls, longest_us)

@@ -8,7 +8,7 @@ use serde::Serialize;
 pub(crate) use super::hang::AppHang;
 use super::unsupported::UnsupportedRequest;
 use crate::analyze::findings::Verdict;
-use crate::analyze::incident::parts::Advice;
+use crate::analyze::incident::parts::{Advice, LogLines};
 use crate::analyze::verdict::class::ReasonCode;
 use crate::ids::{BrokerId, TopicName, TopicPartition};
 use crate::judge::bug::Bug;
@@ -55,6 +55,12 @@ pub(crate) struct App {
     pub(crate) exits: Vec<Timed<AppExit>>,
     pub(crate) resumed: Vec<Timed<Resumed>>,
     pub(crate) bugs: Vec<Bug>,
+    /// The kinds of warnings and errors that it logged during the load and not in the warm-up, the most frequent first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) logged: Vec<LogLines>,
+    /// An upper bound for the share of its time in which it waited for a response other than that to a long poll.
+    #[serde(skip)]
+    pub(crate) waited_per_second: Option<f64>,
     pub(crate) incidents: Vec<AppImpact>,
     pub(crate) capped_versions: BTreeSet<Capped>,
     /// Why the proxy closed connections.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::lost::position_key;
-use super::{Audit, Election};
+use super::{Audit, Election, Restart};
 use crate::ids::{TopicName, TopicPartition};
 use crate::record::audit::{AuditCounts, LostPlace};
 
@@ -54,6 +54,10 @@ impl Audit {
     pub(in crate::analyze) fn elections_in<'a>(&'a self, topic: &'a TopicName) -> impl Iterator<Item = (&'a TopicPartition, Election)> {
         let partitions = self.elections.by_partition.iter().filter(move |(partition, _)| partition.topic == *topic);
         partitions.flat_map(|(partition, elections)| elections.values().map(move |election| (partition, *election)))
+    }
+
+    pub(in crate::analyze) fn restarts(&self) -> &[Restart] {
+        &self.elections.restarts
     }
 
     /// The first offset that the audit found in a partition's log. `None` if it was not read.

@@ -7,7 +7,7 @@ use super::text;
 use crate::ids::{BrokerId, LeaderEpoch, ProducerIndex, StepNumber, TopicName, TopicPartition};
 use crate::ordering::{CollectTree, Order};
 use crate::record::audit::{LostPlace, LostRecords};
-use crate::record::course::Effect;
+use crate::record::course::{Effect, RunEvent};
 use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
 use crate::record::layer_events::{ControllerChange, PartitionState};
@@ -28,12 +28,22 @@ pub(in crate::analyze) struct Election {
     offset: i64,
 }
 
-/// All observed elections and topic deletions.
+/// A broker has registered again, or has lost data while it was down.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::analyze) struct Restart {
+    pub(in crate::analyze) at_us: i64,
+    pub(in crate::analyze) node: BrokerId,
+    /// `None`: nothing is known of its data.
+    pub(in crate::analyze) lost_whole_disk: Option<bool>,
+}
+
+/// All observed elections, restarts and topic deletions.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Elections {
     pub(super) by_partition: BTreeMap<TopicPartition, BTreeMap<LeaderEpoch, Election>>,
     /// The metadata log offset and the time of each deletion.
     pub(super) deleted: BTreeMap<TopicName, (i64, i64)>,
+    pub(super) restarts: Vec<Restart>,
 }
 
 impl Elections {
@@ -41,9 +51,17 @@ impl Elections {
         let record = match &timed.fact {
             Event::ControllerRecord(record) => record,
             Event::ControllerTruncated { end_offset, .. } => return self.truncated(*end_offset),
-            _ => return,
+            other => {
+                if let Some(&RunEvent::DataRemoved { node, is_whole_disk }) = RunEvent::of(other) {
+                    self.restarts.push(Restart { at_us: timed.time_us, node, lost_whole_disk: Some(is_whole_disk) });
+                }
+                return;
+            }
         };
         match &record.change {
+            ControllerChange::BrokerRegistered(state) if self.restarts.len() < ELECTIONS_MAX => {
+                self.restarts.push(Restart { at_us: timed.time_us, node: state.broker, lost_whole_disk: None });
+            }
             ControllerChange::PartitionMade(state) | ControllerChange::PartitionChanged(state) => {
                 self.add_election(timed.time_us, record.offset, state);
             }

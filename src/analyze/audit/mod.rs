@@ -11,7 +11,7 @@ mod tests;
 mod text;
 
 pub(super) use evidence::LossAtPosition;
-pub(super) use lost::Election;
+pub(super) use lost::{Election, Restart};
 pub(crate) use text::{remarks, sentence};
 
 use std::collections::BTreeMap;

@@ -20,12 +20,12 @@ const MARGIN_US: i64 = 3 * SECOND_US;
 const FACTOR: u64 = 4;
 
 /// Lower values are never unusual: a round trip, requests in a second, and the CPU time in a second.
-const SLOW_MIN_US: u64 = 250_000;
+pub(super) const SLOW_MIN_US: u64 = 250_000;
 const REPEATED_MIN: u64 = 5;
 const CPU_MIN_US: u64 = 500_000;
 
 /// By default, a leader holds a Fetch request for this long while it has no new records.
-const FETCH_WAIT_US: u64 = 500_000;
+pub(super) const FETCH_WAIT_US: u64 = 500_000;
 
 /// With fewer healthy seconds, or fewer requests in them, no rate is known.
 const HEALTHY_MIN: usize = 3;
@@ -155,7 +155,7 @@ impl Comparison<'_> {
                 let usual_us = usual(before().map(|sample| sample.max_us).filter(|us| *us > 0));
                 let limit_us = usual_us.map_or(WAITING_AFTER.as_micros() as u64, |us| (FACTOR * us).max(SLOW_MIN_US));
                 // librdkafka reports one round trip for all APIs, Fetch included.
-                let may_poll = matches!(key.what, What::Responses(api) if api.is_none() || super::proofs::is_fetch(api));
+                let may_poll = matches!(key.what, What::Responses(api) if api.is_none() || super::client::is_fetch(api));
                 let limit_us = if may_poll { limit_us.max(FETCH_WAIT_US + SLOW_MIN_US) } else { limit_us };
                 let found =
                     self.unusual(super::describe::kind(&key.what), key, series, healthy, &|sample| u64::from(sample.max_us > limit_us))?;
@@ -336,11 +336,6 @@ impl Comparison<'_> {
         // A client's first error is worth a place in the summary, even if routine changes match the stall more closely.
         if let Some(at) = placed.iter().position(|(_, change)| change.kind <= ChangeKind::BufferFull).filter(|at| *at >= SHOWN) {
             placed[SHOWN - 1..=at].rotate_right(1);
-        }
-        // The same for its own log, beside the many lines of the brokers.
-        let is_own_line = |change: &Change| change.kind == ChangeKind::Logged && change.client.is_some();
-        if let Some(at) = placed.iter().position(|(_, change)| is_own_line(change)).filter(|at| *at >= CHANGES_MAX) {
-            placed[CHANGES_MAX - 1..=at].rotate_right(1);
         }
         placed.into_iter().map(|(_, change)| change).take(CHANGES_MAX).collect()
     }

@@ -1,5 +1,7 @@
 //! Observations that other events carry. Runs before 1.1.0 have only these.
 
+use std::ops::Range;
+
 use kafka_protocol::messages::ApiKey;
 
 use super::{Key, MOMENTS_MAX, Reporter, Sample, Signals, What, broker_code};
@@ -115,16 +117,29 @@ impl Signals {
             AppEvent::Throttled { api, node, for_us } => {
                 self.add(Some(app), key(What::Throttled(Some(*api)), Some(*node)), Sample { max_us: for_us.unsigned_abs(), ..once }, "");
             }
-            AppEvent::Unanswered { api, node, for_us, .. } => {
-                let what = What::Responses(self.api_key(api));
-                self.add(Some(app), key(what, Some(*node)), Sample { count: 0, max_us: for_us.unsigned_abs(), ..once }, "");
-            }
+            AppEvent::Unanswered { api, node, for_us, .. } => self.of_unanswered(app, api, *node, &(time_us - for_us..time_us)),
             AppEvent::Second(second) => self.of_app_second(app, second),
             AppEvent::Stall(stall) => {
                 self.keep_around(once.second - stall.for_us / SECOND_US);
                 self.hangs.push((app.to_owned(), time_us - stall.for_us..time_us, stall.symptom));
             }
             _ => {}
+        }
+    }
+
+    pub(in crate::analyze) fn of_unanswered(&mut self, app: &str, api: &str, node: BrokerId, during_us: &Range<i64>) {
+        let sample = Sample { second: during_us.end.div_euclid(SECOND_US), count: 0, max_us: during_us.end.abs_diff(during_us.start) };
+        let what = What::Responses(self.api_key(api));
+        self.add(Some(app), key(what, Some(node)), sample, "");
+    }
+
+    /// For the observations of one instance, which the other events do not tell apart.
+    pub(in crate::analyze) fn of_instance_second(&mut self, name: &str, one: &AppSecond) {
+        self.of_app_second(name, one);
+        for (stage, count) in [(Stage::Established, one.counts.lost_connections), (Stage::Connect, one.failed_connections_max)] {
+            if count > 0 {
+                self.add(Some(name), key(What::Failed(stage), None), Sample { second: one.second, count, max_us: 0 }, "");
+            }
         }
     }
 

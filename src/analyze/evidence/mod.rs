@@ -1,26 +1,32 @@
 //! The observations of each client and node, second by second.
 //!
 //! ```text
-//! Evidence events           \             / compare -> what changed during an incident
-//! other events (`derived`)  /  Signals ->  \ proofs  -> the causes that an observation proves, for any kind of client
+//! Evidence events           \             / compare     -> what changed during an incident
+//!                            > Signals ->  - wait_states -> what a client was doing in each second of a stall
+//! other events (`derived`)  /             \ client      -> observations for `proof`, which alone gives a cause
 //! ```
 
+pub(crate) mod client;
 pub(super) mod compare;
 mod derived;
 pub(super) mod describe;
-pub(crate) mod proofs;
+pub(crate) mod proof;
 #[cfg(test)]
 mod tests;
+mod wait_states;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::analyze::incident::parts::Change;
+use kafka_protocol::messages::ApiKey;
+
+use crate::analyze::incident::parts::{Change, LogLines};
 use crate::analyze::window::OPEN_SECONDS;
 use crate::clock::SECOND_US;
 use crate::digits::counted;
 use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
+use crate::ordering::Order;
 use crate::record::apps::StallKind;
 use crate::record::broker_second::Usage;
 use crate::record::course::RunEvent;
@@ -292,6 +298,35 @@ impl Signals {
         };
         let of_client = |client| self.of(client).into_iter().filter_map(move |(key, series)| describe(client, key, series));
         self.clients().flat_map(of_client).max().map(|(_, text)| text)
+    }
+
+    /// The kinds of warnings and errors that a client logged during the load and not in the warm-up, the most frequent first.
+    pub(super) fn new_log_lines(&self, client: &str) -> Vec<LogLines> {
+        let load = 0..self.closing_us.map_or(i64::MAX, |closing_us| closing_us.div_euclid(SECOND_US));
+        let lines = |(key, series): (&Key, &Series)| {
+            let samples = series.within(&load);
+            let (first, last) = (samples.first()?.second, samples.last()?.second);
+            (matches!(key.what, What::Logged(_)) && series.samples[0].second >= 0).then(|| LogLines {
+                count: samples.iter().map(|sample| sample.count).sum(),
+                start_ms: first * 1_000,
+                end_ms: (last + 1) * 1_000,
+                message: series.text_at(first).to_owned(),
+            })
+        };
+        let mut all = Vec::from_iter(self.of(client).into_iter().filter_map(lines));
+        all.order_by_key(|lines| (std::cmp::Reverse(lines.count), lines.start_ms));
+        all
+    }
+
+    /// Whether a client asked for a producer ID, or got an error that only an idempotent producer can get.
+    pub(super) fn shows_producer_id(&self, client: &str) -> bool {
+        self.of(client).iter().any(|(key, _)| match key.what {
+            What::Responses(api) => api == Some(ApiKey::InitProducerId as i16),
+            What::Error(code, _) => {
+                ["SEQUENCE_NUMBER", "PRODUCER_ID", "PRODUCER_EPOCH"].iter().any(|end| ErrorCode(code).name().ends_with(end))
+            }
+            _ => false,
+        })
     }
 
     /// The median CPU usage of a node, or of each one, in cores.

@@ -52,6 +52,25 @@ fn error(api: Option<i16>, code: i16, text: &'static str) -> Row {
 }
 
 #[test]
+fn every_second_of_a_stall_has_a_wait_state() {
+    let refused = (Signal::Failed { stage: Stage::Connect }, 2, 1, 0, "refused");
+    let rows = [
+        (20..21, refused.clone()),
+        (22..23, refused),
+        (24..25, (Signal::Waiting { api: PRODUCE }, 2, 1, 1_900, "")),
+        (25..27, error(PRODUCE, 87, "no key")),
+    ];
+    let states = incident(&rows).clients.remove(0).wait_states;
+    let expected = [
+        (20_000, 3_000, "2 connection attempts of `steady` to broker 2 failed: refused"),
+        (23_000, 2_000, "`steady` waited up to 1.9 s for Produce responses from broker 2"),
+        (25_000, 2_000, "`steady` got INVALID_RECORD 6 times in Produce responses from broker 2: no key"),
+        (27_000, 3_000, "`steady` completed no request after Produce at 24 s"),
+    ];
+    assert_eq!(Vec::from_iter(states.iter().map(|one| (one.start_ms, one.duration_ms, one.description.as_str()))), expected);
+}
+
+#[test]
 fn an_error_without_a_rule_is_listed_first_and_names_no_cause() {
     let rows = [(STALL, error(PRODUCE, 87, "a compacted topic needs a key"))];
     let listed = [

@@ -14,24 +14,27 @@ mod timeline;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use self::model::{ConsumerGroup, History, PartitionPause, Source, TimedFailure, length_ms};
+use self::model::{ConsumerGroup, History, PartitionPause, Source, TimedFailure};
 use self::pauses::PauseExplainer;
 use self::timeline::{Ownership, Timeline};
 use super::apps::model::App;
 use super::outage::USUAL_LATENCY_MAX_US;
 use super::window::{StepWindow, step_windows};
 use super::{ABOVE_BASELINE_US, Analysis};
-use crate::analyze::evidence::proofs::Proofs;
-use crate::analyze::incident::parts::CauseSegment;
+use crate::analyze::evidence::client::ClientEvidence;
+use crate::analyze::evidence::proof::{Observation, Proof, Rank};
+use crate::analyze::incident::parts::{CauseSegment, breakdown};
 use crate::clock::SECOND_US;
+use crate::ids::TopicName;
 use crate::judge::cause::Cause;
-use crate::judge::segment::Reason;
+use crate::judge::segment::{Why, reason};
 use crate::model::{GroupSpec, Window};
 use crate::ordering::CollectTree;
 use crate::record::course::Effect;
 use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
 use crate::record::groups::{Anomaly, GroupEvent, Pause, ProcessState, TransactionCounts};
+use crate::record::layer_events::Layer;
 use crate::record::step::DeclaredStep;
 
 /// With a fast baseline, the record or transaction that a fault delays can be this much older than the fault.
@@ -87,7 +90,7 @@ impl Analysis {
                 windows: &windows,
                 steps,
                 baseline_us: self.baseline_us(spec),
-                proofs: self.signals.proofs(&spec.name),
+                evidence: self.signals.evidence(&spec.name),
             };
             Some(app.into_iter().fold(builder.group(), observed::completed))
         };
@@ -105,8 +108,8 @@ impl Analysis {
 
     /// A step on a topic concerns the groups that use it, and a step on other clients the groups whose input they write.
     fn concerns(&self, step: &DeclaredStep, spec: &GroupSpec) -> bool {
-        if let Some(name) = step.subject.topic() {
-            return spec.topics.iter().chain(&spec.output).any(|topic| topic == name);
+        if let Some(name) = step.subject.topic().map(TopicName::as_str).or(step.subject.guarded_topic()) {
+            return spec.topics.iter().chain(&spec.output).any(|topic| topic.as_str() == name);
         }
         let Some(name) = step.subject.members().map(|(name, _)| name).or(step.subject.linked_clients().flatten()) else { return true };
         let copied = self.settings.consumer_group(name).and_then(|other| other.output.as_ref());
@@ -130,7 +133,7 @@ struct GroupBuilder<'a> {
     /// The steps that concern the group, in order.
     steps: Vec<&'a DeclaredStep>,
     baseline_us: i64,
-    proofs: Proofs,
+    evidence: ClientEvidence,
 }
 
 impl GroupBuilder<'_> {
@@ -245,41 +248,23 @@ impl GroupBuilder<'_> {
 
     fn pause(&self, explainer: &PauseExplainer<'_>, until_us: i64, pause: &Pause) -> Option<(Source, PartitionPause)> {
         let during = until_us - pause.for_us..until_us;
-        let mut parts = explainer.explain(pause, &during, self.onset(&during));
-        // An application's reads have outages of their own, which get these causes.
-        let is_open = |cause: &Cause| !self.is_app && matches!(cause, Cause::FetchStalled | Cause::CoordinatorUnavailable | Cause::Unknown);
-        let mut observed: Vec<Reason> = Vec::new();
-        for (part, (cause, _)) in parts.iter_mut().filter(|(_, (cause, _))| is_open(cause)) {
-            if let Some(reason) = self.proofs.main_cause(part) {
-                *cause = reason.cause;
-                observed.push(reason);
-            }
-        }
-        let reason_of = |cause: Cause| observed.iter().copied().find(|reason| reason.cause == cause);
-        let total_us = |cause: Cause| parts.iter().filter(|(_, (of, _))| *of == cause).map(|(part, _)| part.end - part.start).sum::<i64>();
-        let &(_, (cause, origin)) = parts.iter().rev().max_by_key(|(_, (cause, _))| total_us(*cause))?;
+        let parts = explainer.explain(pause, &during, self.onset(&during));
+        // An application's reads have outages of their own, which get its errors.
+        let mut observations = if self.is_app { Vec::new() } else { self.evidence.observations(&during) };
+        observations.extend(parts.iter().filter(|(_, (cause, _))| *cause != Cause::Unknown).filter_map(|(part, (cause, _))| {
+            let rank = if matches!(cause, Cause::FetchStalled | Cause::CoordinatorUnavailable) { Rank::Waiting } else { Rank::Blocked };
+            Observation::during(rank, part, reason(*cause, Layer::Delivery, None, Why::OfGroup), &during)
+        }));
+        let proofs = Proof::of(&during, observations);
+        let proof = Proof::main(&proofs)?;
+        let cause = proof.reason.cause;
+        let first_us = proofs.iter().find(|one| one.reason.cause == cause)?.from_us;
+        let &(_, (_, origin)) = parts.iter().find(|(part, _)| part.contains(&first_us))?;
         let origin = (cause == Cause::OpenTransaction).then(|| self.abandonment(&during)).flatten().unwrap_or(origin);
-        let segment = |(part, (cause, _)): &(Range<i64>, (Cause, CauseOrigin))| {
-            let [from_ms, until_ms] = [part.start, part.end].map(|at_us| length_ms(&(during.start..at_us)));
-            CauseSegment {
-                cause: *cause,
-                layer: None,
-                node: reason_of(*cause).and_then(|reason| reason.node).map(|node| node.0),
-                start_ms: millis(during.start) + from_ms,
-                duration_ms: until_ms - from_ms,
-            }
-        };
-        let breakdown = parts.iter().map(segment).filter(|segment| segment.duration_ms > 0).collect();
+        let breakdown = breakdown(&proofs).into_iter().map(|part| CauseSegment { layer: None, ..part }).collect();
         Some((
             self.source(origin),
-            PartitionPause {
-                partition: pause.partition.clone(),
-                during,
-                resumed: pause.resumed,
-                cause,
-                observed: reason_of(cause),
-                breakdown,
-            },
+            PartitionPause { partition: pause.partition.clone(), during, resumed: pause.resumed, cause, proof, breakdown },
         ))
     }
 

@@ -5,10 +5,10 @@ use std::ops::Range;
 
 use serde::Serialize;
 
+use crate::analyze::evidence::proof::Proof;
 use crate::analyze::incident::parts::CauseSegment;
 use crate::ids::{StepNumber, TopicPartition};
 use crate::judge::cause::Cause;
-use crate::judge::segment::Reason;
 use crate::ordering::CollectTree;
 use crate::record::files::millis;
 use crate::record::groups::{Anomaly, AnomalyKind, FinalOffsets, MemberFailure, Sample, TransactionCounts};
@@ -147,8 +147,7 @@ pub(crate) struct PartitionPause {
     pub(crate) resumed: bool,
     /// The largest part of the breakdown.
     pub(crate) cause: Cause,
-    /// The members' own observation that proves the cause, if there is one.
-    pub(crate) observed: Option<Reason>,
+    pub(crate) proof: Proof,
     pub(crate) breakdown: Vec<CauseSegment>,
 }
 

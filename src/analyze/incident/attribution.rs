@@ -1,9 +1,10 @@
-//! Assigns each segment of each outage to the episode that caused it.
+//! Assigns each part of each outage to the episode during which it happened. That is no claim that the episode caused it.
 //!
-//! A segment belongs to the fault that was active on its origin node. Otherwise it continues the previous segment, or belongs to the latest
-//! episode from which the cluster had not yet settled. Any other segment is attributed to no step.
+//! A part belongs to the fault that was active on its origin node. Otherwise it continues the previous part, or belongs to the latest
+//! episode from which the cluster had not yet settled. Any other part belongs to no step.
 
 use super::episodes::{self, Episode};
+use crate::analyze::evidence::proof::IDLE_MIN_US;
 use crate::analyze::layers::path::OutageExplainer;
 use crate::analyze::outage::{GroupBasis, OutageInterval, OutageIntervals, StepOutage};
 use crate::analyze::window::StepWindow;
@@ -74,8 +75,14 @@ impl Attribution {
             Self { windows, basis, outages: Vec::new(), step_outages: Vec::new(), episodes, shares: Vec::new(), unsettled_until_us };
         for outage in &outages {
             let interval = &all.intervals[*outage];
-            let group = all.groups.name(interval.pair.group);
-            let shares = this.divide(*outage, group, explainer.explain(interval), explainer);
+            let mut shares = this.divide(*outage, all, explainer);
+            // An outage begins with the client's last success, and so with its ordinary wait for the next record or commit.
+            if let [first, second, ..] = &mut shares[..]
+                && first.episode.is_none()
+                && first.for_us() < IDLE_MIN_US
+            {
+                first.episode = second.episode;
+            }
             let shares = merge_short_shares(shares, this.basis[interval.pair.group].threshold_us);
             // The time to a producer's first acknowledgement in the warm-up has metrics of its own.
             let is_start_up = interval.last_ok_us.is_none() && interval.first_ok_us.is_some() && interval.first_due_us < 0;
@@ -86,33 +93,33 @@ impl Attribution {
         Self { outages, ..this }
     }
 
-    fn divide(&self, interval: usize, group: &str, segments: Vec<OutageSegment>, explainer: &OutageExplainer<'_>) -> Vec<OutageShare> {
+    fn divide(&self, interval: usize, all: &OutageIntervals, explainer: &OutageExplainer<'_>) -> Vec<OutageShare> {
+        let outage = &all.intervals[interval];
+        let group = all.groups.name(outage.pair.group);
         let mut shares: Vec<OutageShare> = Vec::new();
-        for segment in segments {
-            let OutageSegment { from_us, until_us, origin, .. } = segment;
+        for segment in explainer.explain(outage) {
+            let OutageSegment { from_us, until_us, origin, .. } = *segment;
             let episode = self.fault_behind(&segment, group).or_else(|| self.step_on_app(&segment, group)).or_else(|| {
-                let is_own = matches!(
-                    segment.reason.why,
-                    Why::Idle
-                        | Why::Unobserved
-                        | Why::Failing
-                        | Why::Loop(_)
-                        | Why::Repeats(..)
-                        | Why::StoppedAfter(..)
-                        | Why::InTransaction
-                        | Why::FormerCoordinator
-                        | Why::OldAddress
-                );
+                let is_own = segment.reason.is_blank()
+                    || matches!(
+                        segment.reason.why,
+                        Why::Loop(_)
+                            | Why::Repeats(..)
+                            | Why::StoppedAfter(..)
+                            | Why::InTransaction
+                            | Why::FormerCoordinator
+                            | Why::OldAddress
+                    );
                 let continues = is_own || segment.reason.cause == Cause::Rebalance;
                 let previous = shares.last().and_then(|share| share.episode).filter(|at| continues || self.can_cause(*at, origin));
                 // A slow link explains its own delay, but not the effects of a later change to the application's topic.
                 let on_topic = self
-                    .latest(&segment, |first| first.subject.topic().is_some() && explainer.targets(&first.subject, group) == Some(true));
+                    .latest(&segment, |first| first.subject.topic().is_some() && explainer.targets(&first.subject, outage) == Some(true));
                 let previous = previous
                     .map(|at| on_topic.filter(|_| self.episodes[at].first.subject.linked_clients().is_some()).unwrap_or(at).max(at));
                 let on_app =
                     self.latest(&segment, |first| is_own && first.subject.members().is_some_and(|(name, _)| name == owner_of(group)));
-                previous.or_else(|| self.unsettled_among(origin, &|subject| explainer.targets(subject, group) != Some(false)).max(on_app))
+                previous.or_else(|| self.unsettled_among(origin, &|subject| explainer.targets(subject, outage) != Some(false)).max(on_app))
             });
             shares.push(OutageShare { interval, episode, from_us, until_us });
             if segment.reason.cause == Cause::Unknown {
@@ -125,7 +132,7 @@ impl Attribution {
                 }
             }
         }
-        shares
+        joined(shares)
     }
 
     /// The fault on the segment's node: the latest one in force at its start, or else the first one during it.
@@ -222,16 +229,16 @@ impl Attribution {
     }
 }
 
-/// Joins consecutive shares of one episode. A share too short to be an outage by itself goes to its longer neighbour.
+/// Joins consecutive shares of one episode.
+fn joined(mut shares: Vec<OutageShare>) -> Vec<OutageShare> {
+    shares.dedup_by(|next, share| (next.episode == share.episode).then(|| share.until_us = next.until_us).is_some());
+    shares
+}
+
+/// A share too short to be an outage by itself goes to its longer neighbour.
 fn merge_short_shares(mut shares: Vec<OutageShare>, threshold_us: i64) -> Vec<OutageShare> {
     loop {
-        shares.dedup_by(|next, share| {
-            let is_same = next.episode == share.episode;
-            if is_same {
-                share.until_us = next.until_us;
-            }
-            is_same
-        });
+        shares = joined(shares);
         let shortest = (0..shares.len()).min_by_key(|at| shares[*at].for_us()).filter(|at| shares[*at].for_us() <= threshold_us);
         let Some(at) = shortest else { return shares };
         let neighbours = [at.checked_sub(1), Some(at + 1)].into_iter().filter_map(|at| shares.get(at?));

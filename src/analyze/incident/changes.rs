@@ -8,7 +8,7 @@ use super::model::{ClientImpact, Incident};
 use super::parts::{CauseSegment, Change, ChangeKind};
 use crate::analyze::Analysis;
 use crate::analyze::evidence::compare::Comparison;
-use crate::judge::cause::Cause;
+use crate::analyze::evidence::proof::Proof;
 use crate::ordering::Order;
 use crate::record::apps::owner_of;
 
@@ -90,7 +90,8 @@ impl<'a> Changes<'a> {
         }
         for impact in incident.consumer_groups.iter().filter(|impact| !impact.is_of_app && !impact.during.is_empty()) {
             let changes = near(&impact.breakdown, self.ranked(&impact.during, &[&impact.name]));
-            clients.push(ClientImpact::of(&impact.name, &Incident { changes, ..incident.seen_by(impact) }));
+            let wait_states = self.analysis.wait_states(&impact.name, &impact.breakdown);
+            clients.push(ClientImpact::of(&impact.name, &Incident { changes, wait_states, ..incident.seen_by(impact) }));
         }
         clients.order_by_key(|client| std::cmp::Reverse(client.longest_outage_ms));
 
@@ -130,9 +131,17 @@ impl<'a> Changes<'a> {
         let kinds = Vec::from_iter(changes.iter().filter(|change| change.client.is_some()).map(|change| change.kind));
         let has_problem = kinds.iter().any(|kind| kind.is_problem()) && (has_lasted || kinds.contains(&ChangeKind::Exited));
         (has_problem || (is_stall && kinds.contains(&ChangeKind::Late))).then_some(())?;
-        let reason = self.analysis.signals.proofs(name).main_cause(during_us);
-        let (cause, node) = reason.map_or((Cause::Unknown, None), |reason| (reason.cause, reason.node.map(|node| node.0)));
-        Some(ClientImpact { name: name.to_owned(), cause, node, longest_outage_ms: None, overlap: None, explanation: None, changes })
+        let reason = Proof::main(&Proof::of(during_us, self.analysis.signals.evidence(name).observations(during_us)))?.reason;
+        Some(ClientImpact {
+            name: name.to_owned(),
+            cause: reason.cause,
+            node: reason.node.map(|node| node.0),
+            longest_outage_ms: None,
+            overlap: None,
+            explanation: None,
+            changes,
+            wait_states: Vec::new(),
+        })
     }
 
     /// The lasting problems that no incident lists, in order of time.

@@ -1,6 +1,6 @@
 //! The impact of each episode on each consumer group.
 
-use super::advice::{Case, Proof};
+use super::advice::{Case, Proven};
 use super::attribution::Attribution;
 use super::damage::model::DamageCause;
 use super::damage::skips;
@@ -8,15 +8,13 @@ use super::model::GroupImpact;
 use super::parts::stated_ms;
 use crate::analyze::Analysis;
 use crate::analyze::groups::model::{ConsumerGroup, GroupTotals, History, PartitionPause, Source, Trigger, kept, length_ms};
-use crate::analyze::layers::text::{because, span};
+use crate::analyze::layers::text::{clause, span};
 use crate::clock::SECOND_US;
 use crate::digits::{counted, grouped, seconds};
 use crate::judge::cause::Cause;
-use crate::judge::segment::{Why, reason};
 use crate::model::GroupSpec;
 use crate::ordering::Order;
 use crate::record::course::InternalTopic;
-use crate::record::layer_events::Layer;
 
 /// Longer than the default session timeout of a member.
 const SETTLES_US: i64 = 60 * SECOND_US;
@@ -60,18 +58,18 @@ fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> b
     let end_us = periods().map(|during| during.end).max();
     let total_partitions = history.partitions_at(end_us.unwrap_or(i64::MAX)).max(totals.paused_partitions);
     let commits = spec.zip(longest).and_then(|(spec, pause)| costly_commits(history, spec, pause));
-    let mut proofs = Vec::from_iter(skip.map(Proof::Damage));
+    let mut proofs = Vec::from_iter(skip.map(Proven::Damage));
     // More members would wait for the same commits.
-    proofs.extend(longest.filter(|_| commits.is_none()).map(|pause| Proof::Pause(pause.cause)));
-    proofs.extend(rebalances.iter().any(|one| one.trigger == Trigger::PollTimeout).then_some(Proof::Pause(Cause::MaxPollInterval)));
-    proofs.extend((totals.reprocessed > Some(0)).then_some(Proof::Reprocessed));
+    proofs.extend(longest.filter(|_| commits.is_none()).map(|pause| Proven::Pause(pause.cause)));
+    proofs.extend(rebalances.iter().any(|one| one.trigger == Trigger::PollTimeout).then_some(Proven::Pause(Cause::MaxPollInterval)));
+    proofs.extend((totals.reprocessed > Some(0)).then_some(Proven::Reprocessed));
     let mut explanation = explanation(analysis, &group.name, longest, &totals);
     explanation.extend(commits);
     if let Some(pause) = longest.filter(|pause| pause.cause == Cause::CoordinatorUnavailable) {
         let periods = analysis.layers.coordinator_blocks(InternalTopic::Offsets, &group.group_id, &analysis.settings);
         if let Some((_, reason)) = periods.iter().find(|(during, _)| during.contains(&pause.during.start.midpoint(pause.during.end))) {
-            explanation += &format!(" During the pause, {}.", because(*reason, &group.name));
-            proofs.push(Proof::OffsetsReplicas);
+            explanation.extend(clause(*reason, &group.name).map(|clause| format!(" During the pause, {clause}.")));
+            proofs.push(Proven::OffsetsReplicas);
         }
     }
     let case = Case {
@@ -117,12 +115,8 @@ fn cause_ms(pause: &PartitionPause) -> i64 {
 
 fn explanation(analysis: &Analysis, group: &str, longest: Option<&PartitionPause>, totals: &GroupTotals) -> String {
     let mut text = longest.map_or(format!("No partition of `{group}` paused for longer than the threshold."), |pause| {
-        let (length_ms, stated_ms) = (length_ms(&pause.during), stated_ms(&pause.breakdown, &[pause.cause]));
-        let of_group = pause.cause.of_group().map(|_| reason(pause.cause, Layer::Delivery, None, Why::OfGroup));
-        let (length_ms, ending) = match pause.observed.or(of_group) {
-            Some(reason) => (stated_ms, analysis.signals.proofs(group).sentence(reason, group, &pause.during)),
-            None => (length_ms, ".".to_owned()),
-        };
+        let length_ms = if pause.proof.reason.is_blank() { length_ms(&pause.during) } else { stated_ms(&pause.breakdown, &[pause.cause]) };
+        let ending = analysis.signals.evidence(group).sentence(&pause.proof, group, &pause.during);
         format!("`{group}` did not process {} for {} s{ending}", pause.partition, seconds(length_ms * 1_000))
     });
     if totals.rebalances > 0 {

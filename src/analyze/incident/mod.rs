@@ -21,22 +21,22 @@ mod slowdown;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use self::advice::{Case, Proof};
+use self::advice::{Case, Proven};
 use self::attribution::{Attribution, BACKLOG_US, OutageShare};
 use self::changes::{Changes, joined};
 use self::model::{GroupImpact, Incident, Overlap};
 use crate::analyze::Analysis;
-use crate::analyze::incident::parts::{CauseSegment, Change, stated_ms};
+use crate::analyze::evidence::proof::Proof;
+use crate::analyze::incident::parts::{Change, State, WaitState, breakdown, location, stated_ms};
 use crate::analyze::layers::path::OutageExplainer;
 use crate::analyze::layers::results::LayerFinding;
 use crate::analyze::layers::stuck::StuckBatch;
-use crate::analyze::layers::text::because;
 use crate::analyze::outage::Pair;
 use crate::analyze::summary::capitalize;
 use crate::digits::seconds;
 use crate::ids::{PartitionIndex, StepNumber, TopicName, TopicPartition};
 use crate::judge::cause::Cause;
-use crate::judge::segment::{Origin, OutageSegment, Reason, Why};
+use crate::judge::segment::{Origin, Reason, Why};
 use crate::ordering::{CollectTree, Order};
 use crate::record::apps::{StallKind, app_of_reader, owner_of};
 use crate::record::course::{Effect, InternalTopic};
@@ -175,7 +175,10 @@ impl IncidentBuilder<'_> {
                 (incident.group, incident.partition) = (bottleneck.group.clone(), bottleneck.partition.clone());
                 incident.explanation = format!("No write stalled, but {}.", bottleneck.in_words);
                 let reason = Reason { cause: Cause::StaleClientMetadata, layer: bottleneck.layer, node: None, why: Why::NotRefreshed };
-                self.conclude(&mut incident, reason, Some(Proof::PeriodicRefresh));
+                let during = bottleneck.since_ms * 1_000..(bottleneck.since_ms + bottleneck.for_ms) * 1_000;
+                if let Some(proof) = Proof::of_whole(&during, reason) {
+                    self.conclude(&mut incident, &proof, None, Some(Proven::PeriodicRefresh));
+                }
             }
             Some(bottleneck) => incident.explanation += &format!(" {}.", capitalize(&bottleneck.in_words)),
             None => {}
@@ -192,11 +195,7 @@ impl IncidentBuilder<'_> {
     }
 
     fn with_slowdown(&self, mut incident: Incident, episode: Option<usize>, during: &Range<i64>) -> Incident {
-        let explain = |one: &mut Incident| {
-            if one.group.as_deref().and_then(app_of_reader).is_none() || slowdown::waits_for_writes(one) {
-                slowdown::explain(self.analysis, one, episode, during);
-            }
-        };
+        let explain = |one: &mut Incident| slowdown::explain(self.analysis, one, episode, during);
         incident.by_client.values_mut().for_each(explain);
         explain(&mut incident);
         incident
@@ -222,14 +221,14 @@ impl IncidentBuilder<'_> {
     }
 
     /// The partition that had no leader, where an application's outage on another one waited for it.
-    fn blocked_partition(&self, shares: &[OutageShare], longest: &OutageShare, main: &OutageSegment) -> Option<String> {
+    fn blocked_partition(&self, shares: &[OutageShare], longest: &OutageShare, main: &Proof) -> Option<TopicPartition> {
         let all = &self.analysis.intervals;
         let owner = |share: &OutageShare| owner_of(all.groups.name(all.intervals[share.interval].pair.group));
         let is_blocked =
             |share: &&OutageShare| owner(share) == owner(longest) && self.explainer.is_blocked(&all.intervals[share.interval], main);
         self.analysis.apps.process(owner(longest)).filter(|_| main.reason.why == Why::NoLeader && !is_blocked(&longest))?;
         let pair = all.intervals[shares.iter().find(is_blocked)?.interval].pair;
-        Some(format!("{}/{}", all.topics.name(pair.topic), pair.partition))
+        Some(TopicPartition { topic: all.topics.name(pair.topic).into(), partition: PartitionIndex(pair.partition) })
     }
 
     /// Counts the pairs and explains the longest share.
@@ -255,8 +254,8 @@ impl IncidentBuilder<'_> {
         let partition = if interval.pair.has_partition() { format!("{topic}/{}", interval.pair.partition) } else { topic.to_owned() };
         let whole = self.explainer.explain(interval);
         let segments: Vec<_> = whole.into_iter().filter_map(|segment| segment.clipped(longest.from_us, longest.until_us)).collect();
-        (incident.longest_outage_ms, incident.breakdown) = (millis(longest.for_us()), breakdown(&segments, longest.from_us));
-        let Some(main) = main_segment(incident, &segments) else { return };
+        (incident.longest_outage_ms, incident.breakdown) = (millis(longest.for_us()), breakdown(&segments));
+        let Some(main) = &Proof::main(&segments) else { return };
         let name = TopicPartition { topic: topic.into(), partition: PartitionIndex(interval.pair.partition) };
         let during_ms = millis(main.from_us)..millis(main.until_us);
         let subject = match (app_of_reader(group), self.analysis.apps.process(owner_of(group))) {
@@ -265,11 +264,16 @@ impl IncidentBuilder<'_> {
             (_, Some(_)) => format!("Writes of `{group}` to"),
             _ => "Writes to".to_owned(),
         };
-        incident.explanation = self.with_reason(&format!("{subject} {partition} waited"), incident, main.reason, group);
+        let instance = app_of_reader(group).is_none().then_some(interval.pair.producer);
+        self.explain(incident, &format!("{subject} {partition} waited"), main, (group, instance));
+        if main.reason.is_wait_state() {
+            let state = self.analysis.layers.describe_partition(&name, main.from_us.midpoint(main.until_us));
+            incident.explanation.extend(state.map(|state| format!(" At that time, {state}.")));
+        }
         let blocked = self.blocked_partition(shares, longest, main);
         incident.explanation.extend(blocked.iter().map(|blocked| format!(" It was waiting for {blocked}.")));
         incident.explanation.extend(replicas::remark(self.analysis, main, &name).filter(|_| blocked.is_none()));
-        (incident.group, incident.partition) = (Some(group.to_owned()), blocked.or(Some(partition)));
+        (incident.group, incident.partition) = (Some(group.to_owned()), Some(blocked.as_ref().map_or(partition, ToString::to_string)));
         // An earlier refresh would only have started that wait sooner.
         let is_stale = main.reason.why == Why::NotRefreshed;
         let waits_on = is_stale && segments.iter().any(|one| one.from_us >= main.until_us && one.reason.why == Why::InFlight);
@@ -279,34 +283,40 @@ impl IncidentBuilder<'_> {
             Cause::StaleBroker | Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::UnansweredRequest
         );
         let timer = match is_stale && !waits_on && self.explainer.learned_by_age(interval) {
-            true => Some(Proof::PeriodicRefresh),
-            false => (is_of_connection && self.explainer.ended_by_timeout(interval)).then_some(Proof::RequestTimeout),
+            true => Some(Proven::PeriodicRefresh),
+            false => (is_of_connection && self.explainer.ended_by_timeout(interval)).then_some(Proven::RequestTimeout),
         };
-        self.conclude(incident, main.reason, timer);
+        self.conclude(incident, main, blocked.or(interval.pair.has_partition().then_some(name)), timer);
     }
 
-    /// Completes a statement such as `Writes to orders/0 waited`, with the time and the reason.
-    fn with_reason(&self, statement: &str, incident: &Incident, reason: Reason, group: &str) -> String {
-        let causes = [reason.cause];
-        let length_ms =
-            if because(reason, group).is_empty() { incident.longest_outage_ms } else { stated_ms(&incident.breakdown, &causes) };
-        format!("{statement} {} s{}", seconds(length_ms * 1_000), self.explainer.proofs(group).sentence(reason, group, &incident.stall_us))
+    /// Completes a statement such as `Writes to orders/0 waited`, with the time and the reason, or else with the longest wait state.
+    fn explain(&self, incident: &mut Incident, statement: &str, main: &Proof, (group, instance): (&str, Option<u32>)) {
+        let is_blank = main.reason.is_blank();
+        let length_ms = if is_blank { incident.longest_outage_ms } else { stated_ms(&incident.breakdown, &[main.reason.cause]) };
+        let ending = self.explainer.evidence(group).sentence(main, group, &incident.stall_us);
+        incident.explanation = format!("{statement} {} s{ending}", seconds(length_ms * 1_000));
+        incident.wait_states = self.analysis.wait_states(owner_of(group), &incident.breakdown);
+        let own = incident.wait_states.iter().filter(|one| is_blank && one.instance.zip(instance).is_none_or(|(of, own)| of == own));
+        let longest = own.filter(|one| one.state != State::Unobserved).max_by_key(|one| one.duration_ms);
+        if let Some(WaitState { start_ms, duration_ms, description, .. }) = longest {
+            let [from, until] = [*start_ms, start_ms + duration_ms].map(|ms| seconds(ms * 1_000));
+            incident.explanation += &format!(" From {from} to {until} s, {}.", description.trim_end_matches('.'));
+        }
     }
 
     /// `timer` is the client's timer that ended the outage.
-    fn conclude(&self, incident: &mut Incident, reason: Reason, timer: Option<Proof>) {
-        (incident.cause, (incident.layer, incident.node), incident.why) = (reason.cause, location(reason), Some(reason.why));
+    fn conclude(&self, incident: &mut Incident, proof: &Proof, partition: Option<TopicPartition>, timer: Option<Proven>) {
+        let reason = proof.reason;
+        (incident.cause, (incident.layer, incident.node)) = (reason.cause, location(reason));
         let proof = match reason.why {
-            Why::OfGroup | Why::Rebalancing => Proof::Pause(reason.cause),
+            Why::OfGroup | Why::Rebalancing => Proven::Pause(reason.cause),
             Why::InternalBelowMinIsr { topic: InternalTopic::Offsets, .. } | Why::InternalOffline { topic: InternalTopic::Offsets, .. } => {
-                Proof::OffsetsReplicas
+                Proven::OffsetsReplicas
             }
-            why => Proof::Outage(why),
+            why => Proven::Outage(why),
         };
-        let partition = incident.partition.as_deref().and_then(|name| name.rsplit_once('/'));
         let case = Case {
-            partition: partition
-                .and_then(|(topic, at)| Some(TopicPartition { topic: topic.into(), partition: PartitionIndex(at.parse().ok()?) })),
+            partition,
             node: reason.node,
             step: incident.steps.first().copied().map(StepNumber),
             during_us: incident.stall_us.clone(),
@@ -337,18 +347,18 @@ impl IncidentBuilder<'_> {
                 is_hang: true,
                 stall_us: during.clone(),
                 longest_outage_ms: millis(during.end - during.start),
-                breakdown: breakdown(&segments, during.start),
+                breakdown: breakdown(&segments),
                 ..without_impact(format!("hang of {app} (at {} s)", seconds(during.start)), Vec::new(), during.start, None)
             };
-            let Some(main) = main_segment(&incident, &segments) else { continue };
+            let Some(main) = Proof::main(&segments) else { continue };
             let subject = match symptom {
                 StallKind::NotResumed => format!("`{app}`"),
                 StallKind::Unacknowledged => format!("A request of `{app}`"),
                 _ if symptom.is_of_reads() => format!("Reads of `{app}`"),
                 _ => format!("Writes of `{app}`"),
             };
-            incident.explanation = self.with_reason(&format!("{subject} made no progress for"), &incident, main.reason, app);
-            self.conclude(&mut incident, main.reason, None);
+            self.explain(&mut incident, &format!("{subject} made no progress for"), &main, (app, None));
+            self.conclude(&mut incident, &main, None, None);
             incident.by_client.insert(app.clone(), incident.clone());
             incidents.push(incident);
         }
@@ -370,7 +380,7 @@ impl IncidentBuilder<'_> {
         let (from_us, until_us) = retries.during.clone().into_inner();
         let pairs: BTreeSet<_> = batches.iter().map(|batch| (&batch.group, batch.producer, &batch.partition)).collect_tree();
         let in_use = self.analysis.intervals.in_use(from_us, until_us, &self.attribution.basis).count();
-        let reason = retries.reason();
+        let proof = Proof::of_whole(&(from_us..until_us), retries.reason())?;
         let end = if self.analysis.end_us() - until_us <= LAST_RETRY_US { ", the end of the run," } else { "" };
         let mut incident = Incident {
             group: Some(group.clone()),
@@ -380,40 +390,18 @@ impl IncidentBuilder<'_> {
             longest_outage_ms: millis(until_us - from_us),
             is_partial: true,
             stall_us: from_us..until_us,
-            breakdown: breakdown(&[OutageSegment { reason, origin: Origin::at(None, from_us), from_us, until_us }], from_us),
+            breakdown: breakdown(&[proof]),
             explanation: format!(
-                "Producer {producer} of `{group}` retried one batch for {partition} from {} s until {} s{end} because {} after it had \
-                 accepted a later batch.",
+                "Producer {producer} of `{group}` retried one batch for {partition} from {} s until {} s{end}{} after it had accepted a later batch.",
                 seconds(from_us),
                 seconds(until_us),
-                because(reason, group)
+                proof.ending(group)
             ),
             ..without_impact("stuck record".to_owned(), episode.map_or_else(Vec::new, |at| self.steps_of(at)), from_us, Some(until_us))
         };
-        self.conclude(&mut incident, reason, None);
+        self.conclude(&mut incident, &proof, None, None);
         Some(incident)
     }
-}
-
-/// The longest segment of the cause with the largest part of the incident's breakdown.
-fn main_segment<'a>(incident: &Incident, segments: &'a [OutageSegment]) -> Option<&'a OutageSegment> {
-    let (cause, _) = incident.by_cause().into_iter().max_by_key(|(_, sum_ms)| *sum_ms)?;
-    segments.iter().filter(|segment| segment.reason.cause == cause).max_by_key(|segment| segment.for_us())
-}
-
-/// The layer and node of a reason. An unknown cause has neither.
-fn location(reason: Reason) -> (Option<String>, Option<i32>) {
-    if reason.cause == Cause::Unknown { (None, None) } else { (Some(reason.layer.name().to_owned()), reason.node.map(|node| node.0)) }
-}
-
-/// Boundaries are rounded from the outage's start, so that the durations add up to its rounded length.
-fn breakdown(segments: &[OutageSegment], from_us: i64) -> Vec<CauseSegment> {
-    let rounded = |segment: &OutageSegment| {
-        let ((layer, node), after_ms) = (location(segment.reason), millis(segment.from_us - from_us));
-        let duration_ms = millis(segment.until_us - from_us) - after_ms;
-        CauseSegment { cause: segment.reason.cause, layer, node, start_ms: millis(from_us) + after_ms, duration_ms }
-    };
-    segments.iter().map(rounded).filter(|segment| segment.duration_ms > 0).collect()
 }
 
 #[cfg(test)]

@@ -7,11 +7,10 @@ use std::ops::Range;
 
 use serde::Serialize;
 
-use super::parts::{Advice, CauseSegment, Change, ChangeKind};
+use super::parts::{Advice, CauseSegment, Change, WaitState};
 use crate::analyze::groups::model::GroupTotals;
 use crate::digits::grouped;
 use crate::judge::cause::Cause;
-use crate::judge::segment::Why;
 
 /// A fault or admin change, its repair and everything it caused; or a stall that no step explains.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -44,6 +43,9 @@ pub(crate) struct Incident {
     pub(crate) advice: Vec<Advice>,
     /// What changed for the client in `group`, and in the cluster. The closest match with the stall comes first.
     pub(crate) changes: Vec<Change>,
+    /// They cover the longest outage, once for each instance. `run.json` has them in `clients`.
+    #[serde(skip)]
+    pub(crate) wait_states: Vec<WaitState>,
     /// Each affected client, the longest outage first.
     pub(crate) clients: Vec<ClientImpact>,
     /// The longest pause first. If no producer was affected, the fields above describe the first, and `layer` is [`GROUP_LAYER`].
@@ -69,9 +71,6 @@ pub(crate) struct Incident {
     /// The start of the earliest outage of a pair that had not recovered by the end.
     #[serde(skip)]
     pub(crate) open_since_us: Option<i64>,
-    /// The reason of the cause's largest part.
-    #[serde(skip)]
-    pub(crate) why: Option<Why>,
     /// The group that the step acts on, which `name` therefore mentions.
     #[serde(skip)]
     pub(crate) named_group: Option<String>,
@@ -88,6 +87,7 @@ pub(crate) struct ClientImpact {
     pub(crate) overlap: Option<Overlap>,
     pub(crate) explanation: Option<String>,
     pub(crate) changes: Vec<Change>,
+    pub(crate) wait_states: Vec<WaitState>,
 }
 
 impl ClientImpact {
@@ -100,6 +100,7 @@ impl ClientImpact {
             overlap: own.overlap.clone(),
             explanation: Some(own.explanation.clone()),
             changes: own.changes.clone(),
+            wait_states: own.wait_states.clone(),
         }
     }
 }
@@ -171,12 +172,10 @@ impl Incident {
         self.never_recovered > 0 || self.is_hang
     }
 
-    /// The changes that a summary adds to the explanation. Beside a proven cause and its step, those are an application's own errors.
+    /// The changes that a summary adds to the explanation, unless it has a proven cause and a step.
     pub(crate) fn shown_changes(&self) -> Vec<Change> {
         let has_problem = self.cause == Cause::None && self.clients.iter().any(|client| client.longest_outage_ms.is_none());
-        let is_open = self.cause.is_symptom() || has_problem || self.steps.is_empty();
-        let is_error = |change: &Change| self.is_of_app && change.client.is_some() && change.kind == ChangeKind::Logged;
-        self.changes.iter().filter(|change| is_open || is_error(change)).cloned().collect()
+        if self.cause.is_symptom() || has_problem || self.steps.is_empty() { self.changes.clone() } else { Vec::new() }
     }
 
     /// Rows for a report: the incident as the worst affected application and the worst affected producers saw it; then each affected group.

@@ -4,9 +4,12 @@ use std::ops::Range;
 
 use serde::Serialize;
 
+use crate::analyze::evidence::proof::Proof;
 use crate::digits::seconds;
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;
+use crate::judge::segment::Reason;
+use crate::record::files::millis;
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct CauseSegment {
@@ -15,6 +18,57 @@ pub(crate) struct CauseSegment {
     pub(crate) node: Option<i32>,
     pub(crate) start_ms: i64,
     pub(crate) duration_ms: i64,
+}
+
+/// Boundaries are rounded from the first start, so that the durations add up to the rounded length.
+pub(in crate::analyze) fn breakdown(proofs: &[Proof]) -> Vec<CauseSegment> {
+    let from_us = proofs.first().map_or(0, |first| first.from_us);
+    let rounded = |proof: &Proof| {
+        let ((layer, node), after_ms) = (location(proof.reason), millis(proof.from_us - from_us));
+        let duration_ms = millis(proof.until_us - from_us) - after_ms;
+        CauseSegment { cause: proof.reason.cause, layer, node, start_ms: millis(from_us) + after_ms, duration_ms }
+    };
+    proofs.iter().map(rounded).filter(|segment| segment.duration_ms > 0).collect()
+}
+
+/// The layer and node of a reason. An unknown cause has neither.
+pub(super) fn location(reason: Reason) -> (Option<String>, Option<i32>) {
+    if reason.cause == Cause::Unknown { (None, None) } else { (Some(reason.layer.name().to_owned()), reason.node.map(|node| node.0)) }
+}
+
+/// Lines of a log that are the same apart from their numbers and IDs.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct LogLines {
+    /// A lower bound: only the first kinds of each second are counted.
+    pub(crate) count: u64,
+    pub(crate) start_ms: i64,
+    pub(crate) end_ms: i64,
+    /// The first of them.
+    pub(crate) message: String,
+}
+
+/// What a client was doing in a part of its stall.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct WaitState {
+    /// Of an application with several instances.
+    pub(crate) instance: Option<u32>,
+    pub(crate) state: State,
+    pub(crate) start_ms: i64,
+    pub(crate) duration_ms: i64,
+    pub(crate) description: String,
+}
+
+/// If several apply to a second, it has the last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum State {
+    /// It had no errors and no late response, and does not report its requests.
+    Unobserved,
+    NotAsking,
+    WaitingForResponse,
+    GettingErrors,
+    FailingToConnect,
+    NotRunning,
 }
 
 /// The part of an outage that a report gives for these causes. It is the whole length if the others have less than 2 % of it.

@@ -3,10 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use kafka_protocol::messages::ApiKey;
-
 use super::model::Incident;
-use super::parts::stated_ms;
 use crate::analyze::Analysis;
 use crate::analyze::layers::text::span;
 use crate::analyze::load::quantiles;
@@ -16,7 +13,6 @@ use crate::clock::SECOND_US;
 use crate::digits::{bytes, counted, joined, listed};
 use crate::ids::{BrokerId, StepNumber};
 use crate::judge::cause::Cause;
-use crate::judge::segment::Why;
 use crate::ordering::Tree;
 use crate::record::histogram::LatencyHistogram;
 use crate::record::layer_events::Layer;
@@ -56,11 +52,6 @@ impl<'a> Latency<'a> {
     }
 }
 
-/// Whether an application stalled while its Produce requests got late responses. They may have waited for any replica.
-pub(super) fn waits_for_writes(incident: &Incident) -> bool {
-    incident.why == Some(Why::LateResponse(ApiKey::Produce as i16))
-}
-
 /// `during` lasts until the next incident.
 pub(super) fn explain(analysis: &Analysis, incident: &mut Incident, episode: Option<usize>, during: &Range<i64>) {
     let end_us = analysis.end_us();
@@ -69,9 +60,7 @@ pub(super) fn explain(analysis: &Analysis, incident: &mut Incident, episode: Opt
     let copies = copies.filter(|copy| copy.is_reassignment || copy.rate() >= Some(CATCH_UP_RATE_MIN));
     if let Some(copy) = copies.filter(|copy| !overlaps_other_outage(analysis, copy, episode)).max_by_key(|copy| length_us(copy)) {
         with_copy(analysis, incident, copy, length_us(copy));
-    } else if waits_for_writes(incident)
-        || (matches!(incident.cause, Cause::None | Cause::Unknown | Cause::SlowBroker | Cause::FollowerLag) && incident.node.is_none())
-    {
+    } else if incident.cause.is_symptom() || matches!(incident.cause, Cause::None | Cause::FollowerLag) {
         let in_force = during.start..incident.end_ms.map_or(end_us, |ms| ms * 1_000).min(during.end);
         with_slow_replica(analysis, incident, &in_force);
     }
@@ -84,25 +73,13 @@ fn overlaps_other_outage(analysis: &Analysis, copy: &Copying, episode: Option<us
     overlapping.any(|share| share.episode != episode || share.from_us < start - COPY_MIN_US)
 }
 
-/// A stall keeps a cause that is more specific than slowness.
-fn attribute(incident: &mut Incident, cause: Cause, brokers: &[BrokerId], group: Option<&str>) {
-    let former = incident.cause;
-    // A high watermark that pauses does not show whether a follower has stopped. The samples show which one is slow.
-    let is_slow_follower = (former, incident.node, cause) == (Cause::FollowerLag, None, Cause::SlowBroker);
-    if !matches!(former, Cause::None | Cause::Unknown | Cause::SlowBroker) && !waits_for_writes(incident) && !is_slow_follower {
-        return;
+/// Without a stall, the incident gets the code of what was observed. A stall keeps the cause of its proof.
+fn name(incident: &mut Incident, cause: Cause, brokers: &[BrokerId], group: &str) {
+    if incident.cause == Cause::None {
+        (incident.cause, incident.layer, incident.group) = (cause, Some(Layer::Delivery.name().to_owned()), Some(group.to_owned()));
+        incident.node = if let [only] = brokers { Some(only.0) } else { None };
+        "No write stalled.".clone_into(&mut incident.explanation);
     }
-    (incident.cause, incident.layer) = (cause, Some(Layer::Delivery.name().to_owned()));
-    incident.node = if let [only] = brokers { Some(only.0) } else { None };
-    incident.group = incident.group.take().or(group.map(str::to_owned));
-    for part in incident.breakdown.iter_mut().filter(|part| part.cause == former) {
-        (part.cause, part.layer, part.node) = (cause, incident.layer.clone(), incident.node);
-    }
-    incident.explanation = match &incident.partition {
-        _ if waits_for_writes(incident) => incident.explanation.clone(),
-        Some(partition) => format!("Writes to {partition} waited {}.", span(stated_ms(&incident.breakdown, &[cause]) * 1_000)),
-        None => "No write stalled.".to_owned(),
-    };
 }
 
 fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, length_us: i64) {
@@ -110,11 +87,9 @@ fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, lengt
     let brokers = Vec::from_iter(BTreeSet::of(copy.replicas.iter().map(|(_, broker)| *broker)));
     let (cause, noun) =
         if copy.is_reassignment { (Cause::Reassignment, "new replica") } else { (Cause::ReplicaCatchUp, "lagging replica") };
-    let is_within = |ms: i64| (copy.during.start - COPY_MIN_US..copy.during.end).contains(&(ms * 1_000));
-    let is_own_stall = incident.breakdown.first().is_none_or(|first| is_within(first.start_ms));
-    if latency.has_risen() && is_own_stall {
-        attribute(incident, cause, &brokers, Some(latency.group));
-    } else if !latency.has_risen() && !copy.is_reassignment {
+    if latency.has_risen() {
+        name(incident, cause, &brokers, latency.group);
+    } else if !copy.is_reassignment {
         return;
     }
     let rate = copy.rate().map(|rate| format!(", receiving {}/s", bytes(rate))).unwrap_or_default();
@@ -140,14 +115,14 @@ fn with_slow_replica(analysis: &Analysis, incident: &mut Incident, during: &Rang
     if !(1..=2).contains(&slow.len()) || (latency.is_none() && incident.stalled_pairs == 0) {
         return;
     }
-    let brokers = Vec::from_iter(slow.iter().map(|one| one.broker));
-    attribute(incident, Cause::SlowBroker, &brokers, latency.as_ref().map(|latency| latency.group));
+    if let Some(latency) = &latency {
+        name(incident, Cause::SlowBroker, &Vec::from_iter(slow.iter().map(|one| one.broker)), latency.group);
+    }
     let role = |SlowReplica { broker, as_follower, as_leader }: &SlowReplica| match as_follower >= as_leader {
         true => format!("follower {broker} was behind its leader in {}", counted(*as_follower, "sample")),
         false => format!("all followers of leader {broker} were behind in {}", counted(*as_leader, "sample")),
     };
-    incident.explanation +=
-        &format!(" Broker {} or its network was slow: {}.", joined(&brokers, " or "), joined(slow.iter().map(role), ", and "));
+    incident.explanation += &format!(" During the incident, {}.", joined(slow.iter().map(role), ", and "));
     if let Some((latency, step)) = latency.zip(incident.steps.first()) {
         incident.explanation += &format!(" In the window of step {step}, {}.", latency.describe());
     }

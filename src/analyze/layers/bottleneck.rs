@@ -12,9 +12,9 @@ use super::scan::{self, LateLayer};
 use super::stages::{self, LayerStage, LayerStages};
 use super::step::{ExplainedWait, LayerStep};
 use super::{Layers, remarks, text};
+use crate::analyze::evidence::proof::Proof;
 use crate::analyze::spread::Spread;
 use crate::ids::BrokerId;
-use crate::judge::segment::OutageSegment;
 use crate::record::files::millis;
 use crate::record::layer_events::Layer;
 
@@ -81,11 +81,11 @@ fn stuck(layers: &Layers, step: &LayerStep<'_>) -> Option<Bottleneck> {
 
 /// The layer in which a wait spent most of its time, if that was unusually long.
 fn of_path(layers: &Layers, step: &LayerStep<'_>, path: &ExplainedWait) -> Option<Bottleneck> {
-    let mut by_key: BTreeMap<(Layer, Option<BrokerId>), Vec<&OutageSegment>> = BTreeMap::new();
+    let mut by_key: BTreeMap<(Layer, Option<BrokerId>), Vec<&Proof>> = BTreeMap::new();
     for segment in &path.segments {
         by_key.entry((segment.reason.layer, segment.reason.node)).or_default().push(segment);
     }
-    let sum = |segments: &[&OutageSegment]| segments.iter().map(|segment| segment.for_us()).sum::<i64>();
+    let sum = |segments: &[&Proof]| segments.iter().map(|segment| segment.for_us()).sum::<i64>();
     let segments = by_key.into_values().max_by_key(|segments| sum(segments))?;
     let longest = segments.iter().rev().max_by_key(|segment| segment.for_us())?;
     let is_bottleneck = sum(&segments) > step.bottleneck_us(layers, path.wait);
@@ -93,15 +93,9 @@ fn of_path(layers: &Layers, step: &LayerStep<'_>, path: &ExplainedWait) -> Optio
 }
 
 /// `segment` is the longest of `segments`, which share its layer and node.
-fn bottleneck_in(
-    layers: &Layers,
-    path: &ExplainedWait,
-    segment: &OutageSegment,
-    segments: &[&OutageSegment],
-    is_stuck: bool,
-) -> Bottleneck {
+fn bottleneck_in(layers: &Layers, path: &ExplainedWait, segment: &Proof, segments: &[&Proof], is_stuck: bool) -> Bottleneck {
     let for_us = segments.iter().map(|segment| segment.for_us()).sum();
-    let of_us = path.segments.iter().map(OutageSegment::for_us).sum();
+    let of_us = path.segments.iter().map(|segment| segment.for_us()).sum();
     Bottleneck {
         layer: segment.reason.layer,
         node: segment.reason.node.map(|node| node.0),
@@ -233,7 +227,7 @@ fn stage_finding(layers: &Layers, step: &LayerStep<'_>, stage: &LayerStage, boun
     }
 }
 
-fn segment_finding(layers: &Layers, path: &ExplainedWait, segment: &OutageSegment) -> SegmentFinding {
+fn segment_finding(layers: &Layers, path: &ExplainedWait, segment: &Proof) -> SegmentFinding {
     SegmentFinding {
         layer: segment.reason.layer,
         node: segment.reason.node.map(|node| node.0),
@@ -244,6 +238,6 @@ fn segment_finding(layers: &Layers, path: &ExplainedWait, segment: &OutageSegmen
 }
 
 /// The group, if the segment lies in one of the clients' layers.
-fn group_of(layers: &Layers, path: &ExplainedWait, segment: &OutageSegment) -> Option<String> {
+fn group_of(layers: &Layers, path: &ExplainedWait, segment: &Proof) -> Option<String> {
     (segment.reason.layer >= Layer::ClientCache).then(|| layers.index.group_name(path.wait.producer_key.group).to_owned())
 }

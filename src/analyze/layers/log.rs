@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::index::{Index, NodeSet, PartitionKey, Quota};
 use super::order::TimeBounds;
-use crate::analyze::settings::{CONNECTIONS_PER_IP, MIN_ISR};
+use crate::analyze::settings::MIN_ISR;
 use crate::clock::SECOND_US;
 use crate::ids::{BrokerId, LeaderEpoch, TopicName};
 use crate::record::layer_events::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
@@ -107,8 +107,6 @@ pub(crate) struct MetadataLog {
     unapplied: BTreeSet<i64>,
     /// Changes of `min.insync.replicas`: time, topic (`None`: a broker default) and value (`None`: removed).
     min_isr: Vec<(i64, Option<String>, Option<i64>)>,
-    /// Changes of `max.connections.per.ip`: time, broker (empty: all) and value.
-    pub(super) connection_limits: Vec<(i64, String, Option<i64>)>,
     last_offset: i64,
     last_epoch: Option<LeaderEpoch>,
     pub(crate) quota: Quota<KEPT_MAX>,
@@ -177,9 +175,7 @@ impl MetadataLog {
             }
             ControllerChange::Config { kind, name, key, value } => {
                 let value = value.as_ref().and_then(|value| value.parse().ok());
-                if key == CONNECTIONS_PER_IP.name && self.quota.take() {
-                    self.connection_limits.push((written.earliest_us(), name.clone(), value));
-                } else if key == MIN_ISR.name && self.quota.take() {
+                if key == MIN_ISR.name && self.quota.take() {
                     self.min_isr.push((written.earliest_us(), (kind == "topic").then(|| name.clone()), value));
                 }
                 event(None, EventKind::Other(format!("{kind} {name}: {key} set")))

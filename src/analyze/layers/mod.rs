@@ -40,7 +40,7 @@ pub use crate::compat::paths::layers_findings as findings;
 use std::collections::BTreeSet;
 
 use crate::analyze::outage::{GroupBasis, OutageIntervals, StepOutage};
-use crate::analyze::settings::{CONNECTIONS_PER_IP, Settings};
+use crate::analyze::settings::Settings;
 use crate::analyze::window::StepWindow;
 use crate::ids::{BrokerId, PartitionIndex, TopicName, TopicPartition};
 use crate::ordering::CollectTree;
@@ -161,11 +161,13 @@ impl Layers {
         (voters.len(), voters.iter().filter(|voter| self.health.was_down(**voter, during_us)).count())
     }
 
-    /// A broker's `max.connections.per.ip` at a time, if it is known to have one.
-    pub(crate) fn connection_limit(&self, node: BrokerId, time_us: i64, settings: &Settings) -> Option<i64> {
-        let set_for = |name: &str| self.log.connection_limits.iter().rfind(|(at_us, of, _)| *at_us <= time_us && of == name)?.2;
-        let limit = set_for(&node.to_string()).or_else(|| set_for("")).or_else(|| settings.of_brokers(CONNECTIONS_PER_IP));
-        limit.filter(|limit| *limit < CONNECTIONS_PER_IP.default)
+    /// `orders/0 had leader 1 and the ISR 1 2; broker 3 was down`.
+    pub(crate) fn describe_partition(&self, name: &TopicPartition, at_us: i64) -> Option<String> {
+        let state = self.log.state_at(self.index.find_partition(&name.topic, name.partition)?, at_us)?;
+        let leader = state.leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
+        let down = self.replicas_of(name).into_iter().filter(|node| self.health.was_down(*node, &(at_us..at_us + 1)));
+        let down = String::from_iter(down.map(|node| format!("; broker {node} was down")));
+        Some(format!("{name} had {leader} and the ISR {}{down}", text::nodes(self.index.nodes(state.isr))))
     }
 
     /// The finding of each step. Empty if the metadata log was not read.

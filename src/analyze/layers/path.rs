@@ -1,6 +1,6 @@
 //! Divides an outage into segments, each with the observed reason why records were not acknowledged.
 //!
-//! Each source gives evidence for the time that it has observed, and `cover` takes the strongest for each moment:
+//! Each source gives evidence for the time that it has observed, and `Proof::of` takes the strongest for each moment:
 //!
 //! - `blocks`: the partition could not accept writes from any client.
 //! - `propagation`: its last change had not reached a broker or the client.
@@ -12,7 +12,6 @@
 
 pub(crate) mod behaviour;
 mod blocks;
-mod cover;
 mod delivery;
 mod failures;
 mod observed;
@@ -23,22 +22,18 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use self::behaviour::AppBehaviour;
-use self::cover::Rank;
 use self::failures::ControllerGap;
 use super::Layers;
 use super::index::{PartitionKey, ProducerKey};
 use super::log::ChangeKind;
 use crate::analyze::evidence::Signals;
-use crate::analyze::evidence::proofs::Proofs;
+use crate::analyze::evidence::client::ClientEvidence;
+use crate::analyze::evidence::proof::{Observation, Proof, Rank};
 use crate::analyze::outage::{OutageInterval, OutageIntervals};
 use crate::analyze::settings::Settings;
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
-use crate::judge::cause::Cause;
-use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
-use crate::record::layer_events::Layer;
+use crate::judge::segment::{Origin, OutageSegment, Reason, Why};
 use crate::record::step::StepLedger;
-
-const UNOBSERVED: Reason = reason(Cause::Unknown, Layer::Delivery, None, Why::Unobserved);
 
 /// An outage of a producer on an observed partition.
 #[derive(Clone, Copy, Debug)]
@@ -69,7 +64,7 @@ pub(crate) struct OutageExplainer<'a> {
     /// By application.
     behaviours: BTreeMap<String, AppBehaviour>,
     /// By client.
-    proofs: RefCell<BTreeMap<String, Rc<Proofs>>>,
+    evidence: RefCell<BTreeMap<String, Rc<ClientEvidence>>>,
 }
 
 impl<'a> OutageExplainer<'a> {
@@ -95,7 +90,7 @@ impl<'a> OutageExplainer<'a> {
             waits: BTreeMap::new(),
             blocks: RefCell::default(),
             behaviours: BTreeMap::new(),
-            proofs: RefCell::default(),
+            evidence: RefCell::default(),
         };
         for outage in outages {
             if let Some(wait) = this.wait(&intervals.intervals[*outage]) {
@@ -115,15 +110,16 @@ impl<'a> OutageExplainer<'a> {
         Some(Wait { producer_key, partition, from_us: interval.first_due_us, until_us: interval.first_ok_us })
     }
 
-    /// Consecutive segments that cover the whole outage.
-    pub(crate) fn explain(&self, interval: &OutageInterval) -> Vec<OutageSegment> {
+    /// Consecutive parts that cover the whole outage.
+    pub(crate) fn explain(&self, interval: &OutageInterval) -> Vec<Proof> {
         let outage = interval.first_due_us..interval.first_ok_us.unwrap_or(self.end_us);
         let (group, wait) = (self.intervals.groups.name(interval.pair.group), self.wait(interval));
-        let mut evidence = Vec::from_iter(wait.into_iter().flat_map(|wait| self.walk(wait)).map(|one| (rank_on_path(one.reason), one)));
-        evidence.extend(wait.and_then(|wait| self.closed_connections(wait, &outage)));
-        evidence.extend(self.of_application(interval, &outage));
-        evidence.extend(self.observed(group, &outage, wait.and_then(|wait| self.last_leader(wait))));
-        cover::segments(&outage, evidence)
+        let on_path = wait.into_iter().flat_map(|wait| self.walk(wait));
+        let mut all = Vec::from_iter(on_path.filter_map(|one| Observation::of(rank_on_path(one.reason), one, &outage)));
+        all.extend(wait.and_then(|wait| self.closed_connections(wait, &outage)));
+        all.extend(self.of_application(interval, &outage));
+        all.extend(self.observed(group, &outage, wait.and_then(|wait| self.last_leader(wait))));
+        Proof::of(&outage, all)
     }
 
     /// Whether a periodic refresh gave the client a new leader during the outage.
@@ -208,23 +204,18 @@ impl<'a> OutageExplainer<'a> {
 }
 
 fn rank_on_path(reason: Reason) -> Rank {
+    use Why::*;
     match reason.why {
-        Why::Unobserved | Why::NotAppended | Why::ProcessDown => Rank::Unobserved,
-        Why::Rebalancing => Rank::Rebalancing,
-        Why::NotRefreshed | Why::RefreshedOnTimeout | Why::Unanswered | Why::TimedOut | Why::Unresponsive | Why::SlowCommits => {
-            Rank::PathState
+        Fenced | NotFenced | ControllerElection | NoMajority | NoController | NoZooKeeper | Electing | NoLeader | Gone | BelowMinIsr
+        | RemovedFromIsr | LogDirectory | Injected | Access(_) => Rank::Blocked,
+        Rebalancing => Rank::Rebalancing,
+        Unobserved | NotAppended | ProcessDown => Rank::Unobserved,
+        Uncommitted | StaleLeader | NotApplied | InFlight | NotServing | NotRouted | Rejected(_) | OutOfSequence | NotReplicated
+            if !reason.is_wait_state() =>
+        {
+            Rank::Propagation
         }
-        _ if reason.cause == Cause::Unknown => Rank::PathState,
-        Why::Uncommitted
-        | Why::StaleLeader
-        | Why::NotApplied
-        | Why::InFlight
-        | Why::NotServing
-        | Why::NotRouted
-        | Why::Rejected(_)
-        | Why::OutOfSequence
-        | Why::NotReplicated => Rank::Propagation,
-        _ => Rank::Blocked,
+        _ => Rank::PathState,
     }
 }
 
@@ -249,7 +240,7 @@ impl Walk<'_> {
         let until_us = to_us.min(self.limit_us);
         if until_us > self.at_us {
             let origin = Origin { time_us: origin.time_us.min(self.at_us), ..origin };
-            push(&mut self.segments, OutageSegment { reason, origin, from_us: self.at_us, until_us });
+            OutageSegment { reason, origin, from_us: self.at_us, until_us }.append_to(&mut self.segments);
             self.at_us = until_us;
         }
     }
@@ -257,16 +248,6 @@ impl Walk<'_> {
     /// Like `advance`, for a problem that originates now at the reason's own node.
     fn blame(&mut self, reason: Reason, to_us: i64) {
         self.advance(reason, Origin::at(reason.node, self.at_us), to_us);
-    }
-}
-
-/// Appends a segment, or extends the last one if the segment continues it.
-fn push(segments: &mut Vec<OutageSegment>, next: OutageSegment) {
-    match segments.last_mut() {
-        Some(last) if (last.reason, last.origin.node, last.until_us) == (next.reason, next.origin.node, next.from_us) => {
-            last.until_us = next.until_us;
-        }
-        _ => segments.push(next),
     }
 }
 

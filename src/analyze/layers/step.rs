@@ -7,9 +7,9 @@ use super::log::{ChangeKind, EventKind, LogEvent, PartitionChange};
 use super::order::TimeBounds;
 use super::path::Wait;
 use super::{BOTTLENECK_US, LayerContext, Layers};
+use crate::analyze::evidence::proof::Proof;
 use crate::analyze::outage::GroupBasis;
 use crate::analyze::window::StepWindow;
-use crate::judge::segment::OutageSegment;
 use crate::ordering::Order;
 use crate::record::step::StepRecord;
 
@@ -18,7 +18,7 @@ const CAUSES_MAX: usize = 6;
 
 pub(crate) struct ExplainedWait {
     pub(crate) wait: Wait,
-    pub(crate) segments: Vec<OutageSegment>,
+    pub(crate) segments: Vec<Proof>,
 }
 
 #[derive(Debug)]

@@ -7,9 +7,10 @@ use super::remarks::describe_leader;
 use super::scan::LateLayer;
 use super::step::{ExplainedWait, LayerStep};
 use crate::analyze::evidence::describe::api_prefix;
+use crate::analyze::evidence::proof::Proof;
 use crate::digits::{counted, seconds};
 use crate::ids::BrokerId;
-use crate::judge::segment::{Observed, OutageSegment, Reason, Why};
+use crate::judge::segment::{Observed, Reason, Why};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
 use crate::record::evidence::Stage;
@@ -23,7 +24,7 @@ pub(crate) fn span(us: i64) -> String {
     if us.abs() < 1_000_000 { format!("{} ms", (us + 500).div_euclid(1_000)) } else { format!("{} s", seconds(us)) }
 }
 
-fn nodes(nodes: &[BrokerId]) -> String {
+pub(super) fn nodes(nodes: &[BrokerId]) -> String {
     if nodes.is_empty() { "none".to_owned() } else { nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ") }
 }
 
@@ -85,31 +86,22 @@ pub(super) fn reason(layers: &Layers, discovery: &Discovery) -> String {
 }
 
 /// A wait that ended: `orders/3: 9.0 of 9.3 s because the controller had not yet fenced broker 2`.
-pub(super) fn delayed_in(layers: &Layers, path: &ExplainedWait, segment: &OutageSegment, for_us: i64, of_us: i64) -> String {
-    let ending = ending(segment.reason, layers.index.group_name(path.wait.producer_key.group));
+pub(super) fn delayed_in(layers: &Layers, path: &ExplainedWait, segment: &Proof, for_us: i64, of_us: i64) -> String {
+    let ending = segment.ending(layers.index.group_name(path.wait.producer_key.group));
     format!("{}: {} of {} s{ending}", layers.index.partition_name(path.wait.partition), seconds(for_us), seconds(of_us))
 }
 
 /// A wait that did not end.
-pub(super) fn stuck_in(layers: &Layers, path: &ExplainedWait, segment: &OutageSegment) -> String {
-    let ending = ending(segment.reason, layers.index.group_name(path.wait.producer_key.group));
+pub(super) fn stuck_in(layers: &Layers, path: &ExplainedWait, segment: &Proof) -> String {
+    let ending = segment.ending(layers.index.group_name(path.wait.producer_key.group));
     format!("{}: from {} s to the end of the run{ending}", layers.index.partition_name(path.wait.partition), seconds(segment.from_us))
 }
 
-/// What follows a statement about a stall: its cause, its wait state, or nothing.
-pub(crate) fn ending(reason: Reason, group: &str) -> String {
-    match because(reason, group) {
-        clause if clause.is_empty() => clause,
-        clause if reason.is_wait_state() => format!("; meanwhile, {clause}"),
-        clause => format!(" because {clause}"),
-    }
-}
-
-/// The reason as a clause. Empty if nothing was observed.
-pub(crate) fn because(reason: Reason, group: &str) -> String {
+/// The reason as a clause. `None` if it is blank.
+pub(crate) fn clause(reason: Reason, group: &str) -> Option<String> {
     let group = crate::record::apps::owner_of(group);
     let broker = reason.node.map_or_else(|| "a replica".to_owned(), |node| format!("broker {node}"));
-    match reason.why {
+    Some(match reason.why {
         Why::Fenced => format!("{broker} stayed in the ISR until its session expired and the controller fenced it"),
         Why::NotFenced => format!("{broker} was down, but the controller had not fenced it"),
         Why::NoMajority => "the controllers had no quorum, so no leader or ISR could change".to_owned(),
@@ -174,8 +166,8 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
         Why::ConnectionsClosed => format!("{broker} was running, but the new connections of `{group}` were closed at once"),
         Why::OfGroup => reason.cause.of_group().unwrap_or(reason.cause.label()).to_owned(),
         Why::Observed(what) => observed(what, reason.node, group),
-        Why::Idle | Why::Unobserved | Why::Failing => String::new(),
-    }
+        Why::Idle | Why::Unobserved | Why::Failing => return None,
+    })
 }
 
 fn observed(what: Observed, node: Option<BrokerId>, group: &str) -> String {

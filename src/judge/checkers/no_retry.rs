@@ -1,5 +1,6 @@
 //! A producer sends a record again at least once after a broker has rejected it with a retriable error or a sequence error.
 //!
+//! A client that retries other records after the same error may have let this one expire, which the wire does not show.
 //! Clients may rebuild their batches, so a record is identified by its key and value.
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -20,15 +21,16 @@ struct Rejection {
 #[derive(Debug, Default)]
 pub(in crate::judge) struct Resends {
     pending: FxHashMap<u64, Rejection>,
+    /// The errors after which it has sent a record again.
+    retried: FxHashSet<ErrorCode>,
 }
 
 impl Resends {
     pub(in crate::judge) fn request(&mut self, instance: u32, call: &Call) {
         match &call.body {
             Body::Produce(produce) => {
-                for record in &produce.resent {
-                    self.pending.remove(record);
-                }
+                self.retried
+                    .extend(produce.resent.iter().filter_map(|record| self.pending.remove(record)).map(|rejection| rejection.error));
             }
             Body::EndTransaction { commits: false, .. } => self.forget(instance),
             _ => {}
@@ -62,6 +64,7 @@ impl Resends {
 
     /// The records that were never sent again, dated to the first rejection.
     pub(in crate::judge) fn take_dropped(&mut self) -> Option<(Moment, AppEvent)> {
+        self.pending.retain(|_, rejection| !self.retried.contains(&rejection.error));
         let Rejection { at, instance, error } = *self.pending.values().min_by_key(|one| one.at)?;
         Some((at, AppEvent::NotResent { instance, records: self.pending.drain().count() as u64, error: error.name() }))
     }

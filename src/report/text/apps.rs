@@ -1,7 +1,7 @@
 //! The sentences and tables of applications.
 
 use super::consumer_groups::known;
-use super::format::{moment_ms, span_ms};
+use super::format::{moment_ms, span_ms, span_us};
 use super::head::or_dash;
 use super::table::{Table, Titled, fitted};
 use crate::analyze::apps::model::{App, Timed};
@@ -101,7 +101,28 @@ pub(crate) fn lag(app: &App) -> Option<String> {
     let (done, input) = (grouped(last.what.done), grouped(last.what.input?));
     let has_advanced = last.what.done > app.progress[app.progress.len() / 2].what.done;
     let how = if has_advanced { "kept advancing, but fell" } else { "fell" };
-    Some(format!("{} {how} behind its input: it got through {done} of {input} offsets", app.name))
+    let mut text = format!("{} {how} behind its input: it got through {done} of {input} offsets", app.name);
+    let first = app.progress.iter().find(|one| one.at_ms >= 0)?;
+    let per_record_us = (1_000 * (last.at_ms - first.at_ms).unsigned_abs()).checked_div(last.what.done.saturating_sub(first.what.done));
+    if let Some((us, share)) = per_record_us.zip(app.waited_per_second.filter(|share| *share < 1.0)) {
+        let waited = span_us((us as f64 * share).ceil() as u64);
+        text += &format!("; of {} per record, it waited at most {waited} for responses other than Fetch", span_us(us));
+    }
+    Some(text)
+}
+
+/// The new warnings and errors in its log, and the most frequent of them.
+pub(crate) fn logged(app: &App) -> Option<String> {
+    let main = app.logged.first()?;
+    let all: u64 = app.logged.iter().map(|lines| lines.count).sum();
+    let share = if main.count < all { format!(", {} of them", grouped(main.count)) } else { String::new() };
+    let (from, until) = (moment_ms(main.start_ms), moment_ms(main.end_ms));
+    Some(format!(
+        "{} logged {}{share} from {from} to {until} like this: {}",
+        app.name,
+        counted(all as usize, "new warning or error line"),
+        main.message
+    ))
 }
 
 /// Where a new process resumed, if that was not the committed offset.

@@ -20,7 +20,7 @@ use crate::judge::segment::Why;
 use crate::model::EngineKind;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::analyze) enum Proof {
+pub(in crate::analyze) enum Proven {
     /// The reason for the largest part of an outage.
     Outage(Why),
     /// The cause of a consumer group's pause.
@@ -40,7 +40,7 @@ pub(in crate::analyze) enum Proof {
 pub(in crate::analyze) struct Case<'a> {
     pub(in crate::analyze) analysis: &'a Analysis,
     pub(in crate::analyze) client: &'a str,
-    pub(in crate::analyze) proofs: Vec<Proof>,
+    pub(in crate::analyze) proofs: Vec<Proven>,
     pub(in crate::analyze) partition: Option<TopicPartition>,
     pub(in crate::analyze) node: Option<BrokerId>,
     /// Only locates the keys that a comparison varies.
@@ -67,7 +67,7 @@ enum Setting {
 }
 
 struct Rule {
-    proofs: &'static [Proof],
+    proofs: &'static [Proven],
     /// `None` unless its further conditions hold.
     trial: fn(&Case<'_>) -> Option<Trial>,
     setting: Setting,
@@ -79,7 +79,7 @@ struct Rule {
 }
 
 impl<'a> Case<'a> {
-    pub(in crate::analyze) fn new(analysis: &'a Analysis, client: &'a str, proofs: Vec<Proof>) -> Self {
+    pub(in crate::analyze) fn new(analysis: &'a Analysis, client: &'a str, proofs: Vec<Proven>) -> Self {
         Self {
             analysis,
             client,

@@ -7,7 +7,7 @@ use crate::analyze::apps::model::App;
 use crate::analyze::settings::{MAX_AGE, MAX_IN_FLIGHT, Property, REQUEST_TIMEOUT, property};
 use crate::ids::GroupProtocol;
 use crate::model::units::show_duration;
-use crate::model::{Commit, GroupSpec, TransactionSpec};
+use crate::model::{Commit, EngineKind, GroupSpec, TransactionSpec};
 use crate::record::apps::GroupUse;
 
 /// A rebalance that takes longer than this many heartbeat intervals has waited for something else.
@@ -96,11 +96,12 @@ fn shortened(owner: &str, setting: &'static str, now: Duration, then: Duration) 
 }
 
 pub(super) fn all_acks(case: &Case<'_>) -> Option<Trial> {
-    Some(case.set_of_producers("acks", None, "all"))
+    (case.app().is_some() || !case.analysis.settings.waits_for_followers(case.client)).then(|| case.set_of_producers("acks", None, "all"))
 }
 
 /// Also changes the settings that conflict with it.
 pub(super) fn idempotence(case: &Case<'_>) -> Option<Trial> {
+    case.analysis.settings.group(case.client).is_none_or(|spec| !spec.is_idempotent()).then_some(())?;
     let mut trial = case.set_of_producers("enable.idempotence", Some("false"), "true");
     let number = |name: &str| case.analysis.settings.group(case.client)?.config.get(name)?.trim().parse::<i64>().ok();
     for (setting, conflicts, to) in [
@@ -132,8 +133,11 @@ pub(super) fn metadata_age(case: &Case<'_>) -> Option<Trial> {
 
 /// Only an application that has resumed shows that a refresh cures it.
 pub(super) fn member_metadata_age(case: &Case<'_>) -> Option<Trial> {
-    let name = Some("topic.metadata.refresh.interval.ms").filter(|name| case.members().is_some_and(|spec| spec.property(name).is_some()));
-    let trial = case.lower_of_members(Property { name: name.unwrap_or(MAX_AGE.name), ..MAX_AGE }, |now| (now / 4).clamp(1_000, 5_000));
+    let is_librdkafka = case.members().is_some_and(|spec| spec.engine == EngineKind::Librdkafka);
+    let name = if is_librdkafka { "topic.metadata.refresh.interval.ms" } else { MAX_AGE.name };
+    let now = case.members().and_then(|spec| spec.property(name)?.parse().ok()).or(case.of_members(MAX_AGE));
+    let trial =
+        if_lower(lowered(&entry("consumer-groups", case.client), Property { name, ..MAX_AGE }, now, |now| (now / 4).clamp(1_000, 5_000)));
     trial.filter(|_| case.protocol() == Some(GroupProtocol::Classic) && (case.has_resumed || case.app().is_none()))
 }
 
@@ -212,7 +216,7 @@ mod tests {
     use super::*;
     use crate::analyze::Analysis;
     use crate::analyze::groups::model::History;
-    use crate::analyze::incident::advice::Proof;
+    use crate::analyze::incident::advice::Proven;
     use crate::judge::cause::Cause;
 
     const PLAN: &str = r#"
@@ -227,7 +231,7 @@ cluster = { nodes = 1 }
         let mut analysis = Analysis::new();
         analysis.settings.plan = Some(crate::plan::read("plan.toml", PLAN).unwrap().plan.into());
         let totals = History::default().totals(&|_| true);
-        let case = Case { cause_ms, group: Some((&totals, 1)), ..Case::new(&analysis, client, vec![Proof::Pause(cause)]) };
+        let case = Case { cause_ms, group: Some((&totals, 1)), ..Case::new(&analysis, client, vec![Proven::Pause(cause)]) };
         case.advice().into_iter().map(|advice| advice.setting).collect()
     }
 

@@ -1,6 +1,6 @@
 //! The conditions and trials of the rules that change brokers or topics.
 
-use super::{Case, Proof, Trial, change, if_lower, lowered, planned, third, topic_path};
+use super::{Case, Proven, Trial, change, if_lower, lowered, planned, third, topic_path};
 use crate::analyze::settings::{HEARTBEAT_INTERVAL, MIN_ISR, Property, QUORUM_FETCH_TIMEOUT, REPLICA_LAG, UNCLEAN_ELECTIONS, property};
 use crate::ids::{BrokerId, GroupProtocol};
 use crate::judge::segment::Why;
@@ -63,7 +63,7 @@ pub(super) fn spare_replica(case: &Case<'_>) -> Option<Trial> {
     let (settings, name) = (&case.analysis.settings, case.topic());
     let observed = case.analysis.layers.replicas_of(case.partition.as_ref()?).len();
     let factor = settings.topic(name).map_or(observed, |topic| topic.replication.count());
-    let needed = if case.proofs.contains(&Proof::Outage(Why::BelowMinIsr)) { settings.of_topic(name, MIN_ISR)? } else { 1 };
+    let needed = if case.proofs.contains(&Proven::Outage(Why::BelowMinIsr)) { settings.of_topic(name, MIN_ISR)? } else { 1 };
     if i64::try_from(factor) != Ok(needed) {
         return None;
     }

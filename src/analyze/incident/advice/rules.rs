@@ -1,7 +1,7 @@
 //! All advice on incidents and damage, the most effective first. `docs/advice.md` has the results of the experiments.
 
 use super::Library::{Librdkafka, Native};
-use super::Proof::{Damage, OffsetsReplicas, Outage, Pause, PeriodicRefresh, Reprocessed, RequestTimeout};
+use super::Proven::{Damage, OffsetsReplicas, Outage, Pause, PeriodicRefresh, Reprocessed, RequestTimeout};
 use super::Setting::{Client, Common};
 use super::{Rule, of_clients, of_cluster};
 use crate::analyze::incident::damage::model::DamageCause;

@@ -61,11 +61,15 @@ fn explain(
     match (records.kind, early, exit) {
         (FindingKind::Missing, Some(waited), _) => {
             let [since, at] = [waited.start, waited.end].map(|ms| ms as f64 / 1e3);
-            let why = format!("it committed offsets at {at:.1} s, although its writes had been unacknowledged since {since:.1} s");
+            let mut why = format!("it committed offsets at {at:.1} s, although its writes had been unacknowledged since {since:.1} s");
+            why.extend(exit.map(|exit| format!("; its process ended at {:.1} s", exit.at_ms as f64 / 1e3)));
             Some((Harm::Lost, DamageCause::CommittedBeforeAcknowledgement, why))
         }
         (FindingKind::Missing, None, Some(exit)) if app.skips.is_empty() && app.counts.commits > 0 && app.audit.lost < Some(1) => {
-            let why = format!("it had committed their offsets, but not processed them, when it ended at {:.1} s", exit.at_ms as f64 / 1e3);
+            let why = format!(
+                "it had committed their offsets, but written no outputs for them, when it ended at {:.1} s",
+                exit.at_ms as f64 / 1e3
+            );
             Some((Harm::Lost, DamageCause::CommittedBeforeProcessing, why))
         }
         (FindingKind::Duplicated, _, Some(exit)) => {

@@ -14,14 +14,13 @@ use std::collections::BTreeMap;
 use self::loss::Loss;
 use self::model::{Damage, DamageCause, Harm};
 use self::skips::Skipped;
-use super::advice::{Case, Proof};
+use super::advice::{Case, Proven};
 use super::model::Incident;
 use crate::analyze::Analysis;
 use crate::analyze::apps::model::{App, Timed};
 use crate::analyze::effects::Flow;
 use crate::analyze::groups::model::ConsumerGroup;
-use crate::analyze::settings::MAX_IN_FLIGHT;
-use crate::digits::counted;
+use crate::digits::{counted, seconds};
 use crate::ids::TopicPartition;
 use crate::judge::bug::BugKind;
 use crate::ordering::Order;
@@ -45,7 +44,7 @@ struct DamageFinding {
     group: Option<String>,
     partition: Option<TopicPartition>,
     incidents: Vec<u32>,
-    /// The rest of a sentence after "because".
+    /// The rest of a sentence after "because". Without a cause, an observation or nothing.
     why: String,
 }
 
@@ -77,16 +76,12 @@ pub(in crate::analyze) fn deleted_with_topic(analysis: &Analysis, group: &str) -
         .sum()
 }
 
-fn retry_finding(kind: Harm, may_retry_unsafely: bool) -> (DamageCause, &'static str) {
-    match (kind, may_retry_unsafely) {
-        (Harm::Duplicated, true) => {
-            (DamageCause::RetryWithoutIdempotence, "the producer is not idempotent, and retried batches that a leader had already written")
-        }
-        (_, true) => (
-            DamageCause::RequestsInFlight,
-            "the producer is not idempotent and had several requests in flight, so later batches overtook one that it retried",
-        ),
-        (_, false) => (DamageCause::Unknown, ""),
+/// A record is sent once, so only its client's retry can repeat it or let others overtake it.
+fn retry_finding(kind: Harm, has_producer_id: bool) -> (DamageCause, &'static str) {
+    match kind {
+        _ if has_producer_id => (DamageCause::Unknown, ""),
+        Harm::Duplicated => (DamageCause::RetryWithoutIdempotence, "the producer retried batches, and a leader wrote them a second time"),
+        _ => (DamageCause::RequestsInFlight, "the producer retried a batch, and a leader wrote later batches before it"),
     }
 }
 
@@ -133,10 +128,8 @@ impl DamageBuilder<'_> {
     }
 
     fn repeats(&self, group: &str, by_partition: &BTreeMap<TopicPartition, AuditCounts>) -> [DamageFinding; 2] {
-        let settings = &self.analysis.settings;
-        let is_non_idempotent = settings.group(group).is_some_and(|spec| !spec.is_idempotent());
-        let finding = |kind, count: fn(&AuditCounts) -> u64, may_retry_unsafely| {
-            let (cause, why) = retry_finding(kind, may_retry_unsafely);
+        let finding = |kind, count: fn(&AuditCounts) -> u64| {
+            let (cause, why) = retry_finding(kind, self.analysis.signals.shows_producer_id(group));
             DamageFinding {
                 kind,
                 cause,
@@ -147,10 +140,7 @@ impl DamageBuilder<'_> {
                 why: why.to_owned(),
             }
         };
-        [
-            finding(Harm::Duplicated, |counts| counts.duplicated, is_non_idempotent),
-            finding(Harm::Reordered, |counts| counts.out_of_order, is_non_idempotent && settings.of_group(group, MAX_IN_FLIGHT) != Some(1)),
-        ]
+        [finding(Harm::Duplicated, |counts| counts.duplicated), finding(Harm::Reordered, |counts| counts.out_of_order)]
     }
 
     fn skipping(&self, group: &str) -> Vec<u32> {
@@ -200,19 +190,20 @@ impl DamageBuilder<'_> {
             why: why.to_owned(),
         };
         let dropped = app.lost_without_ack().filter(|_| !app.writes_without_acks());
-        let is_non_idempotent = !counts.requests.contains_key("InitProducerId");
-        let ended = app.exits.iter().filter(|exit| {
+        let has_producer_id = counts.requests.contains_key("InitProducerId");
+        let jump = app.bugs.iter().find(|bug| bug.bug == BugKind::OffsetJump);
+        let mut skips =
+            self.skip_finding(name, audit.skipped.unwrap_or(0), jump.map_or(DamageCause::Unknown, |_| DamageCause::OffsetReset));
+        let ended = app.exits.iter().find(|exit| {
             let is_at_commit = |one: &Timed<Resumed>| one.at_ms >= exit.at_ms && one.what.committed == Some(one.what.offset);
-            exit.what.exit.code != Some(0) && app.resumed.iter().any(is_at_commit)
+            jump.is_none() && exit.what.exit.code != Some(0) && app.resumed.iter().any(is_at_commit)
         });
-        let skipped = match app.bugs.iter().find(|bug| bug.bug == BugKind::OffsetJump) {
-            Some(jump) => (DamageCause::OffsetReset, vec![jump.at_ms]),
-            None if ended.clone().next().is_some() => (DamageCause::CommittedBeforeProcessing, ended.map(|exit| exit.at_ms).collect()),
-            None => (DamageCause::Unknown, Vec::new()),
-        };
-        let mut skips = self.skip_finding(name, audit.skipped.unwrap_or(0), skipped.0);
+        if let Some(exit) = ended {
+            skips.why = format!("a process ended at {} s, and the next one resumed at the committed offset", seconds(exit.at_ms * 1_000));
+        }
         if skips.incidents.is_empty() {
-            skips.incidents = ranked(skipped.1.into_iter().filter_map(|at_ms| Some((self.incident_at(at_ms)?.incident, 1))));
+            let at_ms = jump.map(|jump| jump.at_ms).or(ended.map(|exit| exit.at_ms));
+            skips.incidents.extend(at_ms.and_then(|at_ms| self.incident_at(at_ms)).map(|incident| incident.incident));
         }
         vec![
             finding(
@@ -232,8 +223,8 @@ impl DamageBuilder<'_> {
                 &Loss::of_app(self.analysis, app),
                 audit.lost.unwrap_or(0).saturating_sub(dropped.unwrap_or(0) + audit.reused_sequence),
             ),
-            finding(Harm::Duplicated, audit.duplicated, retry_finding(Harm::Duplicated, is_non_idempotent)),
-            finding(Harm::Reordered, audit.out_of_order, retry_finding(Harm::Reordered, is_non_idempotent)),
+            finding(Harm::Duplicated, audit.duplicated, retry_finding(Harm::Duplicated, has_producer_id)),
+            finding(Harm::Reordered, audit.out_of_order, retry_finding(Harm::Reordered, has_producer_id)),
             skips,
         ]
     }
@@ -267,16 +258,20 @@ impl DamageBuilder<'_> {
     }
 
     fn complete(&self, finding: DamageFinding) -> Damage {
-        let case = Case::new(self.analysis, finding.group.as_deref().unwrap_or_default(), vec![Proof::Damage(finding.cause)]);
+        let case = Case::new(self.analysis, finding.group.as_deref().unwrap_or_default(), vec![Proven::Damage(finding.cause)]);
         let advice = Case { partition: finding.partition.clone(), ..case }.advice();
         let DamageFinding { kind, cause, records, group, partition, incidents, why } = finding;
         let of_group = group.as_ref().map_or_else(String::new, |group| format!(" of `{group}`"));
         let verb = if records == 1 { "was" } else { "were" };
-        let why = if why.is_empty() { "; the cause is unknown".to_owned() } else { format!(" because {why}") };
+        let why = match cause {
+            _ if why.is_empty() => why,
+            DamageCause::Unknown => format!("; {why}"),
+            _ => format!(" because {why}"),
+        };
         let mut explanation = format!("{}{of_group} {verb} {}{why}.", counted(records as usize, "record"), kind.word());
         if let Some(first) = self.incidents.iter().find(|incident| Some(&incident.incident) == incidents.first()) {
             let others = if incidents.len() > 1 { format!(" and {}", counted(incidents.len() - 1, "other")) } else { String::new() };
-            explanation += &format!(" See incident {} ({}){others}.", first.incident, first.name);
+            explanation += &format!(" That was during incident {} ({}){others}.", first.incident, first.name);
         }
         let is_expected = self.analysis.expected.iter().any(|expected| expected.covers(kind, group.as_deref()));
         Damage {

@@ -1,4 +1,4 @@
-//! Why a built-in consumer group skipped records, from the owners of their partition and the start of its log.
+//! Why a built-in consumer group skipped records, from the owners of their partition, its commits and the start of its log.
 
 use std::collections::BTreeMap;
 
@@ -6,8 +6,7 @@ use super::model::DamageCause;
 use crate::analyze::Analysis;
 use crate::analyze::groups::model::{ConsumerGroup, Source};
 use crate::ids::TopicPartition;
-use crate::model::Commit;
-use crate::record::groups::AnomalyKind;
+use crate::record::groups::{AnomalyKind, Sample};
 
 pub(in crate::analyze::incident) struct Skipped {
     pub(in crate::analyze::incident) cause: DamageCause,
@@ -18,17 +17,20 @@ pub(in crate::analyze::incident) struct Skipped {
 
 /// One entry for each cause.
 pub(in crate::analyze::incident) fn of(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> bool) -> Vec<Skipped> {
-    let Some(spec) = analysis.settings.consumer_group(&group.name) else { return Vec::new() };
     let mut sums: BTreeMap<DamageCause, BTreeMap<&TopicPartition, u64>> = BTreeMap::new();
-    for (_, skip) in group.history.anomalies.iter().flatten().filter(|(source, one)| one.kind == AnomalyKind::Skipped && keep(*source)) {
+    for (_, skip) in group.history.anomalies.iter().flatten().filter(|(at, one)| one.kind == AnomalyKind::Skipped && keep(*at)) {
         let owners = group.history.owners.get(&skip.partition).map_or(&[][..], Vec::as_slice);
-        let had_other_owner = owners.iter().any(|(_, during)| during.end <= skip.at_us);
+        let left_us = owners.iter().map(|(_, during)| during.end).filter(|end_us| *end_us <= skip.at_us).max();
+        let is_commit_ahead = |(source, sample): &(Source, Sample)| {
+            left_us.is_some_and(|left_us| (left_us..skip.at_us).contains(&source.at_us))
+                && sample.committed_lag.is_some_and(|committed_lag| Some(committed_lag) < sample.lag)
+        };
         let in_log = (skip.last_offset + 1).saturating_sub(analysis.audit.log_start_offset(&skip.partition).unwrap_or(0)).min(skip.records);
         // The offset that a first owner finds, or moves on to, is nobody's commit.
-        let cause = match (had_other_owner, spec.commit) {
-            (false, _) => DamageCause::OffsetReset,
-            (true, Commit::BeforeProcessing) => DamageCause::CommittedBeforeProcessing,
-            (true, _) => DamageCause::Unknown,
+        let cause = match left_us {
+            None => DamageCause::OffsetReset,
+            Some(_) if group.history.samples.iter().any(is_commit_ahead) => DamageCause::CommittedBeforeProcessing,
+            Some(_) => DamageCause::Unknown,
         };
         // The start of the log is known only at the end, so retention may have come after a skip with another cause.
         let is_ambiguous = cause == DamageCause::CommittedBeforeProcessing || skip.first_offset == 0;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use super::cover::{self, Evidence, Rank};
-use super::{OutageExplainer, UNOBSERVED};
+use super::OutageExplainer;
+use crate::analyze::evidence::proof::{Observation, Rank, UNOBSERVED};
 use crate::analyze::outage::OutageInterval;
 use crate::ids::TopicName;
 use crate::judge::cause::Cause;
@@ -47,17 +47,20 @@ impl OutageExplainer<'_> {
         Self { behaviours, ..self }
     }
 
-    /// Whether the topic or client that a step names belongs to this application. Plans often apply the same step to several in turn.
-    pub(crate) fn targets(&self, subject: &Subject, group: &str) -> Option<bool> {
-        let behaviour = self.behaviours.get(owner_of(group))?;
+    /// Whether the topic or client that a step names is that of the outage. Plans often apply the same step to several in turn.
+    pub(crate) fn targets(&self, subject: &Subject, interval: &OutageInterval) -> Option<bool> {
+        let client = owner_of(self.intervals.groups.name(interval.pair.group));
+        let Some(behaviour) = self.behaviours.get(client) else {
+            return Some(subject.guarded_topic()? == self.intervals.topics.name(interval.pair.topic));
+        };
         match subject {
             Subject::Topic { name, .. } => Some(behaviour.topics.contains(name)),
-            Subject::Protocol { group: Some(name) } => Some(name == owner_of(group)),
-            other => Some(other.group()? == owner_of(group)),
+            Subject::Protocol { group: Some(name) } => Some(name == client),
+            other => Some(other.group()? == client),
         }
     }
 
-    pub(super) fn of_application(&self, interval: &OutageInterval, outage: &Range<i64>) -> Evidence {
+    pub(super) fn of_application(&self, interval: &OutageInterval, outage: &Range<i64>) -> Vec<Observation> {
         let group = self.intervals.groups.name(interval.pair.group);
         let Some(behaviour) = self.behaviours.get(owner_of(group)) else { return Vec::new() };
         let partition = (self.intervals.topics.name(interval.pair.topic).to_owned(), interval.pair.partition);
@@ -88,8 +91,9 @@ impl OutageExplainer<'_> {
             .chain(behaviour.lost_contact.iter().map(|during| (Rank::LostContact, during.clone(), UNOBSERVED)))
             .chain(behaviour.while_idle.iter().map(|(during, reason)| (Rank::Starting, during.clone(), *reason)))
             .chain([(Rank::NotAsking, outage.clone(), IDLE)]);
-        let own = all.filter_map(|(rank, during, reason)| cover::during(rank, &during, reason, outage));
-        own.chain(self.other_blocks(group, outage).into_iter().map(|block| (Rank::OtherPartition, block))).collect()
+        let own = all.filter_map(|(rank, during, reason)| Observation::during(rank, &during, reason, outage));
+        own.chain(self.other_blocks(group, outage).into_iter().filter_map(|block| Observation::of(Rank::OtherPartition, block, outage)))
+            .collect()
     }
 
     /// Whether the segment's reason is that of the outage's own partition.

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use super::OutageExplainer;
 use super::failures::{self, DIRECTORY_REPORTED_US, FailureEvidence, ReplicaFailure};
-use super::{OutageExplainer, push};
 use crate::analyze::layers::index::PartitionKey;
 use crate::analyze::layers::log::LeaderAndIsr;
 use crate::analyze::settings::{MIN_ISR, REPLICA_LAG, REQUEST_TIMEOUT};
@@ -56,7 +56,7 @@ pub(super) fn of(explainer: &OutageExplainer<'_>, partition: PartitionKey, needs
     let mut blocks = Vec::new();
     for (&from_us, &until_us) in edges.iter().zip(edges.iter().skip(1)) {
         if let Some((reason, origin)) = health.at(from_us) {
-            push(&mut blocks, OutageSegment { reason, origin, from_us, until_us });
+            OutageSegment { reason, origin, from_us, until_us }.append_to(&mut blocks);
         }
     }
     blocks

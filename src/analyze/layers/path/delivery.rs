@@ -1,8 +1,9 @@
 //! Explains time in which the client knew the partition's working leader, but records were still not acknowledged.
 
+use super::Walk;
 use super::propagation::Update;
-use super::{UNOBSERVED, Walk};
-use crate::analyze::evidence::proofs::cause_of_error;
+use crate::analyze::evidence::client::cause_of_error;
+use crate::analyze::evidence::proof::UNOBSERVED;
 use crate::analyze::layers::clients::OUT_OF_ORDER;
 use crate::analyze::layers::log_ends::AppendProgress;
 use crate::analyze::layers::stuck;

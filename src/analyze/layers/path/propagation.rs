@@ -3,8 +3,9 @@
 //! A producer learns of a new leader from a Metadata response or from the former leader's errors. A former leader that runs with stale
 //! metadata therefore delays it.
 
+use super::Walk;
 use super::delivery::{BACKOFF_US, rejection};
-use super::{UNOBSERVED, Walk};
+use crate::analyze::evidence::proof::UNOBSERVED;
 use crate::analyze::layers::caches::Serving;
 use crate::analyze::layers::clients::{Discovery, OUT_OF_ORDER};
 use crate::analyze::layers::index::ProducerKey;

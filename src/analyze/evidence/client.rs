@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use kafka_protocol::messages::ApiKey;
 
+use super::proof::{Observation, Proof, Rank};
 use super::{Sample, Signals, What};
-use crate::analyze::layers::text::ending;
 use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;
@@ -22,11 +22,11 @@ const RETRY_US: i64 = 2_500_000;
 /// The first record can have waited this long before a failure was seen.
 const SEEN_AFTER_US: i64 = 2 * SECOND_US;
 /// Less throttle time in a second stalls nothing, and neither does a faster response.
-const DELAY_MIN_US: u64 = 500_000;
+pub(super) const DELAY_MIN_US: u64 = 500_000;
 
 /// Consecutive seconds with the same observation.
 #[derive(Clone, Debug)]
-pub(crate) struct Proof {
+pub(crate) struct Period {
     pub(crate) reason: Reason,
     /// When it was observed.
     pub(crate) seen_us: Range<i64>,
@@ -37,49 +37,47 @@ pub(crate) struct Proof {
 
 /// What one client has observed.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Proofs {
+pub(crate) struct ClientEvidence {
     /// The most specific first.
-    causes: Vec<Proof>,
+    causes: Vec<Period>,
     /// Waits for a response, other than long polls.
-    pub(crate) waits: Vec<Proof>,
+    pub(crate) waits: Vec<Period>,
     /// Errors and failed connections that prove no cause.
-    pub(crate) failures: Vec<Proof>,
+    pub(crate) failures: Vec<Period>,
 }
 
-impl Proof {
+impl Period {
     /// Only an observation within a stall explains any of it.
     pub(crate) fn is_within(&self, stall_us: &Range<i64>) -> bool {
         self.seen_us.start < stall_us.end && stall_us.start < self.seen_us.end
     }
 }
 
-impl Proofs {
+impl ClientEvidence {
     /// Those that can explain a stall on a partition with this leader, the most specific first.
-    pub(crate) fn causes(&self, stall_us: &Range<i64>, leader: Option<BrokerId>) -> Vec<&Proof> {
-        let applies = |proof: &&Proof| match proof.reason.why {
+    pub(crate) fn causes(&self, stall_us: &Range<i64>, leader: Option<BrokerId>) -> Vec<&Period> {
+        let applies = |period: &&Period| match period.reason.why {
             // The records that fill the buffer wait for another reason.
-            Why::Observed(Observed::BufferFull) => proof.reason.node.is_some() && proof.reason.node != leader,
+            Why::Observed(Observed::BufferFull) => period.reason.node.is_some() && period.reason.node != leader,
             Why::Observed(Observed::Throttled(_) | Observed::Error(_)) => {
-                leader.zip(proof.reason.node).is_none_or(|(leader, node)| leader == node)
+                leader.zip(period.reason.node).is_none_or(|(leader, node)| leader == node)
             }
             _ => true,
         };
-        self.causes.iter().filter(|proof| proof.is_within(stall_us)).filter(applies).collect()
+        self.causes.iter().filter(|period| period.is_within(stall_us)).filter(applies).collect()
     }
 
-    /// The cause that explains at least half of a stall on any partition.
-    pub(crate) fn main_cause(&self, stall_us: &Range<i64>) -> Option<Reason> {
-        let causes = self.causes(stall_us, None);
-        let overlap_us = |proof: &&Proof| (proof.during_us.end.min(stall_us.end) - proof.during_us.start.max(stall_us.start)).max(0);
-        let explained_us = |reason: &Reason| causes.iter().filter(|proof| proof.reason == *reason).map(overlap_us).sum::<i64>();
-        causes.iter().map(|proof| proof.reason).find(|reason| 2 * explained_us(reason) >= stall_us.end - stall_us.start)
+    /// Those for a stall on any partition.
+    pub(in crate::analyze) fn observations(&self, stall_us: &Range<i64>) -> Vec<Observation> {
+        let observed = |period: &Period| Observation::during(Rank::ClientCause, &period.during_us, period.reason, stall_us);
+        self.causes(stall_us, None).into_iter().filter_map(observed).collect()
     }
 
     /// The end of a sentence about the stall, and the message that came with the reason if that says more.
-    pub(crate) fn sentence(&self, reason: Reason, group: &str, stall_us: &Range<i64>) -> String {
-        let ending = ending(reason, group);
-        let own = self.causes.iter().filter(|proof| proof.reason.cause == reason.cause && proof.is_within(stall_us));
-        match own.map(|proof| proof.message.trim_end_matches('.')).find(|message| !ending.contains(message)) {
+    pub(crate) fn sentence(&self, proof: &Proof, group: &str, stall_us: &Range<i64>) -> String {
+        let (ending, reason) = (proof.ending(group), proof.reason);
+        let own = self.causes.iter().filter(|period| period.reason.cause == reason.cause && period.is_within(stall_us));
+        match own.map(|period| period.message.trim_end_matches('.')).find(|message| !ending.contains(message)) {
             Some(message) => format!("{ending}. The message was: {message}."),
             None => format!("{ending}."),
         }
@@ -102,13 +100,13 @@ pub(super) fn is_fetch(api: Option<i16>) -> bool {
     [ApiKey::Fetch, ApiKey::ShareFetch].iter().any(|key| Some(*key as i16) == api)
 }
 
-fn is_long_poll(api: Option<i16>) -> bool {
+pub(super) fn is_long_poll(api: Option<i16>) -> bool {
     is_fetch(api) || [ApiKey::JoinGroup, ApiKey::SyncGroup].iter().any(|key| Some(*key as i16) == api)
 }
 
 impl Signals {
-    pub(crate) fn proofs(&self, client: &str) -> Proofs {
-        let mut proofs = Proofs::default();
+    pub(crate) fn evidence(&self, client: &str) -> ClientEvidence {
+        let mut evidence = ClientEvidence::default();
         for (key, series) in self.of(client) {
             let observed = |cause, layer, observed| reason(cause, layer, key.node, Why::Observed(observed));
             let unknown = reason(Cause::Unknown, Layer::Delivery, key.node, Why::Failing);
@@ -119,24 +117,24 @@ impl Signals {
                         Stage::Login => Cause::SaslFailed,
                         _ => Cause::DnsFailed,
                     };
-                    (&mut proofs.causes, observed(cause, Layer::Route, Observed::Failed(stage)), RECONNECT_US)
+                    (&mut evidence.causes, observed(cause, Layer::Route, Observed::Failed(stage)), RECONNECT_US)
                 }
-                What::Failed(_) => (&mut proofs.failures, Reason { layer: Layer::Route, ..unknown }, RETRY_US),
+                What::Failed(_) => (&mut evidence.failures, Reason { layer: Layer::Route, ..unknown }, RETRY_US),
                 What::Error(code, api) => match cause_of_error(code) {
                     Some(cause) => {
                         // Any broker can return an error for another API, and it then concerns every partition.
                         let node = key.node.filter(|_| api.is_some_and(|api| api == ApiKey::Produce as i16 || api == ApiKey::Fetch as i16));
-                        (&mut proofs.causes, Reason { node, ..observed(cause, Layer::Delivery, Observed::Error(code)) }, RETRY_US)
+                        (&mut evidence.causes, Reason { node, ..observed(cause, Layer::Delivery, Observed::Error(code)) }, RETRY_US)
                     }
                     // A client can ask about a topic that it does not need.
                     None if api == Some(ApiKey::Metadata as i16) => continue,
-                    None => (&mut proofs.failures, unknown, RETRY_US),
+                    None => (&mut evidence.failures, unknown, RETRY_US),
                 },
-                What::Throttled(api) => (&mut proofs.causes, observed(Cause::Throttled, Layer::Delivery, Observed::Throttled(api)), 0),
-                What::BufferFull => (&mut proofs.causes, observed(Cause::BufferFull, Layer::Delivery, Observed::BufferFull), RETRY_US),
+                What::Throttled(api) => (&mut evidence.causes, observed(Cause::Throttled, Layer::Delivery, Observed::Throttled(api)), 0),
+                What::BufferFull => (&mut evidence.causes, observed(Cause::BufferFull, Layer::Delivery, Observed::BufferFull), RETRY_US),
                 What::Responses(api) if !is_long_poll(api) => {
                     let late = api.map_or(unknown, |api| reason(Cause::UnansweredRequest, Layer::Route, key.node, Why::LateResponse(api)));
-                    (&mut proofs.waits, late, 0)
+                    (&mut evidence.waits, late, 0)
                 }
                 _ => continue,
             };
@@ -153,19 +151,19 @@ impl Signals {
                     }
                     None => {
                         let message = series.text_at(seen_us.start.div_euclid(SECOND_US)).to_owned();
-                        list.push(Proof { reason, seen_us, during_us, message });
+                        list.push(Period { reason, seen_us, during_us, message });
                     }
                 }
             }
         }
         // A full buffer follows from any of the others, and a failed login is more specific than the errors of records after it.
-        proofs.causes.order_by_key(|proof| match proof.reason.why {
+        evidence.causes.order_by_key(|period| match period.reason.why {
             Why::Observed(Observed::Failed(_)) => 0,
             Why::Observed(Observed::Error(_)) => 1,
             Why::Observed(Observed::Throttled(_)) => 2,
             _ => 3,
         });
-        proofs
+        evidence
     }
 }
 
