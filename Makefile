@@ -106,6 +106,7 @@ test-kubernetes: live-setup test-build ## test workers and brokers in pods, on a
 
 .PHONY: test-long
 test-long: live-setup ## test every shipped plan and older Kafka versions; run the torture and blind tests (several hours)
+	$(if $(ONLY),,CHAOS_TEST_ALL=1 $(OPTIMISED) cargo test $(LOCKED) --all-features --test it proofs::)
 	scripts/setup image 4.0.2
 	scripts/setup image 4.4.0
 	scripts/setup java 3.9.2 4.0.2 4.4.0

@@ -1,6 +1,6 @@
 //! The results of a run that `run.json` has beside its findings.
 
-pub(super) mod errors;
+pub(crate) mod errors;
 
 use std::collections::BTreeMap;
 
@@ -28,6 +28,9 @@ use crate::record::groups::TransactionCounts;
 pub(crate) struct Diagnosis {
     /// One for each of the verdict's reasons, in their order.
     pub(crate) reason_codes: Vec<ReasonCode>,
+    /// The clients that each reason concerns.
+    #[serde(skip)]
+    pub(crate) reason_clients: Vec<Vec<String>>,
     /// The worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) damage: Vec<Damage>,
@@ -59,7 +62,6 @@ pub(crate) struct Diagnosis {
     pub(crate) overload: Option<Overload>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) backlogs: Vec<Backlog>,
-    /// Read it through [`Self::errors`].
     #[serde(skip)]
     pub(crate) main_error: errors::Errors,
     /// The plan's producers write what an application reads.

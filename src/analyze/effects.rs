@@ -58,6 +58,11 @@ pub(crate) struct Flow {
     pub(crate) findings: Vec<AttributedFinding>,
     /// How the guarantee is broken.
     pub(crate) broken: Vec<String>,
+    /// One for each of those.
+    #[serde(skip)]
+    pub(crate) broken_kinds: Vec<FindingKind>,
+    #[serde(skip)]
+    pub(crate) may_be_filter: bool,
     pub(crate) unknown: Vec<String>,
     pub(crate) summary: String,
     took_ms: u64,
@@ -236,14 +241,15 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
         may_be_filter && halted.is_none() && !own().any(may_have_lost_outputs) && is_unrelated_to_steps(&findings, incidents);
     let findings = attribute(findings, &apps, incidents, all_apps);
     let may_be_filter = may_be_filter && !findings.iter().any(|finding| finding.is_at_final_stop);
-    let mut broken = Vec::new();
-    for (count, is_required, what) in [
-        (counts.missing, true, if may_be_filter { FILTER_HINT } else { "had no output" }),
-        (counts.unexpected, true, "had an output, although they do not meet `when`"),
-        (counts.duplicated, is_exactly_once, "had more than one output"),
-        (counts.out_of_order, keeps_order, "had an output out of order for its key"),
+    let (mut broken, mut broken_kinds) = (Vec::new(), Vec::new());
+    for (kind, count, is_required, what) in [
+        (FindingKind::Missing, counts.missing, true, if may_be_filter { FILTER_HINT } else { "had no output" }),
+        (FindingKind::Unexpected, counts.unexpected, true, "had an output, although they do not meet `when`"),
+        (FindingKind::Duplicated, counts.duplicated, is_exactly_once, "had more than one output"),
+        (FindingKind::OutOfOrder, counts.out_of_order, keeps_order, "had an output out of order for its key"),
     ] {
         if let Some(count) = count.filter(|count| *count > 0 && is_required) {
+            broken_kinds.push(kind);
             broken.push(format!("{} of {} {what}", grouped(count), counted(counts.inputs.unwrap_or(0) as usize, "input")));
         }
     }
@@ -272,6 +278,8 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
         latency,
         findings,
         broken,
+        broken_kinds,
+        may_be_filter,
         unknown: unknown.into_iter().map(String::from).collect(),
         summary,
         took_ms,

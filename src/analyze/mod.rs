@@ -242,7 +242,7 @@ impl Analysis {
     }
 
     fn compute_results(&self) -> (Findings, Diagnosis) {
-        let explainer = self.explainer(&self.attribution().outages);
+        let explainer = OutageExplainer::new(self, &self.attribution().outages);
         let Attribution { windows, basis, step_outages, .. } = self.attribution();
         let outages = outage::report(&self.intervals, step_outages, &self.steps, windows, basis);
         let groups: Vec<GroupFinding> = self.groups().iter().map(|group| self.group(group)).collect();
@@ -315,6 +315,7 @@ impl Analysis {
         findings.checks = decision.checks;
         let diagnosis = Diagnosis {
             reason_codes: decision.of_run.reason_codes,
+            reason_clients: decision.of_run.clients,
             program_warnings: self.program_warnings.clone(),
             damage: incident::damage::of(self, &incidents, &apps, &flows),
             apps,
@@ -359,14 +360,9 @@ impl Analysis {
         self.attribution.get_or_init(|| {
             let basis: Vec<GroupBasis> = self.intervals.groups.iter().map(|(_, name)| self.basis(name)).collect();
             let outages = self.intervals.outages(&basis, self.end_us());
-            let explainer = self.explainer(&outages);
+            let explainer = OutageExplainer::new(self, &outages);
             Attribution::of(&self.intervals, outages, basis, &self.steps, &explainer)
         })
-    }
-
-    fn explainer(&self, outages: &[usize]) -> OutageExplainer<'_> {
-        OutageExplainer::new(&self.layers, &self.signals, &self.settings, &self.steps, &self.intervals, outages, self.end_us())
-            .with_behaviours(self.behaviours())
     }
 
     /// The end of the load, or the time of the last event. Later work, such as an audit that waits for partitions, lengthens no outage.

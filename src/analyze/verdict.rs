@@ -133,6 +133,7 @@ impl CheckSubject<'_> {
             Self::Producers(group) => Some(group.name.as_str()),
             Self::AppSetup(app) | Self::App(app) | Self::Rules(app) => Some(app.name.as_str()),
             Self::Strict(name) => Some(name),
+            Self::ConsumerGroup(group) => Some(group.name.as_str()),
             Self::Flow(flow) => return flow.apps.clone(),
             Self::Command(_) => return evidence.apps.iter().filter(|app| app.is_process()).map(|app| app.name.clone()).collect(),
             Self::Expectation(finding, expected) if expected.group().is_none() && finding.met == Some(false) => {
@@ -140,7 +141,7 @@ impl CheckSubject<'_> {
                 return evidence.apps.iter().map(|app| app.name.clone()).filter(|name| expected.is_exceeded_by(name, &measured)).collect();
             }
             Self::Expectation(_, expected) => expected.group(),
-            Self::End | Self::Worker(_) | Self::Measurements | Self::Member(..) | Self::ConsumerGroup(_) | Self::Step(_) => None,
+            Self::End | Self::Worker(_) | Self::Measurements | Self::Member(..) | Self::Step(_) => None,
         };
         Vec::from_iter(one.map(str::to_owned))
     }
@@ -194,13 +195,14 @@ pub(super) struct Ruling {
     pub(super) verdict: Verdict,
     pub(super) reasons: Vec<String>,
     pub(super) reason_codes: Vec<ReasonCode>,
+    pub(super) clients: Vec<Vec<String>>,
 }
 
 impl Ruling {
     fn of(mut reasons: Vec<VerdictReason>) -> Self {
         let verdict = apply_precedence(&mut reasons);
-        let (reason_codes, reasons) = reasons.into_iter().map(|reason| (reason.code, reason.text)).unzip();
-        Self { verdict, reasons, reason_codes }
+        let (reason_codes, reasons, clients) = reasons.into_iter().map(|reason| (reason.code, reason.text, reason.clients)).collect();
+        Self { verdict, reasons, reason_codes, clients }
     }
 }
 

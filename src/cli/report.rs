@@ -8,6 +8,7 @@ use super::{Exit, junit};
 use crate::analyze::findings::Verdict;
 use crate::report::html::REPORT;
 use crate::report::junit::document;
+use crate::report::problems;
 use crate::report::replay::Replay;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -43,7 +44,7 @@ pub(super) fn run(args: &ReportArgs, out: &mut dyn Write, warnings: &mut dyn Wri
     for (at, dir) in args.dirs.iter().enumerate() {
         let run = Replay::read(dir)?;
         verdicts.push(run.findings().verdict);
-        suites.extend(args.junit.is_some().then(|| run.suite().told()));
+        suites.extend(args.junit.is_some().then(|| run.suite().with_problems(&problems::of(run.findings(), run.analysis().diagnosis()))));
         if args.json {
             files.push(run.json()?);
         } else {

@@ -2,7 +2,7 @@
 //!
 //! A client reports only what it can observe, so a missing signal proves nothing. `analyze::evidence` reads these events.
 
-mod log;
+pub(crate) mod log;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
+use super::problems::{self, Problem};
 use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::Findings;
 use crate::record::event::RunStarted;
@@ -25,6 +26,8 @@ struct RunFile<'a> {
     /// Start of the baseline: time 0 of every other file.
     steady_at: &'a str,
     ended_at: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    problems: Option<Vec<Problem>>,
     #[serde(flatten)]
     findings: &'a Findings,
     #[serde(flatten)]
@@ -70,6 +73,7 @@ pub(super) fn document(
         started_at: text(-run.phases_us[0]),
         steady_at: &run.steady_at,
         ended_at: findings.ended_ms.and_then(|ms| text(ms * 1000)),
+        problems: diagnosis.map(|diagnosis| problems::of(findings, diagnosis)),
         findings,
         diagnosis,
         left_out,

@@ -22,6 +22,7 @@ mod incidents;
 pub mod json;
 pub mod junit;
 pub(crate) mod markdown;
+pub(crate) mod problems;
 pub mod replay;
 pub mod results;
 pub(crate) mod scorecard;

@@ -1,13 +1,11 @@
-//! The sections of a run's report. The terminal text, Markdown and HTML are all produced from [`SECTIONS`].
+//! The sections of a run's report. The tables of `--details` and the page are produced from [`SECTIONS`].
 
 use maud::Markup;
 
-use self::Section::{Chart, Html, Prose, SummaryTable, Table, Tables, Text};
+use self::Section::{Chart, Html, Table, Tables, Text};
 use super::html::sections::{self as page, Input};
 use super::html::{self, Content};
-use super::summary::{self, Paragraphs, Summary};
-use super::text::style::Style;
-use super::text::table::{self, Titled};
+use super::text::table::Titled;
 use super::text::{TextPage, apps, audit, consumer_groups, consumers, flows, groups, head, layers, requesters, steps, storm, workers};
 use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::Findings;
@@ -22,10 +20,6 @@ pub(super) enum Section {
     Table(Chapter, &'static str, fn(&Findings, &Diagnosis) -> Titled),
     /// In `--details` and HTML.
     Tables(Chapter, fn(&Findings, &Diagnosis) -> Vec<TableWithId>),
-    /// In the one-screen summary and Markdown.
-    SummaryTable(fn(&Diagnosis) -> table::Table),
-    /// In the one-screen summary and Markdown, with a renderer for each.
-    Prose(fn(Summary<'_>, Style) -> Paragraphs, fn(Summary<'_>) -> Paragraphs),
     /// Only in `--details`.
     Text(fn(&mut TextPage, &Findings)),
     /// Only in HTML.
@@ -34,21 +28,14 @@ pub(super) enum Section {
     Chart(Chapter, &'static str, &'static str, &'static str, fn(Content<'_>) -> bool),
 }
 
-/// In the order of the terminal and Markdown. HTML keeps this order within each chapter.
+/// In the order of the terminal. HTML keeps this order within each chapter.
 pub(super) const SECTIONS: &[Section] = &[
-    Prose(summary::opening_text, summary::opening_markdown),
-    Html("application", |run| html::apps::overview(run.diagnosis, run.headline)),
     Html("overview", html::overview::section),
-    Prose(summary::limit_text, summary::limit_markdown),
+    Html("problems", html::problems::others),
+    Html("application", html::apps::overview),
     Html("load-test", |run| html::load_test::section(run.diagnosis.load_test.as_ref())),
-    SummaryTable(flows::overview),
     Table("causes", "table-flows", |_, diagnosis| flows::findings(diagnosis)),
-    Prose(summary::damage_text, summary::damage_markdown),
-    Html("causes", |run| html::damage::causes(&run.diagnosis.damage)),
-    SummaryTable(consumer_groups::overview),
-    Prose(summary::incidents_text, summary::incidents_markdown),
     Html("causes", |run| html::incidents::causes(run.incidents.unwrap_or_default())),
-    Html("advice", |run| html::incidents::advice(&run.diagnosis.damage, run.incidents.unwrap_or_default())),
     Html("other-incidents", |run| html::incidents::others(run.incidents.unwrap_or_default())),
     Html("warnings", |run| html::summary::list("warnings", &head::all_warnings(run.content.findings), "warnings")),
     Html("summary", |run| html::summary::list("lines", &run.content.findings.summary, "observations")),
@@ -96,7 +83,7 @@ impl Section {
     pub(super) fn chapter(&self) -> Option<Chapter> {
         match self {
             Table(chapter, ..) | Tables(chapter, _) | Html(chapter, _) | Chart(chapter, ..) => Some(chapter),
-            SummaryTable(_) | Prose(..) | Text(_) => None,
+            Text(_) => None,
         }
     }
 }

@@ -1,37 +1,37 @@
 //! The one-screen summary of a run, for the terminal or as Markdown.
 
 use crate::analyze::diagnosis::Diagnosis;
-use crate::analyze::findings::Findings;
-use crate::analyze::incident::damage::model::Damage;
+use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::incident::model::Incident;
-use crate::analyze::incident::parts::{Advice, Change, stated_ms};
+use crate::analyze::incident::parts::stated_ms;
 use crate::analyze::load_test::model::Limit;
-use crate::analyze::storm;
 use crate::analyze::summary::{notes, overlaps};
+use crate::analyze::{audit, storm};
 use crate::digits::capitalize;
 use crate::judge::cause::Cause;
 use crate::ordering::Order;
 use crate::record::event::RunStarted;
-use crate::report::headline::Headline;
+use crate::report::headline::{Headline, HeadlineRow};
 use crate::report::html::REPORT;
 use crate::report::markdown::{self, escape};
-use crate::report::sections::{SECTIONS, Section};
+use crate::report::problems::text::{WIDTH, advice_markdown, command_lines, indented, sentences};
+use crate::report::problems::{self, Kind, Problem};
 use crate::report::text::format::{moment_ms, wrapped};
 use crate::report::text::style::Style;
 use crate::report::text::table::{Table, fitted};
-use crate::report::text::{self, Place};
+use crate::report::text::{self, Place, apps, consumer_groups};
 
-const WIDTH: usize = 100;
 const LABEL_WIDTH: usize = 12;
 const NAME_WIDTH: usize = 42;
 const INCIDENT_COLUMNS: [&str; 4] = ["<Incident", "Stalled", "Longest", "<Cause"];
 
 /// Limits that keep the summary on one screen. `--details` has none.
 const INCIDENTS_MAX: usize = 6;
-const CAUSES_MAX: usize = 2;
 const ITEMS_MAX: usize = 3;
+/// Further problems have their blocks while the summary stays within this many lines, or the second number with several applications.
+const SCREEN_LINES: [usize; 2] = [30, 40];
 
-pub(super) type Paragraphs = Vec<Vec<String>>;
+type Paragraphs = Vec<Vec<String>>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum View {
@@ -51,28 +51,134 @@ pub(crate) struct Summary<'a> {
 
 impl Summary<'_> {
     pub(crate) fn render(self, colour: bool) -> String {
-        let diagnosis = &self.diagnosis.in_rows();
-        let this = Summary { diagnosis, ..self };
-        let style = Style { colour };
-        let mut paragraphs: Paragraphs = SECTIONS.iter().flat_map(|section| this.section(section, style)).collect();
-        if self.view == View::Details {
-            paragraphs.push(text::details(self.run, self.findings, diagnosis, style));
-        }
-        if self.view != View::Markdown {
-            paragraphs.push(this.ending_text(style));
-        }
+        let problems = problems::of(self.findings, self.diagnosis);
+        let this = Summary { diagnosis: &self.diagnosis.in_rows(), ..self };
+        let paragraphs = if self.view == View::Markdown { this.markdown(&problems) } else { this.text(&problems, Style { colour }) };
         let paragraphs: Vec<String> = paragraphs.iter().filter(|lines| !lines.is_empty()).map(|lines| lines.join("\n")).collect();
         paragraphs.join("\n\n") + "\n"
     }
 
-    fn section(self, section: &Section, style: Style) -> Paragraphs {
-        match (section, self.view) {
-            (Section::SummaryTable(of), View::Markdown) => vec![markdown_lines(&of(self.diagnosis))],
-            (Section::SummaryTable(of), _) => vec![text_lines(of(self.diagnosis), style)],
-            (Section::Prose(_, markdown), View::Markdown) => markdown(self),
-            (Section::Prose(text, _), _) => text(self, style),
-            (Section::Table(..) | Section::Tables(..) | Section::Text(_) | Section::Html(..) | Section::Chart(..), _) => Vec::new(),
+    fn text(self, problems: &[Problem], style: Style) -> Paragraphs {
+        let (rest, is_first_told) = self.first_line(problems);
+        let (name, verdict) = (self.name(), self.findings.verdict);
+        let width = WIDTH.saturating_sub(name.chars().count() + verdict.word().len() + 2).max(WIDTH / 2);
+        let (start, rest) = rest.split_at(rest.find(' ').unwrap_or(0) + 1);
+        let mut rest = wrapped(rest, width - start.len()).into_iter();
+        let mut top = vec![format!("{}  {}{start}{}", style.heading(name), style.verdict(verdict), rest.next().unwrap_or_default())];
+        top.extend(wrapped(&Vec::from_iter(rest).join(" "), WIDTH));
+
+        let row_lines = |row: &HeadlineRow| {
+            Vec::from_iter(labelled(row.label, &row.text).map(|line| if row.is_alarming { style.bad(&line) } else { line }))
+        };
+        let rows = Vec::from_iter(self.rows(problems).iter().flat_map(row_lines));
+        let (listed, footnotes) = self.listed(problems);
+        let mut below = vec![text_lines(self.applications(problems), style), rows, prose(&self.notes(problems))];
+        below.extend(self.load_limit().map(limit_lines));
+        below.push(text_lines(consumer_groups::overview(self.diagnosis), style));
+        below.push([text_lines(table(&listed), style), prose(&footnotes)].concat());
+        if self.view == View::Details {
+            below.extend(self.diagnosis.by_severity().into_iter().map(explanation_lines));
+            below.push(text::details(self.run, self.findings, self.diagnosis, style));
         }
+        below.push(self.ending_text(style));
+
+        if problems.is_empty() {
+            // The rows follow the first line at once.
+            top.extend(if below[0].is_empty() { std::mem::take(&mut below[1]) } else { Vec::new() });
+            let hint = style.faint("For all tables, run `chaos report --details` on that directory.");
+            below.last_mut().into_iter().filter(|_| self.view == View::Screen).for_each(|ending| ending.push(hint.clone()));
+        }
+        let mut blocks = vec![top];
+        for (at, problem) in problems.iter().enumerate() {
+            let lines = problem.lines(self.view == View::Screen);
+            if at == 0 && is_first_told {
+                blocks[0].extend(lines);
+                blocks.push(Vec::new());
+            } else {
+                blocks.push(prose(&[capitalize(&problem.effect)]).iter().map(|line| style.heading(line)).chain(lines).collect());
+            }
+        }
+        let with_blocks = |count: usize| [&blocks[..=count], &[self.others(&problems[count..])], &below[..]].concat();
+        let length =
+            |paragraphs: &Paragraphs| paragraphs.iter().filter(|lines| !lines.is_empty()).map(|lines| lines.len() + 1).sum::<usize>();
+        let available = self.limit(SCREEN_LINES[usize::from(self.applications(problems).rows().len() > 1)]);
+        let needed = problems.iter().take(ITEMS_MAX).enumerate().take_while(|(at, one)| *at == 0 || !one.reasons.is_empty()).count();
+        let most = problems.len().min(available);
+        (needed..=most).rev().map(with_blocks).find(|all| length(all) - 1 <= available).unwrap_or_else(|| with_blocks(needed))
+    }
+
+    /// The problems that have no room for a block.
+    fn others(self, problems: &[Problem]) -> Vec<String> {
+        let effects = self.limited(problems.iter().map(|problem| fitted(&problem.effect, WIDTH - LABEL_WIDTH)).collect());
+        effects.iter().enumerate().map(|(at, effect)| format!("{:LABEL_WIDTH$}{effect}", if at == 0 { "Also" } else { "" })).collect()
+    }
+
+    fn markdown(self, problems: &[Problem]) -> Paragraphs {
+        let (rest, is_first_told) = self.first_line(problems);
+        let mut paragraphs = vec![vec![format!("## {}: {}{}", escape(self.name()), self.findings.verdict.word(), escape(&rest))]];
+        for (at, problem) in problems.iter().enumerate().take(INCIDENTS_MAX) {
+            paragraphs.extend((at > 0 || !is_first_told).then(|| vec![format!("### {}", escape(&capitalize(&problem.effect)))]));
+            paragraphs.extend(problem.markdown());
+        }
+        paragraphs.push(Vec::from_iter(
+            (problems.len() > INCIDENTS_MAX).then(|| format!("{} more in run.json.", problems.len() - INCIDENTS_MAX)),
+        ));
+        paragraphs.extend((!problems.is_empty()).then(|| vec!["### Figures".to_owned()]));
+        paragraphs.push(markdown_lines(&self.applications(problems)));
+        let item = |label: &str, text: &str| format!("- **{label}:** {}", escape(text));
+        let mut items = Vec::from_iter(self.rows(problems).iter().map(|row| item(row.label, &row.text)));
+        items.extend(self.notes(problems).iter().map(|note| item("Note", note)));
+        items.extend(text::head::all_warnings(self.findings).iter().map(|warning| item("Warning", warning)));
+        paragraphs.push(items);
+        if let Some(limit) = self.load_limit() {
+            paragraphs.push(vec![format!("**Limit.** {}", escape(&capitalize(&limit.sentence())))]);
+            paragraphs.extend(limit.advice.iter().flat_map(|advice| advice_markdown("", advice)));
+        }
+        let (listed, footnotes) = self.listed(problems);
+        let mut table = Table::new(&INCIDENT_COLUMNS);
+        listed.iter().for_each(|incident| table.row(cells(incident, usize::MAX)));
+        paragraphs.extend([markdown_lines(&consumer_groups::overview(self.diagnosis)), markdown_lines(&table)]);
+        paragraphs.push(footnotes.iter().map(|footnote| escape(footnote)).collect());
+        paragraphs
+    }
+
+    /// What follows the verdict, and whether that is the effect of the first problem.
+    fn first_line(self, problems: &[Problem]) -> (String, bool) {
+        match problems::worst(problems, self.diagnosis) {
+            None => (format!(" ({})", Headline::of(self.findings, self.diagnosis).qualifier), false),
+            Some((text, is_effect)) => {
+                (format!("{} {text}", if self.findings.verdict == Verdict::Pass { ", but" } else { ":" }), is_effect)
+            }
+        }
+    }
+
+    /// One application without problems has its rows instead.
+    fn applications(self, problems: &[Problem]) -> Table {
+        let table = apps::overview(self.diagnosis);
+        if table.rows().len() > 1 || !problems.is_empty() { table } else { Table::new(&[]) }
+    }
+
+    /// What only feeds or checks an application is a detail.
+    fn rows(self, problems: &[Problem]) -> Vec<HeadlineRow> {
+        let Headline { flows, apps, commands, feeder, rows, .. } = Headline::of(self.findings, self.diagnosis);
+        let is_detailed = self.view == View::Details;
+        let mut all = Vec::new();
+        if is_detailed || self.applications(problems).rows().is_empty() {
+            all.extend(flows.into_iter().chain(apps.into_iter().flatten()));
+        }
+        all.extend(commands.into_iter().filter(|_| is_detailed));
+        let has_problem = problems.iter().flat_map(|problem| &problem.clients).any(|client| self.is_producer_group(client));
+        all.extend(feeder.into_iter().filter(|_| is_detailed || has_problem));
+        all.extend(rows);
+        all
+    }
+
+    fn is_producer_group(&self, name: &str) -> bool {
+        self.findings.groups.iter().any(|group| group.name == name && group.engine != crate::record::apps::APP_ENGINE)
+    }
+
+    fn load_limit(&self) -> Option<&Limit> {
+        self.diagnosis.load_test.as_ref()?.limit.as_ref()
     }
 
     fn name(&self) -> &str {
@@ -90,16 +196,29 @@ impl Summary<'_> {
     }
 
     /// The Metadata load is the subject of a plan with requesters, and a detail otherwise.
-    fn notes(self) -> Vec<String> {
+    fn notes(self, problems: &[Problem]) -> Vec<String> {
         let mut notes = notes(self.findings, self.diagnosis);
+        if self.view != View::Details && problems.iter().any(|problem| problem.kind == Kind::Lost) {
+            let lost = self.findings.audit.as_ref().and_then(audit::sentence);
+            notes.retain(|note| Some(note) != lost.as_ref());
+        }
         if self.view == View::Details || !self.findings.requesters.is_empty() {
             notes.extend(storm::text::sentences(self.findings));
         }
         self.limited(notes)
     }
 
-    /// The worst incidents in order of time, and the remarks below them.
-    fn listed(&self) -> (Vec<&Incident>, Vec<String>) {
+    /// The worst incidents in order of time, and the remarks below them. Applications have their own table.
+    fn listed(&self, problems: &[Problem]) -> (Vec<&Incident>, Vec<String>) {
+        let is_subject = |row: &Incident| !row.is_of_app && !row.is_feeder && row.longest_outage_ms > 0;
+        let has_apps = !self.applications(problems).rows().is_empty();
+        let is_told = match &self.diagnosis.incidents[..] {
+            [only] if only.is_of_group() => !problems.is_empty(),
+            all => has_apps && !all.iter().any(is_subject),
+        };
+        if self.view != View::Details && is_told {
+            return (Vec::new(), Vec::new());
+        }
         let mut listed = self.diagnosis.by_severity();
         // The worst row of all stays. Of the others, those of applications come first.
         listed.split_first_mut().into_iter().for_each(|(_, others)| others.order_by_key(|row| row.is_beside_app));
@@ -111,35 +230,6 @@ impl Summary<'_> {
         (listed, more.into_iter().chain(self.limited(overlaps(self.diagnosis))).collect())
     }
 
-    /// The worst incident of each cause.
-    fn explained(&self) -> Vec<&Incident> {
-        let mut causes = std::collections::BTreeSet::new();
-        let mut incidents = self.diagnosis.by_severity();
-        // This cause only repeats that of the writers.
-        incidents.order_by_key(|incident| (incident.cause == Cause::NoReadableRecords && !incident.has_skips(), incident.is_beside_app));
-        let available = self.limit(CAUSES_MAX) - self.damage().len();
-        // A client can have had errors without any stall.
-        incidents.extend(self.diagnosis.incidents.iter().filter(|one| one.cause == Cause::None && !one.shown_changes().is_empty()));
-        incidents.into_iter().filter(|incident| causes.insert(incident.cause)).take(available).collect()
-    }
-
-    /// The damage to show. On one screen it takes precedence over outages.
-    fn damage(&self) -> &[Damage] {
-        &self.diagnosis.damage[..self.diagnosis.damage.len().min(self.limit(CAUSES_MAX))]
-    }
-
-    /// The first changes, each with its time.
-    fn changes(self, changes: &[Change]) -> Vec<String> {
-        changes.iter().take(self.limit(ITEMS_MAX)).map(|change| format!("{}: {}", capitalize(&change.time()), change.description)).collect()
-    }
-
-    /// A label, an explanation, what changed, and as much advice as fits.
-    fn explanation_text(self, label: &str, explanation: &str, changes: &[Change], advice: &[Advice]) -> Vec<String> {
-        let shown = advice.iter().take(self.limit(CAUSES_MAX / (self.explained().len() + self.damage().len())));
-        let changes = self.changes(changes).into_iter().flat_map(|change| labelled("Changed", &change));
-        labelled(label, explanation).chain(changes).chain(shown.flat_map(advice_lines)).collect()
-    }
-
     fn ending_text(self, style: Style) -> Vec<String> {
         let warnings = self.limited(text::head::all_warnings(self.findings));
         let mut end: Vec<String> =
@@ -147,107 +237,24 @@ impl Summary<'_> {
         let Place { folder, has_page } = self.location;
         let (label, path) = if has_page { ("Report", folder.join(REPORT)) } else { ("Files", folder.to_path_buf()) };
         end.push(format!("{label:LABEL_WIDTH$}{}", path.display()));
-        end.extend((self.view == View::Screen).then(|| style.faint("For all tables, run `chaos report --details` on that directory.")));
         end
     }
 }
 
-pub(super) fn opening_text(summary: Summary<'_>, style: Style) -> Paragraphs {
-    let findings = summary.findings;
-    let headline = Headline::of(summary.findings, summary.diagnosis);
-    let mut top = vec![format!("{}  {} ({})", style.heading(summary.name()), style.verdict(findings.verdict), headline.qualifier)];
-    for row in headline.flows.iter().chain(headline.apps.iter().flatten()).chain(&headline.rows) {
-        top.extend(labelled(row.label, &row.text).map(|line| if row.is_alarming { style.bad(&line) } else { line }));
-    }
-    top.extend(summary.limited(headline.reasons).iter().flat_map(|reason| labelled("Reason", reason)).map(|line| style.bad(&line)));
-    vec![top, prose(&summary.notes())]
-}
-
-pub(super) fn incidents_text(summary: Summary<'_>, style: Style) -> Paragraphs {
-    let (listed, footnotes) = summary.listed();
-    let mut paragraphs = vec![[text_lines(table(&listed), style), prose(&footnotes)].concat()];
-    for incident in summary.explained() {
-        let label = format!("Incident {}", incident.incident);
-        paragraphs.push(summary.explanation_text(&label, &incident.explanation, &incident.shown_changes(), &incident.advice));
-    }
-    paragraphs.push(summary.changes(&summary.diagnosis.other_changes).iter().flat_map(|change| labelled("Also seen", change)).collect());
-    paragraphs
-}
-
-pub(super) fn limit_text(summary: Summary<'_>, _: Style) -> Paragraphs {
-    summary.diagnosis.load_test.iter().flat_map(|test| &test.limit).map(limit_lines).collect()
+/// An incident's explanation, and all that changed.
+fn explanation_lines(incident: &Incident) -> Vec<String> {
+    let changes = incident.changes.iter().map(|change| format!("{}: {}", capitalize(&change.time()), change.description));
+    let label = format!("Incident {}", incident.incident);
+    labelled(&label, &incident.explanation).chain(changes.flat_map(|change| labelled("Changed", &change))).collect()
 }
 
 pub(super) fn limit_lines(limit: &Limit) -> Vec<String> {
-    labelled("Limit", &limit.sentence()).chain(limit.advice.iter().flat_map(advice_lines)).collect()
-}
-
-pub(super) fn limit_markdown(summary: Summary<'_>) -> Paragraphs {
-    let limits = summary.diagnosis.load_test.iter().flat_map(|test| &test.limit);
-    limits.flat_map(|limit| explanation_markdown("Limit", &capitalize(&limit.sentence()), limit.advice.as_slice())).collect()
-}
-
-fn advice_lines(advice: &Advice) -> impl Iterator<Item = String> {
-    labelled("Advice", &sentences(advice)).chain(advice.command.iter().flat_map(|command| command_lines(command)))
-}
-
-pub(super) fn damage_text(summary: Summary<'_>, _: Style) -> Paragraphs {
-    let mut given: &[Advice] = &[];
-    let mut paragraphs = Paragraphs::new();
-    for damage in summary.damage() {
-        let is_repeated = given.iter().map(sentences).eq(damage.advice.iter().map(sentences));
-        let advice = if is_repeated { &[] } else { &damage.advice[..] };
-        paragraphs.push(summary.explanation_text(&capitalize(damage.kind.word()), &damage.explanation, &[], advice));
-        given = &damage.advice;
+    let mut lines = Vec::from_iter(labelled("Limit", &limit.sentence()));
+    if let Some(advice) = &limit.advice {
+        lines.extend(labelled("Advice", &sentences(advice)));
+        lines.extend(advice.command.iter().flat_map(|command| command_lines("Try", command, LABEL_WIDTH)));
     }
-    let more = summary.diagnosis.damage.len() - paragraphs.len();
-    paragraphs.last_mut().into_iter().filter(|_| more > 0).for_each(|last| last.push(format!("{more} more with --details.")));
-    paragraphs
-}
-
-pub(super) fn damage_markdown(summary: Summary<'_>) -> Paragraphs {
-    let text = |damage: &Damage| explanation_markdown(&capitalize(damage.kind.word()), &damage.explanation, &damage.advice);
-    summary.diagnosis.damage.iter().flat_map(text).collect()
-}
-
-pub(super) fn opening_markdown(summary: Summary<'_>) -> Paragraphs {
-    let findings = summary.findings;
-    let headline = Headline::of(summary.findings, summary.diagnosis);
-    let item = |label: &str, text: &str| format!("- **{label}:** {}", escape(text));
-    let items = |label: &str, texts: Vec<String>| texts.iter().map(|text| item(label, text)).collect::<Vec<_>>();
-    let mut top: Vec<String> =
-        headline.flows.iter().chain(headline.apps.iter().flatten()).chain(&headline.rows).map(|row| item(row.label, &row.text)).collect();
-    top.extend(items("Reason", headline.reasons.clone()));
-    top.extend(items("Note", summary.notes()));
-    top.extend(items("Warning", text::head::all_warnings(findings)));
-    vec![vec![format!("## {}: {} ({})", escape(summary.name()), findings.verdict.word(), headline.qualifier)], top]
-}
-
-pub(super) fn incidents_markdown(summary: Summary<'_>) -> Paragraphs {
-    let (listed, footnotes) = summary.listed();
-    let mut table = Table::new(&INCIDENT_COLUMNS);
-    listed.iter().for_each(|incident| table.row(cells(incident, usize::MAX)));
-    let mut paragraphs = vec![markdown_lines(&table), footnotes.iter().map(|footnote| escape(footnote)).collect()];
-    let changes = |label: &str, all: &[Change]| {
-        Vec::from_iter(summary.changes(all).iter().map(|change| format!("- **{label}:** {}", escape(change))))
-    };
-    for incident in summary.explained() {
-        let mut own = explanation_markdown(&format!("Incident {}", incident.incident), &incident.explanation, &incident.advice);
-        own.insert(1, changes("Changed", &incident.shown_changes()));
-        paragraphs.extend(own);
-    }
-    paragraphs.push(changes("Also seen", &summary.diagnosis.other_changes));
-    paragraphs
-}
-
-fn explanation_markdown(label: &str, explanation: &str, advice: &[Advice]) -> Paragraphs {
-    let mut paragraphs = vec![vec![format!("**{label}.** {}", escape(explanation))]];
-    for advice in advice {
-        paragraphs.push(vec![escape(&sentences(advice))]);
-        // An indented code block has no fence that a path could close.
-        paragraphs.push(advice.command.iter().flat_map(|command| command.split(['\n', '\r'])).map(|line| format!("    {line}")).collect());
-    }
-    paragraphs
+    lines
 }
 
 /// Removes the two-column indent that tables have elsewhere.
@@ -268,29 +275,7 @@ fn prose(sentences: &[String]) -> Vec<String> {
 }
 
 pub(super) fn labelled(label: &str, text: &str) -> impl Iterator<Item = String> + use<> {
-    let mut label = format!("{label} ");
-    wrapped(text, WIDTH - LABEL_WIDTH.max(label.len()))
-        .into_iter()
-        .map(move |line| format!("{:LABEL_WIDTH$}{line}", std::mem::take(&mut label)))
-}
-
-fn sentences(advice: &Advice) -> String {
-    let value = advice.value.as_ref().map_or_else(String::new, |value| format!(" = {value}"));
-    format!("{}{value}: {} {}", advice.setting, advice.change, advice.trade_off)
-}
-
-/// A command that can be pasted. A long one is continued before its changes, and before the options that select a cluster.
-fn command_lines(command: &str) -> Vec<String> {
-    let line = format!("{:LABEL_WIDTH$}{command}", "Try");
-    let Some((start, changes)) = line.rsplit_once(" --vary ").filter(|_| line.chars().count() > WIDTH) else { return vec![line] };
-    // An application's arguments stay as they are.
-    let (options, application) = changes.split_at(changes.find(" -- ").unwrap_or(changes.len()));
-    let next = format!(" \\\n{:LABEL_WIDTH$}  ", "");
-    let continued = |text: String, option: &&str| text.replace(&format!(" {option} "), &format!("{next}{option} "));
-    let options = ["--along", "--bootstrap", "--controller", "--compose", "--nodes", "--node-map", "--broker-pods"]
-        .iter()
-        .fold(options.to_owned(), continued);
-    format!("{start}{next}--vary {options}{application}").lines().map(str::to_owned).collect()
+    indented(label, text, LABEL_WIDTH)
 }
 
 fn table(incidents: &[&Incident]) -> Table {

@@ -10,9 +10,6 @@ use crate::record::groups::GroupEvent;
 use crate::record::workers::WorkerEvent;
 use crate::ui::colour::Tone;
 
-/// A recovered group may stall repeatedly while the cluster settles. Further recoveries are shown only after stalls at least this long.
-const REPEATED_STALL_MIN_US: i64 = 1_000_000;
-
 /// Keeps the state from earlier events that later lines refer to.
 #[derive(Debug, Default)]
 pub(super) struct Narrator {
@@ -100,13 +97,11 @@ impl Narrator {
         let after = seconds(recovered.since_request_us?);
         // A watch detects a change only seconds after the stall that it causes, so the latest one may not be the cause.
         let since = self.steps.get(step).map(|known| format!(" {after} after {}", known.what));
-        let is_again = self.recovered_from.insert(recovered.group.clone(), *step) == Some(*step);
-        if is_again && recovered.longest_us < REPEATED_STALL_MIN_US {
+        // A recovered group may stall again while the cluster settles. The status line shows that, and the summary has the longest stall.
+        if self.recovered_from.insert(recovered.group.clone(), *step) == Some(*step) {
             return None;
         }
-        let again = if is_again && since.is_some() { " again" } else { "" };
-        let line =
-            format!("{}: recovered{again}{} (longest stall {})", recovered.group, since.unwrap_or_default(), seconds(recovered.longest_us));
+        let line = format!("{}: recovered{} (longest stall {})", recovered.group, since.unwrap_or_default(), seconds(recovered.longest_us));
         Some((Tone::Good, at(time_us, &line)))
     }
 }
@@ -191,11 +186,7 @@ mod tests {
         };
         let (_, line) = narrator.recovered(20_000_000, &recovered).unwrap();
         assert_eq!(line, " 20.0 s  steady: recovered 9.1 s after kill leader-of(orders/0) (node 2) (longest stall 9.1 s)");
-        recovered.longest_us = 900_000;
-        assert_eq!(narrator.recovered(21_000_000, &recovered), None, "a short stall after the recovery");
-        recovered.longest_us = 1_900_000;
-        let (_, line) = narrator.recovered(22_000_000, &recovered).unwrap();
-        assert!(line.contains("recovered again 9.1 s after"), "{line}");
+        assert_eq!(narrator.recovered(22_000_000, &recovered), None, "a further stall after the recovery");
         recovered.step = None;
         assert_eq!(narrator.recovered(20_000_000, &recovered), None, "a stall without a fault is no recovery from one");
     }

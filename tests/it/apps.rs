@@ -13,8 +13,9 @@ fn a_restored_job_rewinds_to_before_its_committed_offset() {
     let rows: Vec<&str> = offsets.lines().filter_map(|row| row.strip_prefix("job,orders,0,")?.split_once(',')).map(|row| row.1).collect();
     assert!(rows.windows(3).any(|rows| rows == ["778,778", "552,778", "1117,1105"]), "{offsets}");
     let summary = text(&chaos(&["report"]).arg(folder.path()).output().unwrap());
-    assert!(summary.contains("job/0 resumed orders/0 at 24.3 s from offset 552, 226 before the committed offset"), "{summary}");
-    assert_eq!(summary.matches("kill member job/0").count(), 1, "{summary}");
+    assert_eq!(Vec::from_iter(summary.split_whitespace()).join(" ").matches("kill member job/0").count(), 1, "{summary}");
+    let details = text(&chaos(&["report", "--details"]).arg(folder.path()).output().unwrap());
+    assert!(details.contains("job/0 resumed orders/0 at 24.3 s from offset 552, 226 before the committed offset"), "{details}");
 }
 
 fn app<'a>(run: &'a Value, name: &str) -> &'a Value {
@@ -141,12 +142,11 @@ fn client_bugs_and_skipped_records_fail_only_a_strict_run() {
 fn the_application_comes_before_its_feeder() {
     let (folder, _) = groups::replayed("apps/recorded/dead-consumer");
     let summary = text(&chaos(&["report"]).arg(folder.path()).output().unwrap());
-    let labels = summary.lines().skip(1).take_while(|line| !line.is_empty()).filter_map(|line| line.split(' ').next());
-    let labels: Vec<&str> = labels.filter(|label| !label.is_empty()).collect();
-    assert_eq!(labels[..6], ["Application", "Reason", "Reason", "Evidence", "Last", "Feeder"], "{summary}");
+    assert!(summary.lines().next().unwrap().contains("HANG: `app` stopped"), "{summary}");
+    assert!(summary.contains("\nApplication  ") && !summary.contains("\nRecords  "), "{summary}");
     assert!(!summary.contains("metadata.max.age.ms"), "{summary}");
     let page = std::fs::read_to_string(folder.path().join("report.html")).unwrap();
-    assert!(page.find("id=\"fig-records\"").unwrap() < page.find("app: input and progress").unwrap());
+    assert!(page.find("app: input and progress").unwrap() < page.find("id=\"fig-records\"").unwrap());
 }
 
 #[test]

@@ -16,7 +16,7 @@ fn incident<'a>(run: &'a Value, damage: &Value) -> &'a str {
 }
 
 #[test]
-fn each_cause_leads_the_report_with_its_incident_and_advice() {
+fn each_cause_has_its_incident_and_a_fix_above_the_incidents() {
     for (recording, kind, cause, name, advice) in [
         ("damage/acks-1-loss", "lost", "acks_before_replication", "kill broker 1", "producers.hasty.config.\"acks\"=1,all"),
         ("damage/unclean-election", "lost", "unclean_election", "kill broker 1", "\"unclean.leader.election.enable\"=true,false"),
@@ -34,23 +34,33 @@ fn each_cause_leads_the_report_with_its_incident_and_advice() {
             let explained: u64 = all.iter().filter(|damage| damage["kind"] == kind).map(|damage| damage["records"].as_u64().unwrap()).sum();
             assert_eq!(explained, run["audit"]["totals"][total], "{recording}: {kind}");
         }
-        for (flags, table) in [(&[][..], "\nIncident  "), (&["--markdown"], "| Incident ")] {
+        for (flags, table) in [(&["--details"], "\nIncident  "), (&["--markdown"], "| Incident ")] {
             let summary = summary(&folder, flags);
             assert!(summary.split(table).next().unwrap().replace('\\', "").contains(advice), "{summary}");
         }
         let page = std::fs::read_to_string(folder.path().join("report.html")).unwrap();
-        let first_advice = page.split("<article class=\"advice\"><h3>").nth(1).unwrap();
-        assert!(first_advice.starts_with(all[0]["advice"][0]["setting"].as_str().unwrap()), "{recording}");
+        assert!(
+            page.contains(&format!("<dd class=\"fix\"><code>{}</code>", all[0]["advice"][0]["setting"].as_str().unwrap())),
+            "{recording}"
+        );
     }
 }
 
 #[test]
-fn a_loss_is_shown_beside_pass_unless_an_expectation_covers_it() {
+fn the_name_of_a_step_does_not_prove_what_it_removed() {
+    // A power loss in a release that did not record the cut logs.
+    let damage = replayed("damage/short-log").1["damage"][0].clone();
+    assert_eq!(damage["cause"], "unknown");
+    assert!(damage["explanation"].as_str().unwrap().contains("broker 1 had restarted, and then became the leader"), "{damage}");
+}
+
+#[test]
+fn a_loss_is_shown_beside_pass() {
     let (folder, run) = replayed("damage/topic-deleted");
     assert_eq!(json!([run["damage"][0]["cause"], run["damage"][0]["incidents"]]), json!(["topic_deleted", [1]]));
-    let expected = format!("topic-deleted  PASS (the plan has no expectations; {} records lost", run["audit"]["totals"]["lost"]);
+    let expected = format!("topic-deleted  PASS, but {} records of ", run["audit"]["totals"]["lost"]);
     assert!(summary(&folder, &[]).starts_with(&expected), "{}", summary(&folder, &[]));
-    assert!(summary(&replayed("damage/acks-1-loss").0, &[]).starts_with("acks-1-loss  PASS (3 of 3 expectations)\n"));
+    assert!(summary(&replayed("damage/acks-1-loss").0, &[]).starts_with("acks-1-loss  PASS, but 641 records of `hasty` were lost\n"));
 }
 
 /// The summary on one line, and `run.json`.
@@ -67,7 +77,7 @@ fn retention_is_the_cause_of_what_a_group_skipped_and_the_counts_of_readers_are_
     // Of 13,200 records, the group processed 1,606, and 2,751 were still in the log.
     let expected = json!([["skipped", "retention", 13_200 - 1_606 - 2_751]]);
     assert_eq!(Value::from_iter(own.map(|of| json!([of["kind"], of["cause"], of["records"]]))), expected);
-    assert!(summary.contains("2 readers skipped up to ") && !summary.contains("the cause is unknown"), "{summary}");
+    assert!(summary.contains("8,843 records of `builtin` were skipped"), "{summary}");
 }
 
 /// The settings of each incident with this cause.
@@ -98,19 +108,6 @@ fn replicas_in_one_rack_get_no_further_replica() {
 }
 
 #[test]
-fn the_commit_mode_of_a_plan_is_no_cause_by_itself() {
-    let (folder, run) = replayed("groups/causes");
-    let path = folder.path().join("facts.jsonl");
-    let events = std::fs::read_to_string(&path).unwrap();
-    let changed = events.replacen(r#"name = \"latest\""#, r#"name = \"latest\"\ncommit = \"before-processing\""#, 1);
-    assert_ne!(changed, events);
-    std::fs::write(path, changed).unwrap();
-    for run in [run, serde_json::from_str(&summary(&folder, &["--json"])).unwrap()] {
-        assert_eq!(run["damage"].as_array().unwrap().iter().find(|damage| damage["group"] == "latest").unwrap()["cause"], "offset_reset");
-    }
-}
-
-#[test]
 fn rejected_records_have_their_error_in_every_format() {
     let folder = with_histories("damage/batch-too-large");
     let junit = folder.path().join("junit.xml");
@@ -118,6 +115,6 @@ fn rejected_records_have_their_error_in_every_format() {
     let written = ["report.html", "junit.xml"].map(|file| std::fs::read_to_string(folder.path().join(file)).unwrap());
     for text in printed.iter().chain(&written) {
         let words = Vec::from_iter(text.split_whitespace()).join(" ").replace('\\', "");
-        assert!(words.contains("failed with MESSAGE_TOO_LARGE, first at "), "{words}");
+        assert!(["1,566 records of ", " failed with MESSAGE_TOO_LARGE"].iter().all(|part| words.contains(part)), "{words}");
     }
 }

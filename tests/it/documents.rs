@@ -1,6 +1,7 @@
 //! Runs the documented commands that need no cluster. `tests/live` runs the others.
 
 mod examples;
+mod excerpts;
 
 use std::fs;
 use std::path::Path;

@@ -15,10 +15,11 @@ use kafka_chaos::report::replay::Replay;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::program::{chaos, text};
 use crate::released::{files, rewritten, runs_in, unpack};
 
 /// The paths below `tests/data` that have this ending, without it.
-fn stored(folder: &str, ending: &str) -> Vec<String> {
+pub(crate) fn stored(folder: &str, ending: &str) -> Vec<String> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(folder);
     let paths = files(&root).into_keys();
     paths.filter_map(|path| Some(path.strip_prefix(&root).ok()?.to_str()?.strip_suffix(ending)?.to_owned())).collect()
@@ -28,7 +29,10 @@ fn stored(folder: &str, ending: &str) -> Vec<String> {
 fn check(name: &str, run: &Path, violations: &mut Vec<String>) -> String {
     let written = (!run.join("seconds.csv").exists()).then(|| rewritten(run));
     let (json, summary) = replay(name, run, violations);
-    invariants::assert_hold(name, written.as_ref().map_or(run, |folder| folder.path()), &json, &summary);
+    // The figures of a feeder are details.
+    let details = || text(&chaos(&["report", "--details", "--no-html"]).arg(run).output().unwrap());
+    let figures = if summary.contains("\nThroughput ") { summary.clone() } else { details() };
+    invariants::assert_hold(name, written.as_ref().map_or(run, |folder| folder.path()), &json, &figures);
     summary
 }
 

@@ -6,6 +6,7 @@ mod incidents;
 mod last_failures;
 mod own_delays;
 mod own_verdicts;
+mod problems;
 mod referee;
 mod twins;
 
@@ -161,16 +162,16 @@ fn a_cause_names_its_evidence_or_makes_no_claim() {
     for (name, expected, wrong) in [
         ("old-version", "closed the connection at each OffsetCommit request of version 1", "could not reach"),
         ("cert-expiry", "presented a certificate that is expired", "had not resumed"),
-        ("old-address", "its coordinator, broker 1, had a new address", "Advice"),
-        ("streams-dies", "stopped when its EndTxn request failed with INVALID_TXN_STATE", "did not end its transaction"),
-        ("split-loop", "because broker 1 returned MESSAGE_TOO_LARGE", "unknown 2"),
-        ("false-hang", "Advice request timeout: Lower it", "HANG"),
+        ("old-address", "its coordinator, broker 1, had a new address", " Fix "),
+        ("streams-dies", "1 EndTxn request of `app` failed with INVALID_TXN_STATE", "did not end its transaction"),
+        ("split-loop", "Cause Broker 1 returned MESSAGE_TOO_LARGE", "unknown 2"),
+        ("false-hang", "Fix request timeout: Lower it", "HANG"),
         ("debezium-finite-input", "to shop.public.orders/", "connect-offsets"),
-        ("flink-exactly-once", "member down", "+ rebalance"),
+        ("flink-exactly-once", "the process of `app` was down", "rebalanc"),
         ("offsets-min-isr", "__consumer_offsets/0 had an ISR of 1, below its minimum of 2", "socket.timeout.ms"),
-        ("connection-limit", "broker 1 got max.connections.per.ip=60", "Advice"),
-        ("zone-loss", "All replicas of orders/0 are in rack a", "Add a replica"),
-        ("stale-coordinator-no-reason", "Commits of `app` for orders/", "unknown reason"),
+        ("connection-limit", "broker 1 got max.connections.per.ip=60", " Fix "),
+        ("zone-loss", "all replicas of orders/0 are in rack a", "Add a replica"),
+        ("stale-coordinator-no-reason", "`app` stopped committing what it fetched", "unknown reason"),
         ("sarama-sequence", "acknowledged different batches at one offset", "the cause is unknown"),
         ("loss-at-final-stop", "when the final stop ended it", "is a filter"),
         ("parallel-false-hang", "at 100, while it wrote outputs for later records", "had not resumed"),
@@ -185,7 +186,7 @@ fn a_cause_names_its_evidence_or_makes_no_claim() {
 #[test]
 fn a_broken_flow_comes_first_with_its_cause() {
     let summary = summary("flink-none-loss", &[]);
-    assert!(summary.find("139 missing").unwrap() < summary.find("0 lost").unwrap(), "{summary}");
+    assert!(summary.split(" Cause ").next().unwrap().contains(" lost 139 of ") && !summary.contains(" 0 lost"), "{summary}");
     let damage = &judged("flink-none-loss")["damage"][0];
     assert_eq!(json!([damage["records"], damage["cause"]]), json!([139, "committed_before_acknowledgement"]));
 }

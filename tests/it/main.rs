@@ -43,6 +43,7 @@ mod plan_steps;
 mod plan_zookeeper;
 mod producer_config;
 mod program;
+mod proofs;
 mod released;
 mod repository;
 mod seams;

@@ -92,7 +92,8 @@ async fn an_audit_agrees_with_kafkas_own_consumer_and_finds_what_was_deleted() {
     let explanation = format!("removed by retention or DeleteRecords; the log starts at offset {DELETED}");
     assert_eq!(loss["in_words"], explanation);
     let summary = results.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(summary.contains(&format!("{DELETED} acknowledged records were lost, in orders/0: {explanation}.")), "{summary}");
+    assert!(summary.contains(&format!(" 0 failed, {DELETED} lost,")), "{summary}");
+    assert!(summary.contains(&format!("Cause Retention or DeleteRecords removed the offsets below {DELETED}.")), "{summary}");
 }
 
 pub(crate) fn tool(node: &str, class: &str, arguments: &str) -> Output {

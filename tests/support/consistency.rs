@@ -31,6 +31,7 @@ pub(crate) fn violations(folder: &Path, run_json: &str, summary: &str) -> Vec<St
     outputs.durations(&run, "run", false);
     list(&run["incidents"]).iter().for_each(|incident| outputs.incident(incident));
     outputs.failures();
+    outputs.problems();
     outputs.damage();
     outputs.applications();
     outputs.table();
@@ -102,24 +103,35 @@ impl Outputs<'_> {
         let run = self.run;
         let own = || list(&run["groups"]).iter().filter(|group| group["engine"] != "app");
         let [failed, indeterminate] = ["failed", "indeterminate"].map(|of| own().map(|group| number(&group["totals"][of])).sum::<i64>());
-        if own().next().is_some() {
-            self.require(
-                self.words.contains(&format!(" acknowledged, {} failed", grouped(failed))),
-                "the summary lacks the failures",
-                failed,
-            );
+        // A feeder without a problem is a detail.
+        if failed > 0 || self.summary.contains("\nRecords  ") {
+            let has_count = self.words.contains(&format!(" acknowledged, {} failed", grouped(failed)));
+            self.require(has_count, "the summary lacks the failures", failed);
         }
-        let has_errors = self.summary.contains("\nErrors  ");
+        let problems = run["problems"].to_string();
+        let has_errors = problems.contains(" failed with ") || problems.contains(" indeterminate with ");
         self.require(has_errors || failed + indeterminate == 0, "records failed without an error", failed + indeterminate);
-        self.require(
-            has_errors == self.page.contains("<p class=\"errors\""),
-            "the page and the summary differ in their errors",
-            has_errors,
-        );
         for incident in list(&run["incidents"]).iter().filter(|incident| incident["explanation"].to_string().contains("no failure")) {
             let group = list(&run["groups"]).iter().find(|group| group["name"] == incident["group"]);
             self.require(group.is_none_or(|group| group["totals"]["failed"] == 0), "a sentence denies failures", &incident["explanation"]);
         }
+    }
+
+    fn problems(&mut self) {
+        let (run, problems) = (self.run, list(&self.run["problems"]));
+        let mut reasons = Vec::from_iter(problems.iter().flat_map(|problem| list(&problem["reasons"])).map(number));
+        reasons.sort_unstable();
+        let has_each = reasons.into_iter().eq((0..).take(list(&run["reasons"]).len()));
+        self.require(has_each, "a reason for the verdict has no problem, or two", &run["reasons"]);
+        let Some(first) = problems.first() else { return };
+        // It may begin a sentence.
+        let effect = &first["effect"].as_str().unwrap()[1..];
+        let start = Vec::from_iter(self.summary.lines().take(6).flat_map(str::split_whitespace)).join(" ");
+        let is_first = start.contains(&Vec::from_iter(effect.split_whitespace()).join(" "));
+        self.require(is_first, "the summary does not begin with the worst problem", effect);
+        self.require(self.page.contains("<p class=\"worst\">"), "the page does not begin with the worst problem", effect);
+        let is_damaged = !list(&run["damage"]).is_empty();
+        self.require(!is_damaged || problems.iter().any(|problem| problem["kind"] != "outage"), "damage is no problem", effect);
     }
 
     fn damage(&mut self) {
@@ -138,11 +150,12 @@ impl Outputs<'_> {
         for group in list(&run["audit"]["groups"]).iter().filter(|_| run["audit"]["lost_untold"] == 0) {
             self.require(sum("lost", group) == number(&group["lost"]), "lost records have two counts", &group["name"]);
         }
-        let first_line = self.summary.lines().next().unwrap().split_once(" (").map_or("", |(_, qualifier)| qualifier);
+        let first_line = self.summary.lines().next().unwrap();
         let words = Vec::from_iter(first_line.split(' '));
-        let shown = words.windows(2).filter(|pair| pair[1] == "records").map(|pair| pair[0].replace(',', "").parse::<i64>().unwrap());
+        let shown = words.windows(2).filter(|pair| pair[1] == "records").filter_map(|pair| pair[0].replace(',', "").parse::<i64>().ok());
         // Programs other than the plan's clients can write records too.
-        let records = number(&run["totals"]["sent"]).max(number(&run["audit"]["records"]));
+        let inputs = list(&run["flows"]).iter().map(|flow| number(&flow["inputs"]));
+        let records = inputs.chain([number(&run["totals"]["due"]), number(&run["audit"]["records"])]).max().unwrap_or(0);
         self.require(shown.max() <= Some(records), "a count exceeds the number of records", first_line);
     }
 
@@ -156,6 +169,13 @@ impl Outputs<'_> {
             let mut lengths = own.chain(list(&app["stalls"]).iter().map(|stall| &stall["duration_ms"])).chain(shared);
             let has_source = longest_ms == 0 || lengths.any(|ms| (number(ms) - longest_ms).abs() <= 1);
             self.require(has_source, "no incident or hang has the longest outage", format!("{name}, {longest_ms} ms"));
+            let row = self
+                .summary
+                .lines()
+                .skip_while(|line| !line.starts_with("Application  "))
+                .find(|line| line.starts_with(&format!("{name} ")));
+            let has_length = row.is_none_or(|row| longest_ms == 0 || row.ends_with(&seconds(longest_ms)));
+            self.require(has_length, "the table of applications has another outage", name);
             let has_stalled = list(&app["incidents"]).iter().any(|impact| number(&impact["longest_outage_ms"]) > longest_ms + 1);
             self.require(!has_stalled, "an incident is longer than the longest outage", name);
         }
@@ -194,7 +214,8 @@ impl Outputs<'_> {
 
     /// An incident's own length is that of its worst affected client. A table that omits rows says so.
     fn worst_clients(&mut self) {
-        let (lengths, is_complete) = (self.lengths(), !self.words.contains(" more with --details, "));
+        let (lengths, is_complete) =
+            (self.lengths(), self.words.contains(" Stalled Longest ") && !self.words.contains(" more with --details, "));
         for incident in list(&self.run["incidents"]).iter().filter(|incident| is_complete && incident["longest_outage_ms"] != 0) {
             let row = (number(&incident["incident"]), seconds(number(&incident["longest_outage_ms"])));
             self.require(lengths.contains(&row), "the summary omits the worst affected client", &incident["name"]);

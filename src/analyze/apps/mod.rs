@@ -9,7 +9,7 @@ mod hang;
 pub(crate) mod model;
 #[cfg(test)]
 mod tests;
-mod unsupported;
+pub(crate) mod unsupported;
 mod wait_states;
 mod warnings;
 

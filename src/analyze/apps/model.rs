@@ -20,6 +20,7 @@ use crate::record::apps::{
     AppAudit, AppKind, AppSecond, Capped, Client, Exchange, Exit, Firing, GroupUse, Point, Progress, QUOTED_LINES, Resumed, SkipReason,
     WireCounts,
 };
+use crate::record::evidence::log;
 
 /// An application that requests a missing topic in this many seconds needs it.
 const TOPIC_REQUESTED_SECONDS: usize = 5;
@@ -427,10 +428,13 @@ impl AppExit {
     pub(crate) fn describe(&self, app: &str) -> String {
         let Exit { instance, code, last_output, logged_error, .. } = &self.exit;
         let how = code.map_or_else(|| "ended without an exit code".to_owned(), |code| format!("exited with code {code}"));
-        let last =
-            last_output[last_output.len().saturating_sub(QUOTED_LINES)..].iter().map(|line| line.trim()).collect::<Vec<_>>().join(" | ");
+        let last = last_output[last_output.len().saturating_sub(QUOTED_LINES)..]
+            .iter()
+            .map(|line| log::message(line))
+            .collect::<Vec<_>>()
+            .join(" | ");
         let output = match logged_error {
-            Some(error) => format!("; the first of its last errors (apps/{app}-{instance}.log): {}", error.trim()),
+            Some(error) => format!("; the first of its last errors (apps/{app}-{instance}.log): {}", log::message(error)),
             None if last.is_empty() => String::new(),
             None => format!("; its last output (apps/{app}-{instance}.log): {last}"),
         };

@@ -25,12 +25,28 @@ const LAST_RETRY_US: i64 = 5 * SECOND_US;
 
 /// One error of one client.
 #[derive(Clone, Debug)]
-struct ClientError {
-    first_us: i64,
-    count: u64,
+pub(crate) struct ClientError {
+    pub(crate) client: String,
+    pub(crate) first_us: i64,
+    pub(crate) count: u64,
+    pub(crate) is_retry: bool,
     /// Such as "20 records of `g` failed with INVALID_RECORD".
-    what: String,
+    pub(crate) what: String,
     message: Masked,
+}
+
+impl ClientError {
+    /// `: "Too large"`, or nothing.
+    fn quotation(&self) -> String {
+        match self.message.strip_suffix('.').filter(|rest| !rest.ends_with('.')).unwrap_or(&self.message) {
+            "" => String::new(),
+            message => format!(": \"{message}\""),
+        }
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        self.what.clone() + &self.quotation()
+    }
 }
 
 /// The errors of the clients that had failures. Their counts cover the whole run.
@@ -42,10 +58,14 @@ pub(crate) struct Errors {
 }
 
 impl Errors {
+    pub(crate) fn all(&self, apps: &[App]) -> Vec<ClientError> {
+        let on_wire = apps.iter().filter(|app| app.is_process()).flat_map(|app| on_wire(app, self.writers.contains(&app.name)));
+        self.all.iter().cloned().chain(on_wire).collect()
+    }
+
     /// The earliest error first. `None` without failures.
     pub(in crate::analyze) fn sentence(&self, apps: &[App]) -> Option<String> {
-        let on_wire = apps.iter().filter(|app| app.is_process()).flat_map(|app| on_wire(app, self.writers.contains(&app.name)));
-        sentence(self.all.iter().cloned().chain(on_wire).collect())
+        sentence(self.all(apps))
     }
 }
 
@@ -79,7 +99,8 @@ impl Analysis {
             let from_second = consumer.last_read.filter(|_| !has_failed).map_or(i64::MIN, |second| second + 1);
             for (kind, (count, seconds)) in consumer.error_times.iter().filter(|(_, (_, seconds))| seconds.end > from_second) {
                 let what = format!("`{}` had {}", consumer.name, counted(*count as usize, &format!("{} error", error_name(kind))));
-                let error = ClientError { first_us: seconds.start * SECOND_US, count: *count, what, message: Masked::default() };
+                let (client, first_us) = (consumer.name.clone(), seconds.start * SECOND_US);
+                let error = ClientError { client, first_us, count: *count, is_retry: false, what, message: Masked::default() };
                 all.extend((error.first_us < during_us.end && seconds.end * SECOND_US > during_us.start).then_some(error));
             }
         }
@@ -109,7 +130,7 @@ fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
     }
     let error = |((api, error), (count, second)): ((&str, &str), (u64, i64))| {
         let what = format!("{} of `{}` failed with {error}", counted(count as usize, &format!("{api} request")), app.name);
-        ClientError { first_us: second * SECOND_US, count, what, message: Masked::default() }
+        ClientError { client: app.name.clone(), first_us: second * SECOND_US, count, is_retry: false, what, message: Masked::default() }
     };
     sums.into_iter().map(error).collect()
 }
@@ -124,7 +145,7 @@ fn of_records((key, sum): (&ErrorKey, &ErrorSum)) -> ClientError {
         _ => format!("{records} of `{group}` became indeterminate with {name}"),
     };
     let message = if key.is_retry() { Masked::default() } else { one_line(sum.message(key)) };
-    ClientError { first_us: sum.first_us, count: sum.count, what, message }
+    ClientError { client: group.clone(), first_us: sum.first_us, count: sum.count, is_retry: key.is_retry(), what, message }
 }
 
 fn sentence(mut all: Vec<ClientError>) -> Option<String> {
@@ -133,14 +154,7 @@ fn sentence(mut all: Vec<ClientError>) -> Option<String> {
     later.order_by_key(|error| Reverse(error.count));
     let omitted = later.split_off(later.len().min(SHOWN_MAX - 1)).len();
     later.order_by_key(|error| error.first_us);
-    let text = |ClientError { first_us, what, message, .. }: &ClientError| match message
-        .strip_suffix('.')
-        .filter(|rest| !rest.ends_with('.'))
-        .unwrap_or(message)
-    {
-        "" => format!("{what}, first at {} s", seconds(*first_us)),
-        message => format!("{what}, first at {} s: \"{message}\"", seconds(*first_us)),
-    };
+    let text = |error: &ClientError| format!("{}, first at {} s{}", error.what, seconds(error.first_us), error.quotation());
     let more = (omitted > 0).then(|| format!("and {} of error", counted(omitted, "more kind")));
     (!all.is_empty()).then(|| joined(all.iter().chain(&later).map(text).chain(more), "; "))
 }

@@ -6,6 +6,7 @@ use kafka_protocol::messages::ApiKey;
 
 use super::proof::{Observation, Proof, Rank};
 use super::{Sample, Signals, What};
+use crate::analyze::incident::parts::Parts;
 use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;
@@ -73,14 +74,13 @@ impl ClientEvidence {
         self.causes(stall_us, None).into_iter().filter_map(observed).collect()
     }
 
-    /// The end of a sentence about the stall, and the message that came with the reason if that says more.
-    pub(crate) fn sentence(&self, proof: &Proof, group: &str, stall_us: &Range<i64>) -> String {
-        let (ending, reason) = (proof.ending(group), proof.reason);
-        let own = self.causes.iter().filter(|period| period.reason.cause == reason.cause && period.is_within(stall_us));
-        match own.map(|period| period.message.trim_end_matches('.')).find(|message| !ending.contains(message)) {
-            Some(message) => format!("{ending}. The message was: {message}."),
-            None => format!("{ending}."),
-        }
+    /// The end of a sentence about the stall, with the message that came with the reason if that says more. Also its parts.
+    pub(crate) fn sentence(&self, proof: &Proof, group: &str, stall_us: &Range<i64>) -> (String, Parts) {
+        let (ending, mut parts) = (proof.ending(group), proof.parts(group));
+        let own = self.causes.iter().filter(|period| period.reason.cause == proof.reason.cause && period.is_within(stall_us));
+        let message = own.map(|period| period.message.trim_end_matches('.')).find(|message| !ending.contains(message));
+        let message = message.map(|message| parts.remark(format!("the message was: {message}")));
+        (format!("{ending}.{}", message.unwrap_or_default()), parts)
     }
 }
 

@@ -11,7 +11,7 @@ use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
 use crate::ordering::Tree;
-use crate::record::evidence::Stage;
+use crate::record::evidence::{Stage, log};
 use crate::record::files::millis;
 
 const NAMES_MAX: usize = 5;
@@ -88,6 +88,9 @@ pub(super) fn change(client: Option<&str>, all: &[Found]) -> Change {
     };
     let mut texts = Vec::from_iter(all.iter().flat_map(|one| &one.texts).filter(|text| !text.is_empty()).cloned());
     texts.truncate(if first.what.is_membership() { MEMBER_IDS_MAX } else { 1 });
+    if first.kind == ChangeKind::Logged {
+        texts = texts.iter().map(|line| log::message(line)).collect();
+    }
     if first.what.is_membership() && sum.count > texts.len() as u64 {
         texts.push(format!("{} more", grouped(sum.count - texts.len() as u64)));
     }

@@ -31,7 +31,7 @@ use crate::record::apps::StallKind;
 use crate::record::broker_second::Usage;
 use crate::record::course::RunEvent;
 use crate::record::event::TimedEvent;
-use crate::record::evidence::{Evidence, Observation, Signal, Source, Stage};
+use crate::record::evidence::{Evidence, Observation, Signal, Source, Stage, log};
 
 /// An incident is compared with this many healthy seconds at most.
 pub(super) const HEALTHY_SECONDS_MAX: usize = 60;
@@ -310,7 +310,8 @@ impl Signals {
                 count: samples.iter().map(|sample| sample.count).sum(),
                 start_ms: first * 1_000,
                 end_ms: (last + 1) * 1_000,
-                message: series.text_at(first).to_owned(),
+                message: log::message(series.text_at(first)),
+                is_error: log::is_error(series.text_at(first)),
             })
         };
         let mut all = Vec::from_iter(self.of(client).into_iter().filter_map(lines));

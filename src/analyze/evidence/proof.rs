@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, Range};
 
+use crate::analyze::incident::parts::Parts;
 use crate::analyze::layers::text::clause;
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
@@ -113,6 +114,16 @@ impl Proof {
 
     pub(in crate::analyze) fn clipped(self, from_us: i64, until_us: i64) -> Option<Self> {
         self.0.clipped(from_us, until_us).map(Self)
+    }
+
+    /// Its cause, or else its wait state as an observation.
+    pub(in crate::analyze) fn parts(&self, group: &str) -> Parts {
+        match clause(self.reason, group) {
+            Some(text) if self.reason.is_wait_state() => {
+                Parts { observations: vec![(Some(self.from_us / 1_000), text)], ..Parts::default() }
+            }
+            cause => Parts { cause, ..Parts::default() },
+        }
     }
 
     /// What follows a statement about the stall: its cause, its wait state, or nothing.

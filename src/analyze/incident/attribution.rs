@@ -76,8 +76,9 @@ impl Attribution {
         for outage in &outages {
             let interval = &all.intervals[*outage];
             let mut shares = this.divide(*outage, all, explainer);
-            // An outage begins with the client's last success, and so with its ordinary wait for the next record or commit.
+            // An application's outage begins with its last success, and so with its ordinary wait for the next record or commit.
             if let [first, second, ..] = &mut shares[..]
+                && explainer.is_application(interval)
                 && first.episode.is_none()
                 && first.for_us() < IDLE_MIN_US
             {

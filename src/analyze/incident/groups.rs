@@ -5,7 +5,7 @@ use super::attribution::Attribution;
 use super::damage::model::DamageCause;
 use super::damage::skips;
 use super::model::GroupImpact;
-use super::parts::stated_ms;
+use super::parts::{Parts, stated_ms};
 use crate::analyze::Analysis;
 use crate::analyze::groups::model::{ConsumerGroup, GroupTotals, History, PartitionPause, Source, Trigger, kept, length_ms};
 use crate::analyze::layers::text::{clause, span};
@@ -63,12 +63,14 @@ fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> b
     proofs.extend(longest.filter(|_| commits.is_none()).map(|pause| Proven::Pause(pause.cause)));
     proofs.extend(rebalances.iter().any(|one| one.trigger == Trigger::PollTimeout).then_some(Proven::Pause(Cause::MaxPollInterval)));
     proofs.extend((totals.reprocessed > Some(0)).then_some(Proven::Reprocessed));
-    let mut explanation = explanation(analysis, &group.name, longest, &totals);
-    explanation.extend(commits);
+    let (mut explanation, mut parts) = explanation(analysis, &group.name, longest, &totals);
+    explanation.extend(commits.map(|text| parts.remark(text)));
     if let Some(pause) = longest.filter(|pause| pause.cause == Cause::CoordinatorUnavailable) {
         let periods = analysis.layers.coordinator_blocks(InternalTopic::Offsets, &group.group_id, &analysis.settings);
         if let Some((_, reason)) = periods.iter().find(|(during, _)| during.contains(&pause.during.start.midpoint(pause.during.end))) {
-            explanation.extend(clause(*reason, &group.name).map(|clause| format!(" During the pause, {clause}.")));
+            let clause = clause(*reason, &group.name);
+            explanation.extend(clause.iter().map(|clause| format!(" During the pause, {clause}.")));
+            parts.cause = parts.cause.zip(clause).map(|(waited, why)| format!("{waited}; {why}"));
             proofs.push(Proven::OffsetsReplicas);
         }
     }
@@ -87,6 +89,7 @@ fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> b
         total_partitions,
         breakdown: longest.map_or_else(Vec::new, |pause| pause.breakdown.clone()),
         explanation,
+        parts,
         advice,
         during: periods().map(|during| during.start).min().unwrap_or(0)..end_us.unwrap_or(0),
         is_of_app: group.is_app,
@@ -105,7 +108,7 @@ fn costly_commits(history: &History, spec: &GroupSpec, pause: &PartitionPause) -
         && 2 * commit_us.cast_signed() > pause.during.end - pause.during.start;
     (pause.cause == Cause::SlowProcessing && is_costly).then(|| {
         let (commits, records) = (counted(commits as usize, "commit"), counted(processed as usize, "record"));
-        format!(" During the pause, its members waited for {commits} of {mean} on average, for {records}.")
+        format!("during the pause, its members waited for {commits} of {mean} on average, for {records}")
     })
 }
 
@@ -113,11 +116,13 @@ fn cause_ms(pause: &PartitionPause) -> i64 {
     pause.breakdown.iter().filter(|part| part.cause == pause.cause).map(|part| part.duration_ms).sum()
 }
 
-fn explanation(analysis: &Analysis, group: &str, longest: Option<&PartitionPause>, totals: &GroupTotals) -> String {
+fn explanation(analysis: &Analysis, group: &str, longest: Option<&PartitionPause>, totals: &GroupTotals) -> (String, Parts) {
+    let mut parts = Parts::default();
     let mut text = longest.map_or(format!("No partition of `{group}` paused for longer than the threshold."), |pause| {
         let length_ms = if pause.proof.reason.is_blank() { length_ms(&pause.during) } else { stated_ms(&pause.breakdown, &[pause.cause]) };
-        let ending = analysis.signals.evidence(group).sentence(&pause.proof, group, &pause.during);
-        format!("`{group}` did not process {} for {} s{ending}", pause.partition, seconds(length_ms * 1_000))
+        let (ending, own) = analysis.signals.evidence(group).sentence(&pause.proof, group, &pause.during);
+        parts = Parts { effect: format!("`{group}` did not process {} for", pause.partition), ..own };
+        format!("{} {} s{ending}", parts.effect, seconds(length_ms * 1_000))
     });
     if totals.rebalances > 0 {
         text += &format!(" Rebalances: {} (partitions revoked: {}, moved: {}).", totals.rebalances, totals.revoked, totals.moved);
@@ -126,8 +131,9 @@ fn explanation(analysis: &Analysis, group: &str, longest: Option<&PartitionPause
         text.extend(count.filter(|count| *count > 0).map(|count| format!(" {name} records: {}.", grouped(count))));
     }
     match totals.catch_up_ms {
-        None => text + " The group never caught up.",
-        Some(ms @ 1_000..) => format!("{text} Catching up took {} s.", seconds(ms * 1_000)),
-        Some(_) => text,
+        None => text += &parts.remark("the group never caught up".to_owned()),
+        Some(ms @ 1_000..) => text += &parts.remark(format!("catching up took {} s", seconds(ms * 1_000))),
+        Some(_) => {}
     }
+    (text, parts)
 }

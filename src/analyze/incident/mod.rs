@@ -27,7 +27,7 @@ use self::changes::{Changes, joined};
 use self::model::{GroupImpact, Incident, Overlap};
 use crate::analyze::Analysis;
 use crate::analyze::evidence::proof::Proof;
-use crate::analyze::incident::parts::{Change, State, WaitState, breakdown, location, stated_ms};
+use crate::analyze::incident::parts::{Change, Parts, State, WaitState, breakdown, location, stated_ms};
 use crate::analyze::layers::path::OutageExplainer;
 use crate::analyze::layers::results::LayerFinding;
 use crate::analyze::layers::stuck::StuckBatch;
@@ -174,13 +174,14 @@ impl IncidentBuilder<'_> {
             Some(bottleneck) if bottleneck.layer == Layer::ClientCache => {
                 (incident.group, incident.partition) = (bottleneck.group.clone(), bottleneck.partition.clone());
                 incident.explanation = format!("No write stalled, but {}.", bottleneck.in_words);
+                incident.parts.effect.clone_from(&bottleneck.in_words);
                 let reason = Reason { cause: Cause::StaleClientMetadata, layer: bottleneck.layer, node: None, why: Why::NotRefreshed };
                 let during = bottleneck.since_ms * 1_000..(bottleneck.since_ms + bottleneck.for_ms) * 1_000;
                 if let Some(proof) = Proof::of_whole(&during, reason) {
                     self.conclude(&mut incident, &proof, None, Some(Proven::PeriodicRefresh));
                 }
             }
-            Some(bottleneck) => incident.explanation += &format!(" {}.", capitalize(&bottleneck.in_words)),
+            Some(bottleneck) => incident.remark(bottleneck.in_words.clone()),
             None => {}
         }
         self.with_slowdown(incident, Some(at), &(episode.start_us()..until_us))
@@ -259,25 +260,31 @@ impl IncidentBuilder<'_> {
         let name = TopicPartition { topic: topic.into(), partition: PartitionIndex(interval.pair.partition) };
         let during_ms = millis(main.from_us)..millis(main.until_us);
         let subject = match (app_of_reader(group), self.analysis.apps.process(owner_of(group))) {
-            (Some(reader), Some(app)) if app.only_commits_waited(&name, &during_ms) => format!("Commits of `{reader}` for"),
-            (Some(app), _) => format!("Reads of `{app}` from"),
-            (_, Some(_)) => format!("Writes of `{group}` to"),
-            _ => "Writes to".to_owned(),
+            (Some(reader), Some(app)) if app.only_commits_waited(&name, &during_ms) => format!("commits of `{reader}` for"),
+            (Some(app), _) => format!("reads of `{app}` from"),
+            (_, Some(_)) => format!("writes of `{group}` to"),
+            _ => "writes to".to_owned(),
         };
         let instance = app_of_reader(group).is_none().then_some(interval.pair.producer);
         self.explain(incident, &format!("{subject} {partition} waited"), main, (group, instance));
         if main.reason.is_wait_state() {
             let state = self.analysis.layers.describe_partition(&name, main.from_us.midpoint(main.until_us));
-            incident.explanation.extend(state.map(|state| format!(" At that time, {state}.")));
+            state.into_iter().for_each(|state| incident.remark(format!("at that time, {state}")));
+        }
+        if self.analysis.apps.process(owner_of(group)).is_none() {
+            let waited = if incident.stalled_pairs > 1 { "waited up to".to_owned() } else { format!("to {partition} waited") };
+            incident.parts.effect = format!("writes of `{group}` {waited}");
         }
         let blocked = self.blocked_partition(shares, longest, main);
-        incident.explanation.extend(blocked.iter().map(|blocked| format!(" It was waiting for {blocked}.")));
-        incident.explanation.extend(replicas::remark(self.analysis, main, &name).filter(|_| blocked.is_none()));
+        let waited = blocked.as_ref().map(|blocked| format!("it was waiting for {blocked}"));
+        waited.or_else(|| replicas::remark(self.analysis, main, &name)).into_iter().for_each(|text| incident.remark(text));
         (incident.group, incident.partition) = (Some(group.to_owned()), Some(blocked.as_ref().map_or(partition, ToString::to_string)));
         // An earlier refresh would only have started that wait sooner.
         let is_stale = main.reason.why == Why::NotRefreshed;
         let waits_on = is_stale && segments.iter().any(|one| one.from_us >= main.until_us && one.reason.why == Why::InFlight);
-        incident.explanation.extend(waits_on.then_some(" After the refresh, it still waited for its requests to the former leader."));
+        if waits_on {
+            incident.remark("after the refresh, it still waited for its requests to the former leader".to_owned());
+        }
         let is_of_connection = matches!(
             main.reason.cause,
             Cause::StaleBroker | Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::UnansweredRequest
@@ -293,14 +300,16 @@ impl IncidentBuilder<'_> {
     fn explain(&self, incident: &mut Incident, statement: &str, main: &Proof, (group, instance): (&str, Option<u32>)) {
         let is_blank = main.reason.is_blank();
         let length_ms = if is_blank { incident.longest_outage_ms } else { stated_ms(&incident.breakdown, &[main.reason.cause]) };
-        let ending = self.explainer.evidence(group).sentence(main, group, &incident.stall_us);
-        incident.explanation = format!("{statement} {} s{ending}", seconds(length_ms * 1_000));
+        let (ending, parts) = self.explainer.evidence(group).sentence(main, group, &incident.stall_us);
+        incident.explanation = format!("{} {} s{ending}", capitalize(statement), seconds(length_ms * 1_000));
+        incident.parts = Parts { effect: statement.to_owned(), ..parts };
         incident.wait_states = self.analysis.wait_states(owner_of(group), &incident.breakdown);
         let own = incident.wait_states.iter().filter(|one| is_blank && one.instance.zip(instance).is_none_or(|(of, own)| of == own));
         let longest = own.filter(|one| one.state != State::Unobserved).max_by_key(|one| one.duration_ms);
         if let Some(WaitState { start_ms, duration_ms, description, .. }) = longest {
             let [from, until] = [*start_ms, start_ms + duration_ms].map(|ms| seconds(ms * 1_000));
             incident.explanation += &format!(" From {from} to {until} s, {}.", description.trim_end_matches('.'));
+            incident.parts.observations.push((Some(*start_ms), description.clone()));
         }
     }
 
@@ -353,9 +362,9 @@ impl IncidentBuilder<'_> {
             let Some(main) = Proof::main(&segments) else { continue };
             let subject = match symptom {
                 StallKind::NotResumed => format!("`{app}`"),
-                StallKind::Unacknowledged => format!("A request of `{app}`"),
-                _ if symptom.is_of_reads() => format!("Reads of `{app}`"),
-                _ => format!("Writes of `{app}`"),
+                StallKind::Unacknowledged => format!("a request of `{app}`"),
+                _ if symptom.is_of_reads() => format!("reads of `{app}`"),
+                _ => format!("writes of `{app}`"),
             };
             self.explain(&mut incident, &format!("{subject} made no progress for"), &main, (app, None));
             self.conclude(&mut incident, &main, None, None);
@@ -397,6 +406,13 @@ impl IncidentBuilder<'_> {
                 seconds(until_us),
                 proof.ending(group)
             ),
+            parts: Parts {
+                effect: format!(
+                    "a batch of `{group}` for {partition} was retried for {} s while later ones passed",
+                    seconds(until_us - from_us)
+                ),
+                ..proof.parts(group)
+            },
             ..without_impact("stuck record".to_owned(), episode.map_or_else(Vec::new, |at| self.steps_of(at)), from_us, Some(until_us))
         };
         self.conclude(&mut incident, &proof, None, None);

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use serde::Serialize;
 
-use super::parts::{Advice, CauseSegment, Change, WaitState};
+use super::parts::{Advice, CauseSegment, Change, Parts, WaitState};
 use crate::analyze::groups::model::GroupTotals;
 use crate::digits::grouped;
 use crate::judge::cause::Cause;
@@ -40,6 +40,8 @@ pub(crate) struct Incident {
     /// Consecutive parts of the longest outage.
     pub(crate) breakdown: Vec<CauseSegment>,
     pub(crate) explanation: String,
+    #[serde(skip)]
+    pub(crate) parts: Parts,
     pub(crate) advice: Vec<Advice>,
     /// What changed for the client in `group`, and in the cluster. The closest match with the stall comes first.
     pub(crate) changes: Vec<Change>,
@@ -118,6 +120,8 @@ pub(crate) struct GroupImpact {
     /// The parts of the longest pause.
     pub(crate) breakdown: Vec<CauseSegment>,
     pub(crate) explanation: String,
+    #[serde(skip)]
+    pub(crate) parts: Parts,
     pub(crate) advice: Vec<Advice>,
     #[serde(skip)]
     pub(crate) during: Range<i64>,
@@ -137,8 +141,9 @@ impl Incident {
     }
 
     /// The incident as one group saw it: pairs are its partitions, and outages its pauses.
-    pub(super) fn seen_by(&self, impact: &GroupImpact) -> Self {
-        let GroupImpact { name, cause, partition, total_partitions, totals, breakdown, explanation, advice, during, .. } = impact.clone();
+    pub(crate) fn seen_by(&self, impact: &GroupImpact) -> Self {
+        let GroupImpact { name, cause, partition, total_partitions, totals, breakdown, explanation, parts, advice, during, .. } =
+            impact.clone();
         let own = self.clients.iter().find(|client| client.name == name);
         Self {
             changes: own.map_or_else(Vec::new, |own| own.changes.clone()),
@@ -156,6 +161,7 @@ impl Incident {
             overlap: None,
             breakdown,
             explanation,
+            parts,
             advice,
             ..self.clone()
         }
@@ -172,10 +178,9 @@ impl Incident {
         self.never_recovered > 0 || self.is_hang
     }
 
-    /// The changes that a summary adds to the explanation, unless it has a proven cause and a step.
-    pub(crate) fn shown_changes(&self) -> Vec<Change> {
-        let has_problem = self.cause == Cause::None && self.clients.iter().any(|client| client.longest_outage_ms.is_none());
-        if self.cause.is_symptom() || has_problem || self.steps.is_empty() { self.changes.clone() } else { Vec::new() }
+    /// Adds an observation to the explanation.
+    pub(super) fn remark(&mut self, text: String) {
+        self.explanation += &self.parts.remark(text);
     }
 
     /// Rows for a report: the incident as the worst affected application and the worst affected producers saw it; then each affected group.

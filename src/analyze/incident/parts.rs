@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::analyze::evidence::proof::Proof;
-use crate::digits::seconds;
+use crate::digits::{capitalize, seconds};
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;
 use crate::judge::segment::Reason;
@@ -36,6 +36,25 @@ pub(super) fn location(reason: Reason) -> (Option<String>, Option<i32>) {
     if reason.cause == Cause::Unknown { (None, None) } else { (Some(reason.layer.name().to_owned()), reason.node.map(|node| node.0)) }
 }
 
+/// An explanation in parts, which begin in lower case and have no full stop.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Parts {
+    /// For a stall it lacks the length, as in "writes to orders/0 waited".
+    pub(crate) effect: String,
+    pub(crate) cause: Option<String>,
+    /// Each with its start, if that is known.
+    pub(crate) observations: Vec<(Option<i64>, String)>,
+}
+
+impl Parts {
+    /// Adds an observation, and returns it as a further sentence of an explanation.
+    pub(in crate::analyze) fn remark(&mut self, text: String) -> String {
+        let sentence = format!(" {}.", capitalize(&text));
+        self.observations.push((None, text));
+        sentence
+    }
+}
+
 /// Lines of a log that are the same apart from their numbers and IDs.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct LogLines {
@@ -43,8 +62,10 @@ pub(crate) struct LogLines {
     pub(crate) count: u64,
     pub(crate) start_ms: i64,
     pub(crate) end_ms: i64,
-    /// The first of them.
+    /// That of the first of them.
     pub(crate) message: String,
+    /// Otherwise its level is that of a warning.
+    pub(crate) is_error: bool,
 }
 
 /// What a client was doing in a part of its stall.
@@ -136,7 +157,7 @@ impl Change {
     }
 }
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Advice {
     pub(crate) setting: String,
     /// Its value in this run; `None`: unknown.

@@ -8,7 +8,7 @@ use crate::judge::segment::{OutageSegment, Why};
 use crate::ordering::Tree;
 use crate::record::files::millis;
 
-/// A further sentence for the explanation.
+/// A further observation.
 pub(super) fn remark(analysis: &Analysis, main: &OutageSegment, partition: &TopicPartition) -> Option<String> {
     match main.reason.why {
         Why::BelowMinIsr => early_stop(analysis, main, partition),
@@ -21,7 +21,7 @@ pub(super) fn remark(analysis: &Analysis, main: &OutageSegment, partition: &Topi
 fn early_stop(analysis: &Analysis, main: &OutageSegment, partition: &TopicPartition) -> Option<String> {
     let stopped = main.origin.node?;
     let returned = analysis.series.catching_up(partition, millis(main.origin.time_us)).into_iter().find(|node| *node != stopped)?;
-    Some(format!(" Broker {returned} had been started again, but had not rejoined the ISR when broker {stopped} left it."))
+    Some(format!("broker {returned} had been started again, but had not rejoined the ISR when broker {stopped} left it"))
 }
 
 /// Several replicas share one rack, although the cluster has others.
@@ -31,5 +31,5 @@ fn only_rack(analysis: &Analysis, partition: &TopicPartition) -> Option<String> 
     let racks = || brokers.iter().copied().zip(plan.cluster.racks.iter().cycle());
     let used = BTreeSet::of(racks().filter(|(node, _)| replicas.contains(node)).map(|(_, rack)| rack));
     let rack = used.first().filter(|_| replicas.len() > 1 && used.len() == 1 && racks().any(|(_, rack)| !used.contains(rack)))?;
-    Some(format!(" All replicas of {partition} are in rack {rack}."))
+    Some(format!("all replicas of {partition} are in rack {rack}"))
 }

@@ -74,11 +74,12 @@ fn overlaps_other_outage(analysis: &Analysis, copy: &Copying, episode: Option<us
 }
 
 /// Without a stall, the incident gets the code of what was observed. A stall keeps the cause of its proof.
-fn name(incident: &mut Incident, cause: Cause, brokers: &[BrokerId], group: &str) {
+fn name(incident: &mut Incident, cause: Cause, brokers: &[BrokerId], latency: &Latency<'_>) {
     if incident.cause == Cause::None {
-        (incident.cause, incident.layer, incident.group) = (cause, Some(Layer::Delivery.name().to_owned()), Some(group.to_owned()));
+        (incident.cause, incident.layer, incident.group) = (cause, Some(Layer::Delivery.name().to_owned()), Some(latency.group.to_owned()));
         incident.node = if let [only] = brokers { Some(only.0) } else { None };
         "No write stalled.".clone_into(&mut incident.explanation);
+        incident.parts.effect = latency.describe();
     }
 }
 
@@ -88,19 +89,15 @@ fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, lengt
     let (cause, noun) =
         if copy.is_reassignment { (Cause::Reassignment, "new replica") } else { (Cause::ReplicaCatchUp, "lagging replica") };
     if latency.has_risen() {
-        name(incident, cause, &brokers, latency.group);
+        name(incident, cause, &brokers, &latency);
     } else if !copy.is_reassignment {
         return;
     }
     let rate = copy.rate().map(|rate| format!(", receiving {}/s", bytes(rate))).unwrap_or_default();
     let throttle = copy.throttle.map(|rate| format!(" with a throttle of {}/s", bytes(rate))).unwrap_or_default();
-    incident.explanation += &format!(
-        " Broker {} copied {} for {}{throttle}{rate}. Meanwhile, {}.",
-        listed(&brokers),
-        counted(copy.replicas.len(), noun),
-        span(length_us),
-        latency.describe()
-    );
+    let replicas = counted(copy.replicas.len(), noun);
+    incident.remark(format!("broker {} copied {replicas} for {}{throttle}{rate}", listed(&brokers), span(length_us)));
+    incident.remark(format!("meanwhile, {}", latency.describe()));
 }
 
 fn with_slow_replica(analysis: &Analysis, incident: &mut Incident, during: &Range<i64>) {
@@ -116,14 +113,14 @@ fn with_slow_replica(analysis: &Analysis, incident: &mut Incident, during: &Rang
         return;
     }
     if let Some(latency) = &latency {
-        name(incident, Cause::SlowBroker, &Vec::from_iter(slow.iter().map(|one| one.broker)), latency.group);
+        name(incident, Cause::SlowBroker, &Vec::from_iter(slow.iter().map(|one| one.broker)), latency);
     }
     let role = |SlowReplica { broker, as_follower, as_leader }: &SlowReplica| match as_follower >= as_leader {
         true => format!("follower {broker} was behind its leader in {}", counted(*as_follower, "sample")),
         false => format!("all followers of leader {broker} were behind in {}", counted(*as_leader, "sample")),
     };
-    incident.explanation += &format!(" During the incident, {}.", joined(slow.iter().map(role), ", and "));
+    incident.remark(format!("during the incident, {}", joined(slow.iter().map(role), ", and ")));
     if let Some((latency, step)) = latency.zip(incident.steps.first()) {
-        incident.explanation += &format!(" In the window of step {step}, {}.", latency.describe());
+        incident.remark(format!("in the window of step {step}, {}", latency.describe()));
     }
 }

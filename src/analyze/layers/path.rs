@@ -26,10 +26,12 @@ use self::failures::ControllerGap;
 use super::Layers;
 use super::index::{PartitionKey, ProducerKey};
 use super::log::ChangeKind;
+use crate::analyze::Analysis;
 use crate::analyze::evidence::Signals;
 use crate::analyze::evidence::client::ClientEvidence;
 use crate::analyze::evidence::proof::{Observation, Proof, Rank};
 use crate::analyze::outage::{OutageInterval, OutageIntervals};
+use crate::analyze::replication::Replication;
 use crate::analyze::settings::Settings;
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::judge::segment::{Origin, OutageSegment, Reason, Why};
@@ -53,6 +55,7 @@ type BlocksKey = (PartitionKey, bool);
 pub(crate) struct OutageExplainer<'a> {
     layers: &'a Layers,
     signals: &'a Signals,
+    replication: &'a Replication,
     settings: &'a Settings,
     steps: &'a StepLedger,
     intervals: &'a OutageIntervals,
@@ -68,20 +71,15 @@ pub(crate) struct OutageExplainer<'a> {
 }
 
 impl<'a> OutageExplainer<'a> {
-    /// `outages` are indices into `intervals`.
-    pub(crate) fn new(
-        layers: &'a Layers,
-        signals: &'a Signals,
-        settings: &'a Settings,
-        steps: &'a StepLedger,
-        intervals: &'a OutageIntervals,
-        outages: &[usize],
-        end_us: i64,
-    ) -> Self {
+    /// `outages` are indices into the intervals.
+    pub(crate) fn new(analysis: &'a Analysis, outages: &[usize]) -> Self {
+        let Analysis { layers, signals, replication, settings, steps, intervals, .. } = analysis;
+        let end_us = analysis.end_us();
         let controller_gaps = failures::controller_gaps(layers, settings, steps, end_us);
         let mut this = Self {
             layers,
             signals,
+            replication,
             settings,
             steps,
             intervals,
@@ -89,7 +87,7 @@ impl<'a> OutageExplainer<'a> {
             controller_gaps,
             waits: BTreeMap::new(),
             blocks: RefCell::default(),
-            behaviours: BTreeMap::new(),
+            behaviours: analysis.behaviours(),
             evidence: RefCell::default(),
         };
         for outage in outages {

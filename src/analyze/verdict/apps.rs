@@ -177,11 +177,11 @@ pub(super) fn exited(run: &Evidence<'_>, app @ App { name, .. }: &App) -> Vec<St
     let instance = exit.what.exit.instance;
     // Declaring it a job would hide that it gave up.
     let remark = match app.exit_failures.iter().find(|one| (one.at_ms, one.what.0) == (exit.at_ms, instance)) {
-        Some(Timed { what: (_, failure), .. }) => format!("{failure}; make it retry instead of exiting"),
-        None if app.given_up.contains(&instance) => "make it retry instead of exiting".to_owned(),
-        None => "if it may, declare `kind = \"job\"`".to_owned(),
+        Some(Timed { what: (_, failure), .. }) => format!(" ({failure})"),
+        None if app.given_up.contains(&instance) => String::new(),
+        None => " (if it may, declare `kind = \"job\"`)".to_owned(),
     };
-    vec![format!("`{name}` {what} ({remark}): {}", at(exit, app))]
+    vec![format!("`{name}` {what}{remark}: {}", at(exit, app))]
 }
 
 pub(super) fn rule_failed(app: &App) -> Vec<String> {

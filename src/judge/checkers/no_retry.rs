@@ -1,6 +1,6 @@
 //! A producer sends a record again at least once after a broker has rejected it with a retriable error or a sequence error.
 //!
-//! A client that retries other records after the same error may have let this one expire, which the wire does not show.
+//! A client that retries the records of another response with the same error may have let this one expire, which the wire does not show.
 //! Clients may rebuild their batches, so a record is identified by its key and value.
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -21,16 +21,17 @@ struct Rejection {
 #[derive(Debug, Default)]
 pub(in crate::judge) struct Resends {
     pending: FxHashMap<u64, Rejection>,
-    /// The errors after which it has sent a record again.
-    retried: FxHashSet<ErrorCode>,
+    /// By error: the first and the last rejection after which it has sent a record again.
+    retried: FxHashMap<ErrorCode, [Moment; 2]>,
 }
 
 impl Resends {
     pub(in crate::judge) fn request(&mut self, instance: u32, call: &Call) {
         match &call.body {
             Body::Produce(produce) => {
-                self.retried
-                    .extend(produce.resent.iter().filter_map(|record| self.pending.remove(record)).map(|rejection| rejection.error));
+                for Rejection { at, error, .. } in produce.resent.iter().filter_map(|record| self.pending.remove(record)) {
+                    self.retried.entry(error).or_insert([at; 2])[1] = at;
+                }
             }
             Body::EndTransaction { commits: false, .. } => self.forget(instance),
             _ => {}
@@ -64,7 +65,7 @@ impl Resends {
 
     /// The records that were never sent again, dated to the first rejection.
     pub(in crate::judge) fn take_dropped(&mut self) -> Option<(Moment, AppEvent)> {
-        self.pending.retain(|_, rejection| !self.retried.contains(&rejection.error));
+        self.pending.retain(|_, rejection| self.retried.get(&rejection.error).is_none_or(|times| *times == [rejection.at; 2]));
         let Rejection { at, instance, error } = *self.pending.values().min_by_key(|one| one.at)?;
         Some((at, AppEvent::NotResent { instance, records: self.pending.drain().count() as u64, error: error.name() }))
     }

@@ -28,7 +28,7 @@ fn is_one_of(word: &str, levels: &[&str]) -> bool {
 }
 
 /// The message of a line that reports a problem, without the time before it.
-pub(super) fn warning(line: &str) -> Option<String> {
+pub(crate) fn warning(line: &str) -> Option<String> {
     let object = line.starts_with('{').then(|| serde_json::from_str::<Value>(line).ok()).flatten();
     let text_of = |fields: &[&str]| fields.iter().find_map(|field| object.as_ref()?.pointer(field)?.as_str());
     let Some(message) = text_of(&MESSAGE_FIELDS) else { return in_text(line).map(str::to_owned) };
@@ -38,7 +38,49 @@ pub(super) fn warning(line: &str) -> Option<String> {
         _ => in_text(message).is_some(),
     };
     let error = text_of(&ERROR_FIELDS).filter(|error| !message.contains(error));
-    is_warning.then(|| error.map_or_else(|| message.to_owned(), |error| format!("{message}: {error}")))
+    let level = LEVEL_FIELDS.iter().find_map(|field| object.as_ref()?.pointer(field));
+    let is_mild = level.is_some_and(|level| level.as_u64() == Some(WARNING_NUMBER) || level.as_str().is_some_and(|level| !is_error(level)));
+    is_warning
+        .then(|| format!("{}{message}{}", if is_mild { "WARN " } else { "" }, error.map(|error| format!(": {error}")).unwrap_or_default()))
+}
+
+/// Whether a line that reports a problem has no level, or a higher one than a warning. librdkafka's own lines report what it retries.
+pub(crate) fn is_error(line: &str) -> bool {
+    let level = words(line).take(PREFIX_WORDS).find(|word| is_one_of(word, &LEVELS));
+    level.is_none_or(|level| !is_one_of(level, &LEVELS[..3])) && !line.contains("[thrd:")
+}
+
+/// A line without its time, level, thread and logger. A line of JSON can have been cut off.
+pub(crate) fn message(line: &str) -> String {
+    let field = |name: &str| line.split_once(&format!("\"{name}\":\""))?.1.split('"').next();
+    if let Some(message) = field("message").or_else(|| field("msg")) {
+        return field("error")
+            .filter(|error| !message.contains(error))
+            .map_or_else(|| message.to_owned(), |error| format!("{message}: {error}"));
+    }
+    let mut rest = line.trim();
+    if let Some((_, message)) = rest.split_once("[thrd:").and_then(|(_, thread)| thread.split_once("]: ")) {
+        return message.to_owned();
+    }
+    // What precedes the level is a time or a thread.
+    let level =
+        rest.split(' ').take(PREFIX_WORDS).find(|word| word.chars().all(|letter| letter.is_ascii_uppercase()) && is_one_of(word, &LEVELS));
+    rest = level.and_then(|level| rest.split_once(&format!("] {level} "))).map_or(rest, |(_, after)| after);
+    while let Some((first, others)) = rest.split_once(' ') {
+        let name = first.trim_matches(|letter: char| !letter.is_alphanumeric());
+        let is_time = name.contains([':', '-', '/']) && name.chars().all(|letter| letter.is_ascii_digit() || ":-/.,+TZ".contains(letter));
+        let is_logger =
+            name.contains('.') && name.starts_with(char::is_lowercase) && !first.contains(['=', '/']) && !name.contains("Exception");
+        let is_level =
+            name.chars().all(|letter| letter.is_ascii_uppercase()) && (is_one_of(name, &LEVELS) || is_one_of(name, &LOWER_LEVELS));
+        rest = match rest.split_once("] ").filter(|(group, _)| group.starts_with('[') && group.contains(['=', '-'])) {
+            Some((_, others)) => others,
+            None if name.is_empty() || is_time || is_level || (is_logger && !name.ends_with("Error")) => others,
+            None => break,
+        }
+        .trim_start();
+    }
+    rest.to_owned()
 }
 
 fn in_text(line: &str) -> Option<&str> {
@@ -66,14 +108,29 @@ fn a_json_line_is_read_by_its_level_and_message() {
     for (line, expected) in [
         (r#"{"level":50,"time":1,"err":{"message":"refused"},"msg":"send failed"}"#, Some("send failed: refused")),
         (r#"{"level":30,"time":1,"failed":0,"msg":"progress"}"#, None),
-        (r#"{"@timestamp":"2027","log.level":"WARN","message":"slow commit"}"#, Some("slow commit")),
+        (r#"{"@timestamp":"2027","log.level":"WARN","message":"slow commit"}"#, Some("WARN slow commit")),
         (r#"{"log":{"level":"error"},"message":"no leader"}"#, Some("no leader")),
-        (r#"{"message":"a b c d e f g h i j k l m","logger_name":"x","level":"WARN"}"#, Some("a b c d e f g h i j k l m")),
+        (r#"{"message":"a b c d e f g h i j k l m","logger_name":"x","level":"WARN"}"#, Some("WARN a b c d e f g h i j k l m")),
         (r#"{"level":"info","msg":"no error so far"}"#, None),
         (r#"{"@t":"2027","@mt":"Sent {Count}","Failed":0}"#, None),
         (r#"{"level":"error","code":7}"#, Some(r#""level":"error","code":7}"#)),
         ("[10:00:00 WRN] queue is full", Some("WRN] queue is full")),
     ] {
         assert_eq!(warning(line).as_deref(), expected, "{line}");
+    }
+}
+
+#[test]
+fn a_quotation_has_only_the_message() {
+    for (line, expected, is_an_error) in [
+        ("15:47:23.102891 FATAL receive: no brokers", "receive: no brokers", true),
+        ("WARN o.a.k.c.p.i.Sender [Producer clientId=producer-1] Got error", "Got error", false),
+        ("2027-01-03T14:52:56.364Z [main-1] ERROR com.shop.Billing - 3 orders failed", "3 orders failed", true),
+        ("FAIL|rdkafka#producer-1| [thrd:127.0.0.1:9092/1]: 127.0.0.1:9092/1: Disconnected", "127.0.0.1:9092/1: Disconnected", false),
+        ("network-thread | producer-1] WARN org.apache.Sender - [Producer clientId=p] Got error", "Got error", false),
+        ("java.lang.IllegalStateException: closed", "java.lang.IllegalStateException: closed", true),
+        (r#"{"level":"ERROR","message":"[Consumer] Crash","error":"Snappy comp"#, "[Consumer] Crash: Snappy comp", true),
+    ] {
+        assert_eq!((message(line).as_str(), is_error(line)), (expected, is_an_error));
     }
 }

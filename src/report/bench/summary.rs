@@ -8,7 +8,7 @@ use crate::analyze::bench::{BenchRun, Capacity, CatchUp, DEFAULT_BATCH_BYTES, Go
 use crate::analyze::load_test::model::{LimitKind, LoadTest};
 use crate::digits::{counted, grouped, listed};
 use crate::ordering::Tree;
-use crate::report::headline::{ERRORS, HeadlineRow, traffic};
+use crate::report::headline::{HeadlineRow, traffic};
 use crate::report::summary::{labelled, limit_lines};
 use crate::report::text::format::span_us;
 use crate::report::text::style::Style;
@@ -112,7 +112,7 @@ impl Report<'_> {
             Some(format!("{}: {}", run.variation.describe(), test.errors.as_ref()?))
         };
         let mut errors = self.bench.runs.iter().filter(is_other).filter_map(of_run);
-        rows.extend(errors.next().map(|errors| row(ERRORS, errors, true)));
+        rows.extend(errors.next().map(|errors| row("Errors", errors, true)));
         rows.extend(results.unusable.map(|run| {
             let problem = run.why_unusable();
             row("Problem", format!("{}: {problem}", run.variation.describe()), true)
@@ -143,11 +143,12 @@ impl Report<'_> {
             rows.push(row("Throughput", rates.join(", "), false));
             let remark = if test.limit.is_some() { ", with the wait in the clients' queues" } else { "" };
             rows.extend(LATENCIES.into_iter().filter_map(|(label, of)| Some(row(label, traffic::distribution(of(test)?) + remark, false))));
-            rows.extend(traffic::shortfall(test));
+            let label = if test.limit.is_some() { "Overload" } else { "Shortfall" };
+            rows.extend(traffic::shortfall(test).map(|text| row(label, text, true)));
         }
         rows.extend(run.backlogs.iter().map(traffic::backlog));
         let problem = run.problem.clone().map(|problem| row("Problem", problem, true));
-        rows.extend(problem.or_else(|| Some(row(ERRORS, run.errors.clone()?, true))));
+        rows.extend(problem.or_else(|| Some(row("Errors", run.errors.clone()?, true))));
         rows
     }
 

@@ -25,8 +25,9 @@ pub(super) fn rows(findings: &Findings, diagnosis: &Diagnosis) -> [Option<Headli
         ];
     }
     let (window, name) = if baseline.seconds.is_some() { (baseline, "in the baseline") } else { (after, "after the warm-up") };
+    let whose = if diagnosis.has_feeder { " for the feeder" } else { "" };
     let latencies = [window.latency.map(distribution), window.end_to_end.map(|times| tail("end-to-end ", times))];
-    let latency = row("Latency", latencies).map(|row| HeadlineRow { text: format!("{} {name}", row.text), ..row });
+    let latency = row("Latency", latencies).map(|row| HeadlineRow { text: format!("{}{whose} {name}", row.text), ..row });
     [row("Throughput", [rate(window, &format!("{source} {name}")), None]), latency]
 }
 
@@ -51,12 +52,11 @@ pub(in crate::report) fn per_second(records: f64, bytes_per_second: Option<u64>)
     text
 }
 
-pub(in crate::report) fn shortfall(test: &LoadTest) -> Option<HeadlineRow> {
-    let label = if test.limit.is_some() { "Overload" } else { "Shortfall" };
+pub(in crate::report) fn shortfall(test: &LoadTest) -> Option<String> {
     let shortfall = test.shortfall.clone()?;
     // The errors have their own row.
     let why = if test.unacknowledged > 0 { LoadTest::unacknowledged_text(test.unacknowledged) } else { shortfall };
-    Some(HeadlineRow { label, text: format!("the rate was not sustained: {why}"), is_alarming: true })
+    Some(format!("the rate was not sustained: {why}"))
 }
 
 pub(super) fn lost_brokers(test: &LoadTest) -> Option<HeadlineRow> {

@@ -3,74 +3,34 @@
 use maud::{Markup, html};
 
 use super::inline_code::with_code;
+use super::sections::Input;
 use super::table::{more, truncated};
 use super::time_chart::{Line, Unit, time_chart};
 use crate::analyze::apps::model::{App, OffsetSample};
 use crate::analyze::diagnosis::Diagnosis;
-use crate::analyze::findings::Verdict;
-use crate::analyze::verdict::{Class, Damage};
 use crate::judge::processes::Sample;
 use crate::ordering::Order;
-use crate::record::apps::{Progress, owner_of};
-use crate::report::headline::{Headline, HeadlineRow};
+use crate::record::apps::Progress;
+use crate::report::headline::HeadlineRow;
 
 const APPS_MAX: usize = 10;
 
-pub(crate) fn overview(diagnosis: &Diagnosis, headline: Option<&Headline>) -> Markup {
-    let apps: Vec<_> =
-        diagnosis.apps.iter().filter(|app| app.is_process()).zip(headline.iter().flat_map(|headline| &headline.apps)).collect();
-    let flows = headline.map_or(&[][..], |headline| &headline.flows);
-    let failure = failure(diagnosis).unwrap_or_default();
-    let is_new = |row: &&HeadlineRow| row.label != "Reason" || failure.iter().all(|shown| shown.text != row.text);
+pub(crate) fn overview(Input { diagnosis, headline, problems, .. }: Input<'_>) -> Markup {
+    let Some(headline) = headline else { return html! {} };
+    let apps = Vec::from_iter(diagnosis.apps.iter().filter(|app| app.is_process()).zip(&headline.apps));
+    let others = Vec::from_iter(headline.commands.iter().chain(&headline.feeder));
     html! {
-        @if !flows.is_empty() { (list(flows)) }
+        @if !headline.flows.is_empty() { (list(&headline.flows)) }
         @for (app, rows) in apps.iter().take(APPS_MAX) {
-            (list(rows.iter().filter(is_new)))
-            (progress(app))
+            (list(*rows))
+            @if !super::problems::shows(app, problems) { (progress(app)) }
         }
         (more(apps.len().saturating_sub(APPS_MAX), "applications"))
+        @if !others.is_empty() { (list(others)) }
     }
 }
 
-/// One line with the verdict of each application, the worst first.
-pub(super) fn verdicts(diagnosis: &Diagnosis) -> Markup {
-    let mut all = Vec::from_iter(diagnosis.apps.iter().filter_map(|app| Some((app.work.as_ref()?.verdict, &app.name))));
-    all.order_by_key(|(verdict, _)| *verdict == Verdict::Pass);
-    html! {
-        @if !all.is_empty() {
-            p class="verdicts" {
-                a href="#application" { "Applications" } ": "
-                @for (at, (verdict, name)) in all.iter().enumerate() {
-                    @if at > 0 { ", " }
-                    code { (truncated(name)) } " " b class=[(*verdict != Verdict::Pass).then_some("alarming")] { (verdict.word()) }
-                }
-            }
-        }
-    }
-}
-
-/// The first reason of the first application that failed or hangs, and what caused it.
-pub(super) fn failure(diagnosis: &Diagnosis) -> Option<Vec<HeadlineRow>> {
-    let mut judged = diagnosis.apps.iter().filter_map(|app| Some((app, app.work.as_ref()?)));
-    let (app, work) = judged.find(|(_, work)| matches!(work.verdict, Verdict::Fail | Verdict::Hang))?;
-    let cause = match work.reason_codes.first()?.class {
-        Class::Hang => {
-            let mut own = diagnosis.incidents.iter().filter(|row| row.group.as_deref().map(owner_of) == Some(&app.name));
-            own.find(|own| own.never_recovered > 0).map(|own| format!("{}: {}", own.name, own.explanation))
-        }
-        Class::Damage(Damage::Lost | Damage::Skipped | Damage::BrokenFlow | Damage::Expectation) => {
-            let own = diagnosis.damage.iter().find(|damage| damage.group.as_ref() == Some(&app.name));
-            Some(own.map_or_else(|| "unknown".to_owned(), |damage| damage.explanation.clone()))
-        }
-        // The other reasons have their evidence in them.
-        _ => None,
-    };
-    let mut rows = vec![HeadlineRow { label: "Failure", text: work.reasons.first()?.clone(), is_alarming: true }];
-    rows.extend(cause.map(|text| HeadlineRow { label: "Cause", text, is_alarming: false }));
-    Some(rows)
-}
-
-pub(super) fn list<'a>(rows: impl IntoIterator<Item = &'a HeadlineRow>) -> Markup {
+fn list<'a>(rows: impl IntoIterator<Item = &'a HeadlineRow>) -> Markup {
     html! {
         dl class="application" {
             @for row in rows { dt { (row.label) } dd class=[row.is_alarming.then_some("alarming")] { (with_code(&row.text)) } }
@@ -78,7 +38,7 @@ pub(super) fn list<'a>(rows: impl IntoIterator<Item = &'a HeadlineRow>) -> Marku
     }
 }
 
-fn progress(app: &App) -> Markup {
+pub(super) fn progress(app: &App) -> Markup {
     let values =
         |of: fn(&Progress) -> Option<u64>| app.progress.iter().filter_map(|one| Some((one.at_ms, of(&one.what)? as f64))).collect();
     let mut written: Vec<(i64, f64)> = app.seconds.iter().map(|one| ((one.second + 1) * 1_000, one.counts.acknowledged as f64)).collect();

@@ -1,4 +1,4 @@
-//! Incidents on a run's page: a stacked bar and an explanation for each, and their advice. The bars are static SVG and need no script.
+//! Incidents on a run's page: a stacked bar and an explanation for each. The bars are static SVG and need no script.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -8,7 +8,6 @@ use maud::{Markup, html};
 
 use super::inline_code::with_code;
 use super::table::{more, truncated};
-use crate::analyze::incident::damage::model::Damage;
 use crate::analyze::incident::model::Incident;
 use crate::analyze::incident::parts::Advice;
 use crate::digits::grouped;
@@ -21,8 +20,6 @@ const FIRST_MAX: usize = 6;
 
 /// Incidents on the whole page.
 const SHOWN_MAX: usize = 100;
-
-const ADVICE_MAX: usize = 20;
 
 /// All incidents, including harmless ones: those with unrecovered pairs first, then by longest outage.
 pub(super) fn by_severity(incidents: &[Incident]) -> Vec<&Incident> {
@@ -69,18 +66,6 @@ pub(crate) fn others(incidents: &[Incident]) -> Markup {
             (explanations(&others))
             (more(incidents.len().saturating_sub(SHOWN_MAX), "incidents"))
         }
-    }
-}
-
-/// Distinct recommendations: those for damaged records first, then by severity of the incident.
-pub(crate) fn advice(damage: &[Damage], incidents: &[Incident]) -> Markup {
-    let mut seen = BTreeSet::new();
-    let of_outages = by_severity(incidents).into_iter().flat_map(|incident| &incident.advice);
-    let mut distinct: Vec<_> = damage.iter().flat_map(|damage| &damage.advice).chain(of_outages).collect();
-    distinct.retain(|&advice| seen.insert((&advice.setting, &advice.value, &advice.change, &advice.command)));
-    html! {
-        @for advice in distinct.iter().take(ADVICE_MAX) { (advice_card(advice)) }
-        (more(distinct.len().saturating_sub(ADVICE_MAX), "recommendations"))
     }
 }
 

@@ -15,7 +15,6 @@ pub(super) mod apps;
 pub(crate) mod assets;
 pub(crate) mod chart;
 pub(super) mod consumer_groups;
-pub(super) mod damage;
 mod data;
 pub(crate) mod frame;
 pub(crate) mod head;
@@ -25,6 +24,7 @@ pub(super) mod layers;
 pub(super) mod load_test;
 pub(super) mod overview;
 pub(super) mod plot;
+pub(super) mod problems;
 pub(super) mod sections;
 pub(super) mod steps;
 pub(crate) mod summary;
@@ -78,11 +78,18 @@ fn render(content: Content<'_>, diagnosis: Option<&Diagnosis>) -> Result<String,
     let headline = diagnosis.map(|diagnosis| Headline::of(findings, diagnosis));
     let incidents = diagnosis.map(|diagnosis| diagnosis.incidents.as_slice());
     let rows = diagnosis.map(Diagnosis::in_rows).unwrap_or_default();
-    let input = Input { content, diagnosis: &rows, headline: headline.as_ref(), incidents: diagnosis.and(Some(&rows.incidents)) };
+    let problems = diagnosis.map(|diagnosis| crate::report::problems::of(findings, diagnosis)).unwrap_or_default();
+    let input = Input {
+        content,
+        problems: &problems,
+        diagnosis: &rows,
+        headline: headline.as_ref(),
+        incidents: diagnosis.and(Some(&rows.incidents)),
+    };
     let page = HtmlPage {
         title: format!("{}: {}", run.plan, findings.verdict.word()),
         version: head::version(run, "chaos"),
-        header: head::header(content, headline.as_ref()),
+        header: head::header(input),
         sections: sections::chapters(&CHAPTERS[..FIRST_COLLAPSED], input),
         collapsed: sections::chapters(&CHAPTERS[FIRST_COLLAPSED..], input),
         footer: head::footer(run),

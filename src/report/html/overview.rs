@@ -1,4 +1,4 @@
-//! The first screen of a run's page: key numbers, the timeline and the most severe incidents. Its height does not grow with the run.
+//! The first screen of a run's page: the worst problem, key numbers, the timeline and the most severe incidents.
 
 use maud::{Markup, html};
 
@@ -6,30 +6,28 @@ use super::chart::placeholder;
 use super::inline_code::with_code;
 use super::sections::Input;
 use super::summary::list;
-use super::table::truncated;
-use super::{Content, apps, incidents};
+use super::table::{TableAttrs, table, truncated};
+use super::{Content, incidents, problems};
 use crate::analyze::incident::model::Incident;
-use crate::report::headline::{ERRORS, HeadlineRow};
+use crate::report::headline::HeadlineRow;
+use crate::report::text::apps;
+use crate::report::text::table::Titled;
 
-/// Lines for the verdict's reasons, or for the sentences that replace the key numbers on a page without a diagnosis.
+/// The reasons and the sentences that a page without a diagnosis has in place of problems and key numbers.
 const LINES_MAX: usize = 2;
 
-pub(crate) fn section(Input { content, diagnosis, headline, incidents }: Input<'_>) -> Markup {
+pub(crate) fn section(input @ Input { content, diagnosis, headline, incidents, .. }: Input<'_>) -> Markup {
     let findings = content.findings;
-    let failure = apps::failure(diagnosis).unwrap_or_default();
-    let others = Vec::from_iter(findings.reasons.iter().filter(|reason| failure.iter().all(|row| row.text != **reason)).cloned());
     html! {
-        @if !failure.is_empty() { (apps::list(&failure)) }
-        (reasons(&others))
+        (problems::first(input))
         @if let Some(headline) = headline {
-            @let (errors, numbers): (Vec<_>, Vec<_>) = headline.rows.iter().partition(|row| row.label == ERRORS);
-            dl class="key-numbers" { @for row in numbers { (key_number(row)) } }
-            @for row in errors { p class="errors" title=(row.text) { a href="#summary" { (ERRORS) } ": " (with_code(&row.text)) } }
-            (apps::verdicts(diagnosis))
+            (table(&Titled::new("Applications", apps::overview(diagnosis)), TableAttrs::with_id("table-applications")))
+            @if !headline.rows.is_empty() { dl class="key-numbers" { @for row in &headline.rows { (key_number(row)) } } }
         } @else {
+            (list("reasons", &findings.reasons[..findings.reasons.len().min(LINES_MAX)], "reasons"))
             (list("lines", &findings.summary[..findings.summary.len().min(LINES_MAX)], "observations"))
         }
-        @if has_load(content) { (placeholder("records", "Timeline", "seconds.csv")) }
+        @if has_load(content) && !problems::has_timeline(input) { (placeholder("records", "Timeline", "seconds.csv")) }
         @if let Some(incidents) = incidents { (incidents::overview(incidents)) }
         @if shows_latency(incidents) { (latency(content)) }
     }
@@ -47,18 +45,6 @@ pub(super) fn shows_latency(incidents: Option<&[Incident]>) -> bool {
 pub(super) fn latency(content: Content<'_>) -> Markup {
     html! {
         @if !content.series.percentiles.is_empty() { (placeholder("latency", "Latency over time", "seconds.csv")) }
-    }
-}
-
-fn reasons(reasons: &[String]) -> Markup {
-    let shown = if reasons.len() > LINES_MAX { &reasons[..LINES_MAX - 1] } else { reasons };
-    html! {
-        @if !reasons.is_empty() {
-            ul class="reasons" {
-                @for reason in shown { li title=(truncated(reason)) { (with_code(&truncated(reason))) } }
-                @if shown.len() < reasons.len() { li { a href="#expectations" { (reasons.len() - shown.len()) " more reasons" } } }
-            }
-        }
     }
 }
 

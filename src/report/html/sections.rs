@@ -15,6 +15,7 @@ use crate::digits::grouped;
 use crate::ordering::Order;
 use crate::record::files::millis;
 use crate::report::headline::Headline;
+use crate::report::problems::Problem;
 use crate::report::sections::{SECTIONS, Section};
 use crate::report::text::format::moment_ms;
 use crate::report::text::layers::{fast_poll_timeouts, probe_costs};
@@ -23,13 +24,13 @@ use crate::report::text::table::{Table, Titled};
 /// The ID and the heading of each chapter, in order.
 pub(crate) const CHAPTERS: [(&str, &str); 21] = [
     ("overview", "Overview"),
-    ("causes", "Causes"),
-    ("advice", "What to change"),
+    ("problems", "Other problems"),
     ("load-test", "Load test"),
     ("application", "Applications"),
     ("apps", "Offsets and resources of applications"),
     ("consumer-groups", "Groups and transactions"),
     ("warnings", "Warnings"),
+    ("causes", "Incidents"),
     ("other-incidents", "Other incidents"),
     ("expectations", "Verdict and expectations"),
     ("summary", "Observations"),
@@ -46,13 +47,14 @@ pub(crate) const CHAPTERS: [(&str, &str); 21] = [
 ];
 
 /// The chapters from this index on start collapsed.
-pub(super) const FIRST_COLLAPSED: usize = 8;
+pub(super) const FIRST_COLLAPSED: usize = 7;
 
 /// The input of the sections. On a page without a diagnosis, `diagnosis` is empty and the options are `None`.
 #[derive(Clone, Copy)]
 pub(crate) struct Input<'a> {
     pub(crate) content: Content<'a>,
     pub(crate) diagnosis: &'a Diagnosis,
+    pub(crate) problems: &'a [Problem],
     pub(crate) headline: Option<&'a Headline>,
     pub(crate) incidents: Option<&'a [Incident]>,
 }
@@ -70,7 +72,7 @@ fn markup(section: &Section, input @ Input { content, diagnosis, .. }: Input<'_>
         }
         Section::Html(_, render) => render(input),
         Section::Chart(_, name, caption, file, has_data) => html! { @if has_data(content) { (placeholder(name, caption, file)) } },
-        Section::SummaryTable(_) | Section::Prose(..) | Section::Text(_) => Markup::default(),
+        Section::Text(_) => Markup::default(),
     }
 }
 

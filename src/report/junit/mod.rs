@@ -9,6 +9,7 @@ pub(super) mod xml;
 use std::path::Path;
 
 use self::xml::Element;
+use super::problems::Problem;
 use super::text::{self, Place};
 use crate::analyze::findings::{CheckFinding, Findings, Verdict};
 use crate::record::event::RunStarted;
@@ -28,7 +29,12 @@ impl Suite<'_> {
     /// Renders the suite into a value that no longer borrows from the run.
     #[must_use]
     pub fn told(&self) -> Told {
-        Told { kinds: self.findings.checks.iter().map(|check| kind(check.verdict)).collect(), element: suite(self) }
+        self.with_problems(&[])
+    }
+
+    /// A failed case has the blocks of the problems that stand for its reasons.
+    pub(crate) fn with_problems(&self, problems: &[Problem]) -> Told {
+        Told { kinds: self.findings.checks.iter().map(|check| kind(check.verdict)).collect(), element: suite(self, problems) }
     }
 }
 
@@ -59,7 +65,7 @@ pub fn unfinished(plan: &str, reason: &str) -> String {
     xml::document(&counts(Element::new("testsuites").attribute("name", "chaos")).child(suite))
 }
 
-fn suite(suite: &Suite<'_>) -> Element {
+fn suite(suite: &Suite<'_>, problems: &[Problem]) -> Element {
     let Suite { run, findings, folder } = *suite;
     let name = run.map_or("(unnamed run)", |run| run.plan.as_str());
     let kinds: Vec<_> = findings.checks.iter().map(|check| kind(check.verdict)).collect();
@@ -72,7 +78,11 @@ fn suite(suite: &Suite<'_>) -> Element {
         element = element.attribute("timestamp", &began_at.strftime("%Y-%m-%dT%H:%M:%S").to_string());
     }
     element = element.child(properties(run, findings, folder));
-    element = findings.checks.iter().fold(element, |element, check| element.child(case(name, check)));
+    for check in &findings.checks {
+        let own =
+            problems.iter().filter(|problem| problem.reasons.first().is_some_and(|at| check.reasons.contains(&findings.reasons[*at])));
+        element = element.child(case(name, check, &Vec::from_iter(own)));
+    }
     element.child(Element::new("system-out").text(&text::render(run, findings, Some(Place { folder, has_page: false }), false)))
 }
 
@@ -86,16 +96,17 @@ fn properties(run: Option<&RunStarted>, findings: &Findings, folder: &Path) -> E
     run.versions.iter().fold(properties, |properties, (name, version)| properties.child(property(&format!("version.{name}"), version)))
 }
 
-fn case(plan: &str, check: &CheckFinding) -> Element {
+fn case(plan: &str, check: &CheckFinding, problems: &[&Problem]) -> Element {
     let class = format!("{plan}.{}", check.check.name());
     let mut case = Element::new("testcase").attribute("classname", &class).attribute("name", &check.name);
     if let Some(for_ms) = check.for_ms {
         case = case.attribute("time", &seconds(for_ms));
     }
     let Some(kind) = kind(check.verdict) else { return case };
-    let message = check.reasons.first().map_or("", String::as_str);
+    let message = problems.first().map(|problem| &problem.effect).or(check.reasons.first()).map_or("", String::as_str);
+    let blocks = Vec::from_iter(problems.iter().flat_map(|problem| [problem.effect.clone()].into_iter().chain(problem.lines(false))));
     let failure = Element::new(kind).attribute("message", message).attribute("type", check.verdict.word());
-    case.child(failure.text(&check.reasons.join("\n")))
+    case.child(failure.text(&if blocks.is_empty() { &check.reasons } else { &blocks }.join("\n")))
 }
 
 /// The element name for a verdict; `None` for PASS.

@@ -10,6 +10,7 @@ use crate::analyze::labels::Labelled;
 use crate::analyze::verdict::{Class, Damage, app_setup_case};
 use crate::masking::Masked;
 use crate::model::suite::{APP_FAULTS, CLUSTER_FAULTS};
+use crate::report::problems::Problem;
 
 /// The steps of 0.1.0 had no labels. For each of its faults: the action, and which top-level step with that action it is, or `None` for all.
 const UNLABELLED: [(&str, Option<usize>); CLUSTER_FAULTS] = [
@@ -54,6 +55,9 @@ pub(super) struct RunFile {
     verdict: Verdict,
     #[serde(flatten)]
     reasons: Reasons,
+    /// Runs before 1.2.0 have none.
+    #[serde(default)]
+    problems: Vec<Problem>,
     #[serde(default)]
     checks: Vec<CheckFinding>,
     #[serde(default)]
@@ -230,6 +234,13 @@ impl App {
 }
 
 impl RunFile {
+    /// The problem that stands for a reason, or else that reason.
+    pub(super) fn describe(&self, reason: &str) -> String {
+        let is_own =
+            |problem: &&Problem| problem.reasons.first().and_then(|at| self.reasons.reasons.get(*at)).is_some_and(|own| own == reason);
+        self.problems.iter().find(is_own).map_or_else(|| reason.to_owned(), Problem::one_line)
+    }
+
     /// The crashes of the instances that the application was started with, and those of an instance that the suite added. The second kind
     /// says nothing about Kafka: two instances on one machine often need the same port or directory.
     pub(super) fn crashes<'a>(&self, app: &'a App) -> (Vec<&'a Exit>, Vec<&'a Exit>) {

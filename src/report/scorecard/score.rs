@@ -113,8 +113,10 @@ fn score(entries: &[AppRun<'_>], included: &[usize]) -> AppScore {
     let lost = worst(|app| app.lost);
     let bugs = bugs(entries);
     let unknown = unknown(entries, included, &faults);
-    let failures: Vec<String> =
-        entries.iter().flat_map(|entry| entry.app.failures().into_iter().map(|(_, text)| with_run_prefix(entry.number, text))).collect();
+    let failures: Vec<String> = entries
+        .iter()
+        .flat_map(|entry| entry.app.failures().into_iter().map(|(_, text)| with_run_prefix(entry.number, &entry.file.describe(text))))
+        .collect();
     let has_failed_fault = faults.iter().any(|cell| cell.verdict == Some(Verdict::Fail));
     let crashes: Vec<String> = entries.iter().copied().filter_map(crash).collect();
     let has_failed = match entries.iter().map(|entry| entry.file.verdict_of(entry.app)).collect::<Option<Vec<_>>>() {

@@ -6,8 +6,10 @@ use super::head::or_dash;
 use super::table::{Table, Titled, fitted};
 use crate::analyze::apps::model::{App, Timed};
 use crate::analyze::diagnosis::Diagnosis;
+use crate::analyze::effects::Flow;
 use crate::analyze::findings::Verdict;
 use crate::digits::{bytes, counted, grouped};
+use crate::ordering::Order;
 use crate::record::apps::Resumed;
 
 /// Maximum number of resumptions listed per application. `run.json` has them all.
@@ -88,41 +90,68 @@ fn at_least_failed(app: &App) -> Option<String> {
     (app.failed.is_none() && app.rejected() > 0).then(|| format!("at least {}", grouped(app.rejected())))
 }
 
-/// A sentence for an application that makes progress, but more slowly than its input arrives.
-pub(crate) fn lag(app: &App) -> Option<String> {
+/// That an application makes progress, but more slowly than its input arrives; and where its time goes.
+pub(crate) fn lag(app @ App { name, .. }: &App) -> Option<(String, Option<String>)> {
     if let Some((partition, offset)) = &app.held_offset {
-        return Some(format!(
-            "{} held the committed offset of {partition} at {offset}, while it wrote outputs for later records",
-            app.name
+        return Some((
+            format!("`{name}` held the committed offset of {partition} at {offset}, while it wrote outputs for later records"),
+            None,
         ));
     }
     let last =
         app.progress.iter().rev().find(|one| one.what.input.is_some()).filter(|_| app.is_falling_behind() && !app.running.is_empty())?;
     let (done, input) = (grouped(last.what.done), grouped(last.what.input?));
-    let has_advanced = last.what.done > app.progress[app.progress.len() / 2].what.done;
-    let how = if has_advanced { "kept advancing, but fell" } else { "fell" };
-    let mut text = format!("{} {how} behind its input: it got through {done} of {input} offsets", app.name);
     let first = app.progress.iter().find(|one| one.at_ms >= 0)?;
     let per_record_us = (1_000 * (last.at_ms - first.at_ms).unsigned_abs()).checked_div(last.what.done.saturating_sub(first.what.done));
-    if let Some((us, share)) = per_record_us.zip(app.waited_per_second.filter(|share| *share < 1.0)) {
+    let time = per_record_us.zip(app.waited_per_second.filter(|share| *share < 1.0 && app.longest_outage_ms == 0)).map(|(us, share)| {
         let waited = span_us((us as f64 * share).ceil() as u64);
-        text += &format!("; of {} per record, it waited at most {waited} for responses other than Fetch", span_us(us));
-    }
-    Some(text)
+        format!("of {} per record, it waited at most {waited} for responses other than Fetch", span_us(us))
+    });
+    Some((format!("`{name}` fell behind its input: it got through {done} of {input} offsets"), time))
 }
 
-/// The new warnings and errors in its log, and the most frequent of them.
-pub(crate) fn logged(app: &App) -> Option<String> {
-    let main = app.logged.first()?;
-    let all: u64 = app.logged.iter().map(|lines| lines.count).sum();
-    let share = if main.count < all { format!(", {} of them", grouped(main.count)) } else { String::new() };
-    let (from, until) = (moment_ms(main.start_ms), moment_ms(main.end_ms));
-    Some(format!(
-        "{} logged {}{share} from {from} to {until} like this: {}",
-        app.name,
-        counted(all as usize, "new warning or error line"),
-        main.message
-    ))
+/// One row for each application, and for each flow that is not that of one application. The worst come first.
+pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
+    let mut table = Table::new(&["<Application", "<Result", "In", "Out", "Failed", "Lost", "Duplicated", "Unread", "Longest outage"]);
+    let own_flow = |app: &App| {
+        let mut flows = diagnosis.flows.iter().filter(|flow| flow.apps.contains(&app.name));
+        flows.next().filter(|flow| flow.apps.len() == 1 && flows.next().is_none())
+    };
+    let of_flow = |flow: &Flow| [flow.counts.inputs, flow.counts.outputs, flow.counts.missing, flow.counts.duplicated].map(known);
+    let apps = Vec::from_iter(diagnosis.apps.iter().filter_map(|app| Some((app, app.work.as_ref()?))));
+    let has_failures = apps.iter().any(|(app, _)| app.failed.is_some() || app.rejected() > 0);
+    let mut rows = Vec::new();
+    for &(app @ App { counts, audit, .. }, work) in &apps {
+        let if_used = |is_used: bool, count| if is_used { known(count) } else { String::new() };
+        let measured = |count: u64| (!app.is_unmeasured()).then_some(count);
+        let [input, output, lost, duplicated] = own_flow(app).map_or_else(
+            || {
+                let (reads, writes) = (app.reads(), app.writes());
+                let written = measured(counts.acknowledged + counts.sent_without_acks);
+                [(reads, measured(counts.fetched)), (writes, written), (writes, audit.lost), (writes, audit.duplicated)]
+                    .map(|(is_used, count)| if_used(is_used, count))
+            },
+            of_flow,
+        );
+        let failed = at_least_failed(app).unwrap_or_else(|| if_used(has_failures && app.writes(), app.failed));
+        let unread = own_flow(app).and_then(|flow| flow.counts.unread).or(work.not_fetched).or(work.unread);
+        let outage = match (app.longest_outage_ms, app.is_unmeasured() || app.has_unseen_outages()) {
+            (0, is_unseen) => if is_unseen { "unknown" } else { "none" }.to_owned(),
+            (ms, is_unseen) => format!("{}{}", if is_unseen { "at least " } else { "" }, moment_ms(ms)),
+        };
+        // A hang has its own count, from the time when it was detected.
+        let has_read_hang = app.stalls().iter().any(|stall| stall.symptom.is_of_reads());
+        let unread = if_used(app.reads() && app.tracks_progress && !has_read_hang, unread.filter(|_| !app.is_unmeasured()));
+        rows.push((work.verdict, app.name.clone(), [input, output, failed, lost, duplicated, unread, outage]));
+    }
+    for flow in diagnosis.flows.iter().filter(|flow| !apps.iter().any(|(app, _)| own_flow(app).is_some_and(|own| own.name == flow.name))) {
+        let [input, output, lost, duplicated] = of_flow(flow);
+        let unread = flow.counts.unread.map(grouped).unwrap_or_default();
+        rows.push((flow.verdict, format!("flow {}", flow.name), [input, output, String::new(), lost, duplicated, unread, String::new()]));
+    }
+    rows.order_by_key(|(verdict, ..)| *verdict == Verdict::Pass);
+    rows.into_iter().for_each(|(verdict, name, cells)| table.row([name, verdict.word().to_owned()].into_iter().chain(cells)));
+    table
 }
 
 /// Where a new process resumed, if that was not the committed offset.

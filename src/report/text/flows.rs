@@ -3,19 +3,14 @@
 use std::path::Path;
 
 use super::format::{moment_ms, span_ms};
-use super::table::{Table, Titled, fitted};
+use super::table::{Table, Titled};
 use crate::analyze::P99_COUNT_MIN;
 use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::effects::{AttributedFinding, Flow};
 use crate::digits::{grouped, joined};
-use crate::ordering::Order;
 use crate::record::effects::Example;
 use crate::record::error::Result;
 use crate::record::files::{cell, replace_table};
-
-const ROWS_MAX: usize = 5;
-const INCIDENT_WIDTH: usize = 26;
-const ID_WIDTH: usize = 36;
 
 pub(crate) fn sentence(flow: &Flow) -> String {
     let span = |ms: u64| span_ms(ms.cast_signed());
@@ -47,23 +42,6 @@ fn incident(finding: &AttributedFinding, diagnosis: &Diagnosis) -> String {
         "none"
     };
     incident.map_or_else(|| without.to_owned(), |incident| format!("{} {}", incident.incident, incident.name))
-}
-
-/// The worst kinds first, and the largest findings of a kind.
-pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
-    let mut findings = Vec::from_iter(all(diagnosis));
-    findings.order_by_key(|(_, finding)| (finding.records.kind, std::cmp::Reverse(finding.records.count)));
-    let mut table = Table::new(&["<Flow", "<Finding", "<Sent at", "<Incident", "<Example"]);
-    for (flow, finding @ AttributedFinding { records, .. }) in findings.iter().take(ROWS_MAX) {
-        let example = records.examples.first().map(|Example { id, place }| fitted(id.as_ref().unwrap_or(place), ID_WIDTH));
-        let name = if diagnosis.flows.len() > 1 { flow.name.clone() } else { String::new() };
-        let what = format!("{} {}", grouped(records.count), records.kind.label());
-        table.row([name, what, time(finding), fitted(&incident(finding, diagnosis), INCIDENT_WIDTH), example.unwrap_or_default()]);
-    }
-    if findings.len() > ROWS_MAX {
-        table.row([String::new(), format!("{} more in flows.csv", findings.len() - ROWS_MAX), String::new(), String::new(), String::new()]);
-    }
-    table
 }
 
 pub(crate) fn findings(diagnosis: &Diagnosis) -> Titled {

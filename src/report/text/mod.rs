@@ -62,7 +62,7 @@ fn tables(page: &mut TextPage, run: Option<&RunStarted>, findings: &Findings, di
             Section::Table(_, _, of) => page.table(&of(findings, diagnosis)),
             Section::Tables(_, of) => of(findings, diagnosis).iter().for_each(|(_, table)| page.table(table)),
             Section::Text(write) => write(page, findings),
-            Section::SummaryTable(_) | Section::Prose(..) | Section::Html(..) | Section::Chart(..) => {}
+            Section::Html(..) | Section::Chart(..) => {}
         }
     }
 }

@@ -17,17 +17,17 @@ fn only_the_application_that_suffers_gets_the_cause() {
 #[test]
 fn the_summary_has_the_errors_of_the_logs_and_no_advice_that_cannot_help() {
     for (name, expected, wrong) in [
-        ("fetch-quota", "which had exceeded a quota", "Advice"),
+        ("fetch-quota", "which had exceeded a quota", " Fix "),
         // The same quota, in a history without throttle times.
-        ("late-fetch", "waited for the response to its Fetch request", "Advice"),
+        ("late-fetch", "waited for the response to its Fetch request", " Fix "),
         // No response fits into its timeout.
-        ("narrow-link", "waited for the response to its", "Advice"),
+        ("narrow-link", "waited for the response to its", " Fix "),
         // It gives up on records during a roll, and says so only in its log.
         ("dropped-sends", "not published after", "played no part"),
         ("timestamp-limit", "494 Produce requests of `backfill` failed with INVALID_TIMESTAMP", "of `live` failed"),
-        ("assignor-mismatch", "got INCONSISTENT_GROUP_PROTOCOL 14 times in JoinGroup responses", "Advice"),
-        ("shared-transactional-id", "`ledger` got INVALID_PRODUCER_EPOCH", "Advice"),
-        ("backlog-transaction-timeout", "20 Produce requests of `enricher` failed with INVALID_PRODUCER_EPOCH", "Advice"),
+        ("assignor-mismatch", "got INCONSISTENT_GROUP_PROTOCOL 14 times in JoinGroup responses", " Fix "),
+        ("shared-transactional-id", "`ledger` got INVALID_PRODUCER_EPOCH", " Fix "),
+        ("backlog-transaction-timeout", "20 Produce requests of `enricher` failed with INVALID_PRODUCER_EPOCH", " Fix "),
         ("transactions-min-isr", "__transaction_state/0 had an ISR of 1, below its minimum of 2", "Lower it"),
     ] {
         let summary = summary(name, &[]);
@@ -61,14 +61,13 @@ fn a_name_or_a_credential_is_the_cause_only_for_the_client_that_mishandles_it() 
 fn a_slow_follower_a_slow_leader_and_a_reassignment_are_named() {
     // Broker 1 leads. The links of broker 3 were delayed, and then its own.
     let (slow, moved) = (judged("slow-brokers"), judged("reassignment"));
-    for (incident, cause, node, words) in [
-        (&slow["incidents"][0], "slow_broker", 3, "follower 3 was behind"),
-        (&slow["incidents"][1], "slow_broker", 1, "all followers of leader 1"),
+    for (incident, words) in [
+        (&slow["incidents"][0], "follower 3 was behind"),
+        (&slow["incidents"][1], "all followers of leader 1"),
         // The disk of broker 2 was limited.
-        (&judged("slow-disk")["incidents"][0], "slow_broker", 2, "follower 2 was behind"),
-        (&moved["incidents"][0], "reassignment", 3, "copied 2 new replicas"),
+        (&judged("slow-disk")["incidents"][0], "follower 2 was behind"),
+        (&moved["incidents"][0], "Broker 3 copied 2 new replicas"),
     ] {
-        assert_eq!(json!([incident["cause"], incident["node"]]), json!([cause, node]));
         assert!(incident["explanation"].as_str().unwrap().contains(words), "{incident}");
     }
 }
@@ -97,7 +96,10 @@ fn a_client_with_fetch_version_1_is_not_called_idle() {
     let run = report(folder.path());
     assert_eq!(json!([run["verdict"], run["reason_codes"]]), json!(["UNKNOWN", ["app_not_decoded"]]));
     let text = summary("old-fetch-version", &[]);
-    assert!(text.contains("records and outages unknown") && !text.contains("0 fetched") && !text.contains("application stalled"), "{text}");
+    assert!(
+        text.contains("app UNKNOWN unknown unknown unknown") && !text.contains("0 fetched") && !text.contains("application stalled"),
+        "{text}"
+    );
     chaos(&["report"]).arg(folder.path()).output().unwrap();
     let read = |name| fs::read_to_string(folder.path().join(name)).unwrap();
     assert!(!read("report.html").contains("application stalled") && !run.to_string().contains("application_stalled"));
@@ -114,6 +116,36 @@ fn a_client_with_fetch_version_1_is_not_called_idle() {
 #[test]
 fn a_catch_up_is_named_only_if_it_slows_the_producers() {
     // Broker 3 returned to a backlog of 860 MB. Only in the first run did it also hold a replica of the measured topic.
-    let causes = ["catch-up", "harmless-catch-up"].map(|name| judged(name)["incidents"][0]["cause"].clone());
-    assert_eq!(causes, ["replica_catch_up", "none"]);
+    let is_named = |name| judged(name)["incidents"][0]["explanation"].as_str().unwrap().contains("Broker 3 copied");
+    assert_eq!(["catch-up", "harmless-catch-up"].map(is_named), [true, false]);
+}
+
+#[test]
+fn records_that_expire_in_a_client_that_retries_are_no_bug() {
+    // Its `delivery.timeout.ms` is 5 s, and the broker rejects its writes for longer.
+    check(&[("short-timeout", &["FAIL [protocol_fault]"])]);
+}
+
+#[test]
+fn the_errors_of_a_log_have_their_count() {
+    // The program has logged one line for each of the 75 records that it gave up.
+    let run = judged("dropped-sends");
+    let own = app(&run, "svc")["logged"].as_array().unwrap().iter().filter(|of| of["message"].as_str().unwrap().contains("not published"));
+    assert_eq!(own.map(|of| of["count"].as_u64().unwrap()).sum::<u64>(), 75);
+}
+
+#[test]
+fn the_ordinary_wait_before_a_fault_is_no_incident() {
+    let run = judged("killed-writer");
+    assert!(run["incidents"].as_array().unwrap().iter().all(|incident| incident["steps"] != json!([])), "{}", run["incidents"]);
+}
+
+#[test]
+fn lag_is_divided_into_waiting_for_brokers_and_the_rest() {
+    // Each write waits 1 s in the client for its batch to fill.
+    let summary = summary("slow-writes", &[]);
+    let (_, times) = summary.split_once(" offsets of ").expect(&summary);
+    let (per_record, waited) = times.split_once(" ms per record, it waited at most ").expect(&summary);
+    assert!((per_record.parse::<f64>().unwrap() - 1_000.0).abs() < 50.0, "{summary}");
+    assert!(waited.split_once(" ms ").unwrap().0.parse::<f64>().unwrap() < 50.0, "{summary}");
 }

@@ -12,18 +12,18 @@ fn records_that_a_broker_rejected_fail_a_strict_run() {
     assert_eq!(json!([shipper["reason_codes"], twin["verdict"], twin["rejected_records"]]), json!([["records_rejected"], "PASS", null]));
     let rejected = &shipper["rejected_records"][0];
     assert_eq!(json!([rejected["error"], rejected["records"]]), json!(["MESSAGE_TOO_LARGE", failed]));
-    assert!(summary("batch-too-large", &[]).contains(&format!("at least {failed} failed")));
+    assert!(summary("batch-too-large", &[]).contains(&format!("at least {failed} ")));
 }
 
 #[test]
-fn a_client_that_gives_up_is_told_to_retry() {
+fn a_client_that_gives_up_has_its_last_failure() {
     check(&[("gave-up-after-login", &["HANG [sasl_failed]"]), ("leaderless-start", &["HANG", "PASS"])]);
     for (name, failure) in [
         ("gave-up-after-login", "its last failure was a login to broker 1"),
         ("leaderless-start", "its last failure was LEADER_NOT_AVAILABLE in the Metadata response"),
     ] {
         let summary = summary(name, &[]);
-        let expected = [failure, "no request or connection attempt followed for", "make it retry"];
+        let expected = [failure, "no request or connection attempt followed for"];
         assert!(expected.iter().all(|text| summary.contains(text)) && !summary.contains("declare"), "{summary}");
     }
     // Its heartbeats continue.
@@ -55,7 +55,7 @@ fn a_replaced_consumer_waits_for_the_session_of_its_old_member() {
         ("abandoned-member", &["PASS [member_session_timeout]"]),
         ("offsets-min-isr", &["PASS commit_rewind [member_session_timeout]"]),
     ]);
-    assert!(!summary("abandoned-member", &[]).contains("Advice"), "no process has ended, so a lower timeout would only hide that");
+    assert!(!summary("abandoned-member", &[]).contains(" Fix "), "no process has ended, so a lower timeout would only hide that");
 }
 
 #[test]

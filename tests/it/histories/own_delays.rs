@@ -30,7 +30,7 @@ fn a_takeover_by_a_static_member_is_no_rebalance() {
     // The broker's log has one generation. The first assignment was in the warm-up.
     let assignments = fs::read_to_string(unpack("static-takeover").path().join("static.log")).unwrap().matches("assigned").count();
     assert_eq!(app(&judged("static-takeover"), "static")["rebalances"], assignments - 1);
-    assert!(summary("static-takeover", &[]).contains(" 0 rebalances"));
+    assert!(summary("static-takeover", &["--details"]).contains(" 0 rebalances"));
 }
 
 #[test]
@@ -44,6 +44,8 @@ fn an_abandoned_group_does_not_hold_back_the_progress() {
     // The last commits of the new group are at the ends of the logs.
     let run = judged("generated-group-id");
     assert!(app(&run, "service")["not_committed"].as_u64().unwrap() <= 20, "more than one second of input: {}", app(&run, "service"));
+    let details = summary("generated-group-id", &["--details"]);
+    assert!(details.contains(" assignment") && !details.contains("0 rebalances"), "{details}");
 }
 
 #[test]
@@ -60,24 +62,23 @@ fn a_group_that_falls_behind_has_its_rates() {
 #[test]
 fn the_summary_shows_what_the_client_did_and_no_advice_that_cannot_help() {
     for (name, expected, wrong) in [
-        ("commit-per-record", "waited for 268 commits", "Advice"),
+        ("commit-per-record", "waited for 268 commits", " Fix "),
         ("slow-member", "Add members", "Commit asynchronously"),
         ("long-linger", "waits for its linger.ms of 1000", "lengthen the warm-up"),
         ("fetch-minimum", "waited up to 5.0 s for responses", "unknown"),
-        ("foreign-transaction", "an open transaction held back the last stable offset", "fetch stalled"),
-        ("request-too-large", "the max.request.size configuration", "Advice"),
-        ("poll-timeout", "exceeded max.poll.interval.ms", "Advice"),
-        ("crash-loop", "a process of `poison` exited, 3 times", "Advice"),
+        ("foreign-transaction", "An open transaction held back the last stable offset", "fetch stalled"),
+        ("request-too-large", "the max.request.size configuration", " Fix "),
+        ("poll-timeout", "exceeded max.poll.interval.ms", " Fix "),
+        ("crash-loop", "keeps crashing: it was restarted 3 times", " Fix "),
         ("relay-stops-writing", "check what became of its input", "irregular"),
         ("shared-queue", "`service` waited for the response to its Produce request to broker 2", "CPU"),
         ("never-polls", "Queue full", "irregular"),
         ("generated-group-id", "before a restart and", "held the committed offset"),
-        ("generated-group-id", " assignment", "0 rebalances"),
         ("socket-limit", "connections of `exporter` to the leader, broker 1, failed or ended", "got NETWORK_EXCEPTION"),
-        ("socket-limit", "Invalid receive", "Advice"),
-        ("changed-assignor", "got INCONSISTENT_GROUP_PROTOCOL", "unknown reason"),
-        ("rare-heartbeats", "session timed out", "Advice"),
-        ("commit-off-by-one", "1 offset before its last position", "Advice transactions"),
+        ("socket-limit", "Invalid receive", " Fix "),
+        ("changed-assignor", "JoinGroup failed: Broker: Inconsistent group protocol", "unknown reason"),
+        ("rare-heartbeats", "session timed out", " Fix "),
+        ("commit-off-by-one", "1 offset before its last position", "Fix transactions"),
         ("small-segments", "topic orders got segment.bytes=1048576", "max.request.size"),
         ("idle-members", "2 other members had no partition", "Add members"),
     ] {

@@ -17,6 +17,11 @@ pub(crate) struct Condition {
     pub(crate) is_harmless: bool,
     #[serde(default)]
     pub(crate) is_permanent: bool,
+    /// A sentence that is no measurement must have one of these phrases.
+    #[serde(default)]
+    pub(crate) true_phrases: Vec<String>,
+    #[serde(default)]
+    pub(crate) fixes: Vec<String>,
     plan: Table,
     cells: BTreeMap<String, Cell>,
 }

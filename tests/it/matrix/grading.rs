@@ -32,6 +32,14 @@ pub(crate) fn grade(condition: &Condition, folder: &Path) -> Vec<Row> {
         Row { is_right, text: format!("{:<20} {column:<17} {mark}  {found}", condition.name) }
     };
     let mut rows: Vec<Row> = CLIENTS.into_iter().map(|client| row(client, grade_cell(condition.cell(client), client, &run))).collect();
+    let statements = statements(&run);
+    let false_ones = Vec::from_iter(statements.iter().filter(|statement| !is_true(statement, condition)));
+    rows.push(row("sentences", (false_ones.is_empty(), format!("{} graded; false: {false_ones:?}", statements.len()))));
+    let incidents = items(&run["incidents"]);
+    let advised =
+        incidents.iter().chain(incidents.iter().flat_map(|incident| items(&incident["consumer_groups"]))).chain(items(&run["damage"]));
+    let settings = Vec::from_iter(advised.flat_map(|entry| items(&entry["advice"])).map(|advice| text(&advice["setting"])));
+    rows.push(row("advice", (settings.iter().all(|setting| condition.fixes.iter().any(|fix| fix == setting)), format!("{settings:?}"))));
     if condition.is_harmless {
         assert!(run["incidents"][0].is_object(), "without an incident, nothing was compared");
         // The steps really set this property.
@@ -121,6 +129,47 @@ fn grade_cell(cell: &Cell, client: &str, run: &Value) -> (bool, String) {
     let is_right = has_cause || (is_true && cell.first.iter().any(|observation| is_observed(observation, first)));
     let (node, length_ms) = (&entry["node"], &entry["longest_outage_ms"]);
     (is_right, format!("{cause}, node {node}, {length_ms} ms; first {} {}", first["kind"], first["description"]))
+}
+
+/// The sentences that explain each client's outages and damage, without the messages that they quote.
+fn statements(run: &Value) -> Vec<&str> {
+    let clients = items(&run["incidents"]).iter().flat_map(|incident| items(&incident["clients"]));
+    let explanations = clients.chain(items(&run["damage"])).filter_map(|entry| entry["explanation"].as_str());
+    explanations.filter_map(|all| all.split(" The message was: ").next()).flat_map(|all| all.trim_end_matches('.').split(". ")).collect()
+}
+
+fn is_true(statement: &str, condition: &Condition) -> bool {
+    // The tests of the figures compare these with the CSV files.
+    const MEASUREMENTS: [&str; 8] = [
+        "No partition of",
+        "Rebalances: ",
+        "Catching up took",
+        "The group never caught up",
+        "Skipped records: ",
+        "Reprocessed records: ",
+        "In the window of step",
+        "That was during incident",
+    ];
+    if let Some(partition) = statement.strip_prefix("At that time, ") {
+        return is_partition_right(partition, condition);
+    }
+    let is_only_a_length = statement.ends_with(" s") && !statement.contains([',', ';']) && !statement.contains("because");
+    is_only_a_length
+        || MEASUREMENTS.iter().any(|start| statement.starts_with(start))
+        || condition.true_phrases.iter().any(|phrase| statement.contains(phrase))
+}
+
+/// `output/0 had leader 1 and the ISR 1 2`, against the replicas of the plan.
+fn is_partition_right(statement: &str, condition: &Condition) -> bool {
+    let (name, state) = statement.split_once(" had leader ").unwrap();
+    let (topic, partition) = name.split_once('/').unwrap();
+    let plan: Table = condition.plan_text().parse().unwrap();
+    let topic = plan["topic"].as_array().unwrap().iter().find(|one| one["name"].as_str() == Some(topic)).unwrap();
+    let replicas = topic["assignment"][partition.parse::<usize>().unwrap()].as_array().unwrap();
+    let (brokers, down) = state.split_once("; ").map_or((state, None), |(brokers, down)| (brokers, Some(down)));
+    let mut brokers = brokers.split(' ').filter_map(|word| word.parse::<i64>().ok());
+    brokers.all(|broker| replicas.contains(&broker.into()))
+        && down.is_none_or(|down| condition.true_phrases.iter().any(|phrase| down.contains(phrase)))
 }
 
 fn is_observed(observation: &Observation, change: &Value) -> bool {

@@ -15,7 +15,7 @@ use self::conditions::CLIENTS;
 use self::grading::{HISTORY, grade};
 use crate::program::{chaos, text};
 
-fn unpack(archive: &Path) -> TempDir {
+pub(crate) fn unpack(archive: &Path) -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let output = Command::new("tar").arg("-xJf").arg(archive).current_dir(folder.path()).output().unwrap();
     assert!(output.status.success(), "cannot unpack {}: {}", archive.display(), text(&output));

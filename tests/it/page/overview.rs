@@ -47,24 +47,23 @@ fn recorded_runs_fit_the_first_screen_with_one_bar_per_incident() {
         browser.open(&page.path());
         assert_fits(&mut browser, name);
         assert_eq!(count(&mut browser, "#overview .stack"), bars, "{name}");
-        assert_eq!(count(&mut browser, "#overview + #causes dl:not(.damage) dt"), bars, "{name}");
-        assert_eq!(count(&mut browser, "#causes .damage dt"), u64::from(name == "lag-then-half-open"), "{name}");
-        assert_eq!(count(&mut browser, "#causes + #advice"), u64::from(bars > 0), "{name}");
+        assert_eq!(count(&mut browser, "#causes .explanations dt"), bars, "{name}");
+        assert_eq!(count(&mut browser, "#overview .problem #fig-records"), u64::from(bars > 0), "{name}");
         assert_eq!(count(&mut browser, "#overview #fig-latency"), u64::from(bars == 0), "{name}");
     }
 }
 
 #[test]
-fn applications_come_after_the_timeline_and_their_charts_share_its_axis_and_faults() {
+fn a_chart_is_on_the_first_screen_and_those_of_applications_share_the_timeline_and_its_faults() {
     let Some(mut browser) = start() else { return };
     let page = Page::report(crate::figures::with_histories("apps/histories/roll-missed-stall"));
     browser.open(&page.path());
-    assert_eq!(count(&mut browser, "main > #overview:first-child + #causes ~ #application figure canvas"), 5);
+    assert_eq!(count(&mut browser, ":is(.problem, #application) figure[data-chart=lines] canvas"), 5);
     let found = browser.run(
         "const faults = (canvas) => [...canvas.texts.keys()].filter((text) => Time.bands.some((band) => band.label === text));
          const timeline = document.querySelector('#fig-records canvas');
          const charts = [...document.querySelectorAll('#application canvas')];
-         return [timeline.getBoundingClientRect().bottom <= 900, faults(timeline).length > 0, charts.every((chart) => faults(chart).length > 0)];",
+         return [document.querySelector('canvas').getBoundingClientRect().bottom <= 900, faults(timeline).length > 0, charts.every((chart) => faults(chart).length > 0)];",
     );
     assert_eq!(found, json!([true, true, true]));
     browser.run("Time.show(10000, 20000);");
@@ -74,6 +73,30 @@ fn applications_come_after_the_timeline_and_their_charts_share_its_axis_and_faul
         "{views}"
     );
     assert_eq!(browser.complaints(), [""; 0]);
+}
+
+#[test]
+fn the_worst_problem_is_on_the_first_screen_beside_its_timeline() {
+    let Some(mut browser) = start() else { return };
+    for (name, words, has_fix) in [
+        ("six-applications", "although its writes had been unacknowledged", false),
+        ("missing-codec", "Snappy compression not implemented", false),
+        ("offsets-one-replica", "has 1 replica", true),
+    ] {
+        let page = Page::report(crate::figures::with_histories(&format!("apps/histories/{name}")));
+        for width in [1280, 390] {
+            browser.resize(width);
+            browser.open(&page.path());
+            let found = browser.run(&format!(
+                "const block = document.querySelector('#overview .problem');
+                 const fact = [...block.querySelectorAll('dd')].find((one) => one.textContent.includes('{words}'));
+                 const isShown = (element) => element.getBoundingClientRect().bottom <= 800;
+                 return [isShown(document.querySelector('.worst')), isShown(fact), block.querySelector('.fix') !== null,
+                         block.querySelector('canvas') !== null, document.documentElement.scrollWidth <= {width}];"
+            ));
+            assert_eq!(found, json!([true, true, has_fix, true, true]), "{name} at {width}");
+        }
+    }
 }
 
 #[test]

@@ -47,7 +47,11 @@ fn lost_records_fail_a_strict_run_whatever_else_is_in_doubt() {
             });
             let report = chaos_in(suite.path(), &["report", "--no-html", "run-1"]);
             let code = if has_criteria { 1 } else { code_without_criteria };
-            assert!(report.status.code() == Some(code) && text(&report).contains("3 lost"), "row {row}: {}", text(&report));
+            assert!(
+                report.status.code() == Some(code) && text(&report).contains("3 records of `writer` were lost"),
+                "row {row}: {}",
+                text(&report)
+            );
 
             let output = chaos_in(suite.path(), &["suite", "--report", ".", "--json"]);
             let scorecard: Value = serde_json::from_slice(&output.stdout).unwrap();

@@ -24,13 +24,7 @@ fn replay(name: &str, wrong: &[&str]) -> Value {
     let replay = Replay::read(folder.path()).unwrap();
     let found: Value = serde_json::from_str(&replay.json().unwrap()).unwrap();
     let summary = replay.text(false, false).replace(folder.path().to_str().unwrap(), "DIR");
-    // Errors and changes appear only when something has failed, or its cause is open.
-    let rows = summary.lines().scan(false, |is_extra, line| {
-        *is_extra = line.starts_with("Errors ") || line.starts_with("Changed ") || (*is_extra && line.starts_with(' '));
-        Some(*is_extra)
-    });
-    let extra = rows.filter(|is_extra| *is_extra).count();
-    assert!(summary.lines().count() - extra <= 30 && extra <= 12 && summary.lines().all(|line| line.len() <= 100), "{summary}");
+    assert!(summary.lines().count() <= 30 && summary.lines().all(|line| line.len() <= 100), "{summary}");
     insta::assert_snapshot!(name, summary);
     assert_superset(name, &stored, &found, &[&PROSE[..], &REDERIVED, &CORRECTED, wrong].concat());
     found

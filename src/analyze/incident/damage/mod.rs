@@ -60,10 +60,11 @@ pub(in crate::analyze) fn of(analysis: &Analysis, incidents: &[Incident], apps: 
         findings.extend(builder.of_app(app));
         findings.extend(builder.not_fetched(app));
     }
-    findings.extend(flows.iter().flat_map(|flow| flows::findings(flow, apps)));
-    findings.retain(|finding| finding.records > 0);
-    findings.order_by_key(|finding| (finding.kind, Reverse(finding.records)));
-    findings.into_iter().map(|finding| builder.complete(finding)).collect()
+    let mut all = Vec::from_iter(findings.into_iter().map(|finding| (None, finding)));
+    all.extend(flows.iter().flat_map(|flow| flows::findings(flow, apps).into_iter().map(|finding| (Some(flow.name.clone()), finding))));
+    all.retain(|(_, finding)| finding.records > 0);
+    all.order_by_key(|(_, finding)| (finding.kind, Reverse(finding.records)));
+    all.into_iter().map(|(flow, finding)| builder.complete(finding, flow)).collect()
 }
 
 /// The acknowledged records of a group that went with their topic.
@@ -257,18 +258,18 @@ impl DamageBuilder<'_> {
         findings
     }
 
-    fn complete(&self, finding: DamageFinding) -> Damage {
+    fn complete(&self, finding: DamageFinding, flow: Option<String>) -> Damage {
         let case = Case::new(self.analysis, finding.group.as_deref().unwrap_or_default(), vec![Proven::Damage(finding.cause)]);
         let advice = Case { partition: finding.partition.clone(), ..case }.advice();
         let DamageFinding { kind, cause, records, group, partition, incidents, why } = finding;
         let of_group = group.as_ref().map_or_else(String::new, |group| format!(" of `{group}`"));
         let verb = if records == 1 { "was" } else { "were" };
-        let why = match cause {
-            _ if why.is_empty() => why,
-            DamageCause::Unknown => format!("; {why}"),
-            _ => format!(" because {why}"),
+        let effect = format!("{}{of_group} {verb} {}", counted(records as usize, "record"), kind.word());
+        let mut explanation = match cause {
+            _ if why.is_empty() => format!("{effect}."),
+            DamageCause::Unknown => format!("{effect}; {why}."),
+            _ => format!("{effect} because {why}."),
         };
-        let mut explanation = format!("{}{of_group} {verb} {}{why}.", counted(records as usize, "record"), kind.word());
         if let Some(first) = self.incidents.iter().find(|incident| Some(&incident.incident) == incidents.first()) {
             let others = if incidents.len() > 1 { format!(" and {}", counted(incidents.len() - 1, "other")) } else { String::new() };
             explanation += &format!(" That was during incident {} ({}){others}.", first.incident, first.name);
@@ -283,6 +284,9 @@ impl DamageBuilder<'_> {
             incidents,
             is_expected,
             explanation,
+            effect,
+            why,
+            flow,
             advice,
         }
     }

@@ -67,5 +67,13 @@ pub(crate) struct Damage {
     /// Whether an expectation is about these records.
     pub(crate) is_expected: bool,
     pub(crate) explanation: String,
+    /// This and `why` are the parts of the explanation. Without a cause, `why` is an observation or empty.
+    #[serde(skip)]
+    pub(crate) effect: String,
+    #[serde(skip)]
+    pub(crate) why: String,
+    /// The flow that has counted these records.
+    #[serde(skip)]
+    pub(crate) flow: Option<String>,
     pub(crate) advice: Vec<Advice>,
 }

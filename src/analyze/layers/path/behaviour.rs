@@ -43,8 +43,8 @@ pub(crate) struct AppBehaviour {
 }
 
 impl OutageExplainer<'_> {
-    pub(crate) fn with_behaviours(self, behaviours: BTreeMap<String, AppBehaviour>) -> Self {
-        Self { behaviours, ..self }
+    pub(crate) fn is_application(&self, interval: &OutageInterval) -> bool {
+        self.behaviours.contains_key(owner_of(self.intervals.groups.name(interval.pair.group)))
     }
 
     /// Whether the topic or client that a step names is that of the outage. Plans often apply the same step to several in turn.

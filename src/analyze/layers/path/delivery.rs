@@ -77,13 +77,18 @@ impl Walk<'_> {
         let followers: Vec<BrokerId> = isr.iter().copied().filter(|node| *node != leader).collect();
         let is_sampled = to_us - self.at_us > SAMPLED_MIN_US;
         let flow = layers.ends.flow(wait.partition, leader, self.at_us, to_us);
+        // The replica that the samples of this time found behind.
+        let slow = || match self.explainer.replication.slow_replicas(&(self.at_us..to_us))[..] {
+            [one] => Some(one.broker).filter(|broker| isr.contains(broker)),
+            _ => None,
+        };
         if flow == AppendProgress::Uncommitted && is_sampled && !followers.is_empty() {
-            let follower = (followers.len() == 1).then(|| followers[0]);
+            let follower = if let [only] = followers[..] { Some(only) } else { slow().filter(|broker| *broker != leader) };
             return self.blame(reason(Cause::FollowerLag, Layer::Delivery, follower, Why::NotReplicated), to_us);
         }
         if flow == AppendProgress::Lagging {
-            // With followers it is unknown which replica is the slow one.
-            return self.blame(reason(Cause::SlowBroker, Layer::Delivery, followers.is_empty().then_some(leader), Why::SlowCommits), to_us);
+            let node = if followers.is_empty() { Some(leader) } else { slow() };
+            return self.blame(reason(Cause::SlowBroker, Layer::Delivery, node, Why::SlowCommits), to_us);
         }
         let ended = layers.clients.connections_ended(self.client.unwrap_or(wait.producer_key), self.at_us..=to_us);
         if let Some(timeout) = ended.filter(|ended| ended.node == leader && ended.is_timeout).last() {

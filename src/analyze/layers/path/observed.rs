@@ -6,7 +6,7 @@ use std::rc::Rc;
 use super::OutageExplainer;
 use crate::analyze::evidence::client::{ClientEvidence, Period};
 use crate::analyze::evidence::proof::{Observation, Proof, Rank};
-use crate::analyze::layers::log::{EventKind, LogEvent};
+use crate::analyze::layers::log::EventKind;
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Observed, Why, reason};
@@ -59,10 +59,20 @@ impl OutageExplainer<'_> {
         let leader = self.last_leader(wait)?;
         let client = self.layers.clients.client_of(wait.producer_key).unwrap_or(wait.producer_key);
         // A client that has returned to its bootstrap servers knows no IDs, and those servers may be down.
-        let has_left = |event: &LogEvent| event.kind == EventKind::Fenced && (0..outage.end).contains(&event.written.earliest_us());
-        let are_all_up = self.layers.log.is_read && !self.layers.log.events().iter().any(has_left);
-        let is_leader = |node: BrokerId| node == leader || (node.0 < 0 && are_all_up);
-        let closed = Vec::from_iter(self.layers.clients.closed_at_once(client, is_leader).filter(|at_us| outage.contains(at_us)));
+        let log = &self.layers.log;
+        let is_fenced = |node: &BrokerId, at_us: i64| {
+            let own = log.events().iter().filter(|event| event.node == Some(*node) && event.written.earliest_us() <= at_us);
+            own.rev()
+                .find(|event| matches!(event.kind, EventKind::Fenced | EventKind::Unfenced))
+                .is_some_and(|last| last.kind == EventKind::Fenced)
+        };
+        let closed_by = |is_node: &dyn Fn(BrokerId) -> bool| {
+            Vec::from_iter(self.layers.clients.closed_at_once(client, is_node).filter(|at_us| outage.contains(at_us)))
+        };
+        let mut closed = closed_by(&|node| node.0 < 0);
+        closed.retain(|at_us| log.is_read && !log.brokers.keys().any(|node| is_fenced(node, *at_us)));
+        closed.extend(closed_by(&|node| node == leader));
+        closed.sort_unstable();
         let period = *closed.first().filter(|_| closed.len() >= CLOSED_MIN)?..closed.last()? + super::delivery::BACKOFF_US;
         Observation::during(
             Rank::ClosedConnections,

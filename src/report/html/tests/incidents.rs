@@ -67,11 +67,13 @@ fn repeated_advice_appears_once_and_stays_text() {
     let page = page_of_copies(3, |incidents| {
         for incident in incidents {
             (incident.name, incident.explanation) = (text(), text());
-            incident.advice =
-                vec![Advice { setting: text(), value: Some(text()), change: text(), trade_off: text(), command: Some(text()) }];
+            for own in incident.by_client.values_mut() {
+                own.advice =
+                    vec![Advice { setting: text(), value: Some(text()), change: text(), trade_off: text(), command: Some(text()) }];
+            }
         }
     });
-    let advice = between(&page, "<article class=\"advice\">", "</article>");
+    let advice = between(&page, "<dd class=\"fix\">", "</dd>");
     assert_eq!((advice.len(), advice[0].matches("&lt;img&gt;").count()), (1, 5));
     assert!(!page.contains("<img"));
 }

@@ -166,7 +166,7 @@ pub(super) fn outages_of_many_pairs() -> Case {
             is("outage.stalled", 200),
             is("outage.hang", 1),
         ],
-        summary: &["sample HANG", "200/210 > 3.0 s", "1 producer-partition pair of group `steady` had not recovered"],
+        summary: &["sample HANG:", "200/210 > 3.0 s", "1 producer-partition pair of group `steady` had not recovered"],
     }
 }
 
@@ -219,7 +219,7 @@ pub(super) fn a_stuck_batch_and_busy_brokers() -> Case {
             recording(sample, 40_000)
         },
         answers: vec![is("broker.cpu-percent", (10.0 + 36.0) / 2.0), is("broker.cpu-percent.max", 90)],
-        summary: &["Stuck a batch for orders/0 was retried for 4.00 s while later ones passed"],
+        summary: &["a batch of `steady` for orders/0 was retried for 4.0 s while later ones passed"],
     }
 }
 
@@ -379,7 +379,7 @@ pub(super) fn failing_commits() -> Case {
     Case {
         record: || copying(&[1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14]),
         answers: vec![is("records.ok", 1_320).of("app")],
-        summary: &["Commits every commit of `app` failed from 3 s to 15 s"],
+        summary: &["every commit of `app` failed from 3 s to 15 s"],
     }
 }
 
@@ -398,7 +398,7 @@ pub(super) fn an_application_with_a_feeder() -> Case {
             "Application app: PASS; 1,320 acknowledged, failed unknown, 3 lost, 5 duplicated, 1,540 fetched, 660 unread, 0 skipped, 70 \
              reprocessed, 22 commits, 1 assignment, 44 Metadata requests; no outage",
             "Rule `r` fired 4 times: a delay",
-            "Lag app kept advancing, but fell behind its input: it got through 1,320 of 2,200 offsets",
+            "`app` fell behind its input: it got through 1,320 of 2,200 offsets",
             "Offsets app/0 resumed orders/0 at 6.0 s from offset 400, 50 before the committed offset",
             "Flow copy (at-least-once): PASS; 2,200 inputs, 1,325 outputs, 0 missing, 5 duplicated, 880 unprocessed (lag); latency p50 4.40 s, \
              p99 8.70 s, max 8.80 s",

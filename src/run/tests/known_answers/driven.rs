@@ -183,7 +183,7 @@ pub(super) fn an_overload() -> Case {
         ],
         summary: &[
             // The first record of the last batch is due after 11,993 ms, and acknowledged after 18,009 ms.
-            "Slowest a record of `g` waited 6.02 s while others were acknowledged",
+            "record of `g` waited 6.02 s while others were acknowledged",
             "Throughput 1,000 records/s (100.0 kB/s) in the baseline",
             "Latency p50 * s, p99 * s, max * s; end-to-end p99 * s in the baseline",
             "Overload the rate was not sustained: the producers' queue grew by 500 records/s",
@@ -254,7 +254,7 @@ pub(super) fn failures_and_damage() -> Case {
             is("requesters.ok", 119),
         ],
         summary: &[
-            "PASS (the plan has no expectations; 5 records lost)",
+            "PASS, but 5 records of `g` were lost",
             "Records 1,140 acknowledged, 33 failed, 5 lost, 4 duplicated, 1 reordered; 27 indeterminate (7 not in the log)",
             "Throughput 94 records/s (9.4 kB/s) in the baseline",
         ],
@@ -269,10 +269,7 @@ pub(super) fn every_record_is_rejected() -> Case {
             experiment(&[&phases("1s", "3s", "0s"), &producers("g", "rate = '100/s'", "")], Program { faults, ..delayed(3) }).record()
         },
         answers: vec![is("records.failed", 400), is("records.ok", 0)],
-        summary: &[
-            "Errors 400 records of `g` failed with INVALID_RECORD, first at -1.0 s:",
-            "Shortfall the rate was not sustained: 300 records failed or are indeterminate",
-        ],
+        summary: &["p HANG:", "-1.0 s 400 records of `g` failed with INVALID_RECORD:", "Records 0 acknowledged, 400 failed,"],
     }
 }
 
@@ -366,7 +363,7 @@ pub(super) fn an_interrupted_run() -> Case {
             unknown("records.ok-per-second").during("after"),
             unknown("records.lost"),
         ],
-        summary: &["p INTERRUPTED", "Records 649 acknowledged, 0 failed;", "Throughput 100 records/s (10.0 kB/s) in the baseline"],
+        summary: &["p INTERRUPTED:", "Records 649 acknowledged, 0 failed;", "Throughput 100 records/s (10.0 kB/s) in the baseline"],
     }
 }
 

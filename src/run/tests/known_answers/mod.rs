@@ -21,6 +21,7 @@ use crate::record::event::TimedEvent;
 use crate::record::folder::RunFolder;
 use crate::report::replay::Replay;
 use crate::report::results::Results;
+use crate::report::summary::View;
 
 /// A histogram rounds a time up to three significant digits.
 const HISTOGRAM_ERROR: f64 = 0.001;
@@ -92,7 +93,7 @@ fn analysed(events: &[TimedEvent]) -> (Analysis, String) {
     events.iter().for_each(|event| results.write(event).unwrap());
     let (_, analysis, _) = results.finish().unwrap();
     let replay = Replay::read(folder.path()).unwrap();
-    let summary = replay.text(false, false);
+    let summary = replay.view(View::Details, false, false);
     invariants::assert_hold("the run", folder.path(), &replay.json().unwrap(), &summary);
     (analysis, summary)
 }
@@ -188,8 +189,8 @@ fn every_metric_has_a_known_answer() {
 
 #[test]
 fn every_row_of_the_headline_has_a_known_answer() {
-    // These only quote other text.
-    const QUOTES: [&str; 6] = ["Reason", "Evidence", "Logged", "Last output", "Command", "Client bug"];
+    // This one only quotes other text.
+    const QUOTES: [&str; 1] = ["Command"];
     let source = concat!(include_str!("../../../report/headline.rs"), include_str!("../../../report/headline/traffic.rs"));
     let is_label = |text: &&str| text.starts_with(char::is_uppercase) && text.chars().skip(1).all(|one| one.is_lowercase() || one == ' ');
     let labels: BTreeSet<&str> = source.split('"').filter(is_label).filter(|label| !QUOTES.contains(label)).collect();

@@ -1,0 +1,92 @@
+//! The problems on a run's page, each beside the timeline of its client.
+
+use maud::{Markup, html};
+
+use super::chart::placeholder;
+use super::inline_code::with_code;
+use super::sections::Input;
+use super::table::{more, truncated};
+use super::{apps, overview};
+use crate::analyze::apps::model::App;
+use crate::analyze::incident::parts::Advice;
+use crate::digits::capitalize;
+use crate::report::problems::{Observation, Problem, worst};
+use crate::report::text::format::moment_ms;
+
+/// Further ones are folded.
+const OPEN_MAX: usize = 6;
+const SHOWN_MAX: usize = 50;
+
+fn app_of<'a>(problem: &Problem, input: Input<'a>) -> Option<&'a App> {
+    input.diagnosis.apps.iter().find(|app| app.is_process() && problem.clients.first() == Some(&app.name))
+}
+
+/// Whether the worst problem has the timeline of the plan's own clients beside it.
+pub(super) fn has_timeline(input: Input<'_>) -> bool {
+    overview::has_load(input.content) && input.problems.first().is_some_and(|first| app_of(first, input).is_none())
+}
+
+/// The header of the page has its effect, unless it sums up several problems.
+pub(super) fn first(input: Input<'_>) -> Markup {
+    let Some((problem, (_, is_in_header))) = input.problems.first().zip(worst(input.problems, input.diagnosis)) else { return html! {} };
+    let chart = match app_of(problem, input) {
+        Some(app) => apps::progress(app),
+        None => html! { @if has_timeline(input) { (placeholder("records", "Timeline", "seconds.csv")) } },
+    };
+    block(problem, !is_in_header, &chart)
+}
+
+pub(crate) fn others(input: Input<'_>) -> Markup {
+    let problems = &input.problems[..input.problems.len().min(SHOWN_MAX)];
+    let numbered = |at: usize| {
+        let is_first_of_client = problems[..at].iter().all(|earlier| earlier.clients.first() != problems[at].clients.first());
+        let chart = app_of(&problems[at], input).filter(|_| is_first_of_client && at < OPEN_MAX).map(apps::progress);
+        block(&problems[at], true, &chart.unwrap_or_default())
+    };
+    html! {
+        @for at in 1..problems.len().min(OPEN_MAX) { (numbered(at)) }
+        @if problems.len() > OPEN_MAX {
+            details { summary { (problems.len() - OPEN_MAX) " more" } @for at in OPEN_MAX..problems.len() { (numbered(at)) } }
+        }
+        (more(input.problems.len() - problems.len(), "problems"))
+    }
+}
+
+/// Whether an application's timeline stands beside a problem.
+pub(super) fn shows(app: &App, problems: &[Problem]) -> bool {
+    problems.iter().take(OPEN_MAX).any(|problem| problem.clients.first() == Some(&app.name))
+}
+
+fn block(problem: &Problem, has_effect: bool, chart: &Markup) -> Markup {
+    let (shown, all) = (problem.shown_observations(true), problem.shown_observations(false));
+    let rows = |observations: &[Observation]| {
+        html! { @for one in observations { dt { (one.at_ms.map(moment_ms).unwrap_or_default()) } dd { (with_code(&truncated(&one.text))) } } }
+    };
+    let (first_fix, other_fixes) = problem.fixes.split_at(problem.fixes.len().min(1));
+    html! {
+        article class="problem" {
+            div class="facts" {
+                @if has_effect { h3 { (with_code(&truncated(&capitalize(&problem.effect)))) } }
+                dl {
+                    (rows(&shown))
+                    @if let Some(cause) = problem.cause_sentence() { dt { b { "Cause" } } dd { (with_code(&truncated(&cause))) } }
+                    @for advice in first_fix { (fix(advice)) }
+                }
+                @if !other_fixes.is_empty() { details { summary { "Other fixes" } dl { @for advice in other_fixes { (fix(advice)) } } } }
+                @if all.len() > shown.len() { details { summary { "All observations" } dl { (rows(&all[..all.len().min(SHOWN_MAX)])) } } }
+            }
+            (chart)
+        }
+    }
+}
+
+fn fix(advice: &Advice) -> Markup {
+    html! {
+        dt { b { "Fix" } }
+        dd class="fix" {
+            code { (advice.setting) } @if let Some(value) = &advice.value { " = " (truncated(value)) } ": "
+            (with_code(&advice.change)) " " span class="note" { (with_code(&advice.trade_off)) }
+            @if let Some(command) = &advice.command { pre { code { (command) } } }
+        }
+    }
+}
