@@ -286,7 +286,7 @@ pages: c-toolchain ## generate the pages in results/ again from the data beside 
 
 # As cargo-fuzz does it, with the stable compiler; --target keeps build scripts as they are.
 FUZZ_FLAGS := -Cpasses=sancov-module $(addprefix -Cllvm-args=-sanitizer-coverage-, level=4 inline-8bit-counters pc-table trace-compares) \
-  -Cdebug-assertions -Coverflow-checks -Ccodegen-units=1 --cfg fuzzing
+  -Cdebug-assertions -Coverflow-checks --cfg fuzzing
 
 .PHONY: fuzz
 fuzz: c-toolchain ## fuzz the response decoders, the proxy, the readers of records and logs, and the masking, each for FUZZ_SECONDS
