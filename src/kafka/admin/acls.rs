@@ -3,8 +3,8 @@
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
-use kafka_protocol::protocol::StrBytes;
 
+use super::describe::text;
 use super::{Admin, AdminError, AttemptError};
 use crate::ids::HostPort;
 
@@ -49,10 +49,6 @@ pub(crate) struct AclState {
     pub(crate) exists: bool,
     /// Whether any ACL applies to the resource.
     pub(crate) is_restricted: bool,
-}
-
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
 }
 
 impl Admin {

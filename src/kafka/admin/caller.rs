@@ -6,10 +6,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use kafka_protocol::messages::{ApiVersionsRequest, MetadataRequest};
-use kafka_protocol::protocol::{Request, StrBytes};
+use kafka_protocol::messages::MetadataRequest;
+use kafka_protocol::protocol::Request;
 
 use super::describe::{metadata_request, quorum_request, read_metadata, read_quorum};
+use super::features::versions_request;
 use super::offsets::{End, InEpoch, ends_request, read_ends};
 use super::{AdminError, AttemptError, ClusterView, QuorumView};
 use crate::clock::Clock;
@@ -81,10 +82,7 @@ impl Caller {
     pub(crate) async fn send_padding(&mut self, bytes: usize) -> Result<(), RpcError> {
         /// Brokers skip a tagged field that they do not know.
         const UNKNOWN_TAG: i32 = 10_000;
-        let request = ApiVersionsRequest::default()
-            .with_client_software_name(StrBytes::from_static_str(env!("CARGO_PKG_NAME")))
-            .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
-            .with_unknown_tagged_field(UNKNOWN_TAG, vec![0; bytes].into());
+        let request = versions_request().with_unknown_tagged_field(UNKNOWN_TAG, vec![0; bytes].into());
         self.send(&request).await.map(drop)
     }
 

@@ -12,6 +12,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
+use super::describe::text;
 use super::{Admin, AdminError, AttemptError};
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::wire::error::ErrorCode;
@@ -188,10 +189,7 @@ fn read_altered(response: IncrementalAlterConfigsResponse) -> Result<(), Attempt
     let Some(result) = response.responses.into_iter().next() else {
         return Err(AttemptError::Transient(AdminError::Incomplete { asked: API, missing: "resource" }));
     };
-    match ErrorCode::from_wire(result.error_code) {
-        Some(code) => Err(AttemptError::rejected(API, code, result.error_message.as_ref())),
-        None => Ok(()),
-    }
+    AttemptError::check(API, result.error_code, result.error_message.as_ref())
 }
 
 fn read_configs(response: DescribeConfigsResponse) -> Result<BTreeMap<String, ConfigValue>, AttemptError> {
@@ -199,9 +197,7 @@ fn read_configs(response: DescribeConfigsResponse) -> Result<BTreeMap<String, Co
     let Some(result) = response.results.into_iter().next() else {
         return Err(AttemptError::Fatal(AdminError::Incomplete { asked: API, missing: "resource" }));
     };
-    if let Some(code) = ErrorCode::from_wire(result.error_code) {
-        return Err(AttemptError::rejected(API, code, result.error_message.as_ref()));
-    }
+    AttemptError::check(API, result.error_code, result.error_message.as_ref())?;
     let configs = result.configs.into_iter().map(|config| {
         let value = config.value.filter(|_| !config.is_sensitive).map(|value| value.to_string());
         (config.name.to_string(), ConfigValue { value, is_own: matches!(config.config_source, DYNAMIC_TOPIC | DYNAMIC_BROKER) })
@@ -214,8 +210,4 @@ fn wire_resource(resource: &ConfigResource) -> (i8, StrBytes) {
         ConfigResource::Topic(topic) => (TOPIC, text(topic.as_str())),
         ConfigResource::Broker(broker) => (BROKER, text(&broker.to_string())),
     }
-}
-
-fn text(of: &str) -> StrBytes {
-    StrBytes::from_string(of.to_owned())
 }

@@ -135,12 +135,9 @@ impl AttemptError {
     }
 
     pub(super) fn check(api: &'static str, code: i16, message: Option<&StrBytes>) -> Result<(), Self> {
-        ErrorCode::from_wire(code).map_or(Ok(()), |code| Err(Self::rejected(api, code, message)))
-    }
-
-    pub(super) fn rejected(api: &'static str, code: ErrorCode, message: Option<&StrBytes>) -> Self {
+        let Some(code) = ErrorCode::from_wire(code) else { return Ok(()) };
         let error = AdminError::Refused { asked: api, code, message: message.map(ToString::to_string) };
-        if is_transient(code) { Self::Transient(error) } else { Self::Fatal(error) }
+        Err(if is_transient(code) { Self::Transient(error) } else { Self::Fatal(error) })
     }
 }
 
@@ -150,9 +147,7 @@ pub(super) fn metadata_request(topics: Option<&[TopicName]>) -> MetadataRequest 
 }
 
 pub(super) fn read_metadata(response: MetadataResponse) -> Result<ClusterView, AttemptError> {
-    if let Some(code) = ErrorCode::from_wire(response.error_code) {
-        return Err(AttemptError::rejected("Metadata", code, None));
-    }
+    AttemptError::check("Metadata", response.error_code, None)?;
     let mut brokers: Vec<_> = response.brokers.into_iter().map(metadata_broker).collect();
     brokers.order_by_key(|broker| broker.id);
     let mut topics: Vec<_> = response.topics.into_iter().map(topic_view).collect();
@@ -204,9 +199,7 @@ fn cluster_request(include_fenced_brokers: bool) -> DescribeClusterRequest {
 }
 
 fn read_cluster(response: DescribeClusterResponse, includes_fenced: bool) -> Result<ClusterDescription, AttemptError> {
-    if let Some(code) = ErrorCode::from_wire(response.error_code) {
-        return Err(AttemptError::rejected("DescribeCluster", code, response.error_message.as_ref()));
-    }
+    AttemptError::check("DescribeCluster", response.error_code, response.error_message.as_ref())?;
     let view = |broker: DescribeClusterBroker| BrokerView {
         id: BrokerId(broker.broker_id.0),
         listener: listener(&broker.host, broker.port),
@@ -228,21 +221,13 @@ pub(super) fn quorum_request() -> DescribeQuorumRequest {
 
 pub(super) fn read_quorum(response: DescribeQuorumResponse) -> Result<QuorumView, AttemptError> {
     const API: &str = "DescribeQuorum";
-    if let Some(code) = ErrorCode::from_wire(response.error_code) {
-        return Err(AttemptError::rejected(API, code, response.error_message.as_ref()));
-    }
+    AttemptError::check(API, response.error_code, response.error_message.as_ref())?;
     let partition = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
-    let Some(partition) = partition else {
-        return Err(AttemptError::Fatal(AdminError::Incomplete { asked: API, missing: "partition" }));
-    };
-    if let Some(code) = ErrorCode::from_wire(partition.error_code) {
-        return Err(AttemptError::rejected(API, code, partition.error_message.as_ref()));
-    }
-    let Some(leader) = known_broker(partition.leader_id) else {
-        return Err(AttemptError::Transient(AdminError::Incomplete { asked: API, missing: "leader" }));
-    };
+    let partition = partition.ok_or(AttemptError::Fatal(AdminError::Incomplete { asked: API, missing: "partition" }))?;
+    AttemptError::check(API, partition.error_code, partition.error_message.as_ref())?;
+    let leader = known_broker(partition.leader_id);
     Ok(QuorumView {
-        leader,
+        leader: leader.ok_or(AttemptError::Transient(AdminError::Incomplete { asked: API, missing: "leader" }))?,
         leader_epoch: LeaderEpoch(partition.leader_epoch),
         high_watermark: partition.high_watermark,
         voters: replicas(partition.current_voters),
@@ -289,5 +274,9 @@ fn listener(host: &str, port: i32) -> HostPort {
 }
 
 pub(super) fn wire_name(topic: &TopicName) -> WireTopicName {
-    WireTopicName(StrBytes::from_string(topic.as_str().to_owned()))
+    WireTopicName(text(topic.as_str()))
+}
+
+pub(super) fn text(of: &str) -> StrBytes {
+    StrBytes::from_string(of.to_owned())
 }

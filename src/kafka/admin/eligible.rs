@@ -25,13 +25,10 @@ impl Admin {
         broker: &HostPort,
         topics: &[TopicName],
     ) -> Result<BTreeMap<TopicPartition, EligibleReplicas>, AdminError> {
-        Ok(read_eligible(self.send(broker, &eligible_request(topics)).await?))
+        let named = topics.iter().map(|topic| TopicRequest::default().with_name(wire_name(topic)));
+        let request = DescribeTopicPartitionsRequest::default().with_topics(named.collect()).with_response_partition_limit(PARTITIONS_MAX);
+        Ok(read_eligible(self.send(broker, &request).await?))
     }
-}
-
-fn eligible_request(topics: &[TopicName]) -> DescribeTopicPartitionsRequest {
-    let named = topics.iter().map(|topic| TopicRequest::default().with_name(wire_name(topic)));
-    DescribeTopicPartitionsRequest::default().with_topics(named.collect()).with_response_partition_limit(PARTITIONS_MAX)
 }
 
 fn read_eligible(response: DescribeTopicPartitionsResponse) -> BTreeMap<TopicPartition, EligibleReplicas> {

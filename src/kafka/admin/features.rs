@@ -47,16 +47,16 @@ impl Features {
 
 impl Admin {
     pub(crate) async fn features(&self) -> Result<Features, AdminError> {
-        self.send_any(&request(), |response| read(&response)).await
+        self.send_any(&versions_request(), |response| read(&response)).await
     }
 
     pub(crate) async fn features_of(&self, listener: &HostPort) -> Result<Features, AdminError> {
-        read(&self.send(listener, &request()).await?).map_err(AttemptError::into_error)
+        read(&self.send(listener, &versions_request()).await?).map_err(AttemptError::into_error)
     }
 
     /// The lowest and the highest version of each API that a node supports.
     pub(crate) async fn versions_of(&self, listener: &HostPort) -> Result<Vec<(i16, i16, i16)>, AdminError> {
-        let response = self.send(listener, &request()).await?;
+        let response = self.send(listener, &versions_request()).await?;
         Ok(response.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version)).collect())
     }
 
@@ -75,7 +75,7 @@ impl Admin {
     }
 }
 
-fn request() -> ApiVersionsRequest {
+pub(super) fn versions_request() -> ApiVersionsRequest {
     ApiVersionsRequest::default()
         .with_client_software_name(StrBytes::from_static_str(env!("CARGO_PKG_NAME")))
         .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))

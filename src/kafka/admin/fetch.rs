@@ -198,9 +198,7 @@ fn request(from: &[FetchPosition], bounds: FetchBounds, validates: bool) -> Fetc
 }
 
 fn read(response: FetchResponse, from: &[FetchPosition]) -> Result<Vec<(Fetched, Option<Divergence>)>, AttemptError> {
-    if let Some(code) = ErrorCode::from_wire(response.error_code) {
-        return Err(AttemptError::rejected("Fetch", code, None));
-    }
+    AttemptError::check("Fetch", response.error_code, None)?;
     let mut results: HashMap<(Uuid, TopicName, i32), _> = HashMap::new();
     // A response has the ID of a topic or its name, and the default for the other.
     for topic in response.responses {

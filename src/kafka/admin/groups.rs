@@ -23,9 +23,6 @@ use crate::ordering::CollectTree;
 const UNKNOWN_MEMBER_ID: i16 = 25;
 const GROUP_ID_NOT_FOUND: i16 = 69;
 
-/// Stands for a response that lacks the requested entry.
-const UNKNOWN_SERVER_ERROR: i16 = -1;
-
 /// The values are those of the protocol.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum KeyType {
@@ -50,11 +47,12 @@ fn id(group: &str) -> GroupId {
 }
 
 fn check(request: &'static str, code: i16) -> Result<(), AdminError> {
-    ErrorCode::from_wire(code).map_or(Ok(()), |code| Err(AttemptError::rejected(request, code, None).into_error()))
+    AttemptError::check(request, code, None).map_err(AttemptError::into_error)
 }
 
+/// A response that lacks the requested entry counts as UNKNOWN_SERVER_ERROR.
 fn only<T>(request: &'static str, mut entries: Vec<T>) -> Result<T, AdminError> {
-    entries.pop().ok_or_else(|| AttemptError::rejected(request, ErrorCode(UNKNOWN_SERVER_ERROR), None).into_error())
+    entries.pop().ok_or(AdminError::Refused { asked: request, code: ErrorCode::UNKNOWN_SERVER_ERROR, message: None })
 }
 
 impl Admin {

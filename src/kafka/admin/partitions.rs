@@ -38,8 +38,8 @@ trait PartitionOperation: Sync {
     const ALREADY_APPLIED: Option<ErrorCode>;
 
     fn request(&self, topic: &TopicName, partitions: &[PartitionIndex], timeout_ms: i32) -> Self::Message;
-    /// The results, or the code and message of the whole request.
-    fn results(response: <Self::Message as Request>::Response) -> Result<Vec<PartitionOutcome>, (ErrorCode, Option<StrBytes>)>;
+    /// The results, or the error of the whole request.
+    fn results(response: <Self::Message as Request>::Response) -> Result<Vec<PartitionOutcome>, AttemptError>;
 }
 
 impl Admin {
@@ -80,22 +80,15 @@ impl Admin {
             .with_partition_indexes(partitions.iter().map(|partition| partition.0).collect());
         let request =
             ListPartitionReassignmentsRequest::default().with_topics(Some(vec![requested])).with_timeout_ms(to_wire_ms(self.call_timeout));
-        read_ongoing(self.send(broker, &request).await?)
+        let ongoing = read_ongoing(self.send(broker, &request).await?).map_err(AttemptError::into_error)?;
+        Ok(ongoing.into_iter().map(|(partition, _)| partition.partition).collect())
     }
 
     /// The replicas that all running reassignments are adding.
     pub(crate) async fn adding_replicas(&self) -> Result<Vec<(TopicPartition, BrokerId)>, AdminError> {
         let request = ListPartitionReassignmentsRequest::default().with_topics(None).with_timeout_ms(to_wire_ms(self.call_timeout));
-        let read = |response: ListPartitionReassignmentsResponse| {
-            AttemptError::check("ListPartitionReassignments", response.error_code, response.error_message.as_ref())?;
-            let mut all = Vec::new();
-            for (topic, ongoing) in response.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |ongoing| (topic, ongoing))) {
-                let partition = TopicPartition { topic: topic.name.as_str().into(), partition: PartitionIndex(ongoing.partition_index) };
-                all.extend(ongoing.adding_replicas.iter().map(|replica| (partition.clone(), BrokerId(replica.0))));
-            }
-            Ok(all)
-        };
-        self.send_any(&request, read).await
+        let ongoing = self.send_any(&request, read_ongoing).await?;
+        Ok(ongoing.iter().flat_map(|(partition, adding)| adding.iter().map(|replica| (partition.clone(), BrokerId(replica.0)))).collect())
     }
 
     /// Retries until every partition has a final result or the retry timeout expires. Returns the changed partitions.
@@ -118,9 +111,10 @@ impl Admin {
                     turn = 0;
                     match C::results(response) {
                         Ok(results) => done.take::<C>(topic, results, &mut pending),
-                        Err((code, message)) => {
-                            done.sent_before |= code == ErrorCode::REQUEST_TIMED_OUT;
-                            Some(AttemptError::rejected(C::API, code, message.as_ref()))
+                        Err(failure) => {
+                            done.sent_before |=
+                                matches!(&failure, AttemptError::Transient(error) if error.code() == Some(ErrorCode::REQUEST_TIMED_OUT));
+                            Some(failure)
                         }
                     }
                 }
@@ -207,10 +201,8 @@ impl PartitionOperation for Election {
             .with_timeout_ms(timeout_ms)
     }
 
-    fn results(response: ElectLeadersResponse) -> Result<Vec<PartitionOutcome>, (ErrorCode, Option<StrBytes>)> {
-        if let Some(code) = ErrorCode::from_wire(response.error_code) {
-            return Err((code, None));
-        }
+    fn results(response: ElectLeadersResponse) -> Result<Vec<PartitionOutcome>, AttemptError> {
+        AttemptError::check(Self::API, response.error_code, None)?;
         let results = response.replica_election_results.into_iter().flat_map(|topic| topic.partition_result);
         Ok(results.map(|result| (result.partition_id, result.error_code, result.error_message)).collect())
     }
@@ -231,19 +223,20 @@ impl PartitionOperation for [Replicas] {
         AlterPartitionReassignmentsRequest::default().with_topics(vec![moved]).with_timeout_ms(timeout_ms)
     }
 
-    fn results(response: AlterPartitionReassignmentsResponse) -> Result<Vec<PartitionOutcome>, (ErrorCode, Option<StrBytes>)> {
-        if let Some(code) = ErrorCode::from_wire(response.error_code) {
-            return Err((code, response.error_message));
-        }
+    fn results(response: AlterPartitionReassignmentsResponse) -> Result<Vec<PartitionOutcome>, AttemptError> {
+        AttemptError::check(Self::API, response.error_code, response.error_message.as_ref())?;
         let results = response.responses.into_iter().flat_map(|topic| topic.partitions);
         Ok(results.map(|result| (result.partition_index, result.error_code, result.error_message)).collect())
     }
 }
 
-fn read_ongoing(response: ListPartitionReassignmentsResponse) -> Result<Vec<PartitionIndex>, AdminError> {
-    if let Some(code) = ErrorCode::from_wire(response.error_code) {
-        return Err(AttemptError::rejected("ListPartitionReassignments", code, response.error_message.as_ref()).into_error());
+/// The replicas that are being added to each partition with a running reassignment.
+fn read_ongoing(response: ListPartitionReassignmentsResponse) -> Result<Vec<(TopicPartition, Vec<WireBrokerId>)>, AttemptError> {
+    AttemptError::check("ListPartitionReassignments", response.error_code, response.error_message.as_ref())?;
+    let mut all = Vec::new();
+    for topic in response.topics {
+        let partition = |index| TopicPartition { topic: topic.name.as_str().into(), partition: PartitionIndex(index) };
+        all.extend(topic.partitions.into_iter().map(|ongoing| (partition(ongoing.partition_index), ongoing.adding_replicas)));
     }
-    let ongoing = response.topics.into_iter().flat_map(|topic| topic.partitions);
-    Ok(ongoing.map(|partition| PartitionIndex(partition.partition_index)).collect())
+    Ok(all)
 }

@@ -5,10 +5,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::{MetadataRequest, MetadataResponse, TopicName as WireTopicName};
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 
+use super::describe::metadata_request;
 use crate::clock::Clock;
 use crate::ids::{HostPort, TopicName};
 use crate::kafka::net::rpc::{Rpc, RpcError};
@@ -25,10 +24,7 @@ impl MetadataQuery {
     /// `None` requests all topics, and an empty list only the brokers. Does not auto-create topics.
     #[must_use]
     pub fn new(topics: Option<&[TopicName]>) -> Self {
-        let wire = |topic: &TopicName| WireTopicName(StrBytes::from_string(topic.as_str().to_owned()));
-        let named = |topic| MetadataRequestTopic::default().with_name(Some(wire(topic)));
-        let topics = topics.map(|topics| topics.iter().map(named).collect());
-        Self(MetadataRequest::default().with_topics(topics).with_allow_auto_topic_creation(false))
+        Self(metadata_request(topics))
     }
 }
 

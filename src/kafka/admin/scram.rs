@@ -5,7 +5,7 @@ use kafka_protocol::messages::AlterUserScramCredentialsRequest;
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use kafka_protocol::protocol::StrBytes;
 
-use super::{Admin, AdminError, AttemptError, ErrorCode, is_transient};
+use super::{Admin, AdminError, AttemptError};
 use crate::kafka::net::security::{Credentials, ScramVerifier};
 
 const API: &str = "AlterUserScramCredentials";
@@ -24,13 +24,8 @@ impl Admin {
             .with_salt(Bytes::from(verifier.salt))
             .with_salted_password(Bytes::from(verifier.salted_password));
         let request = AlterUserScramCredentialsRequest::default().with_upsertions(vec![upsertion]);
-        self.send_any(&request, |response| match response.results.first().map(|result| ErrorCode::from_wire(result.error_code)) {
-            Some(None) => Ok(()),
-            Some(Some(code)) => {
-                let message = response.results[0].error_message.as_ref().map(ToString::to_string);
-                let error = AdminError::Refused { asked: API, code, message };
-                Err(if is_transient(code) { AttemptError::Transient(error) } else { AttemptError::Fatal(error) })
-            }
+        self.send_any(&request, |response| match response.results.first() {
+            Some(result) => AttemptError::check(API, result.error_code, result.error_message.as_ref()),
             None => Err(AttemptError::Transient(AdminError::Incomplete { asked: API, missing: "user" })),
         })
         .await

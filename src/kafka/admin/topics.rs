@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
@@ -21,7 +20,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Request, StrBytes};
 use uuid::Uuid;
 
-use super::describe::wire_name;
+use super::describe::{text, wire_name};
 use super::{Admin, AdminError, AttemptError, TopicFailure, is_transient};
 use crate::ids::{BrokerId, TopicId, TopicName};
 use crate::kafka::wire::error::ErrorCode;
@@ -69,8 +68,8 @@ trait TopicOperation: Sync {
 
     fn topic(&self) -> &TopicName;
     fn request(changes: &[&Self], timeout_ms: i32, version: i16) -> Self::Message;
-    fn results(response: <Self::Message as Request>::Response) -> Vec<TopicOutcome>;
-    fn throttle_ms(response: &<Self::Message as Request>::Response) -> i32;
+    /// The results, and the throttle time in milliseconds.
+    fn results(response: <Self::Message as Request>::Response) -> (Vec<TopicOutcome>, i32);
 }
 
 struct TopicOutcome {
@@ -182,14 +181,14 @@ impl Admin {
                     // Turns count from the preferred broker.
                     self.prefer(index);
                     turn = 0;
-                    let throttle = Duration::from_millis(C::throttle_ms(&response).try_into().unwrap_or(0));
-                    let results = C::results(response);
+                    let (results, throttle_ms) = C::results(response);
+                    let throttle = Duration::from_millis(throttle_ms.try_into().unwrap_or(0));
                     ids.extend(results.iter().filter(|result| !result.id.is_nil()).map(|result| TopicId(result.id)));
                     let transient = apply_results(results, &mut pending, sent_before, rejected);
                     // Topics that are missing from the response may also have been changed.
                     let is_omitted = pending.len() > transient.len();
                     sent_before |= is_omitted || transient.iter().any(|failure| failure.code == ErrorCode::REQUEST_TIMED_OUT);
-                    if transient.iter().any(|failure| failure.code.0 == ResponseError::ThrottlingQuotaExceeded.code()) {
+                    if transient.iter().any(|failure| failure.code == ErrorCode::THROTTLING_QUOTA_EXCEEDED) {
                         throttled += throttle;
                         if throttled > THROTTLE_MAX || self.retry_timeout.is_zero() {
                             return Err(AdminError::Topics { failed: transient });
@@ -267,27 +266,20 @@ impl TopicOperation for NewTopic {
         CreateTopicsRequest::default().with_topics(changes.iter().map(|topic| creatable(topic)).collect()).with_timeout_ms(timeout_ms)
     }
 
-    fn throttle_ms(response: &CreateTopicsResponse) -> i32 {
-        response.throttle_time_ms
-    }
-
-    fn results(response: CreateTopicsResponse) -> Vec<TopicOutcome> {
+    fn results(response: CreateTopicsResponse) -> (Vec<TopicOutcome>, i32) {
         let outcome = |result: CreatableTopicResult| TopicOutcome {
             name: result.name,
             code: result.error_code,
             message: result.error_message,
             id: result.topic_id,
         };
-        response.topics.into_iter().map(outcome).collect()
+        (response.topics.into_iter().map(outcome).collect(), response.throttle_time_ms)
     }
 }
 
 fn creatable(topic: &NewTopic) -> CreatableTopic {
-    let configs = topic.config.iter().map(|(name, value)| {
-        CreatableTopicConfig::default()
-            .with_name(StrBytes::from_string(name.clone()))
-            .with_value(Some(StrBytes::from_string(value.clone())))
-    });
+    let configs =
+        topic.config.iter().map(|(name, value)| CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value))));
     let creatable = CreatableTopic::default().with_name(wire_name(&topic.name)).with_configs(configs.collect());
     match &topic.placement {
         Placement::Counted { partitions, replication_factor } => creatable
@@ -323,11 +315,7 @@ impl TopicOperation for TopicName {
         DeleteTopicsRequest::default().with_topics(named.collect()).with_timeout_ms(timeout_ms)
     }
 
-    fn throttle_ms(response: &DeleteTopicsResponse) -> i32 {
-        response.throttle_time_ms
-    }
-
-    fn results(response: DeleteTopicsResponse) -> Vec<TopicOutcome> {
+    fn results(response: DeleteTopicsResponse) -> (Vec<TopicOutcome>, i32) {
         let outcome = |result: DeletableTopicResult| TopicOutcome {
             name: result.name.unwrap_or_default(),
             // The controller looks the ID up first. An earlier attempt can delete the topic between its two steps.
@@ -335,7 +323,7 @@ impl TopicOperation for TopicName {
             message: result.error_message,
             id: result.topic_id,
         };
-        response.responses.into_iter().map(outcome).collect()
+        (response.responses.into_iter().map(outcome).collect(), response.throttle_time_ms)
     }
 }
 
@@ -358,18 +346,14 @@ impl TopicOperation for PartitionIncrease {
         CreatePartitionsRequest::default().with_topics(grown.collect()).with_timeout_ms(timeout_ms)
     }
 
-    fn throttle_ms(response: &CreatePartitionsResponse) -> i32 {
-        response.throttle_time_ms
-    }
-
-    fn results(response: CreatePartitionsResponse) -> Vec<TopicOutcome> {
+    fn results(response: CreatePartitionsResponse) -> (Vec<TopicOutcome>, i32) {
         let outcome = |result: CreatePartitionsTopicResult| TopicOutcome {
             name: result.name,
             code: result.error_code,
             message: result.error_message,
             id: Uuid::nil(),
         };
-        response.results.into_iter().map(outcome).collect()
+        (response.results.into_iter().map(outcome).collect(), response.throttle_time_ms)
     }
 }
 
@@ -399,7 +383,7 @@ mod tests {
     fn a_retried_deletion_that_finds_no_topic_id_has_succeeded() {
         let topic = TopicName::from("orders");
         let result = DeletableTopicResult::default().with_name(Some(wire_name(&topic))).with_error_code(ErrorCode::UNKNOWN_TOPIC_ID.0);
-        let results = TopicName::results(DeleteTopicsResponse::default().with_responses(vec![result]));
+        let (results, _) = TopicName::results(DeleteTopicsResponse::default().with_responses(vec![result]));
         assert_eq!(results[0].code, <TopicName as TopicOperation>::ALREADY_APPLIED.0);
     }
 }
