@@ -140,21 +140,12 @@ impl ErrorCode {
 
     /// As in Java, an unknown code is treated as UNKNOWN_SERVER_ERROR.
     fn row(self) -> (&'static str, &'static str) {
-        let row = |line: &'static str| {
-            let mut fields = line.split('\t');
-            let code: i16 = fields.next()?.parse().ok()?;
-            Some((code, (fields.nth(1)?, fields.next()?)))
+        let find = |code: Self| {
+            let prefix = format!("{}\t", code.0);
+            let mut fields = ERRORS.lines().find_map(|line| line.strip_prefix(&prefix))?.split('\t');
+            Some((fields.nth(1)?, fields.next()?))
         };
-        let mut unknown = ("UnknownServerException", "");
-        for (code, fields) in ERRORS.lines().filter_map(row) {
-            if code == self.0 {
-                return fields;
-            }
-            if code == Self::UNKNOWN_SERVER_ERROR.0 {
-                unknown = fields;
-            }
-        }
-        unknown
+        find(self).or_else(|| find(Self::UNKNOWN_SERVER_ERROR)).unwrap_or(("UnknownServerException", ""))
     }
 
     /// Kafka's name of the code, such as `NOT_LEADER_OR_FOLLOWER`.

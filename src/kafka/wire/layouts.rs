@@ -13,51 +13,48 @@ use crate::kafka::wire::group_layouts::{
 };
 use crate::kafka::wire::proxy_layouts::response_layout_of;
 use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Code, Fixed, Message, Name, Optional, Resource, Struct, Text, TopicId};
-use crate::kafka::wire::validate::{Field, Layout, since, tagged, within};
+use crate::kafka::wire::validate::{Field, since, tagged, within};
 
 /// The layout of an API's response, or `None` if neither the client nor the proxy decodes it.
-pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
-    let (flexible_since, fields) = match api {
-        ApiKey::ApiVersions => (3, API_VERSIONS),
-        ApiKey::Metadata => (9, METADATA),
-        ApiKey::Produce => (9, PRODUCE),
-        ApiKey::InitProducerId => (2, INIT_PRODUCER_ID),
-        ApiKey::CreateTopics => (5, CREATE_TOPICS),
-        ApiKey::DeleteTopics => (4, DELETE_TOPICS),
-        ApiKey::DeleteRecords => (2, DELETE_RECORDS),
-        ApiKey::CreatePartitions => (2, CREATE_PARTITIONS),
-        ApiKey::DescribeCluster => (0, DESCRIBE_CLUSTER),
-        ApiKey::DescribeQuorum => (0, DESCRIBE_QUORUM),
-        ApiKey::ListOffsets => (6, LIST_OFFSETS),
-        ApiKey::DescribeTopicPartitions => (0, DESCRIBE_TOPIC_PARTITIONS),
-        ApiKey::ElectLeaders => (2, ELECT_LEADERS),
-        ApiKey::AlterPartitionReassignments => (0, ALTER_PARTITION_REASSIGNMENTS),
-        ApiKey::ListPartitionReassignments => (0, LIST_PARTITION_REASSIGNMENTS),
-        ApiKey::DescribeConfigs => (4, DESCRIBE_CONFIGS),
-        ApiKey::IncrementalAlterConfigs => (1, INCREMENTAL_ALTER_CONFIGS),
-        ApiKey::AlterConfigs => (2, INCREMENTAL_ALTER_CONFIGS),
-        ApiKey::Fetch => (12, FETCH),
-        ApiKey::FetchSnapshot => (0, FETCH_SNAPSHOT),
-        ApiKey::AlterUserScramCredentials => (0, ALTER_USER_SCRAM_CREDENTIALS),
-        ApiKey::SaslHandshake => (i16::MAX, SASL_HANDSHAKE),
-        ApiKey::SaslAuthenticate => (2, SASL_AUTHENTICATE),
-        ApiKey::FindCoordinator => (3, FIND_COORDINATOR),
-        ApiKey::DescribeGroups => (5, DESCRIBE_GROUPS),
-        ApiKey::ConsumerGroupDescribe => (0, CONSUMER_GROUP_DESCRIBE),
-        ApiKey::ListGroups => (3, LIST_GROUPS),
-        ApiKey::DeleteGroups => (2, DELETE_GROUPS),
-        ApiKey::OffsetFetch => (6, OFFSET_FETCH),
-        ApiKey::OffsetCommit => (8, OFFSET_COMMIT),
-        ApiKey::UpdateFeatures => (0, UPDATE_FEATURES),
-        ApiKey::CreateAcls => (2, CREATE_ACLS),
-        ApiKey::DeleteAcls => (2, DELETE_ACLS),
-        ApiKey::DescribeAcls => (2, DESCRIBE_ACLS),
-        ApiKey::AlterClientQuotas => (1, ALTER_CLIENT_QUOTAS),
-        ApiKey::DescribeClientQuotas => (1, DESCRIBE_CLIENT_QUOTAS),
-        ApiKey::DescribeLogDirs => (2, DESCRIBE_LOG_DIRS),
+pub(super) fn layout_of(api: ApiKey) -> Option<&'static [Field]> {
+    Some(match api {
+        ApiKey::ApiVersions => API_VERSIONS,
+        ApiKey::Metadata => METADATA,
+        ApiKey::Produce => PRODUCE,
+        ApiKey::InitProducerId => INIT_PRODUCER_ID,
+        ApiKey::CreateTopics => CREATE_TOPICS,
+        ApiKey::DeleteTopics => DELETE_TOPICS,
+        ApiKey::DeleteRecords => DELETE_RECORDS,
+        ApiKey::CreatePartitions | ApiKey::AlterUserScramCredentials => RESULTS_BY_NAME,
+        ApiKey::DescribeCluster => DESCRIBE_CLUSTER,
+        ApiKey::DescribeQuorum => DESCRIBE_QUORUM,
+        ApiKey::ListOffsets => LIST_OFFSETS,
+        ApiKey::DescribeTopicPartitions => DESCRIBE_TOPIC_PARTITIONS,
+        ApiKey::ElectLeaders => ELECT_LEADERS,
+        ApiKey::AlterPartitionReassignments => ALTER_PARTITION_REASSIGNMENTS,
+        ApiKey::ListPartitionReassignments => LIST_PARTITION_REASSIGNMENTS,
+        ApiKey::DescribeConfigs => DESCRIBE_CONFIGS,
+        ApiKey::AlterConfigs | ApiKey::IncrementalAlterConfigs => INCREMENTAL_ALTER_CONFIGS,
+        ApiKey::Fetch => FETCH,
+        ApiKey::FetchSnapshot => FETCH_SNAPSHOT,
+        ApiKey::SaslHandshake => SASL_HANDSHAKE,
+        ApiKey::SaslAuthenticate => SASL_AUTHENTICATE,
+        ApiKey::FindCoordinator => FIND_COORDINATOR,
+        ApiKey::DescribeGroups => DESCRIBE_GROUPS,
+        ApiKey::ConsumerGroupDescribe => CONSUMER_GROUP_DESCRIBE,
+        ApiKey::ListGroups => LIST_GROUPS,
+        ApiKey::DeleteGroups => DELETE_GROUPS,
+        ApiKey::OffsetFetch => OFFSET_FETCH,
+        ApiKey::OffsetCommit => OFFSET_COMMIT,
+        ApiKey::UpdateFeatures => UPDATE_FEATURES,
+        ApiKey::CreateAcls => CREATE_ACLS,
+        ApiKey::DeleteAcls => DELETE_ACLS,
+        ApiKey::DescribeAcls => DESCRIBE_ACLS,
+        ApiKey::AlterClientQuotas => ALTER_CLIENT_QUOTAS,
+        ApiKey::DescribeClientQuotas => DESCRIBE_CLIENT_QUOTAS,
+        ApiKey::DescribeLogDirs => DESCRIBE_LOG_DIRS,
         _ => return response_layout_of(api),
-    };
-    Some(Layout { flexible_since, fields })
+    })
 }
 
 /// The result for one user, topic or feature.
@@ -67,7 +64,7 @@ pub(super) const NAMED_RESULTS: &[Field] = &[
     since(0, Message),
 ];
 
-const ALTER_USER_SCRAM_CREDENTIALS: &[Field] = &[
+const RESULTS_BY_NAME: &[Field] = &[
     since(0, Fixed(4)),                      // throttle time ms
     since(0, Array(&Struct(NAMED_RESULTS))), // results
 ];
@@ -88,24 +85,19 @@ const API_VERSIONS_API_KEYS: &[Field] = &[
     since(0, Fixed(6)), // api key, min version, max version
 ];
 
-const API_VERSIONS_SUPPORTED_FEATURES: &[Field] = &[
+const API_VERSIONS_FEATURES: &[Field] = &[
     since(3, Text),     // name
-    since(3, Fixed(4)), // min version, max version
-];
-
-const API_VERSIONS_FINALIZED_FEATURES: &[Field] = &[
-    since(3, Text),     // name
-    since(3, Fixed(4)), // max version level, min version level
+    since(3, Fixed(4)), // min and max version; reversed if it is finalized
 ];
 
 const API_VERSIONS: &[Field] = &[
-    since(0, Fixed(2)),                                            // error code
-    since(0, Array(&Struct(API_VERSIONS_API_KEYS))),               // api keys
-    since(1, Fixed(4)),                                            // throttle time ms
-    tagged(0, 3, Array(&Struct(API_VERSIONS_SUPPORTED_FEATURES))), // supported features
-    tagged(1, 3, Fixed(8)),                                        // finalized features epoch
-    tagged(2, 3, Array(&Struct(API_VERSIONS_FINALIZED_FEATURES))), // finalized features
-    tagged(3, 3, Fixed(1)),                                        // zk migration ready
+    since(0, Fixed(2)),                                  // error code
+    since(0, Array(&Struct(API_VERSIONS_API_KEYS))),     // api keys
+    since(1, Fixed(4)),                                  // throttle time ms
+    tagged(0, 3, Array(&Struct(API_VERSIONS_FEATURES))), // supported features
+    tagged(1, 3, Fixed(8)),                              // finalized features epoch
+    tagged(2, 3, Array(&Struct(API_VERSIONS_FEATURES))), // finalized features
+    tagged(3, 3, Fixed(1)),                              // zk migration ready
 ];
 
 const METADATA_BROKERS: &[Field] = &[
@@ -147,8 +139,8 @@ const PRODUCE_RECORD_ERRORS: &[Field] = &[
     since(8, Text),     // batch index error message
 ];
 
-const PRODUCE_CURRENT_LEADER: &[Field] = &[
-    since(10, Fixed(8)), // leader id, leader epoch
+const CURRENT_LEADER: &[Field] = &[
+    since(0, Fixed(8)), // leader id, leader epoch
 ];
 
 const PRODUCE_PARTITIONS: &[Field] = &[
@@ -159,7 +151,7 @@ const PRODUCE_PARTITIONS: &[Field] = &[
     since(5, Fixed(8)),                              // log start offset
     since(8, Array(&Struct(PRODUCE_RECORD_ERRORS))), // record errors
     since(8, Message),
-    tagged(0, 10, Struct(PRODUCE_CURRENT_LEADER)), // current leader
+    tagged(0, 10, Struct(CURRENT_LEADER)), // current leader
 ];
 
 const PRODUCE_TOPICS: &[Field] = &[
@@ -168,17 +160,17 @@ const PRODUCE_TOPICS: &[Field] = &[
     since(0, Array(&Struct(PRODUCE_PARTITIONS))), // partition responses
 ];
 
-const PRODUCE_NODE_ENDPOINTS: &[Field] = &[
-    since(10, Fixed(4)), // node id
-    since(10, Text),     // host
-    since(10, Fixed(4)), // port
-    since(10, Text),     // rack
+pub(super) const NODE_ENDPOINTS: &[Field] = &[
+    since(0, Fixed(4)), // node id
+    since(0, Text),     // host
+    since(0, Fixed(4)), // port
+    since(0, Text),     // rack
 ];
 
 const PRODUCE: &[Field] = &[
-    since(0, Array(&Struct(PRODUCE_TOPICS))),              // responses
-    since(1, Fixed(4)),                                    // throttle time ms
-    tagged(0, 10, Array(&Struct(PRODUCE_NODE_ENDPOINTS))), // node endpoints
+    since(0, Array(&Struct(PRODUCE_TOPICS))),      // responses
+    since(1, Fixed(4)),                            // throttle time ms
+    tagged(0, 10, Array(&Struct(NODE_ENDPOINTS))), // node endpoints
 ];
 
 const INIT_PRODUCER_ID: &[Field] = &[
@@ -227,11 +219,6 @@ const DELETE_RECORDS_TOPICS: &[Field] = &[
 const DELETE_RECORDS: &[Field] = &[
     since(0, Fixed(4)),                              // throttle time ms
     since(0, Array(&Struct(DELETE_RECORDS_TOPICS))), // topics
-];
-
-const CREATE_PARTITIONS: &[Field] = &[
-    since(0, Fixed(4)),                      // throttle time ms
-    since(0, Array(&Struct(NAMED_RESULTS))), // results
 ];
 
 const DESCRIBE_CLUSTER_BROKERS: &[Field] = &[
@@ -336,16 +323,8 @@ const DESCRIBE_TOPIC_PARTITIONS: &[Field] = &[
     since(0, Optional(TOPIC_PARTITIONS_CURSOR)),       // next cursor
 ];
 
-const EPOCH_END_OFFSET: &[Field] = &[
-    since(12, Fixed(12)), // epoch, end offset
-];
-
-const FETCH_CURRENT_LEADER: &[Field] = &[
-    since(12, Fixed(8)), // leader id, leader epoch
-];
-
-const FETCH_SNAPSHOT_ID: &[Field] = &[
-    since(0, Fixed(12)), // end offset, epoch
+const OFFSET_AND_EPOCH: &[Field] = &[
+    since(0, Fixed(12)), // end offset and epoch, in either order
 ];
 
 const FETCH_ABORTED_TRANSACTIONS: &[Field] = &[
@@ -358,9 +337,9 @@ const FETCH_PARTITIONS: &[Field] = &[
     since(0, Fixed(8)),                                   // high watermark
     since(4, Fixed(8)),                                   // last stable offset
     since(5, Fixed(8)),                                   // log start offset
-    tagged(0, 12, Struct(EPOCH_END_OFFSET)),              // diverging epoch
-    tagged(1, 12, Struct(FETCH_CURRENT_LEADER)),          // current leader
-    tagged(2, 12, Struct(FETCH_SNAPSHOT_ID)),             // snapshot id
+    tagged(0, 12, Struct(OFFSET_AND_EPOCH)),              // diverging epoch
+    tagged(1, 12, Struct(CURRENT_LEADER)),                // current leader
+    tagged(2, 12, Struct(OFFSET_AND_EPOCH)),              // snapshot id
     since(4, Array(&Struct(FETCH_ABORTED_TRANSACTIONS))), // aborted transactions
     since(11, Fixed(4)),                                  // preferred read replica
     since(0, Bytes),                                      // records
@@ -372,30 +351,19 @@ const FETCH_TOPICS: &[Field] = &[
     since(0, Array(&Struct(FETCH_PARTITIONS))), // partitions
 ];
 
-const FETCH_NODE_ENDPOINTS: &[Field] = &[
-    since(16, Fixed(4)), // node id
-    since(16, Text),     // host
-    since(16, Fixed(4)), // port
-    since(16, Text),     // rack
-];
-
 const FETCH: &[Field] = &[
-    since(1, Fixed(4)),                                  // throttle time ms
-    since(7, Fixed(6)),                                  // error code, session id
-    since(0, Array(&Struct(FETCH_TOPICS))),              // responses
-    tagged(0, 16, Array(&Struct(FETCH_NODE_ENDPOINTS))), // node endpoints
-];
-
-const SNAPSHOT_CURRENT_LEADER: &[Field] = &[
-    since(0, Fixed(8)), // leader id, leader epoch
+    since(1, Fixed(4)),                            // throttle time ms
+    since(7, Fixed(6)),                            // error code, session id
+    since(0, Array(&Struct(FETCH_TOPICS))),        // responses
+    tagged(0, 16, Array(&Struct(NODE_ENDPOINTS))), // node endpoints
 ];
 
 const SNAPSHOT_PARTITIONS: &[Field] = &[
-    since(0, Fixed(6)),                            // index, error code
-    since(0, Struct(FETCH_SNAPSHOT_ID)),           // snapshot id
-    tagged(0, 0, Struct(SNAPSHOT_CURRENT_LEADER)), // current leader
-    since(0, Fixed(16)),                           // size, position
-    since(0, Bytes),                               // unaligned records
+    since(0, Fixed(6)),                   // index, error code
+    since(0, Struct(OFFSET_AND_EPOCH)),   // snapshot id
+    tagged(0, 0, Struct(CURRENT_LEADER)), // current leader
+    since(0, Fixed(16)),                  // size, position
+    since(0, Bytes),                      // unaligned records
 ];
 
 const SNAPSHOT_TOPICS: &[Field] = &[

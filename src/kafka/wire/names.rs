@@ -4,15 +4,11 @@ use kafka_protocol::messages::ApiKey;
 
 use super::error::ErrorCode;
 
-/// An upper bound on Kafka's API keys and error codes.
+/// An upper bound on Kafka's error codes.
 const CODES_MAX: i16 = 256;
 
 /// The codec does not know this API (KIP-1071).
 pub(crate) const STREAMS_GROUP_HEARTBEAT: i16 = 88;
-
-fn api_keys() -> impl Iterator<Item = ApiKey> {
-    (0..CODES_MAX).filter_map(|key| ApiKey::try_from(key).ok())
-}
 
 pub(crate) fn api_name(key: i16) -> String {
     if key == STREAMS_GROUP_HEARTBEAT {
@@ -22,11 +18,11 @@ pub(crate) fn api_name(key: i16) -> String {
 }
 
 pub(crate) fn api_names() -> Vec<String> {
-    api_keys().map(|api| api_name(api as i16)).collect()
+    ApiKey::iter().map(|api| api_name(api as i16)).collect()
 }
 
 pub(crate) fn api_key(name: &str) -> Option<i16> {
-    api_keys().map(|api| api as i16).chain([STREAMS_GROUP_HEARTBEAT]).find(|key| api_name(*key).eq_ignore_ascii_case(name))
+    ApiKey::iter().map(|api| api as i16).chain([STREAMS_GROUP_HEARTBEAT]).find(|key| api_name(*key).eq_ignore_ascii_case(name))
 }
 
 fn errors() -> impl Iterator<Item = ErrorCode> {

@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::produce_response::{LeaderIdAndEpoch, NodeEndpoint};
-use kafka_protocol::messages::{ApiVersionsRequest, MetadataRequest, MetadataResponse, ProduceRequest};
+use kafka_protocol::messages::{ApiVersionsRequest, MetadataRequest, ProduceRequest};
 use kafka_protocol::protocol::{Message, StrBytes};
 
 use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, TopicName};
@@ -86,11 +86,8 @@ pub fn encode_metadata(correlation_id: i32, client_id: &StrBytes, version: i16, 
 /// # Errors
 /// [`WireError::Decode`]
 pub fn decode_metadata(frame: Bytes, version: i16) -> Result<DecodedMetadata, WireError> {
-    Ok(convert_metadata(decode_response::<MetadataRequest>(frame, version)?, version))
-}
-
-fn convert_metadata(response: MetadataResponse, version: i16) -> DecodedMetadata {
-    DecodedMetadata {
+    let response = decode_response::<MetadataRequest>(frame, version)?;
+    Ok(DecodedMetadata {
         version,
         error: ErrorCode::from_wire(response.error_code),
         cluster_id: response.cluster_id.map(|id| id.as_str().to_owned()),
@@ -102,7 +99,7 @@ fn convert_metadata(response: MetadataResponse, version: i16) -> DecodedMetadata
             .collect(),
         topics: response.topics.into_iter().filter_map(convert_topic).collect(),
         throttle_ms: u32::try_from(response.throttle_time_ms).unwrap_or(0),
-    }
+    })
 }
 
 fn convert_topic(topic: MetadataResponseTopic) -> Option<DecodedTopic> {

@@ -2,38 +2,37 @@
 
 use kafka_protocol::messages::ApiKey;
 
+use crate::kafka::wire::layouts::NODE_ENDPOINTS;
 use crate::kafka::wire::request_layouts;
 use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Code, Fixed, Group, Name, Optional, Struct, Text, TopicId, TransactionalId};
-use crate::kafka::wire::validate::{Field, FieldKind, Layout, since, tagged, within};
+use crate::kafka::wire::validate::{Field, FieldKind, since, tagged, within};
 
-pub(super) fn request_layout_of(api: ApiKey) -> Option<Layout> {
-    let (flexible_since, fields) = match api {
-        ApiKey::ApiVersions => (3, API_VERSIONS_REQUEST),
-        ApiKey::Metadata => (9, METADATA_REQUEST),
-        ApiKey::Produce => (9, PRODUCE_REQUEST),
-        ApiKey::Fetch => (12, FETCH_REQUEST),
-        ApiKey::OffsetCommit => (8, OFFSET_COMMIT_REQUEST),
+pub(super) fn request_layout_of(api: ApiKey) -> Option<&'static [Field]> {
+    Some(match api {
+        ApiKey::ApiVersions => API_VERSIONS_REQUEST,
+        ApiKey::Metadata => METADATA_REQUEST,
+        ApiKey::Produce => PRODUCE_REQUEST,
+        ApiKey::Fetch => FETCH_REQUEST,
+        ApiKey::OffsetCommit => OFFSET_COMMIT_REQUEST,
         _ => return request_layouts::layout_of(api),
-    };
-    Some(Layout { flexible_since, fields })
+    })
 }
 
-pub(super) fn response_layout_of(api: ApiKey) -> Option<Layout> {
-    let (flexible_since, fields) = match api {
-        ApiKey::JoinGroup => (6, JOIN_GROUP),
-        ApiKey::SyncGroup => (4, SYNC_GROUP),
-        ApiKey::Heartbeat => (4, HEARTBEAT),
-        ApiKey::ConsumerGroupHeartbeat => (0, CONSUMER_GROUP_HEARTBEAT),
-        ApiKey::EndTxn => (3, END_TXN),
-        ApiKey::LeaveGroup => (4, LEAVE_GROUP),
-        ApiKey::OffsetForLeaderEpoch => (4, OFFSET_FOR_LEADER_EPOCH),
-        ApiKey::AddPartitionsToTxn => (3, ADD_PARTITIONS_TO_TXN),
-        ApiKey::TxnOffsetCommit => (3, TXN_OFFSET_COMMIT),
-        ApiKey::ShareFetch => (0, SHARE_FETCH),
-        ApiKey::ShareAcknowledge => (0, SHARE_ACKNOWLEDGE),
+pub(super) fn response_layout_of(api: ApiKey) -> Option<&'static [Field]> {
+    Some(match api {
+        ApiKey::JoinGroup => JOIN_GROUP,
+        ApiKey::SyncGroup => SYNC_GROUP,
+        ApiKey::Heartbeat => HEARTBEAT,
+        ApiKey::ConsumerGroupHeartbeat => CONSUMER_GROUP_HEARTBEAT,
+        ApiKey::EndTxn => END_TXN,
+        ApiKey::LeaveGroup => LEAVE_GROUP,
+        ApiKey::OffsetForLeaderEpoch => OFFSET_FOR_LEADER_EPOCH,
+        ApiKey::AddPartitionsToTxn => ADD_PARTITIONS_TO_TXN,
+        ApiKey::TxnOffsetCommit => TXN_OFFSET_COMMIT,
+        ApiKey::ShareFetch => SHARE_FETCH,
+        ApiKey::ShareAcknowledge => SHARE_ACKNOWLEDGE,
         _ => return None,
-    };
-    Some(Layout { flexible_since, fields })
+    })
 }
 
 const API_VERSIONS_REQUEST: &[Field] = &[
@@ -165,8 +164,6 @@ const CONSUMER_GROUP_HEARTBEAT: &[Field] = &[
     since(0, Fixed(8)), // member epoch, heartbeat interval ms
     since(0, Optional(&[since(0, Array(&Struct(ASSIGNED_TOPICS)))])),
 ];
-
-const NODE_ENDPOINTS: &[Field] = &[since(0, Fixed(4)), since(0, Text), since(0, Fixed(4)), since(0, Text)];
 
 const SHARE_FETCH_PARTITIONS: &[Field] = &[
     since(0, Fixed(6)),                               // index, error code

@@ -5,41 +5,40 @@ use kafka_protocol::messages::ApiKey;
 use crate::kafka::wire::validate::FieldKind::{
     Array, Bytes, ChangedResource, Fixed, Group, Name, Optional, Pattern, Resource, Struct, Text, TopicId, TransactionalId,
 };
-use crate::kafka::wire::validate::{Field, FieldKind, Layout, since, within};
+use crate::kafka::wire::validate::{Field, FieldKind, since, within};
 
-pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
-    let (flexible_since, fields) = match api {
-        ApiKey::ListOffsets => (6, LIST_OFFSETS),
-        ApiKey::OffsetForLeaderEpoch => (4, OFFSET_FOR_LEADER_EPOCH),
-        ApiKey::FindCoordinator => (3, FIND_COORDINATOR),
-        ApiKey::OffsetFetch => (6, OFFSET_FETCH),
-        ApiKey::JoinGroup => (6, JOIN_GROUP),
-        ApiKey::SyncGroup => (4, SYNC_GROUP),
-        ApiKey::Heartbeat => (4, HEARTBEAT),
-        ApiKey::LeaveGroup => (4, LEAVE_GROUP),
-        ApiKey::ConsumerGroupHeartbeat => (0, CONSUMER_GROUP_HEARTBEAT),
-        ApiKey::ShareGroupHeartbeat => (0, SHARE_GROUP_HEARTBEAT),
-        ApiKey::ShareFetch => (0, SHARE_FETCH),
-        ApiKey::ShareAcknowledge => (0, SHARE_ACKNOWLEDGE),
-        ApiKey::InitProducerId => (2, INIT_PRODUCER_ID),
-        ApiKey::AddPartitionsToTxn => (3, ADD_PARTITIONS_TO_TXN),
-        ApiKey::AddOffsetsToTxn => (3, ADD_OFFSETS_TO_TXN),
-        ApiKey::TxnOffsetCommit => (3, TXN_OFFSET_COMMIT),
-        ApiKey::EndTxn => (3, END_TXN),
-        ApiKey::DescribeGroups => (5, DESCRIBE_GROUPS),
-        ApiKey::ConsumerGroupDescribe => (0, CONSUMER_GROUP_DESCRIBE),
-        ApiKey::DeleteGroups => (2, DELETE_GROUPS),
-        ApiKey::CreateTopics => (5, CREATE_TOPICS),
-        ApiKey::DeleteTopics => (4, DELETE_TOPICS),
-        ApiKey::DeleteRecords => (2, DELETE_RECORDS),
-        ApiKey::CreatePartitions => (2, CREATE_PARTITIONS),
-        ApiKey::DescribeConfigs => (4, DESCRIBE_CONFIGS),
-        ApiKey::IncrementalAlterConfigs => (1, INCREMENTAL_ALTER_CONFIGS),
-        ApiKey::AlterConfigs => (2, ALTER_CONFIGS),
-        ApiKey::DescribeTopicPartitions => (0, DESCRIBE_TOPIC_PARTITIONS),
+pub(super) fn layout_of(api: ApiKey) -> Option<&'static [Field]> {
+    Some(match api {
+        ApiKey::ListOffsets => LIST_OFFSETS,
+        ApiKey::OffsetForLeaderEpoch => OFFSET_FOR_LEADER_EPOCH,
+        ApiKey::FindCoordinator => FIND_COORDINATOR,
+        ApiKey::OffsetFetch => OFFSET_FETCH,
+        ApiKey::JoinGroup => JOIN_GROUP,
+        ApiKey::SyncGroup => SYNC_GROUP,
+        ApiKey::Heartbeat => HEARTBEAT,
+        ApiKey::LeaveGroup => LEAVE_GROUP,
+        ApiKey::ConsumerGroupHeartbeat => CONSUMER_GROUP_HEARTBEAT,
+        ApiKey::ShareGroupHeartbeat => SHARE_GROUP_HEARTBEAT,
+        ApiKey::ShareFetch => SHARE_FETCH,
+        ApiKey::ShareAcknowledge => SHARE_ACKNOWLEDGE,
+        ApiKey::InitProducerId => INIT_PRODUCER_ID,
+        ApiKey::AddPartitionsToTxn => ADD_PARTITIONS_TO_TXN,
+        ApiKey::AddOffsetsToTxn => ADD_OFFSETS_TO_TXN,
+        ApiKey::TxnOffsetCommit => TXN_OFFSET_COMMIT,
+        ApiKey::EndTxn => END_TXN,
+        ApiKey::DescribeGroups => DESCRIBE_GROUPS,
+        ApiKey::ConsumerGroupDescribe => CONSUMER_GROUP_DESCRIBE,
+        ApiKey::DeleteGroups => DELETE_GROUPS,
+        ApiKey::CreateTopics => CREATE_TOPICS,
+        ApiKey::DeleteTopics => DELETE_TOPICS,
+        ApiKey::DeleteRecords => DELETE_RECORDS,
+        ApiKey::CreatePartitions => CREATE_PARTITIONS,
+        ApiKey::DescribeConfigs => DESCRIBE_CONFIGS,
+        ApiKey::IncrementalAlterConfigs => INCREMENTAL_ALTER_CONFIGS,
+        ApiKey::AlterConfigs => ALTER_CONFIGS,
+        ApiKey::DescribeTopicPartitions => DESCRIBE_TOPIC_PARTITIONS,
         _ => return None,
-    };
-    Some(Layout { flexible_since, fields })
+    })
 }
 
 const INDEXES: FieldKind = Array(&Fixed(4));

@@ -1,15 +1,7 @@
 //! Checks the layouts against the codec crate: both must consume every byte of frames generated from the layouts.
 
 use bytes::{BufMut, Bytes, BytesMut};
-use kafka_protocol::messages::{
-    AlterClientQuotasRequest, AlterPartitionReassignmentsRequest, AlterUserScramCredentialsRequest, ApiKey, ApiVersionsRequest,
-    ConsumerGroupDescribeRequest, CreateAclsRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteAclsRequest, DeleteGroupsRequest,
-    DeleteRecordsRequest, DeleteTopicsRequest, DescribeAclsRequest, DescribeClientQuotasRequest, DescribeClusterRequest,
-    DescribeConfigsRequest, DescribeGroupsRequest, DescribeLogDirsRequest, DescribeQuorumRequest, DescribeTopicPartitionsRequest,
-    ElectLeadersRequest, FetchRequest, FetchSnapshotRequest, FindCoordinatorRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest,
-    ListGroupsRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest, MetadataRequest, OffsetCommitRequest, OffsetFetchRequest,
-    ProduceRequest, ResponseHeader, SaslAuthenticateRequest, SaslHandshakeRequest, UpdateFeaturesRequest,
-};
+use kafka_protocol::messages::{ApiKey, DescribeTopicPartitionsRequest, MetadataRequest, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Message, Request};
 use proptest::prelude::*;
 use rand::{Rng, RngExt, SeedableRng};
@@ -17,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::frame::{WireError, decode_response};
 use super::layouts::layout_of;
-use super::validate::{Field, FieldKind, check};
+use super::validate::{Field, FieldKind, check, is_flexible, since};
 
 struct Generator {
     bytes: BytesMut,
@@ -63,29 +55,17 @@ impl Generator {
             FieldKind::Code => self.value(&FieldKind::Fixed(2)),
             FieldKind::Text | FieldKind::Name | FieldKind::Group | FieldKind::TransactionalId | FieldKind::Pattern | FieldKind::Message => {
                 let length = self.random.random_range(0..6);
-                if self.is_flexible {
-                    self.varint(length + 1);
-                } else {
-                    self.bytes.put_i16(i16::try_from(length).unwrap());
-                }
+                self.length(length, 2);
                 self.bytes.put_bytes(b'x', length);
             }
             FieldKind::Bytes => {
                 let length = self.random.random_range(0..6);
-                if self.is_flexible {
-                    self.varint(length + 1);
-                } else {
-                    self.bytes.put_i32(i32::try_from(length).unwrap());
-                }
+                self.length(length, 4);
                 self.bytes.put_bytes(b'x', length);
             }
             FieldKind::Array(element) => {
                 let count = self.random.random_range(0..4);
-                if self.is_flexible {
-                    self.varint(count + 1);
-                } else {
-                    self.bytes.put_i32(i32::try_from(count).unwrap());
-                }
+                self.length(count, 4);
                 (0..count).for_each(|_| self.value(element));
             }
             FieldKind::Struct(fields) => self.fields(fields),
@@ -100,22 +80,23 @@ impl Generator {
         }
     }
 
-    fn varint(&mut self, mut value: usize) {
-        while value >= 0x80 {
-            self.bytes.put_u8((value & 0x7f) as u8 | 0x80);
-            value >>= 7;
-        }
-        self.bytes.put_u8(value as u8);
+    /// `plain_bytes` is its width in versions that are not flexible.
+    fn length(&mut self, length: usize, plain_bytes: usize) {
+        if self.is_flexible { self.varint(length + 1) } else { self.bytes.put_uint(length as u64, plain_bytes) }
+    }
+
+    fn varint(&mut self, value: usize) {
+        crate::varint::encode(value as u64, |byte| self.bytes.put_u8(byte));
     }
 }
 
 fn generate<R: Request>(version: i16, seed: u64) -> Bytes {
-    let layout = layout_of(ApiKey::try_from(R::KEY).unwrap()).unwrap();
-    let is_flexible = R::Response::header_version(version) > 0;
-    let mut generator = Generator { bytes: BytesMut::new(), random: ChaCha8Rng::seed_from_u64(seed), version, is_flexible };
-    generator.fields(&[super::validate::since(0, FieldKind::Fixed(4))]);
-    generator.is_flexible = version >= layout.flexible_since;
-    generator.fields(layout.fields);
+    let api = ApiKey::try_from(R::KEY).unwrap();
+    let mut generator = Generator { bytes: BytesMut::new(), random: ChaCha8Rng::seed_from_u64(seed), version, is_flexible: false };
+    generator.is_flexible = R::Response::header_version(version) > 0;
+    generator.fields(&[since(0, FieldKind::Fixed(4))]);
+    generator.is_flexible = is_flexible(api, version);
+    generator.fields(layout_of(api).unwrap());
     generator.bytes.freeze()
 }
 
@@ -142,10 +123,10 @@ fn check_request_layout<R: Request>(seed: u64) {
     let layout = super::proxy_layouts::request_layout_of(api).unwrap();
     for version in <R as Message>::VERSIONS.min..=<R as Message>::VERSIONS.max {
         let mut generator = Generator { bytes: BytesMut::new(), random: ChaCha8Rng::seed_from_u64(seed), version, is_flexible: false };
-        generator.fields(&[super::validate::since(0, FieldKind::Fixed(8)), super::validate::since(0, FieldKind::Text)]);
+        generator.fields(&[since(0, FieldKind::Fixed(8)), since(0, FieldKind::Text)]);
         generator.is_flexible = R::header_version(version) > 1;
         generator.fields(&[]);
-        generator.fields(layout.fields);
+        generator.fields(layout);
         let frame = generator.bytes.freeze();
         let mut body = super::frame::request_body(&frame, api, version).unwrap();
         R::decode(&mut body, version).unwrap_or_else(|error| panic!("{api:?} {version}: {error}"));
@@ -156,86 +137,54 @@ fn check_request_layout<R: Request>(seed: u64) {
     }
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
-    #[test]
-    fn the_proxys_layouts_match_the_codec(seed in any::<u64>()) {
-        use kafka_protocol::messages::*;
-        check_request_layout::<ApiVersionsRequest>(seed);
-        check_request_layout::<MetadataRequest>(seed);
-        check_request_layout::<ProduceRequest>(seed);
-        check_request_layout::<FetchRequest>(seed);
-        check_request_layout::<OffsetCommitRequest>(seed);
-        check_request_layout::<ListOffsetsRequest>(seed);
-        check_request_layout::<OffsetFetchRequest>(seed);
-        check_request_layout::<FindCoordinatorRequest>(seed);
-        check_request_layout::<JoinGroupRequest>(seed);
-        check_request_layout::<HeartbeatRequest>(seed);
-        check_request_layout::<LeaveGroupRequest>(seed);
-        check_request_layout::<SyncGroupRequest>(seed);
-        check_request_layout::<DescribeGroupsRequest>(seed);
-        check_request_layout::<DeleteGroupsRequest>(seed);
-        check_request_layout::<ConsumerGroupDescribeRequest>(seed);
-        check_request_layout::<CreateTopicsRequest>(seed);
-        check_request_layout::<DeleteTopicsRequest>(seed);
-        check_request_layout::<DeleteRecordsRequest>(seed);
-        check_request_layout::<CreatePartitionsRequest>(seed);
-        check_request_layout::<DescribeConfigsRequest>(seed);
-        check_request_layout::<IncrementalAlterConfigsRequest>(seed);
-        check_request_layout::<DescribeTopicPartitionsRequest>(seed);
-        check_request_layout::<InitProducerIdRequest>(seed);
-        check_request_layout::<OffsetForLeaderEpochRequest>(seed);
-        check_request_layout::<AddPartitionsToTxnRequest>(seed);
-        check_request_layout::<AddOffsetsToTxnRequest>(seed);
-        check_request_layout::<EndTxnRequest>(seed);
-        check_request_layout::<TxnOffsetCommitRequest>(seed);
-        check_request_layout::<ConsumerGroupHeartbeatRequest>(seed);
-        check_request_layout::<ShareGroupHeartbeatRequest>(seed);
-        check_request_layout::<ShareFetchRequest>(seed);
-        check_request_layout::<ShareAcknowledgeRequest>(seed);
-        check_response_layout::<LeaveGroupRequest>(seed);
-        check_response_layout::<OffsetForLeaderEpochRequest>(seed);
-        check_response_layout::<AddPartitionsToTxnRequest>(seed);
-        check_response_layout::<TxnOffsetCommitRequest>(seed);
-        check_response_layout::<JoinGroupRequest>(seed);
-        check_response_layout::<SyncGroupRequest>(seed);
-        check_response_layout::<HeartbeatRequest>(seed);
-        check_response_layout::<ConsumerGroupHeartbeatRequest>(seed);
-        check_response_layout::<EndTxnRequest>(seed);
-        check_response_layout::<ShareFetchRequest>(seed);
-        check_response_layout::<ShareAcknowledgeRequest>(seed);
-    }
+fn check_both_layouts<R: Request>(seed: u64) {
+    check_request_layout::<R>(seed);
+    check_response_layout::<R>(seed);
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
     #[test]
     fn the_layouts_match_the_codec(seed in any::<u64>()) {
-        check_response_layout::<ApiVersionsRequest>(seed);
-        check_response_layout::<MetadataRequest>(seed);
-        check_response_layout::<ProduceRequest>(seed);
-        check_response_layout::<InitProducerIdRequest>(seed);
-        check_response_layout::<CreateTopicsRequest>(seed);
-        check_response_layout::<DeleteRecordsRequest>(seed);
-        check_response_layout::<FindCoordinatorRequest>(seed);
-        check_response_layout::<DescribeGroupsRequest>(seed);
-        check_response_layout::<ConsumerGroupDescribeRequest>(seed);
-        check_response_layout::<OffsetFetchRequest>(seed);
-        check_response_layout::<OffsetCommitRequest>(seed);
+        use kafka_protocol::messages::*;
+        check_both_layouts::<ApiVersionsRequest>(seed);
+        check_both_layouts::<MetadataRequest>(seed);
+        check_both_layouts::<ProduceRequest>(seed);
+        check_both_layouts::<FetchRequest>(seed);
+        check_both_layouts::<OffsetCommitRequest>(seed);
+        check_both_layouts::<ListOffsetsRequest>(seed);
+        check_both_layouts::<OffsetFetchRequest>(seed);
+        check_both_layouts::<FindCoordinatorRequest>(seed);
+        check_both_layouts::<JoinGroupRequest>(seed);
+        check_both_layouts::<HeartbeatRequest>(seed);
+        check_both_layouts::<LeaveGroupRequest>(seed);
+        check_both_layouts::<SyncGroupRequest>(seed);
+        check_both_layouts::<DescribeGroupsRequest>(seed);
+        check_both_layouts::<DeleteGroupsRequest>(seed);
+        check_both_layouts::<ConsumerGroupDescribeRequest>(seed);
+        check_both_layouts::<CreateTopicsRequest>(seed);
+        check_both_layouts::<DeleteTopicsRequest>(seed);
+        check_both_layouts::<DeleteRecordsRequest>(seed);
+        check_both_layouts::<CreatePartitionsRequest>(seed);
+        check_both_layouts::<DescribeConfigsRequest>(seed);
+        check_both_layouts::<IncrementalAlterConfigsRequest>(seed);
+        check_both_layouts::<DescribeTopicPartitionsRequest>(seed);
+        check_both_layouts::<InitProducerIdRequest>(seed);
+        check_both_layouts::<OffsetForLeaderEpochRequest>(seed);
+        check_both_layouts::<AddPartitionsToTxnRequest>(seed);
+        check_both_layouts::<EndTxnRequest>(seed);
+        check_both_layouts::<TxnOffsetCommitRequest>(seed);
+        check_both_layouts::<ConsumerGroupHeartbeatRequest>(seed);
+        check_both_layouts::<ShareFetchRequest>(seed);
+        check_both_layouts::<ShareAcknowledgeRequest>(seed);
+        check_request_layout::<AddOffsetsToTxnRequest>(seed);
+        check_request_layout::<ShareGroupHeartbeatRequest>(seed);
         check_response_layout::<ListGroupsRequest>(seed);
-        check_response_layout::<DeleteGroupsRequest>(seed);
-        check_response_layout::<DeleteTopicsRequest>(seed);
-        check_response_layout::<CreatePartitionsRequest>(seed);
         check_response_layout::<DescribeClusterRequest>(seed);
         check_response_layout::<DescribeQuorumRequest>(seed);
-        check_response_layout::<ListOffsetsRequest>(seed);
-        check_response_layout::<DescribeTopicPartitionsRequest>(seed);
         check_response_layout::<ElectLeadersRequest>(seed);
         check_response_layout::<AlterPartitionReassignmentsRequest>(seed);
         check_response_layout::<ListPartitionReassignmentsRequest>(seed);
-        check_response_layout::<DescribeConfigsRequest>(seed);
-        check_response_layout::<IncrementalAlterConfigsRequest>(seed);
-        check_response_layout::<FetchRequest>(seed);
         check_response_layout::<FetchSnapshotRequest>(seed);
         check_response_layout::<AlterUserScramCredentialsRequest>(seed);
         check_response_layout::<UpdateFeaturesRequest>(seed);

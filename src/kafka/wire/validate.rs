@@ -13,13 +13,6 @@ use crate::kafka::wire::proxy_layouts::request_layout_of;
 /// A decoded element can be a hundred times larger than its bytes. No client names this many topics and partitions in one request.
 const REQUEST_ELEMENTS_MAX: usize = 500_000;
 
-/// The fields of a message, and its first flexible version (KIP-482: compact lengths and tagged fields).
-#[derive(Debug)]
-pub(super) struct Layout {
-    pub(super) flexible_since: i16,
-    pub(super) fields: &'static [Field],
-}
-
 /// One field or run of fields.
 #[derive(Debug)]
 pub(crate) struct Field {
@@ -76,6 +69,11 @@ pub(super) const fn tagged(tag: u32, since: i16, kind: FieldKind) -> Field {
     Field { since, until: i16::MAX, tag: Some(tag), kind }
 }
 
+/// Whether the request and the response have compact lengths and tagged fields (KIP-482).
+pub(crate) fn is_flexible(api: ApiKey, version: i16) -> bool {
+    api.request_header_version(version) > 1
+}
+
 pub(super) fn check(frame: &[u8], api: ApiKey, version: i16, header_version: i16) -> Result<(), String> {
     Validator::new(frame, version, None).response(api, header_version)
 }
@@ -128,8 +126,8 @@ impl<'a> Validator<'a> {
         let layout = layout_of(api).ok_or("this client has no schema for the response")?;
         self.is_flexible = header_version > 0;
         self.fields(const { &[since(0, FieldKind::Fixed(4))] })?;
-        self.is_flexible = self.version >= layout.flexible_since;
-        self.fields(layout.fields)
+        self.is_flexible = is_flexible(api, self.version);
+        self.fields(layout)
     }
 
     /// Returns the length of the header.
@@ -138,10 +136,10 @@ impl<'a> Validator<'a> {
         self.elements_left = REQUEST_ELEMENTS_MAX;
         // The client ID is never a compact string.
         self.fields(const { &[since(0, FieldKind::Fixed(8)), since(0, FieldKind::Text)] })?;
-        self.is_flexible = self.version >= layout.flexible_since;
+        self.is_flexible = is_flexible(api, self.version);
         self.fields(&[])?;
         let header_bytes = self.position();
-        self.fields(layout.fields).map(|()| header_bytes)
+        self.fields(layout).map(|()| header_bytes)
     }
 
     /// Not valid inside a tagged field, where no layout has a name.
@@ -203,10 +201,7 @@ impl<'a> Validator<'a> {
         let start = self.position();
         match kind {
             FieldKind::Fixed(bytes) => self.skip("field", *bytes),
-            FieldKind::Text => match self.text_bytes()? {
-                Some(bytes) => self.skip("string", bytes),
-                None => Ok(()),
-            },
+            FieldKind::Text => self.text_bytes()?.map_or(Ok(()), |bytes| self.skip("string", bytes)),
             FieldKind::Name | FieldKind::Group | FieldKind::TransactionalId | FieldKind::Pattern | FieldKind::Message => {
                 self.text_span(kind, start)
             }

@@ -39,27 +39,19 @@ impl BrokerVersions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafka_protocol::messages::api_versions_response::ApiVersion;
+    use crate::kafka::wire::fake_broker::messages::api_versions;
     use kafka_protocol::messages::{MetadataRequest, ProduceRequest};
-
-    fn broker(ranges: &[(i16, i16, i16)]) -> BrokerVersions {
-        let keys = ranges
-            .iter()
-            .map(|(key, min, max)| ApiVersion::default().with_api_key(*key).with_min_version(*min).with_max_version(*max))
-            .collect();
-        BrokerVersions::from_response(&ApiVersionsResponse::default().with_api_keys(keys))
-    }
 
     #[test]
     fn the_highest_common_version_is_chosen() {
         let rows = [
-            (vec![(3, 0, 13), (0, 3, 13)], Some(13), Some(13)),
-            (vec![(3, 0, 99), (0, 0, 11)], Some(13), Some(11)),
-            (vec![(3, 14, 20)], None, None),
-            (vec![(0, 0, 2)], None, None),
+            (vec![(ApiKey::Metadata, 0, 13), (ApiKey::Produce, 3, 13)], Some(13), Some(13)),
+            (vec![(ApiKey::Metadata, 0, 99), (ApiKey::Produce, 0, 11)], Some(13), Some(11)),
+            (vec![(ApiKey::Metadata, 14, 20)], None, None),
+            (vec![(ApiKey::Produce, 0, 2)], None, None),
         ];
         for (ranges, metadata, produce) in rows {
-            let versions = broker(&ranges);
+            let versions = BrokerVersions::from_response(&api_versions(&ranges));
             assert_eq!(versions.highest_common::<MetadataRequest>(), metadata, "{ranges:?}");
             assert_eq!(versions.highest_common::<ProduceRequest>(), produce, "{ranges:?}");
         }

@@ -24,7 +24,7 @@ use super::model::{Call, ProxyOwner};
 use super::request::Header;
 use crate::kafka::wire::field_reader::FieldReader;
 use crate::kafka::wire::names::api_name;
-use crate::kafka::wire::validate::{FieldKind, Span, request_spans, response_spans};
+use crate::kafka::wire::validate::{FieldKind, Span, is_flexible, request_spans, response_spans};
 use crate::ordering::Tree;
 
 /// Kafka's own topics. An application may begin the names of its topics with `__` too.
@@ -104,7 +104,7 @@ impl Namespace {
         match access {
             Access::Denied(respond) => {
                 self.owner.denied(&api_name(api));
-                let body = FieldReader::new(header.rest.clone(), key.request_header_version(version) > 1);
+                let body = FieldReader::new(header.rest.clone(), is_flexible(key, version));
                 body.and_then(|mut body| respond(header, &mut body)).map(Admission::Respond).ok_or_else(|| "it is truncated".to_owned())
             }
             Access::Forwarded(Names::Nothing, _) => Ok(Admission::Forward(frame, Placeholders::default())),
