@@ -12,8 +12,8 @@ use uuid::Uuid;
 use super::ReadError;
 use super::path::ZnodePath;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName};
-use crate::kafka::raft::image::{Broker, ConfigResource, Image, Partition};
-use crate::kafka::raft::record::{BrokerRegistration, MetadataRecord, PartitionRecord};
+use crate::kafka::raft::image::{Broker, ConfigResource, Image, Partition, Topic};
+use crate::ordering::CollectTree;
 
 /// The values of properties whose names contain one of these are never kept.
 const SECRET_NAMES: [&str; 4] = ["password", "jaas", "secret", ".key"];
@@ -191,24 +191,16 @@ impl Metadata {
 
     /// Brokers and topics as a metadata log would hold them. A broker that has replicas but no session is fenced, with epoch -1.
     pub(crate) fn image(&self) -> Image {
-        let mut records = Vec::new();
-        let mut replicas = BTreeSet::new();
+        let (mut image, mut replicas) = (Image::default(), BTreeSet::new());
         for (name, topic) in &self.topics {
             let Some((id, _)) = topic.id() else { continue };
-            records.push(MetadataRecord::Topic { name: name.clone(), id });
-            for (index, (partition, _)) in topic.indexes().filter_map(|index| Some((index, topic.partition(index)?))) {
-                replicas.extend(partition.replicas.iter().copied());
-                records.push(partition_record(id, index, partition));
-            }
+            let partitions: BTreeMap<_, _> = topic.indexes().filter_map(|index| Some((index, topic.partition(index)?.0))).collect_tree();
+            replicas.extend(partitions.values().flat_map(|partition| partition.replicas.iter().copied()));
+            image.insert_topic(id, Topic { name: name.clone(), partitions });
         }
         let absent = replicas.into_iter().filter(|id| !self.is_registered(*id));
         let absent = absent.map(|id| Broker { is_fenced: true, ..broker(id, -1, None) });
-        records.extend(self.brokers.values().map(|(broker, _)| broker.clone()).chain(absent).map(broker_record));
-        let mut image = Image::default();
-        for record in &records {
-            // Replay cannot fail, because each topic precedes its partitions.
-            let _ = image.replay(record);
-        }
+        image.brokers = self.brokers.values().map(|(broker, _)| broker.clone()).chain(absent).map(|one| (one.id, one)).collect_tree();
         image
     }
 }
@@ -235,38 +227,4 @@ fn assignment(json: TopicJson, znode: &Znode) -> Result<Assignment, String> {
 
 fn broker(id: BrokerId, epoch: i64, rack: Option<String>) -> Broker {
     Broker { id, epoch, incarnation: Uuid::nil(), is_fenced: false, in_controlled_shutdown: false, rack }
-}
-
-fn broker_record(broker: Broker) -> MetadataRecord {
-    MetadataRecord::RegisterBroker(BrokerRegistration {
-        broker: broker.id,
-        is_migrating: false,
-        incarnation: broker.incarnation,
-        broker_epoch: broker.epoch,
-        endpoints: Vec::new(),
-        features: Vec::new(),
-        rack: broker.rack,
-        is_fenced: broker.is_fenced,
-        in_controlled_shutdown: false,
-        directories: Vec::new(),
-        cordoned: None,
-    })
-}
-
-fn partition_record(topic: TopicId, index: PartitionIndex, partition: Partition) -> MetadataRecord {
-    MetadataRecord::Partition(PartitionRecord {
-        partition: index,
-        topic,
-        replicas: partition.replicas,
-        isr: partition.isr,
-        removing: partition.removing,
-        adding: partition.adding,
-        leader: partition.leader.unwrap_or(BrokerId(-1)),
-        recovery: partition.is_recovering.into(),
-        leader_epoch: partition.leader_epoch.0,
-        partition_epoch: partition.partition_epoch,
-        directories: Vec::new(),
-        elr: None,
-        last_known_elr: None,
-    })
 }

@@ -1,26 +1,32 @@
 //! The znodes that hold Kafka's metadata. Pure.
 
-use std::fmt;
-
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::kafka::raft::image::{ConfigKind, ConfigResource};
 
 /// The name under which Kafka stores the properties of all brokers.
 const DEFAULT_BROKER: &str = "<default>";
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
 pub(super) enum ZnodePath {
+    #[display("/cluster/id")]
     ClusterId,
     /// Ephemeral: its owner is the controller.
+    #[display("/controller")]
     Controller,
+    #[display("/controller_epoch")]
     ControllerEpoch,
     /// Ephemeral: it exists as long as the broker's session.
+    #[display("/brokers/ids/{_0}")]
     Broker(BrokerId),
     /// The topic's ID and replica assignment.
+    #[display("/brokers/topics/{_0}")]
     Topic(TopicName),
     /// A partition's leader and ISR.
+    #[display("/brokers/topics/{_0}/partitions/{_1}/state")]
     State(TopicName, PartitionIndex),
+    #[display("/admin/delete_topics/{_0}")]
     Deletion(TopicName),
+    #[display("/config/{}s/{}", _0.kind, if _0.name.is_empty() { DEFAULT_BROKER } else { &_0.name })]
     Config(ConfigResource),
 }
 
@@ -41,22 +47,5 @@ impl ZnodePath {
             ["config", "brokers", id] => config(ConfigKind::Broker, id),
             _ => return None,
         })
-    }
-}
-
-impl fmt::Display for ZnodePath {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::ClusterId => f.write_str("/cluster/id"),
-            Self::Controller => f.write_str("/controller"),
-            Self::ControllerEpoch => f.write_str("/controller_epoch"),
-            Self::Broker(id) => write!(f, "/brokers/ids/{id}"),
-            Self::Topic(topic) => write!(f, "/brokers/topics/{topic}"),
-            Self::State(topic, index) => write!(f, "/brokers/topics/{topic}/partitions/{index}/state"),
-            Self::Deletion(topic) => write!(f, "/admin/delete_topics/{topic}"),
-            Self::Config(ConfigResource { kind, name }) => {
-                write!(f, "/config/{kind}s/{}", if name.is_empty() { DEFAULT_BROKER } else { name })
-            }
-        }
     }
 }

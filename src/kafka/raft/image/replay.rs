@@ -127,16 +127,20 @@ impl Image {
         Ok(Change::BrokerChanged { before, after })
     }
 
-    /// Replaces any topic of the same name. In Kafka's log, that topic's removal comes first.
     fn create_topic(&mut self, name: &TopicName, id: TopicId) -> Change {
+        self.insert_topic(id, Topic { name: name.clone(), partitions: std::collections::BTreeMap::new() });
+        Change::TopicMade { topic: name.clone(), topic_id: id }
+    }
+
+    /// Replaces any topic of the same name. In Kafka's log, that topic's removal comes first.
+    pub(crate) fn insert_topic(&mut self, id: TopicId, topic: Topic) {
+        let name = topic.name.clone();
         if let Some(replaced) = self.ids.insert(name.clone(), id) {
             self.topics.remove(&replaced);
         }
-        let topic = Topic { name: name.clone(), partitions: std::collections::BTreeMap::new() };
-        if let Some(renamed) = self.topics.insert(id, topic).filter(|old| old.name != *name) {
+        if let Some(renamed) = self.topics.insert(id, topic).filter(|old| old.name != name) {
             self.ids.remove(&renamed.name);
         }
-        Change::TopicMade { topic: name.clone(), topic_id: id }
     }
 
     fn remove_topic(&mut self, id: TopicId) -> Result<Change, ReplayError> {
