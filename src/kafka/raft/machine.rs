@@ -103,7 +103,7 @@ impl TailMachine {
             TailState::Searching { .. } => TailAction::FindLeader,
             TailState::Fetching(leader) => TailAction::Fetch(leader.address, self.fetch_params(leader, now)),
             TailState::Loading(leader, snapshot) => {
-                let params = SnapshotParams { leader_epoch: leader.epoch, at: snapshot.at(), position: snapshot.position() };
+                let params = SnapshotParams { leader_epoch: leader.epoch, at: snapshot.at, position: snapshot.position };
                 TailAction::Snapshot(leader.address, params)
             }
         }

@@ -1,6 +1,8 @@
 //! Encodes metadata log records and batches for tests, as a controller does.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use std::collections::BTreeMap;
+
+use bytes::{BufMut, Bytes};
 use uuid::Uuid;
 
 use super::record::{
@@ -8,55 +10,46 @@ use super::record::{
     PartitionRecord,
 };
 use crate::ids::{BrokerId, PartitionIndex, TopicId};
+use crate::kafka::wire::batch::BatchBuilder;
 
+/// The tagged fields that `version` lacks must have their defaults.
 pub(crate) fn value_of(record: &MetadataRecord, version: i16) -> Vec<u8> {
-    let mut out = Writer::default();
-    let (kind, tagged) = out.body_of(record, version);
-    let body = std::mem::take(&mut out.0);
-    out.varint(1);
-    out.varint(kind);
-    out.varint(version as u32);
-    out.0.put_slice(&body);
-    out.tagged(tagged);
-    out.0.to_vec()
+    let (mut out, mut body) = (Writer::default(), Writer::default());
+    let kind = body.body_of(record, version);
+    body.end_struct();
+    for number in [1, kind, version as u32] {
+        out.varint(number);
+    }
+    [out.bytes, body.bytes].concat()
 }
 
-/// Tagged fields that are yet to be written.
-type Tagged = Vec<(u32, Writer)>;
-
 #[derive(Default)]
-struct Writer(BytesMut);
+struct Writer {
+    bytes: Vec<u8>,
+    /// Tagged fields that are yet to be written.
+    tagged: BTreeMap<u32, Vec<u8>>,
+}
 
 impl Writer {
-    /// Writes the untagged fields. Returns the record type and the tagged fields.
-    fn body_of(&mut self, record: &MetadataRecord, version: i16) -> (u32, Tagged) {
-        let mut tagged = Tagged::new();
-        let kind = match record {
-            MetadataRecord::RegisterBroker(record) => {
-                tagged = self.registration(record, version);
-                0
-            }
+    /// Returns the record type.
+    fn body_of(&mut self, record: &MetadataRecord, version: i16) -> u32 {
+        match record {
+            MetadataRecord::RegisterBroker(record) => self.registration(record, version),
             MetadataRecord::UnregisterBroker { broker, broker_epoch } => self.epoch_of(1, *broker, *broker_epoch),
             MetadataRecord::Topic { name, id } => {
                 self.text(Some(name.as_str()));
                 self.uuid(id.0);
                 2
             }
-            MetadataRecord::Partition(record) => {
-                tagged = self.partition(record, version);
-                3
-            }
+            MetadataRecord::Partition(record) => self.partition(record, version),
             MetadataRecord::Config { resource_type, resource_name, name, value } => {
-                self.0.put_i8(*resource_type);
+                self.bytes.put_i8(*resource_type);
                 self.text(Some(resource_name));
                 self.text(Some(name));
                 self.text(value.as_deref());
                 4
             }
-            MetadataRecord::PartitionChange(record) => {
-                tagged = self.partition_change(record, version);
-                5
-            }
+            MetadataRecord::PartitionChange(record) => self.partition_change(record),
             MetadataRecord::FenceBroker { broker, broker_epoch } => self.epoch_of(7, *broker, *broker_epoch),
             MetadataRecord::UnfenceBroker { broker, broker_epoch } => self.epoch_of(8, *broker, *broker_epoch),
             MetadataRecord::RemoveTopic { id } => {
@@ -65,137 +58,102 @@ impl Writer {
             }
             MetadataRecord::FeatureLevel { name, level } => {
                 self.text(Some(name));
-                self.0.put_i16(*level);
+                self.bytes.put_i16(*level);
                 12
             }
-            MetadataRecord::BrokerRegistrationChange(record) => {
-                tagged = self.broker_change(record, version);
-                17
-            }
+            MetadataRecord::BrokerRegistrationChange(record) => self.broker_change(record),
             MetadataRecord::NoOp => 20,
             MetadataRecord::BeginTransaction { name } => {
-                tagged.extend(name.as_deref().map(|name| (0, field(|out| out.text(Some(name))))));
+                self.tag(0, name.as_deref(), |out, name| out.text(Some(name)));
                 23
             }
             MetadataRecord::EndTransaction => 24,
             MetadataRecord::AbortTransaction { reason } => {
-                tagged.extend(reason.as_deref().map(|reason| (0, field(|out| out.text(Some(reason))))));
+                self.tag(0, reason.as_deref(), |out, reason| out.text(Some(reason)));
                 25
             }
-            MetadataRecord::RegisterController(record) => {
-                self.controller(record);
-                27
-            }
+            MetadataRecord::RegisterController(record) => self.controller(record),
             MetadataRecord::ClearElr { topic } => {
                 self.text(Some(topic));
                 28
             }
             MetadataRecord::Other { api_key } => *api_key as u32,
-        };
-        (kind, tagged)
+        }
     }
 
     fn epoch_of(&mut self, kind: u32, broker: BrokerId, epoch: i64) -> u32 {
-        self.0.put_i32(broker.0);
-        self.0.put_i64(epoch);
+        self.bytes.put_i32(broker.0);
+        self.bytes.put_i64(epoch);
         kind
     }
 
-    fn registration(&mut self, record: &BrokerRegistration, version: i16) -> Tagged {
-        self.0.put_i32(record.broker.0);
+    fn registration(&mut self, record: &BrokerRegistration, version: i16) -> u32 {
+        self.bytes.put_i32(record.broker.0);
         if version >= 2 {
-            self.0.put_u8(record.is_migrating.into());
+            self.bytes.put_u8(record.is_migrating.into());
         }
         self.uuid(record.incarnation);
-        self.0.put_i64(record.broker_epoch);
+        self.bytes.put_i64(record.broker_epoch);
         self.endpoints(&record.endpoints);
         self.features(&record.features);
         self.text(record.rack.as_deref());
-        self.0.put_u8(record.is_fenced.into());
+        self.bytes.put_u8(record.is_fenced.into());
         if version >= 1 {
-            self.0.put_u8(record.in_controlled_shutdown.into());
+            self.bytes.put_u8(record.in_controlled_shutdown.into());
         }
-        let mut tagged = Tagged::new();
-        if version >= 3 && !record.directories.is_empty() {
-            tagged.push((0, field(|out| out.uuids(Some(&record.directories)))));
-        }
-        if version >= 4 {
-            tagged.extend(record.cordoned.as_ref().map(|cordoned| (1, field(|out| out.uuids(Some(cordoned))))));
-        }
-        tagged
+        self.tag(0, Some(&record.directories[..]).filter(|ids| !ids.is_empty()), Self::uuids);
+        self.tag(1, record.cordoned.as_deref(), Self::uuids);
+        0
     }
 
-    fn controller(&mut self, record: &ControllerRegistration) {
-        self.0.put_i32(record.controller.0);
+    fn controller(&mut self, record: &ControllerRegistration) -> u32 {
+        self.bytes.put_i32(record.controller.0);
         self.uuid(record.incarnation);
-        self.0.put_u8(record.zk_migration_ready.into());
+        self.bytes.put_u8(record.zk_migration_ready.into());
         self.endpoints(&record.endpoints);
         self.features(&record.features);
+        27
     }
 
-    fn broker_change(&mut self, record: &BrokerChange, version: i16) -> Tagged {
-        self.epoch_of(17, record.broker, record.broker_epoch);
-        let mut tagged = Tagged::new();
-        if record.fenced != 0 {
-            tagged.push((0, field(|out| out.0.put_i8(record.fenced))));
-        }
-        if version >= 1 && record.in_controlled_shutdown != 0 {
-            tagged.push((1, field(|out| out.0.put_i8(record.in_controlled_shutdown))));
-        }
-        if version >= 2 && !record.directories.is_empty() {
-            tagged.push((2, field(|out| out.uuids(Some(&record.directories)))));
-        }
-        if version >= 3 {
-            tagged.extend(record.cordoned.as_ref().map(|cordoned| (3, field(|out| out.uuids(Some(cordoned))))));
-        }
-        tagged
+    fn broker_change(&mut self, record: &BrokerChange) -> u32 {
+        self.tag(0, Some(record.fenced).filter(|value| *value != 0), |out, value| out.bytes.put_i8(value));
+        self.tag(1, Some(record.in_controlled_shutdown).filter(|value| *value != 0), |out, value| out.bytes.put_i8(value));
+        self.tag(2, Some(&record.directories[..]).filter(|ids| !ids.is_empty()), Self::uuids);
+        self.tag(3, record.cordoned.as_deref(), Self::uuids);
+        self.epoch_of(17, record.broker, record.broker_epoch)
     }
 
-    fn partition(&mut self, record: &PartitionRecord, version: i16) -> Tagged {
-        self.0.put_i32(record.partition.0);
+    fn partition(&mut self, record: &PartitionRecord, version: i16) -> u32 {
+        self.bytes.put_i32(record.partition.0);
         self.uuid(record.topic.0);
         for brokers in [&record.replicas, &record.isr, &record.removing, &record.adding] {
             self.brokers(brokers);
         }
-        self.0.put_i32(record.leader.0);
-        self.0.put_i32(record.leader_epoch);
-        self.0.put_i32(record.partition_epoch);
+        self.bytes.put_i32(record.leader.0);
+        self.bytes.put_i32(record.leader_epoch);
+        self.bytes.put_i32(record.partition_epoch);
         if version >= 1 {
-            self.uuids(Some(&record.directories));
+            self.uuids(&record.directories);
         }
-        let mut tagged = Tagged::new();
-        if record.recovery != 0 {
-            tagged.push((0, field(|out| out.0.put_i8(record.recovery))));
-        }
-        if version >= 2 {
-            tagged.extend(record.elr.as_ref().map(|elr| (1, field(|out| out.brokers(elr)))));
-            tagged.extend(record.last_known_elr.as_ref().map(|elr| (2, field(|out| out.brokers(elr)))));
-        }
-        tagged
+        self.tag(0, Some(record.recovery).filter(|value| *value != 0), |out, value| out.bytes.put_i8(value));
+        self.tag(1, record.elr.as_deref(), Self::brokers);
+        self.tag(2, record.last_known_elr.as_deref(), Self::brokers);
+        3
     }
 
-    fn partition_change(&mut self, record: &PartitionChangeRecord, version: i16) -> Tagged {
-        self.0.put_i32(record.partition.0);
+    fn partition_change(&mut self, record: &PartitionChangeRecord) -> u32 {
+        self.bytes.put_i32(record.partition.0);
         self.uuid(record.topic.0);
-        let mut tagged = Tagged::new();
-        let mut brokers = |tag, brokers: &Option<Vec<BrokerId>>| {
-            tagged.extend(brokers.as_ref().map(|brokers| (tag, field(|out| out.brokers(brokers)))));
-        };
-        brokers(0, &record.isr);
-        brokers(2, &record.replicas);
-        brokers(3, &record.removing);
-        brokers(4, &record.adding);
-        if version >= 2 {
-            brokers(6, &record.elr);
-            brokers(7, &record.last_known_elr);
-        }
-        tagged.extend(record.leader.map(|leader| (1, field(|out| out.0.put_i32(leader.0)))));
-        tagged.extend(record.recovery.map(|recovery| (5, field(|out| out.0.put_i8(recovery)))));
-        if version >= 1 {
-            tagged.extend(record.directories.as_ref().map(|directories| (8, field(|out| out.uuids(Some(directories))))));
-        }
-        tagged.sort_by_key(|(tag, _)| *tag);
-        tagged
+        self.tag(0, record.isr.as_deref(), Self::brokers);
+        self.tag(1, record.leader, |out, leader| out.bytes.put_i32(leader.0));
+        self.tag(2, record.replicas.as_deref(), Self::brokers);
+        self.tag(3, record.removing.as_deref(), Self::brokers);
+        self.tag(4, record.adding.as_deref(), Self::brokers);
+        self.tag(5, record.recovery, |out, value| out.bytes.put_i8(value));
+        self.tag(6, record.elr.as_deref(), Self::brokers);
+        self.tag(7, record.last_known_elr.as_deref(), Self::brokers);
+        self.tag(8, record.directories.as_deref(), Self::uuids);
+        5
     }
 
     fn endpoints(&mut self, endpoints: &[Endpoint]) {
@@ -203,9 +161,9 @@ impl Writer {
         for endpoint in endpoints {
             self.text(Some(&endpoint.name));
             self.text(Some(&endpoint.host));
-            self.0.put_u16(endpoint.port);
-            self.0.put_i16(endpoint.security_protocol);
-            self.tagged(Tagged::new());
+            self.bytes.put_u16(endpoint.port);
+            self.bytes.put_i16(endpoint.security_protocol);
+            self.end_struct();
         }
     }
 
@@ -213,57 +171,56 @@ impl Writer {
         self.varint(features.len() as u32 + 1);
         for feature in features {
             self.text(Some(&feature.name));
-            self.0.put_i16(feature.min);
-            self.0.put_i16(feature.max);
-            self.tagged(Tagged::new());
+            self.bytes.put_i16(feature.min);
+            self.bytes.put_i16(feature.max);
+            self.end_struct();
         }
     }
 
-    fn tagged(&mut self, fields: Tagged) {
-        self.varint(fields.len() as u32 + 1);
-        for (tag, value) in fields {
+    /// Adds a tagged field to the current structure, unless the value is `None`.
+    fn tag<T>(&mut self, tag: u32, value: Option<T>, write: impl FnOnce(&mut Self, T)) {
+        if let Some(value) = value {
+            let mut field = Self::default();
+            write(&mut field, value);
+            self.tagged.insert(tag, field.bytes);
+        }
+    }
+
+    fn end_struct(&mut self) {
+        self.varint(self.tagged.len() as u32 + 1);
+        for (tag, value) in std::mem::take(&mut self.tagged) {
             self.varint(tag);
-            self.varint(value.0.len() as u32);
-            self.0.put_slice(&value.0);
+            self.varint(value.len() as u32);
+            self.bytes.put_slice(&value);
         }
         // An unknown tag, which decoders must skip.
         self.varint(77);
         self.varint(3);
-        self.0.put_slice(b"new");
+        self.bytes.put_slice(b"new");
     }
 
     fn uuid(&mut self, id: Uuid) {
-        self.0.put_slice(id.as_bytes());
+        self.bytes.put_slice(id.as_bytes());
     }
 
-    fn uuids(&mut self, ids: Option<&[Uuid]>) {
-        self.varint(ids.map_or(0, |ids| ids.len() as u32 + 1));
-        ids.into_iter().flatten().for_each(|id| self.uuid(*id));
+    fn uuids(&mut self, ids: &[Uuid]) {
+        self.varint(ids.len() as u32 + 1);
+        ids.iter().for_each(|id| self.uuid(*id));
     }
 
     fn brokers(&mut self, brokers: &[BrokerId]) {
         self.varint(brokers.len() as u32 + 1);
-        brokers.iter().for_each(|broker| self.0.put_i32(broker.0));
+        brokers.iter().for_each(|broker| self.bytes.put_i32(broker.0));
     }
 
     fn text(&mut self, text: Option<&str>) {
         self.varint(text.map_or(0, |text| text.len() as u32 + 1));
-        self.0.put_slice(text.unwrap_or_default().as_bytes());
+        self.bytes.put_slice(text.unwrap_or_default().as_bytes());
     }
 
-    fn varint(&mut self, mut value: u32) {
-        while value >= 0x80 {
-            self.0.put_u8(value as u8 | 0x80);
-            value >>= 7;
-        }
-        self.0.put_u8(value as u8);
+    fn varint(&mut self, value: u32) {
+        crate::varint::encode(value.into(), |byte| self.bytes.push(byte));
     }
-}
-
-fn field(write: impl FnOnce(&mut Writer)) -> Writer {
-    let mut out = Writer::default();
-    write(&mut out);
-    out
 }
 
 /// Key and value of a control record.
@@ -292,42 +249,18 @@ pub(crate) fn control_batch(base_offset: i64, epoch: i32, record: &ControlRecord
 
 pub(crate) const TIMESTAMP_MS: i64 = 1_700_000_000_000;
 
-/// Encodes a batch without the codec crate, which cannot write control batches.
+/// A producer's batch, with the header fields that only a controller sets.
 fn batch_of(base_offset: i64, epoch: i32, is_control: bool, records: &[(Option<Vec<u8>>, Vec<u8>)]) -> Bytes {
-    let mut checked = BytesMut::new();
-    checked.put_i16(if is_control { 1 << 5 } else { 0 });
-    checked.put_i32(records.len() as i32 - 1);
-    checked.put_i64(TIMESTAMP_MS);
-    checked.put_i64(TIMESTAMP_MS);
-    checked.put_bytes(0xff, 14);
-    checked.put_i32(records.len() as i32);
-    for (delta, (key, value)) in records.iter().enumerate() {
-        let mut record = Writer::default();
-        record.0.put_slice(&[0, 0]);
-        record.varint(2 * delta as u32);
-        match key {
-            Some(key) => {
-                record.varint(2 * key.len() as u32);
-                record.0.put_slice(key);
-            }
-            None => record.varint(1),
-        }
-        record.varint(2 * value.len() as u32);
-        record.0.put_slice(value);
-        record.varint(0);
-        let mut length = Writer::default();
-        length.varint(2 * record.0.len() as u32);
-        checked.put_slice(&length.0);
-        checked.put_slice(&record.0);
-    }
-    let mut batch = BytesMut::new();
-    batch.put_i64(base_offset);
-    batch.put_i32(checked.len() as i32 + 9);
-    batch.put_i32(epoch);
-    batch.put_u8(2);
-    batch.put_u32(crc32c::crc32c(&checked));
-    batch.put_slice(&checked);
-    batch.freeze()
+    let mut builder = BatchBuilder::new(usize::MAX, 0);
+    assert!(records.iter().all(|(key, value)| builder.try_append(TIMESTAMP_MS, key.as_deref(), value)));
+    let mut batch = builder.finish(None).to_vec();
+    batch[..8].copy_from_slice(&base_offset.to_be_bytes());
+    batch[12..16].copy_from_slice(&epoch.to_be_bytes());
+    // The attributes are the first two bytes that the checksum covers.
+    batch[22] = u8::from(is_control) << 5;
+    let checksum = crc32c::crc32c(&batch[21..]);
+    batch[17..21].copy_from_slice(&checksum.to_be_bytes());
+    batch.into()
 }
 
 pub(crate) fn newest(record: &MetadataRecord) -> i16 {

@@ -26,11 +26,11 @@ pub(super) enum SnapshotError {
 
 #[derive(Debug)]
 pub(super) struct SnapshotReader {
-    at: OffsetAndEpoch,
-    position: i64,
+    pub(super) at: OffsetAndEpoch,
+    pub(super) position: i64,
     rest: BytesMut,
-    image: Image,
-    skipped: Skipped,
+    pub(super) image: Image,
+    pub(super) skipped: Skipped,
     has_footer: bool,
 }
 
@@ -38,19 +38,6 @@ impl SnapshotReader {
     /// Starts reading the snapshot that ends at this point.
     pub(super) fn new(at: OffsetAndEpoch) -> Self {
         Self { at, position: 0, rest: BytesMut::new(), image: Image::default(), skipped: Skipped::default(), has_footer: false }
-    }
-
-    pub(super) fn at(&self) -> OffsetAndEpoch {
-        self.at
-    }
-
-    pub(super) fn position(&self) -> i64 {
-        self.position
-    }
-
-    /// Returns the image and the counts of skipped records.
-    pub(super) fn finish(self) -> (Image, Skipped) {
-        (self.image, self.skipped)
     }
 
     /// Adds a chunk and returns whether it was the last.

@@ -139,10 +139,8 @@ impl TailMachine {
             Ok(false) => {}
             Ok(true) => {
                 if let TailState::Loading(_, snapshot) = std::mem::replace(&mut self.state, TailState::Fetching(leader)) {
-                    let at = snapshot.at();
-                    let (image, skipped) = snapshot.finish();
                     self.withdraw_pending(now, observer);
-                    self.log = LocalLog::loaded(image, at, skipped);
+                    self.log = LocalLog::loaded(snapshot.image, snapshot.at, snapshot.skipped);
                     self.image_due = Some(ImageReason::Snapshot);
                     self.uncommitted_since = None;
                 }

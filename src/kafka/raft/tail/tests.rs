@@ -11,9 +11,8 @@ const CLIENT_ID: &str = "chaos-tail";
 
 /// Three controllers; the first leads in epoch 1 and has written its election, and a topic that is not committed.
 async fn three_controllers(fetch_max: i16) -> (SharedQuorum, Vec<FakeController>) {
-    let elected = control_batch(0, 1, &ControlRecord::LeaderChange { leader: BrokerId(1) });
-    let log = vec![elected, batch(1, 1, &[topic("a", 1)])];
-    let quorum = Arc::new(Mutex::new(FakeQuorum { active: Some((0, 1)), log, high_watermark: 1, fetch_max, ..FakeQuorum::default() }));
+    let quorum = Arc::new(Mutex::new(FakeQuorum { fetch_max, ..FakeQuorum::led() }));
+    quorum.lock().unwrap().log.push(batch(1, 1, &[topic("a", 1)]));
     let mut controllers = Vec::new();
     for index in 0..3 {
         controllers.push(FakeController::start(index, &quorum).await);
