@@ -164,7 +164,21 @@ impl Lab {
     /// Advances time by a millisecond and responds only to Metadata requests.
     pub(super) fn tick_serving_metadata(&mut self) {
         self.run_silent(ms(1));
-        self.take_written(3).iter().for_each(|metadata| self.respond_ok(metadata));
+        self.serve(3);
+    }
+
+    /// Responds successfully to the written requests of one API.
+    pub(super) fn serve(&mut self, api_key: i16) {
+        self.take_written(api_key).iter().for_each(|written| self.respond_ok(written));
+    }
+
+    /// Appends a record, and returns the request that carries it a millisecond later.
+    pub(super) fn send_record(&mut self, index: i32, mark: u64) -> SentRequest {
+        self.append(index, mark);
+        self.run_silent(ms(1));
+        let mut written = self.take_written(0);
+        assert_eq!(written.len(), 1, "one request for record {mark}");
+        written.remove(0)
     }
 
     /// Runs the core until it has no more actions. Connecting and writing take no time.
@@ -198,7 +212,7 @@ impl Lab {
                 self.core.on_connected(attempt.node, attempt.id, self.now);
             }
             Action::Write { connection, frame } => {
-                let node = self.node_of(connection);
+                let node = self.links.iter().find(|(id, _)| *id == connection).unwrap().1;
                 let written = read_request(node, connection, &frame.to_bytes());
                 if self.is_stalled {
                     return;
@@ -214,40 +228,21 @@ impl Lab {
         }
     }
 
-    fn node_of(&self, connection: ConnectionId) -> BrokerId {
-        self.links.iter().find(|(id, _)| *id == connection).unwrap().1
+    pub(super) fn disconnect(&mut self, node: i32) {
+        assert!(self.disconnect_if(|_, linked| linked == BrokerId(node)), "node {node} is not connected");
     }
 
-    /// The broker closes its connection, dropping the requests written to it.
-    pub(super) fn disconnect(&mut self, node: i32) {
-        let (id, node) = *self.links.iter().find(|(_, linked)| *linked == BrokerId(node)).unwrap();
-        self.links.retain(|(linked, _)| *linked != id);
+    /// The broker closes the first matching connection, dropping the requests written to it. Returns whether there was one.
+    pub(super) fn disconnect_if(&mut self, is_match: impl Fn(ConnectionId, BrokerId) -> bool) -> bool {
+        let Some(at) = self.links.iter().position(|(id, node)| is_match(*id, *node)) else { return false };
+        let (id, node) = self.links.remove(at);
         self.written.retain(|written| written.connection != id);
         self.core.on_disconnected(node, id, self.now);
-    }
-
-    pub(super) fn drop_connection(&mut self, written: &SentRequest) {
-        if self.links.iter().any(|(linked, _)| *linked == written.connection) {
-            self.links.retain(|(linked, _)| *linked != written.connection);
-            self.written.retain(|other| other.connection != written.connection);
-            self.core.on_disconnected(written.node, written.connection, self.now);
-        }
-    }
-
-    pub(super) fn disconnect_if_connected(&mut self, node: i32) {
-        if self.links.iter().any(|(_, linked)| *linked == BrokerId(node)) {
-            self.disconnect(node);
-        }
+        true
     }
 
     pub(super) fn respond_ok(&mut self, written: &SentRequest) {
-        let frame = match written.api_key {
-            18 => api_versions_frame(written, self.has_producer_ids),
-            3 => metadata_frame(written, &self.cluster),
-            0 => produce_frame(written, 0),
-            22 => producer_id_frame(written, 0, 0),
-            other => panic!("unexpected api key {other}"),
-        };
+        let frame = response_frame(written, 0, &self.cluster, self.has_producer_ids);
         self.core.on_frame(written.node, written.connection, frame, self.now);
     }
 
@@ -280,6 +275,10 @@ impl Lab {
         taken
     }
 
+    pub(super) fn select_events<T>(&self, select: impl Fn(&ClientEvent) -> Option<T>) -> Vec<T> {
+        self.events.iter().filter_map(select).collect()
+    }
+
     pub(super) fn take_outcomes(&mut self) -> Vec<(u64, Outcome)> {
         std::mem::take(&mut self.outcomes)
     }
@@ -294,13 +293,22 @@ pub(super) fn response<R: Encodable + HeaderVersion>(written: &SentRequest, body
     written.call.reply(body).frame()
 }
 
-pub(super) fn api_versions_frame(written: &SentRequest, has_producer_ids: bool) -> Bytes {
-    let mut ranges = vec![(ApiKey::Produce, 3, 12), (ApiKey::Metadata, 0, 12), (ApiKey::ApiVersions, 0, 4)];
-    ranges.extend(has_producer_ids.then_some((ApiKey::InitProducerId, 0, 4)));
-    response(written, &messages::api_versions(&ranges))
+/// Only Produce and InitProducerId get the error code.
+pub(super) fn response_frame(written: &SentRequest, code: i16, cluster: &DecodedMetadata, has_producer_ids: bool) -> Bytes {
+    match written.call.api {
+        ApiKey::ApiVersions => {
+            let mut ranges = vec![(ApiKey::Produce, 3, 12), (ApiKey::Metadata, 0, 12), (ApiKey::ApiVersions, 0, 4)];
+            ranges.extend(has_producer_ids.then_some((ApiKey::InitProducerId, 0, 4)));
+            response(written, &messages::api_versions(&ranges))
+        }
+        ApiKey::Metadata => metadata_frame(written, cluster),
+        ApiKey::Produce => produce_frame(written, code),
+        ApiKey::InitProducerId => producer_id_frame(written, code, 0),
+        other => panic!("unexpected API {other:?}"),
+    }
 }
 
-pub(super) fn metadata_frame(written: &SentRequest, cluster: &DecodedMetadata) -> Bytes {
+fn metadata_frame(written: &SentRequest, cluster: &DecodedMetadata) -> Bytes {
     let request: MetadataRequest = written.call.request();
     let requested: Vec<String> = request.topics.unwrap().into_iter().map(|topic| topic.name.unwrap().0.as_str().to_owned()).collect();
     let brokers = cluster.brokers.iter().map(|(id, address)| messages::broker(id.0, &address.host, address.port));
@@ -317,7 +325,7 @@ pub(super) fn metadata_frame(written: &SentRequest, cluster: &DecodedMetadata) -
     response(written, &MetadataResponse::default().with_brokers(brokers.collect()).with_topics(topics.collect()))
 }
 
-pub(super) fn producer_id_frame(written: &SentRequest, code: i16, epoch: i16) -> Bytes {
+fn producer_id_frame(written: &SentRequest, code: i16, epoch: i16) -> Bytes {
     let assigned = InitProducerIdResponse::default().with_producer_id(ProducerId(7_000)).with_producer_epoch(epoch);
     response(written, &assigned.with_error_code(code))
 }
@@ -356,7 +364,7 @@ fn sent_batch(partition: i32, mut records: Bytes) -> SentBatch {
     }
 }
 
-pub(super) fn produce_frame(written: &SentRequest, code: i16) -> Bytes {
+fn produce_frame(written: &SentRequest, code: i16) -> Bytes {
     produce_frame_with(written, |_| (code, if code == 0 { 0 } else { -1 }), 0)
 }
 

@@ -20,13 +20,6 @@ pub(super) struct Hint {
 
 const MOVED: Hint = Hint { code: 6, leader: 2, epoch: 6, endpoints: &[(2, "127.0.0.1", 9002)] };
 
-/// Sends a record to `orders-0` and returns its request, which is in flight to broker 1.
-fn send_record(lab: &mut Lab) -> SentRequest {
-    lab.append(0, 1);
-    lab.run_silent(ms(1));
-    lab.take_written(0).remove(0)
-}
-
 /// A Produce response with this hint for each partition of the request.
 pub(super) fn hinting_frame(written: &SentRequest, leader_hint: Hint) -> Bytes {
     let request: ProduceRequest = written.call.request();
@@ -49,15 +42,21 @@ fn respond(lab: &mut Lab, written: &SentRequest, leader_hint: Hint) {
     lab.core.on_frame(written.node, written.connection, hinting_frame(written, leader_hint), lab.now);
 }
 
+/// A lab in which broker 1 has responded to a record for `orders-0` with this hint.
+fn hinted(leader_hint: Hint) -> Lab {
+    let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
+    let written = lab.send_record(0, 1);
+    respond(&mut lab, &written, leader_hint);
+    lab
+}
+
 fn leader_of(lab: &Lab) -> Option<(BrokerId, Option<LeaderEpoch>)> {
     lab.core.snapshot().leader(&topic("orders"), PartitionIndex(0))
 }
 
 #[test]
 fn a_newer_leader_is_accepted_and_the_retry_goes_there_without_backoff() {
-    let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
-    let written = send_record(&mut lab);
-    respond(&mut lab, &written, MOVED);
+    let mut lab = hinted(MOVED);
     assert_eq!(leader_of(&lab), Some((BrokerId(2), Some(LeaderEpoch(6)))));
     lab.step();
     assert!(lab.events.iter().any(|event| matches!(
@@ -75,7 +74,7 @@ fn a_hint_is_not_a_metadata_update() {
     let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
     let version = lab.core.snapshot().update_version;
     let refreshed = lab.core.last_successful_refresh();
-    let written = send_record(&mut lab);
+    let written = lab.send_record(0, 1);
     respond(&mut lab, &written, MOVED);
     let output = lab.core.take_output();
     assert_eq!(output.publications.len(), 1);
@@ -90,9 +89,7 @@ fn a_hint_is_not_a_metadata_update() {
 
 #[test]
 fn an_endpoint_in_the_response_replaces_the_known_address() {
-    let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
-    let written = send_record(&mut lab);
-    respond(&mut lab, &written, Hint { leader: 7, endpoints: &[(7, "seven", 9007), (1, "one", 9001)], ..MOVED });
+    let lab = hinted(Hint { leader: 7, endpoints: &[(7, "seven", 9007), (1, "one", 9001)], ..MOVED });
     assert_eq!(leader_of(&lab), Some((BrokerId(7), Some(LeaderEpoch(6)))));
     let snapshot = lab.core.snapshot();
     assert_eq!(snapshot.address_of(BrokerId(7)), Some(&HostPort::new("seven", 9007)));
@@ -113,9 +110,7 @@ fn a_stale_or_incomplete_hint_is_dropped() {
         ("an unknown partition", Hint { code: 3, ..MOVED }),
     ];
     for (what, leader_hint) in rows {
-        let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
-        let written = send_record(&mut lab);
-        respond(&mut lab, &written, leader_hint);
+        let mut lab = hinted(leader_hint);
         assert_eq!(leader_of(&lab), Some((BrokerId(1), Some(LeaderEpoch(5)))), "{what}");
         assert!(lab.core.take_output().publications.is_empty(), "{what}");
     }
@@ -123,23 +118,19 @@ fn a_stale_or_incomplete_hint_is_dropped() {
 
 #[test]
 fn a_fenced_epoch_counts_and_a_known_node_needs_no_endpoint() {
-    let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
-    let written = send_record(&mut lab);
-    respond(&mut lab, &written, Hint { code: 74, endpoints: &[], ..MOVED });
+    let lab = hinted(Hint { code: 74, endpoints: &[], ..MOVED });
     assert_eq!(leader_of(&lab), Some((BrokerId(2), Some(LeaderEpoch(6)))));
 }
 
 #[test]
 fn a_hint_for_a_partition_that_the_snapshot_lost_is_dropped() {
     let mut lab = Lab::warmed_up(&[("linger.ms", "0"), ("metadata.recovery.rebootstrap.trigger.ms", "0")]);
-    let written = send_record(&mut lab);
+    let written = lab.send_record(0, 1);
     lab.cluster.topics.clear();
     lab.core.request_topic(&topic("orders"), lab.now);
     lab.now = lab.now + ms(200);
     lab.step();
-    for metadata in lab.take_written(3) {
-        lab.respond_ok(&metadata);
-    }
+    lab.serve(3);
     assert_eq!(lab.core.snapshot().partition_count(&topic("orders")), None);
     lab.core.take_output();
     respond(&mut lab, &written, MOVED);
@@ -148,13 +139,9 @@ fn a_hint_for_a_partition_that_the_snapshot_lost_is_dropped() {
 
 #[test]
 fn metadata_older_than_a_hint_does_not_undo_it() {
-    let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
-    let written = send_record(&mut lab);
-    respond(&mut lab, &written, MOVED);
+    let mut lab = hinted(MOVED);
     lab.step();
-    for metadata in lab.take_written(3) {
-        lab.respond_ok(&metadata);
-    }
+    lab.serve(3);
     assert_eq!(leader_of(&lab), Some((BrokerId(2), Some(LeaderEpoch(6)))), "the epoch of the hint was remembered");
     assert!(lab.core.snapshot().update_version > UpdateVersion(1));
 }

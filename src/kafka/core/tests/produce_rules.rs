@@ -8,13 +8,10 @@ use crate::kafka::event::{ClientEvent, DisconnectCause, MetadataOutcome, Outcome
 use crate::kafka::wire::error::ErrorCode;
 
 fn metadata_reasons(lab: &Lab) -> Vec<UpdateReason> {
-    lab.events
-        .iter()
-        .filter_map(|event| match event {
-            ClientEvent::MetadataRequestSent { reason, .. } => Some(*reason),
-            _ => None,
-        })
-        .collect()
+    lab.select_events(|event| match event {
+        ClientEvent::MetadataRequestSent { reason, .. } => Some(*reason),
+        _ => None,
+    })
 }
 
 #[test]
@@ -51,10 +48,8 @@ fn a_disconnect_retries_the_batch_and_refreshes_at_once() {
 #[test]
 fn not_leader_requests_metadata_and_backs_off() {
     let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
-    lab.append(0, 1);
-    lab.run_silent(ms(1));
-    let written = lab.take_written(0);
-    lab.respond_produce(&written[0], 6);
+    let written = lab.send_record(0, 1);
+    lab.respond_produce(&written, 6);
     lab.run_silent(ms(1));
     let requests = lab.take_written(3);
     assert_eq!(metadata_reasons(&lab), [UpdateReason::ProduceError(ErrorCode::NOT_LEADER_OR_FOLLOWER)]);
@@ -176,14 +171,12 @@ fn an_expired_batch_keeps_its_partition_muted_until_a_response_or_disconnect() {
 #[test]
 fn after_failing_all_batches_a_partition_is_unmuted_when_its_request_completes() {
     let mut lab = Lab::warmed_up(&[("linger.ms", "0"), ("max.in.flight.requests.per.connection", "1")]);
-    lab.append(0, 1);
-    lab.run_silent(ms(1));
-    let written = lab.take_written(0);
+    let written = lab.send_record(0, 1);
     lab.core.fail_all(&crate::kafka::core::failure::forced_close(), lab.now);
     lab.append(0, 2);
     lab.run(ms(20));
     assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Indeterminate(_))]));
-    lab.respond_ok(&written[0]);
+    lab.respond_ok(&written);
     lab.run(ms(20));
     assert!(matches!(&lab.take_outcomes()[..], [(2, Outcome::Ok { .. })]));
 }
@@ -193,10 +186,8 @@ fn outcome_after(acks: &str, code: i16, base_offset: i64) -> Outcome {
     let properties =
         [("linger.ms", "0"), ("acks", acks), ("request.timeout.ms", "1000"), ("delivery.timeout.ms", "1000"), ("retry.backoff.ms", "5000")];
     let mut lab = Lab::warmed_up(&properties);
-    lab.append(0, 1);
-    lab.run_silent(ms(1));
-    let written = lab.take_written(0);
-    lab.respond_batches(&written[0], |_| (code, base_offset));
+    let written = lab.send_record(0, 1);
+    lab.respond_batches(&written, |_| (code, base_offset));
     lab.cluster = cluster_metadata(2, vec![topic_metadata("orders", 7, vec![partition(0, -1, 5), partition(1, 2, 5)])]);
     lab.run(ms(1_100));
     let outcomes = lab.take_outcomes();
@@ -227,14 +218,10 @@ fn a_request_timeout_closes_the_connection_and_fails_its_batches() {
     lab.run_silent(ms(1_000));
     assert_eq!(lab.take_written(0).len(), 2);
     lab.run_silent(ms(2));
-    let codes: Vec<_> = lab
-        .events
-        .iter()
-        .filter_map(|event| match event {
-            ClientEvent::BatchError { code, retried: true, .. } => Some(code.0),
-            _ => None,
-        })
-        .collect();
+    let codes = lab.select_events(|event| match event {
+        ClientEvent::BatchError { code, retried: true, .. } => Some(code.0),
+        _ => None,
+    });
     assert_eq!(codes, [7, 7]);
     assert!(lab.events.iter().any(|event| matches!(
         event,

@@ -12,10 +12,7 @@ fn awaiting_id(properties: &[(&str, &str)]) -> Lab {
     let mut lab = Lab::new(properties);
     lab.core.use_topic(&topic("orders"), lab.now);
     for _ in 0..300 {
-        lab.run_silent(ms(1));
-        for metadata in lab.take_written(3) {
-            lab.respond_ok(&metadata);
-        }
+        lab.tick_serving_metadata();
     }
     assert_eq!(lab.core.snapshot().partition_count(&topic("orders")), Some(2), "metadata goes on without an id");
     assert!(lab.append(0, 1));
@@ -23,11 +20,10 @@ fn awaiting_id(properties: &[(&str, &str)]) -> Lab {
 }
 
 fn assigned_ids(lab: &Lab) -> Vec<Result<ProducerIdAndEpoch, ErrorCode>> {
-    let responses = lab.events.iter().filter_map(|event| match event {
+    lab.select_events(|event| match event {
         ClientEvent::ProducerIdAnswered { given, .. } => Some(*given),
         _ => None,
-    });
-    responses.collect()
+    })
 }
 
 #[test]
@@ -124,7 +120,7 @@ fn queued_records_fail_at_once_if_brokers_lack_init_producer_id() {
     // Run the core only at the times that it returns.
     for _ in 0..100 {
         lab.step();
-        lab.take_written(3).iter().for_each(|metadata| lab.respond_ok(metadata));
+        lab.serve(3);
         if !lab.outcomes.is_empty() {
             break;
         }

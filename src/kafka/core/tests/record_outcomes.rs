@@ -112,10 +112,6 @@ struct Simulation {
 }
 
 impl Simulation {
-    fn new() -> Self {
-        Self::with(&[("delivery.timeout.ms", "1500"), ("retries", "20")])
-    }
-
     fn with(overrides: &[(&str, &str)]) -> Self {
         let properties = [&[("linger.ms", "2"), ("request.timeout.ms", "400"), ("batch.size", "100")], overrides].concat();
         let mut lab = Lab::new(&properties);
@@ -137,7 +133,7 @@ impl Simulation {
                 }
             }
             SimStep::Handle(handling, node) => self.handle(handling, node),
-            SimStep::Disconnect(node) => self.lab.disconnect_if_connected(node),
+            SimStep::Disconnect(node) => _ = self.lab.disconnect_if(|_, linked| linked == BrokerId(node)),
             SimStep::MoveLeader(index, node) => {
                 let orders = &mut self.lab.cluster.topics[0].partitions[usize::try_from(index).unwrap()];
                 let epoch = orders.epoch.unwrap().0 + 1;
@@ -146,15 +142,8 @@ impl Simulation {
             SimStep::Wait(wait_ms) => self.lab.run_silent(ms(wait_ms)),
         }
         self.lab.step();
-        self.serve_others();
-    }
-
-    fn serve_others(&mut self) {
-        for api in [3, 22] {
-            for written in self.lab.take_written(api) {
-                self.lab.respond_ok(&written);
-            }
-        }
+        self.lab.serve(3);
+        self.lab.serve(22);
         self.lab.step();
     }
 
@@ -165,10 +154,10 @@ impl Simulation {
         let Some(position) = oldest(&|written| written.node == BrokerId(node)).or_else(|| oldest(&|_| true)) else { return };
         let written = self.lab.written.remove(position).unwrap();
         match handling {
-            Handling::LoseRequest => self.lab.drop_connection(&written),
+            Handling::LoseRequest => _ = self.lab.disconnect_if(|id, _| id == written.connection),
             Handling::LoseResponse => {
                 self.append(&written, 0);
-                self.lab.drop_connection(&written);
+                self.lab.disconnect_if(|id, _| id == written.connection);
             }
             Handling::Normal => self.respond(&written, 0),
             Handling::AfterAppend => self.respond(&written, 20),
@@ -295,7 +284,7 @@ proptest! {
 
     #[test]
     fn every_reported_outcome_matches_the_log(steps in prop::collection::vec(steps(), 1..120)) {
-        let mut sim = Simulation::new();
+        let mut sim = Simulation::with(&[("delivery.timeout.ms", "1500"), ("retries", "20")]);
         for step in steps {
             sim.step(step);
         }

@@ -6,21 +6,11 @@ use crate::kafka::event::{ClientEvent, Outcome};
 
 const PRODUCE: i16 = 0;
 const NO_LINGER: [(&str, &str); 1] = [("linger.ms", "0")];
-
-fn send_record(lab: &mut Lab, index: i32, mark: u64) -> SentRequest {
-    lab.append(index, mark);
-    lab.run_silent(ms(1));
-    let mut written = lab.take_written(PRODUCE);
-    assert_eq!(written.len(), 1, "one request for record {mark}");
-    written.remove(0)
-}
+const SHORT_TIMEOUTS: [(&str, &str); 3] = [("linger.ms", "0"), ("request.timeout.ms", "3000"), ("delivery.timeout.ms", "3000")];
 
 fn next_written(lab: &mut Lab) -> Vec<SentRequest> {
     for _ in 0..2_000 {
-        lab.run_silent(ms(1));
-        for metadata in lab.take_written(3) {
-            lab.respond_ok(&metadata);
-        }
+        lab.tick_serving_metadata();
         let written = lab.take_written(PRODUCE);
         if !written.is_empty() {
             return written;
@@ -34,11 +24,10 @@ fn next_numbers(lab: &mut Lab) -> Vec<(i32, i16, i32, usize)> {
 }
 
 fn bumps(lab: &Lab) -> Vec<i16> {
-    let epochs = lab.events.iter().filter_map(|event| match event {
+    lab.select_events(|event| match event {
         ClientEvent::ProducerEpochBumped { producer } => Some(producer.epoch),
         _ => None,
-    });
-    epochs.collect()
+    })
 }
 
 fn marks(lab: &mut Lab) -> Vec<u64> {
@@ -55,13 +44,13 @@ fn each_partition_counts_its_own_records() {
     let mut numbers: Vec<_> = lab.take_written(PRODUCE).iter().flat_map(SentRequest::numbers).collect();
     numbers.sort_unstable();
     assert_eq!(numbers, [(0, 0, 1, 2), (1, 0, 1, 1)], "behind one record each");
-    assert_eq!(send_record(&mut lab, 0, 4).numbers(), [(0, 0, 3, 1)], "while the others are in flight");
+    assert_eq!(lab.send_record(0, 4).numbers(), [(0, 0, 3, 1)], "while the others are in flight");
 }
 
 #[test]
 fn retries_keep_their_sequence_and_are_sent_one_at_a_time() {
     let mut lab = Lab::warmed_up(&NO_LINGER);
-    let requests = [1, 2, 3].map(|mark| send_record(&mut lab, 0, mark));
+    let requests = [1, 2, 3].map(|mark| lab.send_record(0, mark));
     assert_eq!(requests.clone().map(|request| request.numbers()[0].2), [1, 2, 3]);
     // A new record waits behind them.
     lab.append(0, 4);
@@ -83,13 +72,13 @@ fn retries_keep_their_sequence_and_are_sent_one_at_a_time() {
 /// Record 1 is in flight to node 1, and node 2 now leads both partitions. Node 2 has rejected record 2 with a retriable error.
 fn split_over_two_leaders() -> (Lab, SentRequest) {
     let mut lab = Lab::warmed_up(&[("linger.ms", "0"), ("metadata.max.age.ms", "1000")]);
-    let first = send_record(&mut lab, 0, 1);
+    let first = lab.send_record(0, 1);
     lab.cluster = cluster_metadata(2, vec![topic_metadata("orders", 7, vec![partition(0, 2, 6), partition(1, 2, 5)])]);
     for _ in 0..1_100 {
         lab.tick_serving_metadata();
     }
-    let second = send_record(&mut lab, 0, 2);
-    let other = send_record(&mut lab, 1, 3);
+    let second = lab.send_record(0, 2);
+    let other = lab.send_record(1, 3);
     assert_eq!([second.node, other.node], [BrokerId(2); 2]);
     lab.respond_produce(&second, 19);
     lab.respond_ok(&other);
@@ -131,7 +120,7 @@ fn after_a_rejected_first_batch(in_flight: &str) -> Vec<(u64, Outcome, u64)> {
         ("max.in.flight.requests.per.connection", in_flight),
     ]);
     let began = lab.now;
-    let first = send_record(&mut lab, 0, 1);
+    let first = lab.send_record(0, 1);
     lab.append(0, 2);
     lab.run_silent(ms(1));
     lab.respond_produce(&first, 6);
@@ -173,7 +162,7 @@ fn with_one_request_in_flight_the_first_batch_is_not_overtaken() {
 #[test]
 fn a_gap_bumps_the_epoch_and_renumbers_in_flight_batches_from_0() {
     let mut lab = Lab::warmed_up(&NO_LINGER);
-    let requests = [1, 2].map(|mark| send_record(&mut lab, 0, mark));
+    let requests = [1, 2].map(|mark| lab.send_record(0, mark));
     lab.append(1, 3);
     lab.respond_produce(&requests[0], 45);
     lab.step();
@@ -197,8 +186,8 @@ fn a_gap_bumps_the_epoch_and_renumbers_in_flight_batches_from_0() {
 #[test]
 fn other_partitions_switch_to_the_new_epoch_when_their_older_batches_complete() {
     let mut lab = Lab::warmed_up(&NO_LINGER);
-    let older = send_record(&mut lab, 1, 1);
-    let fenced = send_record(&mut lab, 0, 2);
+    let older = lab.send_record(1, 1);
+    let fenced = lab.send_record(0, 2);
     lab.respond_produce(&fenced, 47);
     lab.append(1, 3);
     lab.run_silent(ms(200));
@@ -207,24 +196,24 @@ fn other_partitions_switch_to_the_new_epoch_when_their_older_batches_complete() 
     assert!(lab.take_written(PRODUCE).is_empty(), "3 waits for 1, which is older");
     lab.respond_ok(&older);
     assert_eq!(next_numbers(&mut lab), [(1, 1, 0, 1)]);
-    assert_eq!(send_record(&mut lab, 0, 4).numbers(), [(0, 1, 0, 1)], "and the partition that failed restarts its sequence too");
+    assert_eq!(lab.send_record(0, 4).numbers(), [(0, 1, 0, 1)], "and the partition that failed restarts its sequence too");
 }
 
 #[test]
 fn a_duplicate_is_a_success_without_an_offset() {
     let mut lab = Lab::warmed_up(&NO_LINGER);
-    let request = send_record(&mut lab, 0, 1);
+    let request = lab.send_record(0, 1);
     lab.respond_produce(&request, 46);
     lab.step();
     assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Ok { base_offset: -1 })]));
-    assert_eq!(send_record(&mut lab, 0, 2).numbers(), [(0, 0, 2, 1)], "the sequence goes on");
+    assert_eq!(lab.send_record(0, 2).numbers(), [(0, 0, 2, 1)], "the sequence goes on");
 }
 
 #[test]
 fn an_unknown_producer_is_retried_and_restarts_if_the_log_start_offset_is_known() {
     for (log_start_offset, expected) in [(-1, (0, 0, 1, 1)), (40, (0, 1, 0, 1))] {
         let mut lab = Lab::warmed_up(&NO_LINGER);
-        let request = send_record(&mut lab, 0, 1);
+        let request = lab.send_record(0, 1);
         lab.respond_produce_with_start(&request, 59, log_start_offset);
         assert_eq!(next_numbers(&mut lab), [expected], "log start {log_start_offset}");
     }
@@ -239,7 +228,8 @@ fn exhausted_epochs_lead_to_a_new_id() {
         lab.tick_serving_metadata();
         lab.take_written(22).iter().for_each(|init| lab.respond_producer_id(init, 0, i16::MAX));
     }
-    let request = connect_and_send(&mut lab, 0, 1);
+    lab.append(0, 1);
+    let request = next_written(&mut lab).remove(0);
     assert_eq!(request.numbers(), [(0, i16::MAX, 0, 1)]);
     lab.respond_produce(&request, 45);
     lab.run_silent(ms(200));
@@ -249,20 +239,13 @@ fn exhausted_epochs_lead_to_a_new_id() {
     assert_eq!(next_numbers(&mut lab), [(0, 0, 0, 1)]);
 }
 
-/// Like [`send_record`], but waits for a connection first.
-fn connect_and_send(lab: &mut Lab, index: i32, mark: u64) -> SentRequest {
-    lab.append(index, mark);
-    next_written(lab).remove(0)
-}
-
 #[test]
 fn an_expired_retry_leaves_its_sequence_unresolved_until_later_batches_complete() {
-    let timeouts = [("linger.ms", "0"), ("request.timeout.ms", "3000"), ("delivery.timeout.ms", "3000")];
     for (code, expected) in [(0, vec![(0, 0, 3, 1)]), (45, vec![(0, 1, 0, 1), (0, 1, 1, 1)])] {
-        let mut lab = Lab::warmed_up(&timeouts);
-        let lost = send_record(&mut lab, 0, 1);
+        let mut lab = Lab::warmed_up(&SHORT_TIMEOUTS);
+        let lost = lab.send_record(0, 1);
         lab.run_silent(ms(1_500));
-        let later = send_record(&mut lab, 0, 2);
+        let later = lab.send_record(0, 2);
         lab.respond_produce(&lost, 20);
         assert_eq!(next_numbers(&mut lab), [(0, 0, 1, 1)]);
         lab.run_silent(ms(1_500));
@@ -277,9 +260,8 @@ fn an_expired_retry_leaves_its_sequence_unresolved_until_later_batches_complete(
 
 #[test]
 fn a_late_acknowledgement_of_an_expired_batch_reveals_a_gap_after_it() {
-    let timeouts = [("linger.ms", "0"), ("request.timeout.ms", "3000"), ("delivery.timeout.ms", "3000")];
     for (code, expected) in [(0, vec![1]), (87, vec![])] {
-        let mut lab = Lab::warmed_up(&timeouts);
+        let mut lab = Lab::warmed_up(&SHORT_TIMEOUTS);
         // Delay the request, so that the delivery timeout expires before the request timeout.
         lab.dead = vec![BrokerId(1)];
         lab.disconnect(1);
@@ -287,7 +269,7 @@ fn a_late_acknowledgement_of_an_expired_batch_reveals_a_gap_after_it() {
         lab.run_silent(ms(1_000));
         lab.dead.clear();
         let lost = next_written(&mut lab).remove(0);
-        let later = send_record(&mut lab, 0, 2);
+        let later = lab.send_record(0, 2);
         while lab.outcomes.is_empty() {
             lab.tick_serving_metadata();
         }
@@ -301,20 +283,19 @@ fn a_late_acknowledgement_of_an_expired_batch_reveals_a_gap_after_it() {
 
 #[test]
 fn an_expired_retry_without_later_batches_bumps_the_epoch() {
-    let timeouts = [("linger.ms", "0"), ("request.timeout.ms", "3000"), ("delivery.timeout.ms", "3000")];
-    let mut lab = Lab::warmed_up(&timeouts);
-    let lost = send_record(&mut lab, 0, 1);
+    let mut lab = Lab::warmed_up(&SHORT_TIMEOUTS);
+    let lost = lab.send_record(0, 1);
     lab.respond_produce(&lost, 20);
     next_written(&mut lab);
     lab.run_silent(ms(3_000));
     assert_eq!((marks(&mut lab), bumps(&lab)), (vec![1], vec![1]));
-    assert_eq!(send_record(&mut lab, 0, 2).numbers(), [(0, 1, 0, 1)]);
+    assert_eq!(lab.send_record(0, 2).numbers(), [(0, 1, 0, 1)]);
 }
 
 #[test]
 fn an_idempotent_batch_rejected_after_a_disconnect_is_indeterminate() {
     let mut lab = Lab::warmed_up(&[("linger.ms", "0"), ("retries", "1")]);
-    send_record(&mut lab, 0, 1);
+    lab.send_record(0, 1);
     lab.disconnect(1);
     let again = next_written(&mut lab);
     lab.respond_produce(&again[0], 45);
@@ -325,11 +306,11 @@ fn an_idempotent_batch_rejected_after_a_disconnect_is_indeterminate() {
 
 #[test]
 fn a_batch_that_fails_at_its_deadline_does_not_renumber_later_batches() {
-    let mut lab = Lab::warmed_up(&[("linger.ms", "0"), ("request.timeout.ms", "3000"), ("delivery.timeout.ms", "3000")]);
+    let mut lab = Lab::warmed_up(&SHORT_TIMEOUTS);
     let expires_at = lab.now + ms(3_000);
-    send_record(&mut lab, 0, 1);
+    lab.send_record(0, 1);
     lab.run_silent(ms(1_500));
-    send_record(&mut lab, 0, 2);
+    lab.send_record(0, 2);
     lab.disconnect(1);
     assert_eq!(next_numbers(&mut lab), [(0, 0, 1, 1)]);
     lab.run_silent((expires_at - ms(1)).since(lab.now));

@@ -7,8 +7,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 
 use super::lab::{
-    START, SentRequest, api_versions_frame, cluster_metadata, config, metadata_frame, partition, produce_frame, producer_id_frame,
-    read_request, topic, topic_error, topic_metadata,
+    START, SentRequest, cluster_metadata, config, partition, read_request, response_frame, topic, topic_error, topic_metadata,
 };
 use super::leader_hints::{Hint, hinting_frame};
 use crate::clock::Moment;
@@ -17,7 +16,7 @@ use crate::kafka::core::accumulator::{Append, Appended};
 use crate::kafka::core::client::ProducerCore;
 use crate::kafka::core::connections::{ConnectAttempt, ConnectionId};
 use crate::kafka::core::memory::MemoryTicket;
-use crate::kafka::core::output::{Action, Output, Publication};
+use crate::kafka::core::output::{Action, Publication};
 use crate::kafka::event::{Outcome, RecordTag};
 use crate::kafka::metadata::Snapshot;
 use crate::kafka::wire::producer_messages::DecodedMetadata;
@@ -39,14 +38,10 @@ pub(super) struct World {
     history: Vec<DecodedMetadata>,
     in_flight_max: usize,
     acks_none: bool,
-    in_order: bool,
-    last_version: UpdateVersion,
     last_snapshot: Arc<Snapshot>,
     /// The update versions that waiting `send` calls need to see exceeded.
     waiters: Vec<UpdateVersion>,
     tickets: Vec<MemoryTicket>,
-    held_bytes: usize,
-    next_mark: u64,
     outcomes: BTreeMap<u64, Option<Outcome>>,
     acknowledged: BTreeMap<(String, i32), u64>,
 }
@@ -91,13 +86,9 @@ impl World {
             history: vec![cluster],
             in_flight_max,
             acks_none,
-            in_order: in_flight_max == 1,
-            last_version: core.snapshot().update_version,
             last_snapshot: Arc::clone(core.snapshot()),
             waiters: Vec::new(),
             tickets: Vec::new(),
-            held_bytes: 0,
-            next_mark: 0,
             outcomes: BTreeMap::new(),
             acknowledged: BTreeMap::new(),
             core,
@@ -112,33 +103,32 @@ impl World {
             self.waiters.push(version);
             return;
         };
+        let mark = self.outcomes.len() as u64;
         let record = Append {
             topic: &name,
             partition: index.map(|index| PartitionIndex(index % i32::try_from(view.partition_count()).unwrap())),
             key: None,
             value: &vec![b'v'; bytes],
             timestamp_ms: 0,
-            tag: RecordTag { mark: self.next_mark, number: 0, sent_at: self.now },
+            tag: RecordTag { mark, number: 0, sent_at: self.now },
         };
         match self.core.append(&record, &view, None, self.now) {
-            Appended::Done { .. } => {
-                self.outcomes.insert(self.next_mark, None);
-                self.next_mark += 1;
-            }
+            Appended::Done { .. } => _ = self.outcomes.insert(mark, None),
             Appended::NeedsMemory { bytes } => self.tickets.push(self.core.queue_for_memory(bytes)),
         }
     }
 
     /// Redeems granted tickets, optionally abandons the others, and releases the redeemed memory.
     pub(super) fn release_memory(&mut self, abandon: bool) {
+        let mut redeemed = 0;
         for ticket in std::mem::take(&mut self.tickets) {
             match self.core.redeem_memory(ticket) {
-                Some(bytes) => self.held_bytes += bytes,
+                Some(bytes) => redeemed += bytes,
                 None if abandon => self.core.abandon_memory(ticket),
                 None => self.tickets.push(ticket),
             }
         }
-        self.core.accumulator.memory.give_back(std::mem::take(&mut self.held_bytes));
+        self.core.accumulator.memory.give_back(redeemed);
     }
 
     pub(super) fn change(&mut self, change: impl FnOnce(&mut DecodedMetadata)) {
@@ -225,16 +215,12 @@ impl World {
             Reply::Code(code) => DecodedMetadata { topics: TOPICS.map(|name| topic_error(name, code)).into(), ..self.cluster() },
             _ => self.cluster(),
         };
-        let code = if let Reply::Code(code) = reply { code } else { 0 };
-        let frame = match written.api_key {
-            18 => api_versions_frame(written, true),
-            3 => metadata_frame(written, &cluster),
-            0 => match reply {
-                Reply::Hint { leader, epoch } => hinting_frame(written, Hint { code: 6, leader, epoch, endpoints: &ENDPOINTS }),
-                _ => produce_frame(written, code),
-            },
-            22 => producer_id_frame(written, code, 0),
-            other => panic!("unexpected api key {other}"),
+        let frame = match reply {
+            Reply::Hint { leader, epoch } if written.api_key == 0 => {
+                hinting_frame(written, Hint { code: 6, leader, epoch, endpoints: &ENDPOINTS })
+            }
+            Reply::Code(code) => response_frame(written, code, &cluster, true),
+            _ => response_frame(written, 0, &cluster, true),
         };
         let mut bytes = BytesMut::from(&frame[..]);
         match reply {
@@ -250,9 +236,7 @@ impl World {
         for pass in 0.. {
             assert!(pass < 20, "the core does not come to rest at one moment");
             self.next = self.core.turn(self.now);
-            let output = self.core.take_output();
-            let has_actions = !output.actions.is_empty();
-            self.take(output);
+            let has_actions = self.take_output();
             if !has_actions && self.next.is_none_or(|next| next > self.now) {
                 break;
             }
@@ -260,13 +244,10 @@ impl World {
         self.check();
     }
 
-    /// Processes the output that events have produced, without running a pass.
-    pub(super) fn take_output(&mut self) {
+    /// Processes the output that events have produced, without running a pass. Returns whether it had actions.
+    pub(super) fn take_output(&mut self) -> bool {
         let output = self.core.take_output();
-        self.take(output);
-    }
-
-    fn take(&mut self, output: Output) {
+        let has_actions = !output.actions.is_empty();
         for publication in output.publications {
             self.published(&publication);
         }
@@ -276,7 +257,7 @@ impl World {
                 let outcome = self.outcomes.get_mut(&tag.mark).expect("a record that was appended");
                 assert!(outcome.is_none(), "record {} has two outcomes: {outcome:?} and {:?}", tag.mark, seen.outcome);
                 *outcome = Some(seen.outcome.clone());
-                if matches!(seen.outcome, Outcome::Ok { .. }) && self.in_order {
+                if matches!(seen.outcome, Outcome::Ok { .. }) && self.in_flight_max == 1 {
                     let last = self.acknowledged.insert((seen.topic.to_string(), seen.partition.0), tag.mark);
                     assert!(last.is_none_or(|last| last < tag.mark), "record {} was overtaken by {last:?}", tag.mark);
                 }
@@ -298,12 +279,13 @@ impl World {
                 }
             }
         }
+        has_actions
     }
 
     fn published(&mut self, publication: &Publication) {
-        let snapshot = &publication.snapshot;
+        let (snapshot, last_version) = (&publication.snapshot, self.last_snapshot.update_version);
         if publication.wake {
-            assert!(snapshot.update_version > self.last_version, "a waiter of version {:?} is woken for nothing", self.last_version);
+            assert!(snapshot.update_version > last_version, "a waiter of version {last_version:?} is woken for nothing");
             assert!(
                 self.waiters.iter().all(|version| *version < snapshot.update_version),
                 "a sender waits past {:?}",
@@ -311,7 +293,7 @@ impl World {
             );
             self.waiters.clear();
         }
-        assert!(snapshot.update_version >= self.last_version, "the version fell");
+        assert!(snapshot.update_version >= last_version, "the version fell");
         for (name, new) in snapshot.topics() {
             let Some(old) = self.last_snapshot.topic(name).filter(|old| old.id.is_some() && old.id == new.id) else { continue };
             for partition in &new.partitions {
@@ -321,7 +303,6 @@ impl World {
                 }
             }
         }
-        self.last_version = snapshot.update_version;
         self.last_snapshot = Arc::clone(snapshot);
     }
 
@@ -338,7 +319,7 @@ impl World {
         let reserved: usize = self.core.accumulator.batches().chain(self.core.batches_in_flight()).map(|batch| batch.reserved_bytes).sum();
         let (total, free) = self.core.memory_bytes();
         let granted = self.core.accumulator.memory.granted_bytes();
-        assert_eq!(free + reserved + granted + self.held_bytes, total, "buffer.memory does not add up");
+        assert_eq!(free + reserved + granted, total, "buffer.memory does not add up");
         assert!(self.next.is_none_or(|next| next > self.now), "the core's next deadline is in the past");
     }
 

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use super::client::Client;
 use super::fake::{ConnectMode, FakeCluster};
+use super::faults::disconnects;
 use crate::ids::BrokerId;
-use crate::kafka::event::{ClientEvent, DisconnectCause, Outcome};
+use crate::kafka::event::{DisconnectCause, Outcome};
 
 #[tokio::test(start_paused = true)]
 async fn a_send_that_waits_for_metadata_fails_as_soon_as_authentication_fails() {
-    let cluster = FakeCluster::new(1);
-    cluster.add_topic("orders", &[1]);
+    let cluster = FakeCluster::with_orders(1, &[1]);
     cluster.set_connect_mode(1, ConnectMode::FailAuth);
     let client = Client::start(&cluster, &[("max.block.ms", "60000")]);
     let mut failed_at = Vec::new();
@@ -25,15 +25,8 @@ async fn a_send_that_waits_for_metadata_fails_as_soon_as_authentication_fails() 
         "each hears of an attempt of its own: {failed_at:?}"
     );
     assert!(failed_at[2] < 2_000, "{failed_at:?}");
-    let causes: Vec<_> = client
-        .events()
-        .into_iter()
-        .filter_map(|(_, event)| match event {
-            ClientEvent::Disconnected { node, cause, .. } => Some((node, cause)),
-            _ => None,
-        })
-        .collect();
-    assert!(!causes.is_empty() && causes.iter().all(|(_, cause)| *cause == DisconnectCause::Authentication), "{causes:?}");
+    let causes = disconnects(&client);
+    assert!(!causes.is_empty() && causes.iter().all(|(_, _, cause)| *cause == DisconnectCause::Authentication), "{causes:?}");
     cluster.set_connect_mode(1, ConnectMode::Accept);
     client.send(0, 3).await.unwrap();
     let outcomes = client.wait_for_outcomes(1, Duration::from_secs(5)).await;
@@ -42,8 +35,7 @@ async fn a_send_that_waits_for_metadata_fails_as_soon_as_authentication_fails() 
 
 #[tokio::test(start_paused = true)]
 async fn appended_records_wait_until_authentication_succeeds_or_they_expire() {
-    let cluster = FakeCluster::new(2);
-    cluster.add_topic("orders", &[1]);
+    let cluster = FakeCluster::with_orders(2, &[1]);
     let properties = [("linger.ms", "0"), ("request.timeout.ms", "2000"), ("delivery.timeout.ms", "5000")];
     let client = Client::warmed_up(&cluster, 2, &properties).await;
     cluster.kill(1);
@@ -58,7 +50,7 @@ async fn appended_records_wait_until_authentication_succeeds_or_they_expire() {
     cluster.restart(1);
     let outcomes = client.wait_for_outcomes(2, Duration::from_secs(20)).await;
     assert!(matches!(outcomes[1].outcome, Outcome::Ok { .. }), "{outcomes:?}");
-    let is_auth_failure =
-        |event: &ClientEvent| matches!(event, ClientEvent::Disconnected { node: BrokerId(1), cause: DisconnectCause::Authentication, .. });
-    assert!(client.events().iter().filter(|(_, event)| is_auth_failure(event)).count() > 3, "it goes on trying");
+    let failures =
+        disconnects(&client).into_iter().filter(|(_, node, cause)| (*node, *cause) == (BrokerId(1), DisconnectCause::Authentication));
+    assert!(failures.count() > 3, "it goes on trying");
 }

@@ -92,6 +92,11 @@ impl Client {
         self.recorder.events.lock().unwrap().clone()
     }
 
+    /// `select` gets each event with its time in milliseconds.
+    pub(crate) fn select_events<T>(&self, select: impl Fn(u128, ClientEvent) -> Option<T>) -> Vec<T> {
+        self.events().into_iter().filter_map(|(at, event)| select(self.ms_of(at), event)).collect()
+    }
+
     /// Advances time until `count` outcomes are known. Panics after `timeout`.
     pub(crate) async fn wait_for_outcomes(&self, count: usize, timeout: Duration) -> Vec<RecordOutcome> {
         let deadline = self.cluster.clock.now() + timeout;

@@ -13,11 +13,7 @@ use crate::kafka::wire::error::ErrorCode;
 
 /// Three brokers: 1 and 2 lead the partitions of `orders`, and 3 is the bootstrap server.
 async fn warmed_up(properties: &[(&str, &str)]) -> Client {
-    let cluster = FakeCluster::new(3);
-    cluster.add_topic("orders", &[1, 2]);
-    let mut linger_0 = vec![("linger.ms", "0")];
-    linger_0.extend_from_slice(properties);
-    Client::warmed_up(&cluster, 3, &linger_0).await
+    Client::warmed_up(&FakeCluster::with_orders(3, &[1, 2]), 3, &[&[("linger.ms", "0")], properties].concat()).await
 }
 
 /// Waits until the only record is acknowledged, and returns that time in milliseconds.
@@ -28,19 +24,17 @@ async fn acknowledged(client: &Client) -> u128 {
 }
 
 pub(super) fn disconnects(client: &Client) -> Vec<(u128, BrokerId, DisconnectCause)> {
-    let end = |(at, event)| match event {
-        ClientEvent::Disconnected { node, cause, .. } => Some((client.ms_of(at), node, cause)),
+    client.select_events(|at_ms, event| match event {
+        ClientEvent::Disconnected { node, cause, .. } => Some((at_ms, node, cause)),
         _ => None,
-    };
-    client.events().into_iter().filter_map(end).collect()
+    })
 }
 
 fn batch_errors(client: &Client) -> Vec<(u128, ErrorCode)> {
-    let error = |(at, event)| match event {
-        ClientEvent::BatchError { code, retried: true, .. } => Some((client.ms_of(at), code)),
+    client.select_events(|at_ms, event| match event {
+        ClientEvent::BatchError { code, retried: true, .. } => Some((at_ms, code)),
         _ => None,
-    };
-    client.events().into_iter().filter_map(error).collect()
+    })
 }
 
 #[tokio::test(start_paused = true)]
@@ -95,11 +89,11 @@ async fn a_silent_broker_is_disconnected_after_the_request_timeout() {
     assert_eq!(disconnects(&client), [(1_001, BrokerId(1), DisconnectCause::RequestTimeout)], "more than 1000 ms, in whole ms");
     assert_eq!(batch_errors(&client), [(1_001, ErrorCode::REQUEST_TIMED_OUT)]);
     assert!((1_001 + 80 + 20..=1_001 + 119 + 20 + 1).contains(&at), "the same leader again after the retry's backoff: {at} ms");
-    let reasons = client.events().into_iter().filter_map(|(_, event)| match event {
+    let reasons = client.select_events(|_, event| match event {
         ClientEvent::MetadataRequestSent { reason, .. } => Some(reason),
         _ => None,
     });
-    assert_eq!(reasons.collect::<Vec<_>>(), [UpdateReason::Disconnect]);
+    assert_eq!(reasons, [UpdateReason::Disconnect]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -10,8 +10,7 @@ use crate::kafka::event::{ClientEvent, DisconnectCause, MetadataOutcome, Outcome
 
 #[tokio::test(start_paused = true)]
 async fn the_first_acknowledgement_takes_four_round_trips_and_linger() {
-    let cluster = FakeCluster::new(2);
-    cluster.add_topic("orders", &[1, 2]);
+    let cluster = FakeCluster::with_orders(2, &[1, 2]);
     let client = Client::start(&cluster, &[]);
     client.send(0, 1).await.unwrap();
     assert_eq!(client.elapsed_ms(), 20, "ApiVersions and Metadata, which names the topic at once");
@@ -24,8 +23,7 @@ async fn the_first_acknowledgement_takes_four_round_trips_and_linger() {
 
 #[tokio::test(start_paused = true)]
 async fn topics_are_named_by_id_from_version_13_on() {
-    let cluster = FakeCluster::new(1);
-    cluster.add_topic("orders", &[1]);
+    let cluster = FakeCluster::with_orders(1, &[1]);
     cluster.state().produce_max = 13;
     let client = Client::start(&cluster, &[]);
     client.send(0, 1).await.unwrap();
@@ -36,8 +34,7 @@ async fn topics_are_named_by_id_from_version_13_on() {
 
 #[tokio::test(start_paused = true)]
 async fn api_versions_is_retried_in_the_version_of_an_older_broker() {
-    let cluster = FakeCluster::new(1);
-    cluster.add_topic("orders", &[1]);
+    let cluster = FakeCluster::with_orders(1, &[1]);
     cluster.state().api_versions_max = 2;
     let client = Client::start(&cluster, &[]);
     client.send(0, 1).await.unwrap();
@@ -48,8 +45,7 @@ async fn api_versions_is_retried_in_the_version_of_an_older_broker() {
 
 #[tokio::test(start_paused = true)]
 async fn a_broker_that_rejects_every_api_versions_request_is_reconnected_with_backoff() {
-    let cluster = FakeCluster::new(1);
-    cluster.add_topic("orders", &[1]);
+    let cluster = FakeCluster::with_orders(1, &[1]);
     cluster.always(1, ApiKey::ApiVersions, Some(Reaction::Refuse(35)));
     let client = Client::start(&cluster, &[("max.block.ms", "1500"), ("metadata.recovery.strategy", "none")]);
     let failure = client.send(0, 1).await.unwrap_err();
@@ -63,22 +59,17 @@ async fn a_broker_that_rejects_every_api_versions_request_is_reconnected_with_ba
 
 #[tokio::test(start_paused = true)]
 async fn metadata_without_brokers_is_requested_again_after_a_backoff() {
-    let cluster = FakeCluster::new(1);
-    cluster.add_topic("orders", &[1]);
+    let cluster = FakeCluster::with_orders(1, &[1]);
     cluster.script(1, ApiKey::Metadata, Reaction::NoBrokers);
     let client = Client::start(&cluster, &[]);
     client.send(0, 1).await.unwrap();
     let received: Vec<_> = cluster.requests(ApiKey::Metadata).iter().map(|received| client.ms_of(received.at)).collect();
     assert_eq!((received[0], received.len()), (10, 2));
     assert!((20 + 80..=20 + 119).contains(&received[1]), "{received:?}");
-    let outcomes: Vec<_> = client
-        .events()
-        .into_iter()
-        .filter_map(|(_, event)| match event {
-            ClientEvent::MetadataRequestDone { outcome, .. } => Some(outcome),
-            _ => None,
-        })
-        .collect();
+    let outcomes = client.select_events(|_, event| match event {
+        ClientEvent::MetadataRequestDone { outcome, .. } => Some(outcome),
+        _ => None,
+    });
     assert_eq!(outcomes, [MetadataOutcome::Empty, MetadataOutcome::Updated]);
 }
 

@@ -12,37 +12,29 @@ use crate::kafka::net::producer::{Record, TrySendError};
 use crate::kafka::wire::headers::Extras;
 
 async fn warmed_up(leaders: &[i32], properties: &[(&str, &str)]) -> Client {
-    let cluster = FakeCluster::new(2);
-    cluster.add_topic("orders", leaders);
-    Client::warmed_up(&cluster, 1, properties).await
+    Client::warmed_up(&FakeCluster::with_orders(2, leaders), 1, properties).await
 }
 
 #[tokio::test(start_paused = true)]
 async fn fragmented_responses_are_reassembled() {
-    let cluster = FakeCluster::new(1);
-    cluster.add_topic("orders", &[1]);
+    let cluster = FakeCluster::with_orders(1, &[1]);
     for api in [ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::Produce] {
         cluster.always(1, api, Some(Reaction::Drip { bytes: 2, every: Duration::from_millis(1) }));
     }
     let client = Client::start(&cluster, &[]);
     client.send(0, 1).await.unwrap();
     client.wait_for_outcomes(1, Duration::from_secs(5)).await;
-    let round_trips: Vec<_> = client
-        .events()
-        .into_iter()
-        .filter_map(|(_, event)| match event {
-            ClientEvent::MetadataRequestDone { response_bytes, round_trip, .. } => Some((response_bytes as u128, round_trip.as_millis())),
-            _ => None,
-        })
-        .collect();
+    let round_trips = client.select_events(|_, event| match event {
+        ClientEvent::MetadataRequestDone { response_bytes, round_trip, .. } => Some((response_bytes as u128, round_trip.as_millis())),
+        _ => None,
+    });
     let [(bytes, took_ms)] = round_trips[..] else { panic!("{round_trips:?}") };
     assert_eq!(took_ms, 10 + bytes.div_ceil(2) - 1, "a pause before each piece but the first");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_pipe_that_takes_sixteen_bytes_at_a_time_carries_large_requests() {
-    let cluster = FakeCluster::new(1);
-    cluster.add_topic("orders", &[1]);
+    let cluster = FakeCluster::with_orders(1, &[1]);
     cluster.state().pipe_bytes = 16;
     let client = Client::start(&cluster, &[("batch.size", "4096"), ("linger.ms", "20")]);
     for mark in 0..500 {
@@ -85,8 +77,7 @@ async fn throttling_delays_only_the_broker_that_requested_it() {
 
 #[tokio::test(start_paused = true)]
 async fn throttling_applies_from_the_first_response() {
-    let cluster = FakeCluster::new(1);
-    cluster.add_topic("orders", &[1]);
+    let cluster = FakeCluster::with_orders(1, &[1]);
     cluster.script(1, ApiKey::ApiVersions, Reaction::Throttle(Duration::from_millis(200)));
     let client = Client::start(&cluster, &[]);
     client.send(0, 1).await.unwrap();
@@ -122,8 +113,7 @@ async fn a_full_buffer_blocks_senders_until_a_response_frees_memory() {
 
 #[tokio::test(start_paused = true)]
 async fn a_buffer_smaller_than_a_batch_fails_at_once() {
-    let cluster = FakeCluster::new(1);
-    cluster.add_topic("orders", &[1]);
+    let cluster = FakeCluster::with_orders(1, &[1]);
     let client = Client::start(&cluster, &[("buffer.memory", "8000")]);
     let failure = client.send(0, 1).await.unwrap_err();
     assert!(client.elapsed_ms() < 1_000, "{} ms", client.elapsed_ms());

@@ -9,9 +9,7 @@ use super::fake::{FakeCluster, Reaction};
 use crate::kafka::event::{ClientEvent, DisconnectCause, MetadataOutcome, Outcome, UpdateReason};
 
 async fn warmed_up(leaders: &[i32], properties: &[(&str, &str)]) -> Client {
-    let cluster = FakeCluster::new(3);
-    cluster.add_topic("orders", leaders);
-    Client::warmed_up(&cluster, 3, properties).await
+    Client::warmed_up(&FakeCluster::with_orders(3, leaders), 3, properties).await
 }
 
 #[tokio::test(start_paused = true)]

@@ -59,8 +59,7 @@ async fn of_three_dead_addresses_each_backs_off_by_itself() {
 #[tokio::test(start_paused = true)]
 async fn one_dead_address_of_three_costs_less_than_a_second() {
     for dead in 1..=3 {
-        let cluster = FakeCluster::new(3);
-        cluster.add_topic("orders", &[dead % 3 + 1]);
+        let cluster = FakeCluster::with_orders(3, &[dead % 3 + 1]);
         cluster.set_connect_mode(dead, ConnectMode::Refuse);
         let client = Client::start_at(&cluster, (1..=3).map(FakeCluster::address).collect(), &[]);
         client.send(0, 1).await.unwrap();

@@ -10,6 +10,7 @@ use super::samples::*;
 use super::{Body, Commit, Connection, Membership, partition, versions};
 use crate::ids::GroupProtocol;
 use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::frame::with_length;
 
 fn text<T: From<StrBytes>>(text: &'static str) -> T {
     StrBytes::from_static_str(text).into()
@@ -19,7 +20,7 @@ fn text<T: From<StrBytes>>(text: &'static str) -> T {
 fn observed<R: Request>(version: i16, request: &R) -> Body {
     let frame = request_frame(7, version, request);
     for end in 17..frame.len() {
-        assert!(Connection::with(None).send(&framed(&frame[4..end])).is_ok(), "version {version}, {end} bytes");
+        assert!(Connection::with(None).send(&with_length(&frame[4..end])).is_ok(), "version {version}, {end} bytes");
     }
     let mut connection = Connection::with(None);
     connection.send(&frame).unwrap();

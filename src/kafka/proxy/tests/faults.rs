@@ -10,7 +10,7 @@ use super::samples::*;
 use super::{CloseReason, Connection, Content, Fault, LISTENER, PartitionLeader, Rule, Rules, contains, decoded, versions};
 use crate::kafka::proxy::errors::{error_apis, errors_of};
 use crate::kafka::wire::error::ErrorCode;
-use crate::kafka::wire::frame::correlation_id_of;
+use crate::kafka::wire::frame::{correlation_id_of, with_length};
 use crate::kafka::wire::log::next_batch;
 use crate::kafka::wire::names::{api_key, api_name, api_names, error_named, error_names};
 
@@ -100,7 +100,7 @@ fn a_transactional_commit_by_topic_id_fails_by_topic_id() {
     let mut connection = Connection::with(error(ApiKey::TxnOffsetCommit, CODE));
     assert_eq!(connection.send(&raw_request(ApiKey::TxnOffsetCommit as i16, 6, &[head, topics].concat())), Ok(None));
     let expected = [&[0, 0, 0, 7, 0, 0, 0, 0, 0, 2][..], TOPIC_ID.as_bytes(), &[2, 0, 0, 0, 3, 0, 7, 0, 0, 0]].concat();
-    assert_eq!(connection.receive(None), Ok(Some(framed(&expected))));
+    assert_eq!(connection.receive(None), Ok(Some(with_length(&expected))));
 }
 
 #[test]

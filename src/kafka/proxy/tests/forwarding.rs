@@ -7,6 +7,7 @@ use kafka_protocol::messages::*;
 
 use super::samples::*;
 use super::{Body, Connection, Content, LISTENER, PartitionLeader, Produce, assert_violation, contains, decoded, partition, versions};
+use crate::kafka::wire::frame::with_length;
 
 #[track_caller]
 fn assert_passes(connection: &mut Connection, request: &Bytes, response: &Bytes) {
@@ -184,7 +185,7 @@ fn unknown_apis_and_versions_pass_and_are_observed() {
     let mut connection = Connection::new();
     let rows = [(999, 0), (2, 3), (11, 99), (0, 2), (1, 3), (8, 99)];
     for (api, version) in rows {
-        assert_passes(&mut connection, &raw_request(api, version, b"anything"), &framed(b"\0\0\0\x07anything"));
+        assert_passes(&mut connection, &raw_request(api, version, b"anything"), &with_length(b"\0\0\0\x07anything"));
     }
     assert_eq!(connection.calls.iter().map(|call| (call.api, call.version)).collect::<Vec<_>>(), rows);
     assert_eq!(connection.calls.iter().filter_map(|call| call.client_id.as_deref()).collect::<Vec<_>>(), ["app"]);
@@ -208,7 +209,7 @@ fn bare_sasl_tokens_follow_a_handshake_of_version_zero() {
     for (mechanism, version, tokens) in [("PLAIN", 0, 1), ("SCRAM-SHA-512", 0, 2), ("PLAIN", 1, 0), ("GSSAPI", 1, 0)] {
         let mut connection = Connection::new();
         connection.exchange(version, &SaslHandshakeRequest::default().with_mechanism(mechanism.into()), &Default::default());
-        (0..tokens).for_each(|_| assert_passes(&mut connection, &framed(b"\0u\0p"), &framed(b"")));
+        (0..tokens).for_each(|_| assert_passes(&mut connection, &with_length(b"\0u\0p"), &with_length(b"")));
         assert_eq!(connection.sample::<MetadataRequest>(1).brokers[0].port, LISTENER + 1);
         assert_eq!(connection.calls.len(), 2, "tokens are not observed");
     }

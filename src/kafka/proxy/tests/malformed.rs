@@ -7,10 +7,11 @@ use proptest::sample::Index;
 
 use super::samples::*;
 use super::{Connection, Framer, assert_violation, fuzz};
+use crate::kafka::wire::frame::with_length;
 
 #[test]
 fn frames_are_cut_at_any_two_bytes() {
-    let expected = [framed(b"first frame"), framed(b""), framed(b"x"), framed(&[9; 16])];
+    let expected = [with_length(b"first frame"), with_length(b""), with_length(b"x"), with_length(&[9; 16])];
     let stream = Bytes::from(expected.concat());
     for (first, second) in (0..=stream.len()).flat_map(|second| (0..=second).map(move |first| (first, second))) {
         for reads_in_place in [false, true] {
@@ -30,7 +31,7 @@ fn frames_are_cut_at_any_two_bytes() {
 
 #[test]
 fn frames_within_one_read_are_slices_of_it() {
-    let stream = Bytes::from([framed(b"one"), framed(b"two")].concat());
+    let stream = Bytes::from([with_length(b"one"), with_length(b"two")].concat());
     let mut frames = Vec::new();
     Framer::new(16).push(stream.clone(), &mut frames).unwrap();
     assert_eq!(frames.iter().map(|frame| frame.as_ptr()).collect::<Vec<_>>(), [stream.as_ptr(), stream[7..].as_ptr()]);
@@ -49,10 +50,10 @@ fn an_impossible_length_is_explained() {
         for chunk_bytes in [1, 100] {
             let mut framer = Framer::new(16);
             let mut frames = Vec::new();
-            let stream = [&framed(b"ok"), bytes].concat();
+            let stream = [&with_length(b"ok"), bytes].concat();
             let pushed = stream.chunks(chunk_bytes).try_for_each(|chunk| framer.push(Bytes::copy_from_slice(chunk), &mut frames));
             assert!(pushed.as_ref().is_err_and(|why| why.contains(text)), "{pushed:?}");
-            assert_eq!(frames, [framed(b"ok")]);
+            assert_eq!(frames, [with_length(b"ok")]);
         }
     }
 }
@@ -61,10 +62,10 @@ fn an_impossible_length_is_explained() {
 fn a_malformed_request_closes_the_connection_and_is_not_observed() {
     let many_topics = [&500_001_i32.to_be_bytes()[..], &vec![0; 1_000_002]].concat();
     let rows = [
-        (framed(b""), "a request of 0 bytes is shorter than a header"),
+        (with_length(b""), "a request of 0 bytes is shorter than a header"),
         (raw_request(-1, 0, &[]), "a request header is invalid (API key -1"),
         (raw_request(3, -1, &[]), "version -1"),
-        (framed(&[0, 3, 0, 1, 0, 0, 0, 7, 0x7f, 0xff]), "client ID of 32767 bytes"),
+        (with_length(&[0, 3, 0, 1, 0, 0, 0, 7, 0x7f, 0xff]), "client ID of 32767 bytes"),
         (raw_request(3, 1, &[0x7f, 0xff, 0xff, 0xff]), "a Metadata request of version 1 is invalid: an array declares 2147483647 elements"),
         (raw_request(3, 12, &[0, 0xff, 0xff, 0xff, 0xff, 0x0f]), "an array declares 4294967294 elements"),
         (raw_request(3, 12, &[0xff, 0xff, 0xff, 0xff, 0x0f]), "more than 500000 elements"),
@@ -85,7 +86,7 @@ fn a_malformed_request_closes_the_connection_and_is_not_observed() {
 fn every_truncation_of_a_decoded_request_closes_the_connection() {
     for [request, _] in exchanges().iter().filter(|[request, _]| [0, 1, 3, 8, 18].contains(&request[5])) {
         for cut in 4..request.len() {
-            assert_violation(Connection::new().send(&framed(&request[4..cut])), "request");
+            assert_violation(Connection::new().send(&with_length(&request[4..cut])), "request");
         }
     }
 }
@@ -94,8 +95,9 @@ fn every_truncation_of_a_decoded_request_closes_the_connection() {
 fn a_malformed_or_unexpected_response_closes_the_connection() {
     let response = |id| response_frame(id, 1, &MetadataRequest::response(1));
     assert_violation(Connection::new().receive(Some(response(7))), "matches no request");
-    let huge = framed(&[0, 0, 0, 7, 0x7f, 0xff, 0xff, 0xff]);
-    for (frame, text) in [(response(8), "matches no request"), (framed(b""), "matches no request"), (huge, "declares 2147483647 elements")]
+    let huge = with_length(&[0, 0, 0, 7, 0x7f, 0xff, 0xff, 0xff]);
+    for (frame, text) in
+        [(response(8), "matches no request"), (with_length(b""), "matches no request"), (huge, "declares 2147483647 elements")]
     {
         let mut connection = Connection::new();
         connection.send(&request_frame(7, 1, &MetadataRequest::request(1))).unwrap();

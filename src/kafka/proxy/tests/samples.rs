@@ -7,6 +7,7 @@ use uuid::Uuid;
 
 use super::versions;
 use crate::kafka::wire::batch::BatchBuilder;
+use crate::kafka::wire::frame::{encode_request, with_length};
 
 pub(super) const HOST: &str = "broker.invalid";
 /// Broker N advertises `PORT + N`.
@@ -31,25 +32,20 @@ macro_rules! endpoint {
     };
 }
 
-/// `body` with a length prefix.
-pub(super) fn framed(body: &[u8]) -> Bytes {
-    [&u32::try_from(body.len()).unwrap().to_be_bytes(), body].concat().into()
-}
-
 /// A request with correlation ID 7 and a header that is not flexible.
 pub(super) fn raw_request(api: i16, version: i16, body: &[u8]) -> Bytes {
-    framed(&[&api.to_be_bytes()[..], &version.to_be_bytes(), &[0, 0, 0, 7, 0, 3], b"app", body].concat())
+    with_length(&[&api.to_be_bytes()[..], &version.to_be_bytes(), &[0, 0, 0, 7, 0, 3], b"app", body].concat())
 }
 
 pub(super) fn request_frame<R: Request>(id: i32, version: i16, request: &R) -> Bytes {
-    crate::kafka::wire::frame::encode_request(id, &"app".into(), version, request).unwrap().freeze()
+    encode_request(id, &"app".into(), version, request).unwrap().freeze()
 }
 
 pub(super) fn response_frame<R: Encodable + HeaderVersion>(id: i32, version: i16, response: &R) -> Bytes {
     let mut body = BytesMut::new();
     ResponseHeader::default().with_correlation_id(id).encode(&mut body, R::header_version(version)).unwrap();
     response.encode(&mut body, version).unwrap();
-    framed(&body)
+    with_length(&body)
 }
 
 /// Three records from offset 0.
@@ -78,26 +74,25 @@ fn only<T: Default>(has_field: bool, value: T) -> T {
     if has_field { value } else { T::default() }
 }
 
-pub(super) trait Sample: Request + Default {
+pub(super) trait Sample: Request<Response: Default> + Default {
     fn request(_version: i16) -> Self {
         Self::default()
     }
 
-    fn response(version: i16) -> Self::Response;
+    fn response(_version: i16) -> Self::Response {
+        Default::default()
+    }
 }
 
-macro_rules! default_samples {
-    ($($request:ty),*) => {
-        $(impl Sample for $request {
-            fn response(_: i16) -> Self::Response {
-                Default::default()
-            }
-        })*
-    };
-}
-
-default_samples!(JoinGroupRequest, SyncGroupRequest, HeartbeatRequest, ConsumerGroupHeartbeatRequest, InitProducerIdRequest, EndTxnRequest);
-default_samples!(LeaveGroupRequest, ShareGroupHeartbeatRequest, AddOffsetsToTxnRequest);
+impl Sample for JoinGroupRequest {}
+impl Sample for SyncGroupRequest {}
+impl Sample for HeartbeatRequest {}
+impl Sample for LeaveGroupRequest {}
+impl Sample for ConsumerGroupHeartbeatRequest {}
+impl Sample for ShareGroupHeartbeatRequest {}
+impl Sample for InitProducerIdRequest {}
+impl Sample for AddOffsetsToTxnRequest {}
+impl Sample for EndTxnRequest {}
 
 impl Sample for ApiVersionsRequest {
     fn request(version: i16) -> Self {
@@ -266,19 +261,11 @@ impl Sample for AddPartitionsToTxnRequest {
         let topic = message!(add_partitions_to_txn_request::AddPartitionsToTxnTopic { name: name(), partitions: vec![0] });
         message!(Self { v3_and_below_topics: vec![topic] })
     }
-
-    fn response(_: i16) -> AddPartitionsToTxnResponse {
-        Default::default()
-    }
 }
 
 impl Sample for CreateTopicsRequest {
     fn request(_: i16) -> Self {
         message!(Self { topics: vec![message!(create_topics_request::CreatableTopic { name: name() })] })
-    }
-
-    fn response(_: i16) -> CreateTopicsResponse {
-        Default::default()
     }
 }
 
@@ -287,10 +274,6 @@ impl Sample for TxnOffsetCommitRequest {
         use txn_offset_commit_request::*;
         let partitions = vec![TxnOffsetCommitRequestPartition::default()];
         message!(Self { topics: vec![message!(TxnOffsetCommitRequestTopic { name: name(), partitions: partitions })] })
-    }
-
-    fn response(_: i16) -> TxnOffsetCommitResponse {
-        Default::default()
     }
 }
 

@@ -17,7 +17,6 @@ use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 
-use super::certificates::Authority;
 use crate::kafka::net::security::{Mechanism, Stream};
 use crate::kafka::wire::fake_broker::{Call, Handler, Listener, Reply, messages, serve};
 use crate::kafka::wire::producer_messages::encode_api_versions;
@@ -35,11 +34,7 @@ impl ServerTls {
         Self { certificate, clients: None }
     }
 
-    pub(super) fn with_client_ca(self, authority: &Authority) -> Self {
-        self.with_client_ca_pem(authority.pem())
-    }
-
-    pub(super) fn with_client_ca_pem(self, authority: String) -> Self {
+    pub(super) fn with_client_ca(self, authority: String) -> Self {
         Self { clients: Some(authority), ..self }
     }
 

@@ -36,7 +36,7 @@ async fn an_invalid_broker_certificate_is_rejected() {
 async fn a_missing_client_certificate_is_reported() {
     let authority = Authority::new();
     let security = Security::new(Some(&trusting(&authority)), None).unwrap();
-    let server = ServerTls::of(authority.server(&["localhost"], Validity::Current)).with_client_ca(&authority);
+    let server = ServerTls::of(authority.server(&["localhost"], Validity::Current)).with_client_ca(authority.pem());
     // In TLS 1.3, the client completes the handshake before the broker checks its certificate.
     let secured = secure(&security, Broker { tls: Some(server), ..Broker::default() }, "localhost").await.unwrap();
     let error = HandshakeError::refusal_in(&send_api_versions(secured.stream).await.unwrap_err()).unwrap();

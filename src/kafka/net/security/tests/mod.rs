@@ -73,7 +73,7 @@ async fn a_broker_sees_the_clients_certificate() {
     let (chain, key) = authority.client("chaos");
     let settings = TlsSettings { client: Some(ClientCertificate { chain, key: Secret::new(key) }), ..trusting(&authority) };
     let security = Security::new(Some(&settings), None).unwrap();
-    let server = ServerTls::of(authority.server(&["127.0.0.1"], Validity::Current)).with_client_ca(&authority);
+    let server = ServerTls::of(authority.server(&["127.0.0.1"], Validity::Current)).with_client_ca(authority.pem());
     let secured = secure(&security, Broker { tls: Some(server), ..Broker::default() }, "127.0.0.1").await.unwrap();
     assert_eq!((security.protocol(), secured.lifetime), ("SSL", None));
     assert!(broker::send_api_versions(secured.stream).await.is_ok(), "who was not accepted could not read");

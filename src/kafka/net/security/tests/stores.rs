@@ -26,7 +26,7 @@ async fn every_store_format_completes_mutual_tls() {
     ];
     for (trust, keys) in rows {
         let security = configured(&format!("security.protocol=SSL\n{trust}\n{keys}")).unwrap_or_else(|error| panic!("{keys}: {error}"));
-        let server = ServerTls::of((text("broker.pem"), text("broker.key"))).with_client_ca_pem(text("ca.pem"));
+        let server = ServerTls::of((text("broker.pem"), text("broker.key"))).with_client_ca(text("ca.pem"));
         let secured = secure(&security, Broker { tls: Some(server), ..Broker::default() }, "localhost").await.unwrap();
         assert!(broker::send_api_versions(secured.stream).await.is_ok(), "{keys}");
     }
@@ -66,7 +66,7 @@ async fn the_key_from_the_brokers_ca_is_selected() {
     let (chain, key) = other.client("other");
     let keys = vec![pem_key(&chain, &key, "").unwrap(), pem_key(&text("client.pem"), &text("client.key"), "").unwrap()];
     let tls = Tls { keys, ..Tls::of(&trusting(&authority)).unwrap() }.into_config().unwrap();
-    let server = ServerTls::of(authority.server(&["localhost"], Validity::Current)).with_client_ca_pem(text("ca.pem"));
+    let server = ServerTls::of(authority.server(&["localhost"], Validity::Current)).with_client_ca(text("ca.pem"));
     let secured =
         secure(&Security { tls: Some(tls), ..Security::default() }, Broker { tls: Some(server), ..Broker::default() }, "localhost").await;
     assert!(broker::send_api_versions(secured.unwrap().stream).await.is_ok());
@@ -77,8 +77,7 @@ fn binary_stores_are_exported_as_pem_for_other_clients() {
     use super::super::tls::Tls;
     let properties = "security.protocol=SSL\nssl.truststore.location=truststore.jks\nssl.keystore.location=client.p12\n\
                       ssl.keystore.password=store-secret\nssl.endpoint.identification.algorithm=";
-    let read = |name: &str| std::fs::read(format!("{}/tests/data/security/{name}", env!("CARGO_MANIFEST_DIR")));
-    let security = Security::of_client_properties(properties, &read).unwrap();
+    let security = configured(properties).unwrap();
     let exported = security.stores().unwrap();
     assert!(exported.authorities.contains(text("ca.pem").trim()) && !exported.verifies_host);
     assert!(exported.client.as_ref().unwrap().chain.starts_with(text("client.pem").trim()));

@@ -1,6 +1,6 @@
 //! A scripted cluster of brokers over in-memory pipes, for tests of the driver under tokio's paused clock.
 //!
-//! All brokers share one [`ClusterState`], which a test can change while the client runs. They respond like real brokers after `latency`, unless a
+//! All brokers share one [`ClusterState`], which a test can change while the client runs. They respond like real brokers after 10 ms, unless a
 //! [`Reaction`] is scripted for the broker and API. Every request is recorded with its time. TCP, TLS, SASL and Fetch are not simulated.
 
 mod responses;
@@ -75,11 +75,8 @@ pub(crate) struct ClusterState {
     pub(crate) topics: BTreeMap<String, FakeTopic>,
     pub(crate) produce_max: i16,
     pub(crate) api_versions_max: i16,
-    pub(crate) latency: Duration,
     /// The capacity of each pipe. A value smaller than a frame causes partial writes.
     pub(crate) pipe_bytes: usize,
-    /// Whether Produce errors 6 and 74 name the leader (KIP-951).
-    pub(crate) sends_hints: bool,
     /// In order of arrival.
     pub(crate) requests: Vec<ReceivedRequest>,
     pub(crate) attempts: Vec<(Moment, HostPort)>,
@@ -103,14 +100,19 @@ impl FakeCluster {
             topics: BTreeMap::new(),
             produce_max: 12,
             api_versions_max: 4,
-            latency: Duration::from_millis(10),
             pipe_bytes: 64 * 1024,
-            sends_hints: false,
             requests: Vec::new(),
             attempts: Vec::new(),
             next_producer_id: 1_000,
         };
         Self { state: Arc::new(Mutex::new(state)), clock: Clock::real() }
+    }
+
+    /// The same with the topic `orders`, whose partitions have these leaders.
+    pub(crate) fn with_orders(brokers: i32, leaders: &[i32]) -> Self {
+        let cluster = Self::new(brokers);
+        cluster.add_topic("orders", leaders);
+        cluster
     }
 
     /// Locks the state. Do not hold the guard across an await.
@@ -195,13 +197,7 @@ impl FakeCluster {
             Some(reaction) => reaction.apply(call, |call| responses::reply(&mut state, node, call)),
             None => responses::reply(&mut state, node, call),
         };
-        reply.after(state.latency)
-    }
-}
-
-impl ClusterState {
-    fn node_at(&self, address: &HostPort) -> Option<i32> {
-        self.brokers.keys().copied().find(|node| FakeCluster::address(*node) == *address)
+        reply.after(Duration::from_millis(10))
     }
 }
 
@@ -215,7 +211,7 @@ impl Connector for FakeCluster {
             let (node, connect_mode, shutdown, pipe_bytes) = {
                 let mut state = cluster.state();
                 state.attempts.push((cluster.clock.now(), address.clone()));
-                let node = state.node_at(&address).ok_or_else(refused)?;
+                let node = state.brokers.keys().copied().find(|node| Self::address(*node) == address).ok_or_else(refused)?;
                 let broker = &state.brokers[&node];
                 (node, broker.connect_mode, broker.shutdown.clone(), state.pipe_bytes)
             };

@@ -1,9 +1,7 @@
 //! Builds a fake broker's responses from the cluster state.
 
-use std::collections::BTreeSet;
-
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::produce_response::{LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse};
+use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::{
     ApiKey, BrokerId, InitProducerIdResponse, MetadataRequest, MetadataResponse, ProduceRequest, ProduceResponse,
 };
@@ -55,17 +53,10 @@ fn metadata(state: &ClusterState, node: i32, request: &MetadataRequest) -> Metad
 }
 
 fn produce(state: &mut ClusterState, node: i32, request: &ProduceRequest, version: i16) -> ProduceResponse {
-    let response = messages::produced(request, |topic, data, _| {
+    messages::produced(request, |topic, data, _| {
         let name = name_of(state, topic, version);
         append(state, node, name.as_deref(), data)
-    });
-    let partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
-    let leaders: BTreeSet<i32> = partitions.map(|partition| partition.current_leader.leader_id.0).filter(|id| *id >= 0).collect();
-    let endpoint = |id: i32| {
-        let address = FakeCluster::address(id);
-        NodeEndpoint::default().with_node_id(BrokerId(id)).with_host(text(&address.host)).with_port(i32::from(address.port))
-    };
-    response.with_node_endpoints(leaders.into_iter().map(endpoint).collect())
+    })
 }
 
 fn name_of(state: &ClusterState, topic: &TopicProduceData, version: i16) -> Option<String> {
@@ -76,7 +67,6 @@ fn name_of(state: &ClusterState, topic: &TopicProduceData, version: i16) -> Opti
 }
 
 fn append(state: &mut ClusterState, node: i32, topic: Option<&str>, data: &PartitionProduceData) -> PartitionProduceResponse {
-    let sends_hints = state.sends_hints;
     let response = PartitionProduceResponse::default().with_index(data.index).with_base_offset(-1);
     let Some(topic) = topic else { return response.with_error_code(UNKNOWN_TOPIC_ID) };
     let index = usize::try_from(data.index).unwrap();
@@ -84,9 +74,7 @@ fn append(state: &mut ClusterState, node: i32, topic: Option<&str>, data: &Parti
         return response.with_error_code(UNKNOWN_TOPIC_OR_PARTITION);
     };
     if partition.leader != node {
-        let response = response.with_error_code(NOT_LEADER_OR_FOLLOWER);
-        let leader = LeaderIdAndEpoch::default().with_leader_id(BrokerId(partition.leader)).with_leader_epoch(partition.epoch);
-        return if sends_hints { response.with_current_leader(leader) } else { response };
+        return response.with_error_code(NOT_LEADER_OR_FOLLOWER);
     }
     let base_offset = i64::try_from(partition.log.len()).unwrap();
     for set in RecordBatchDecoder::decode_all(&mut data.records.clone().unwrap()).unwrap() {
