@@ -4,8 +4,8 @@ mod apps;
 mod checks;
 pub(super) mod class;
 
-pub(crate) use self::checks::DRAIN_CUT_SHORT;
-use self::checks::{CHECKS, NOT_EXPOSED};
+use self::checks::CHECKS;
+pub(crate) use self::checks::{DRAIN_CUT_SHORT, NOT_EXPOSED};
 pub(crate) use self::class::{Class, Damage, ReasonCode, classes};
 use super::Analysis;
 use super::apps::model::App;
@@ -43,7 +43,7 @@ enum CheckSubject<'a> {
     End,
     Worker(&'a Worker),
     Measurements,
-    Producers(&'a GroupFinding),
+    Producers(&'a GroupFinding, Unrecovered),
     Member(&'a ConsumerGroup, &'a TimedFailure),
     ConsumerGroup(&'a ConsumerGroup),
     AppSetup(&'a App),
@@ -55,6 +55,14 @@ enum CheckSubject<'a> {
     Command(&'a Command),
     Step(&'a StepRecord),
     Expectation(&'a ExpectationFinding, &'a Expected),
+}
+
+/// A group's outages that never ended.
+#[derive(Clone, Copy)]
+struct Unrecovered {
+    pairs: u64,
+    /// A benchmark cut the drain short, and each open outage began after the measured time or was throttled.
+    is_cut_short: bool,
 }
 
 /// An entry of `checks` in `run.json`. Its name identifies a JUnit test case and must not change.
@@ -69,7 +77,8 @@ pub(crate) fn app_setup_case(app: &str) -> String {
     format!("`{app}` used the cluster")
 }
 
-fn cases<'a>(&Evidence { analysis, findings, workers, apps, flows, commands, .. }: &Evidence<'a>) -> Vec<Case<'a>> {
+fn cases<'a>(evidence: &Evidence<'a>) -> Vec<Case<'a>> {
+    let Evidence { analysis, findings, workers, apps, flows, commands, .. } = *evidence;
     let mut cases = Vec::new();
     let mut add = |kind, name, subjects| cases.push(Case { kind, name, subjects });
     add(Check::End, "the run came to its end".to_owned(), vec![CheckSubject::End]);
@@ -85,7 +94,8 @@ fn cases<'a>(&Evidence { analysis, findings, workers, apps, flows, commands, .. 
     }
     add(Check::Trust, "the figures can be trusted".to_owned(), vec![CheckSubject::Measurements]);
     for group in &findings.groups {
-        add(Check::Recovery, format!("no hang in group `{}` but what the plan allows", group.name), vec![CheckSubject::Producers(group)]);
+        let subject = CheckSubject::Producers(group, evidence.unrecovered(group));
+        add(Check::Recovery, format!("no hang in group `{}` but what the plan allows", group.name), vec![subject]);
     }
     let groups = || analysis.consumer_groups().iter().filter(|group| !group.is_app);
     for group in groups() {
@@ -130,7 +140,7 @@ fn step_name(step: &StepRecord) -> String {
 impl CheckSubject<'_> {
     fn clients(self, evidence: &Evidence<'_>) -> Vec<String> {
         let one = match self {
-            Self::Producers(group) => Some(group.name.as_str()),
+            Self::Producers(group, _) => Some(group.name.as_str()),
             Self::AppSetup(app) | Self::App(app) | Self::Rules(app) => Some(app.name.as_str()),
             Self::Strict(name) => Some(name),
             Self::ConsumerGroup(group) => Some(group.name.as_str()),

@@ -92,7 +92,7 @@ pub(crate) enum State {
     NotRunning,
 }
 
-pub(in crate::analyze) fn cause_ms(breakdown: &[CauseSegment], cause: Cause) -> i64 {
+pub(crate) fn cause_ms(breakdown: &[CauseSegment], cause: Cause) -> i64 {
     breakdown.iter().filter(|part| part.cause == cause).map(|part| part.duration_ms).sum()
 }
 

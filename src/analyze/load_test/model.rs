@@ -106,6 +106,11 @@ pub(crate) struct Curves {
     pub(crate) partition_percent: Vec<f64>,
 }
 
+/// Whether a partition with this share of the records has half of them, and twice its even share.
+pub(crate) fn is_hot_partition(share: f64, partitions: usize) -> bool {
+    share >= 0.5 && share * partitions as f64 >= 2.0
+}
+
 /// One second, or several in a long run: their mean rates, and the highest p99 that any group or worker had in one of them.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct TimePoint {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::class::Class::{self, *};
 use super::class::Damage::{BrokenFlow, ClientBug, Crash, Exit, FailedCheck, Lost, Skipped};
 use super::class::ReasonCode;
-use super::{CheckSubject, Evidence, LATENESS_MAX_US, LATENESS_P99_MAX_US, apps, step_name};
+use super::{CheckSubject, Evidence, LATENESS_MAX_US, LATENESS_P99_MAX_US, Unrecovered, apps, step_name};
 use crate::analyze::Analysis;
 use crate::analyze::apps::model::{App, RejectedRecords};
 use crate::analyze::effects::Flow;
@@ -23,7 +23,7 @@ use crate::record::event::StepOutcome;
 use crate::record::groups::FailureKind;
 use crate::record::step::StepRecord;
 
-pub(super) const NOT_EXPOSED: ReasonCode = ReasonCode { name: "app_not_exposed", class: NotTested };
+pub(crate) const NOT_EXPOSED: ReasonCode = ReasonCode { name: "app_not_exposed", class: NotTested };
 pub(crate) const DRAIN_CUT_SHORT: ReasonCode = ReasonCode { name: "drain_cut_short", class: NotMeasured };
 
 /// The stable code, the class and the rule of each check. Reasons of equal precedence and subject are listed in this order.
@@ -102,7 +102,7 @@ pub(super) enum Rule {
     Worker(fn(&Worker) -> Vec<String>),
     Measurements(fn(&Evidence<'_>) -> Vec<String>),
     MeasurementsAndWorker(fn(&Evidence<'_>) -> Vec<String>, fn(&Worker) -> Vec<String>),
-    Producers(fn(&Evidence<'_>, &GroupFinding) -> Vec<String>),
+    Producers(fn(&Evidence<'_>, &GroupFinding, Unrecovered) -> Vec<String>),
     /// A member had an unplanned failure of this kind, which invalidates the experiment.
     Member(FailureKind),
     ConsumerGroup(fn(&Evidence<'_>, &ConsumerGroup) -> Vec<String>),
@@ -130,14 +130,14 @@ impl Rule {
             (Self::End(find), CheckSubject::End) => find(run),
             (Self::Worker(find) | Self::MeasurementsAndWorker(_, find), CheckSubject::Worker(worker)) => find(worker),
             (Self::Measurements(find) | Self::MeasurementsAndWorker(find, _), CheckSubject::Measurements) => find(run),
-            (Self::Producers(find), CheckSubject::Producers(group)) => find(run, group),
+            (Self::Producers(find), CheckSubject::Producers(group, unrecovered)) => find(run, group, unrecovered),
             (Self::Member(kind), CheckSubject::Member(group, TimedFailure { at_ms, failure })) if failure.kind == kind => {
                 vec![format!("at {:.1} s, {}", *at_ms as f64 / 1e3, failure.describe(&group.name))]
             }
             (Self::ConsumerGroup(find), CheckSubject::ConsumerGroup(group)) => find(run, group),
             (Self::AppSetup(find), CheckSubject::AppSetup(app)) | (Self::Rules(find), CheckSubject::Rules(app)) => find(app),
             (Self::App(find), CheckSubject::App(app)) => find(run, app),
-            (Self::AppRecovery(find), CheckSubject::Producers(group)) => run.app(&group.name).map(|app| find(run, app)).unwrap_or_default(),
+            (Self::AppRecovery(find), CheckSubject::Producers(group, _)) => run.app(&group.name).map_or(Vec::new(), |app| find(run, app)),
             (Self::Strict(find), CheckSubject::Strict(name)) => find(run, name),
             (Self::Flow(find), CheckSubject::Flow(flow)) => find(flow),
             (Self::Command(kind, verdict), CheckSubject::Command(of)) => {
@@ -273,21 +273,20 @@ impl Evidence<'_> {
         self.analysis.consumer_groups().iter().find(|group| group.name == name)
     }
 
-    fn unrecovered_pairs(&self, group: &GroupFinding) -> usize {
+    pub(super) fn unrecovered(&self, group: &GroupFinding) -> Unrecovered {
         // Without a process, an outage never ends, but nothing hangs. Only a process that left writes unacknowledged has given up.
         let down = self.app(&group.name).filter(|app| app.ends_without_process());
         let counts = |name: &str| down.is_none_or(|app| name == app.name && app.exits.iter().any(|one| one.what.exit.is_done()));
         let numbers = self.analysis.intervals.groups.iter().filter(|(_, name)| owner_of(name) == group.name && counts(name));
-        numbers.filter_map(|(number, _)| self.outages.never.get(&number)).map(BTreeSet::len).sum()
+        let pairs: usize = numbers.filter_map(|(number, _)| self.outages.never.get(&number)).map(BTreeSet::len).sum();
+        Unrecovered { pairs: pairs as u64, is_cut_short: self.has_not_waited_for(&group.name) }
     }
 
-    /// Whether a benchmark cut the drain short, and each open outage began after the measured time or was throttled.
     fn has_not_waited_for(&self, group: &str) -> bool {
         let Analysis { load_test, intervals, signals, .. } = self.analysis;
         let open = intervals.intervals.iter().filter(|one| one.first_ok_us.is_none() && intervals.groups.name(one.pair.group) == group);
-        let unthrottled =
-            open.map(|one| one.first_due_us).filter(|from_us| !signals.is_throttled(group, &(*from_us..self.analysis.end_us())));
-        load_test.chosen_end_us().is_some_and(|end_us| unthrottled.min().is_none_or(|from_us| from_us >= end_us))
+        let is_throttled = |from_us: i64| signals.is_throttled(group, &(from_us..self.analysis.end_us()));
+        load_test.chosen_end_us().is_some_and(|end_us| open.map(|one| one.first_due_us).filter(|us| *us < end_us).all(is_throttled))
     }
 
     /// Whether an expectation decides what a hang of this group means.
@@ -305,11 +304,10 @@ fn is_unacknowledged(group: &GroupFinding) -> bool {
     group.totals.sent > 0 && group.totals.ok == 0
 }
 
-fn not_recovered(run: &Evidence<'_>, group @ GroupFinding { name, .. }: &GroupFinding) -> Vec<String> {
-    let count = run.unrecovered_pairs(group);
+fn not_recovered(run: &Evidence<'_>, group @ GroupFinding { name, .. }: &GroupFinding, open: Unrecovered) -> Vec<String> {
     let is_expected = run.expects_hangs(name) || (is_unacknowledged(group) && run.expects_acks(name));
     match run.app(name) {
-        _ if is_expected || run.has_not_waited_for(name) => Vec::new(),
+        _ if is_expected || open.is_cut_short => Vec::new(),
         // A crash has its own check.
         Some(app) if app.has_crashed() || !app.stalls().is_empty() => app
             .stalls()
@@ -317,20 +315,16 @@ fn not_recovered(run: &Evidence<'_>, group @ GroupFinding { name, .. }: &GroupFi
             .filter(|stall| !app.crash_explains(stall) && app.tls_failure_in(stall).is_none())
             .map(|stall| stall.describe(app))
             .collect(),
-        _ => reason_if(count > 0, format!("{} of group `{name}` had not recovered by the end", pairs(count as u64))),
+        _ => reason_if(open.pairs > 0, format!("{} of group `{name}` had not recovered by the end", pairs(open.pairs))),
     }
 }
 
-fn drain_cut_short(run: &Evidence<'_>, group @ GroupFinding { name, .. }: &GroupFinding) -> Vec<String> {
-    let count = run.unrecovered_pairs(group) as u64;
-    reason_if(count > 0 && run.has_not_waited_for(name), format!("the benchmark did not wait for {} of group `{name}`", pairs(count)))
+fn drain_cut_short(_: &Evidence<'_>, GroupFinding { name, .. }: &GroupFinding, open: Unrecovered) -> Vec<String> {
+    reason_if(open.pairs > 0 && open.is_cut_short, format!("the benchmark did not wait for {} of group `{name}`", pairs(open.pairs)))
 }
 
-fn nothing_acknowledged(run: &Evidence<'_>, group @ GroupFinding { name, .. }: &GroupFinding) -> Vec<String> {
-    let holds = is_unacknowledged(group)
-        && run.unrecovered_pairs(group) == 0
-        && !run.expects_acks(name)
-        && !run.app(name).is_some_and(App::has_crashed);
+fn nothing_acknowledged(run: &Evidence<'_>, group @ GroupFinding { name, .. }: &GroupFinding, open: Unrecovered) -> Vec<String> {
+    let holds = is_unacknowledged(group) && open.pairs == 0 && !run.expects_acks(name) && !run.app(name).is_some_and(App::has_crashed);
     reason_if(holds, format!("no record of group `{name}` was acknowledged"))
 }
 

@@ -3,8 +3,8 @@
 use super::{Kind, Observation, Problem};
 use crate::analyze::apps::model::App;
 use crate::analyze::diagnosis::Diagnosis;
-use crate::analyze::findings::Findings;
 use crate::analyze::incident::parts::LogLines;
+use crate::analyze::verdict::NOT_EXPOSED;
 use crate::digits::{counted, grouped, listed};
 use crate::masking::Masked;
 use crate::record::evidence::log;
@@ -36,21 +36,18 @@ pub(super) fn crash(app @ App { name, .. }: &App, diagnosis: &Diagnosis) -> Opti
     Some(problem)
 }
 
-/// The reasons for the applications' own verdicts that the run's verdict does not have. Those with the same one share a problem.
-pub(super) fn own_reasons(apps: &[App], findings: &Findings) -> Vec<Problem> {
-    let mut all: Vec<Problem> = Vec::new();
-    for App { name, work, .. } in apps {
-        let Some(reason) = work.iter().flat_map(|work| &work.reasons).find(|reason| !findings.reasons.contains(reason)) else { continue };
-        match all.iter_mut().find(|one| one.effect.replace(&format!("`{}`", one.clients[0]), &format!("`{name}`")) == *reason) {
-            Some(same) => same.clients.push(name.clone()),
-            None => all.push(Problem::of(Kind::Unknown, name, reason.clone())),
-        }
-    }
-    for problem in all.iter_mut().filter(|problem| problem.clients.len() > 1) {
-        let others = Vec::from_iter(problem.clients[1..].iter().map(|name| format!("`{name}`")));
+/// The only reason for an application's verdict that the run's verdict does not have. Its cause is the same for every application.
+pub(super) fn not_exposed(apps: &[App]) -> Option<Problem> {
+    let works = apps.iter().filter_map(|app| Some((&app.name, app.work.as_ref()?)));
+    let mut all = works.filter(|(_, work)| work.reason_codes.first() == Some(&NOT_EXPOSED));
+    let (name, work) = all.next()?;
+    let mut problem = Problem::of(Kind::Unknown, name, work.reasons.first()?.clone());
+    problem.clients.extend(all.map(|(name, _)| name.clone()));
+    let others = Vec::from_iter(problem.clients[1..].iter().map(|name| format!("`{name}`")));
+    if !others.is_empty() {
         problem.observe(None, format!("the same applies to {}", listed(&others)));
     }
-    all
+    Some(problem)
 }
 
 pub(super) fn bugs(app: &App) -> impl Iterator<Item = Problem> {

@@ -125,7 +125,7 @@ pub(crate) fn of(findings: &Findings, diagnosis: &Diagnosis) -> Vec<Problem> {
     outages::add(&mut all, findings, diagnosis);
     let warnings = diagnosis.apps.iter().filter_map(apps::warnings).chain(outages::retried_errors(diagnosis));
     warnings.for_each(|problem| add_errors(&mut all, problem));
-    all.extend(apps::own_reasons(&diagnosis.apps, findings));
+    all.extend(apps::not_exposed(&diagnosis.apps));
     // The first problem must be a reason for the verdict.
     let decides = |problem: &Problem| problem.reasons.iter().any(|at| diagnosis.reason_codes[*at].class.verdict() == findings.verdict);
     let has_damage = findings.verdict == Verdict::Fail && diagnosis.reason_codes.iter().any(|code| matches!(code.class, Class::Damage(_)));

@@ -6,7 +6,8 @@ use super::{Kind, Observation, Problem, apps};
 use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::{Findings, GroupFinding};
 use crate::analyze::incident::model::Incident;
-use crate::analyze::incident::parts::{CauseSegment, Change, ChangeKind, stated_ms};
+use crate::analyze::incident::parts::{CauseSegment, Change, ChangeKind, cause_ms, stated_ms};
+use crate::analyze::load_test::model::is_hot_partition;
 use crate::analyze::verdict::Class;
 use crate::digits::listed;
 use crate::judge::cause::Cause;
@@ -75,7 +76,7 @@ fn has_lasted(own: &Incident) -> bool {
     let mut periods = own.breakdown.chunk_by(|one, next| is_own(one) == is_own(next)).rev();
     let length_ms = |parts: &[CauseSegment]| parts.iter().map(|part| part.duration_ms).sum::<i64>();
     let last = periods.find(|parts| is_own(&parts[0]) || length_ms(parts) > UNSAMPLED_MS).filter(|parts| is_own(&parts[0]));
-    last.is_some_and(|last| 2 * length_ms(last) > own.breakdown.iter().filter(|part| is_own(part)).map(|part| part.duration_ms).sum())
+    last.is_some_and(|last| 2 * length_ms(last) > cause_ms(&own.breakdown, own.cause))
 }
 
 pub(super) fn describe_hang(problem: &mut Problem, diagnosis: &Diagnosis) {
@@ -157,8 +158,7 @@ pub(super) fn lag(diagnosis: &Diagnosis, has_failure: bool) -> Vec<Problem> {
         let Some(effect) = group.growing_lag.clone() else { continue };
         let mut problem = Problem::of(Kind::Lag, &group.name, effect);
         let largest = diagnosis.load_test.as_ref().and_then(|test| test.curves.partition_percent.first());
-        // Half of the records, and twice its share.
-        if let Some(percent) = largest.filter(|percent| **percent >= (200.0 / group.history.owners.len() as f64).max(50.0)) {
+        if let Some(percent) = largest.filter(|percent| is_hot_partition(**percent / 100.0, group.history.owners.len())) {
             problem.observe(None, format!("one partition got {percent:.0} % of the records that the producers wrote"));
         }
         all.push(problem);

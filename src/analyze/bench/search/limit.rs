@@ -36,14 +36,13 @@ impl<'a> Search<'a> {
             }
             // A topic property is the limit only if a topic without it is faster.
             if self.can_try_without(&limit)
-                && let Some(trial) = self.trial(limit.kind, &limit.changes)?.clean_result()
+                && let Some((is_faster, rates)) = self.compare_with_trial(test, limit.kind, &limit.changes, rate_of)?
             {
-                if rate_of(trial) < CHANGE * rate_of(test) {
+                if !is_faster {
                     continue;
                 }
-                let [before, after] = [test, trial].map(|test| grouped(rate_of(test).round() as u64));
                 let change = if limit.kind == LimitKind::Flush { "no forced flushes".to_owned() } else { describe_changes(&limit.changes) };
-                limit.evidence += &format!("; a topic with {change} took {after} records/s instead of {before}");
+                limit.evidence += &format!("; a topic with {change} took {rates}");
                 limit.is_confirmed = true;
             }
             // The trials have already chosen the batch size.
@@ -63,14 +62,26 @@ impl<'a> Search<'a> {
         if !is_open || changes.is_empty() || written(test) >= CHANGE * rate_of(test) {
             return Ok(limit);
         }
-        let Some(trial) = self.trial(LimitKind::Replication, changes)?.clean_result() else { return Ok(limit) };
-        let [before, after] = [test, trial].map(|test| grouped(written(test).round() as u64));
-        let result = format!("with acks=1, the producers wrote {after} records/s instead of {before}");
-        Ok(if written(trial) >= CHANGE * written(test) {
+        let Some((is_faster, rates)) = self.compare_with_trial(test, LimitKind::Replication, changes, written)? else { return Ok(limit) };
+        let result = format!("with acks=1, the producers wrote {rates}");
+        Ok(if is_faster {
             Limit::of(LimitKind::Replication, result)
         } else {
             Limit { evidence: format!("{}; {result}", limit.evidence), ..limit }
         })
+    }
+
+    /// Whether a trial has a clearly higher rate than `test`, and both rates as text. `None` if the trial has no clean result.
+    fn compare_with_trial(
+        &mut self,
+        test: &LoadTest,
+        kind: LimitKind,
+        changes: &[String],
+        rate: fn(&LoadTest) -> f64,
+    ) -> Step<'a, Option<(bool, String)>> {
+        let Some(trial) = self.trial(kind, changes)?.clean_result() else { return Ok(None) };
+        let [before, after] = [test, trial].map(|test| grouped(rate(test).round() as u64));
+        Ok(Some((rate(trial) >= CHANGE * rate(test), format!("{after} records/s instead of {before}"))))
     }
 
     fn can_try_without(&self, limit: &Limit) -> bool {

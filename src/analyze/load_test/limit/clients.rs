@@ -2,7 +2,7 @@
 
 use super::{EXHAUSTED, Evidence, FEW_IN_FLIGHT, OFTEN, from_to, percent};
 use crate::analyze::incident::advice::entry;
-use crate::analyze::load_test::model::{Limit, LimitKind};
+use crate::analyze::load_test::model::{Limit, LimitKind, is_hot_partition};
 use crate::analyze::load_test::observed::CpuTime;
 use crate::analyze::settings::property;
 use crate::digits::{counted, grouped};
@@ -74,8 +74,9 @@ impl Evidence<'_> {
         let acknowledged = &self.analysis.load_test.acknowledged;
         let (partition, records) = acknowledged.iter().max_by_key(|(_, records)| **records)?;
         let share = *records as f64 / acknowledged.values().sum::<u64>() as f64;
-        let partitions = self.analysis.settings.topic(partition.topic.as_str()).map_or(acknowledged.len() as u32, |topic| topic.partitions);
-        let is_skewed = share >= 0.5 && share * f64::from(partitions) >= 2.0 && self.group.record.keys.is_some();
+        let partitions =
+            self.analysis.settings.topic(partition.topic.as_str()).map_or(acknowledged.len(), |topic| topic.partitions as usize);
+        let is_skewed = is_hot_partition(share, partitions) && self.group.record.keys.is_some();
         is_skewed.then(|| Limit::of(LimitKind::HotPartition, format!("{partition} got {} of the records", percent(share))).probable())
     }
 
