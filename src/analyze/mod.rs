@@ -77,7 +77,6 @@ use crate::analyze::layers::path::OutageExplainer;
 use crate::analyze::metrics::MetricSource;
 use crate::analyze::outage::{GroupBasis, OutageIntervals, OutageReport};
 use crate::analyze::parts::RunPart;
-use crate::analyze::window::StepWindow;
 use crate::ids::TopicName;
 use crate::record::apps::app_of_reader;
 use crate::record::course::{RunEvent, Watched};
@@ -222,8 +221,7 @@ impl Analysis {
     }
 
     pub(crate) fn iter_recovery_rows(&self, zeros: bool) -> impl Iterator<Item = RecoveryRow> {
-        let Attribution { windows, basis, step_outages, .. } = self.attribution();
-        outage::rows(&self.intervals, step_outages, windows, basis, zeros && !self.too_many_zero_rows(windows))
+        outage::rows(self, zeros && !self.too_many_zero_rows())
     }
 
     /// The findings from all events so far.
@@ -242,8 +240,7 @@ impl Analysis {
 
     fn compute_results(&self) -> (Findings, Diagnosis) {
         let explainer = OutageExplainer::new(self, &self.attribution().outages);
-        let Attribution { windows, basis, step_outages, .. } = self.attribution();
-        let outages = outage::report(&self.intervals, step_outages, &self.steps, windows, basis);
+        let outages = outage::report(self);
         let groups: Vec<GroupFinding> = self.groups().iter().map(|group| self.group(group)).collect();
         let names: Vec<String> = groups.iter().map(|group| group.name.clone()).collect();
         let mut totals = Totals::default();
@@ -255,22 +252,14 @@ impl Analysis {
             totals,
             expectations: Vec::new(),
             checks: Vec::new(),
-            steps: self.steps.steps().map(|step| self.step(step, windows, &outages)).collect(),
+            steps: self.steps.steps().map(|step| self.step(step, &outages)).collect(),
             outside_steps: outages.outside.clone(),
             warm_up_stalls: outages.warm_up.clone(),
             requesters: self.requesters.findings(),
             consumers: self.consumers.findings(),
             storm: self.storm.findings(),
             growth: self.growth.findings(&self.steps, &names),
-            layers: self.layers.findings(layers::LayerContext {
-                steps: &self.steps,
-                windows,
-                intervals: &self.intervals,
-                step_outages,
-                explainer: &explainer,
-                basis,
-                end_us: self.end_us(),
-            }),
+            layers: layers::of_steps(self, &explainer),
             probes: self.layers.probes(),
             audit: self.audit.finding(&self.steps),
             generator: self.generator.finding(),
@@ -344,9 +333,7 @@ impl Analysis {
     /// The time series for the run's charts.
     #[must_use]
     pub fn series(&self) -> series::charts::SeriesFinding {
-        let Attribution { windows, basis, step_outages, .. } = self.attribution();
-        let (loads, intervals) = (&self.loads, &self.intervals);
-        self.series.finding(series::ChartContext { loads, intervals, step_outages, windows, basis, end_us: self.end_us() })
+        self.series.finding(self)
     }
 
     /// Summed errors of records and batches.
@@ -356,12 +343,7 @@ impl Analysis {
     }
 
     fn attribution(&self) -> &Attribution {
-        self.attribution.get_or_init(|| {
-            let basis: Vec<GroupBasis> = self.intervals.groups.iter().map(|(_, name)| self.basis(name)).collect();
-            let outages = self.intervals.outages(&basis, self.end_us());
-            let explainer = OutageExplainer::new(self, &outages);
-            Attribution::of(&self.intervals, outages, basis, &self.steps, &explainer)
-        })
+        self.attribution.get_or_init(|| Attribution::of(self))
     }
 
     /// The end of the load, or the time of the last event. Later work, such as an audit that waits for partitions, lengthens no outage.
@@ -387,8 +369,8 @@ impl Analysis {
         deleted
     }
 
-    fn too_many_zero_rows(&self, windows: &[StepWindow]) -> bool {
-        self.intervals.pairs.len() * windows.len() > ZERO_ROWS_MAX
+    fn too_many_zero_rows(&self) -> bool {
+        self.intervals.pairs.len() * self.attribution().windows.len() > ZERO_ROWS_MAX
     }
 
     /// The groups that the run declared, and any others that its events mention.
@@ -426,7 +408,7 @@ impl Analysis {
         }
     }
 
-    fn step(&self, step: &StepRecord, windows: &[StepWindow], outages: &OutageReport) -> StepFinding {
+    fn step(&self, step: &StepRecord, outages: &OutageReport) -> StepFinding {
         StepFinding {
             step: step.step.0,
             parent: step.parent.map(|parent| parent.0),
@@ -441,7 +423,7 @@ impl Analysis {
             outcome: step.outcome.map(|outcome| outcome.name().to_owned()),
             detail: step.detail.clone(),
             has_parts: self.steps.steps().any(|other| other.parent == Some(step.step)),
-            outages: if windows.is_empty() { Vec::new() } else { outages.by_step.get(&step.step).cloned().unwrap_or_default() },
+            outages: outages.by_step.get(&step.step).cloned().unwrap_or_default(),
         }
     }
 }

@@ -57,7 +57,7 @@ pub(super) fn of(analysis: &Analysis) -> Vec<String> {
     if more_steps > 0 {
         warnings.push(format!("the metrics of the last {more_steps} steps are combined"));
     }
-    if analysis.too_many_zero_rows(&analysis.attribution().windows) {
+    if analysis.too_many_zero_rows() {
         warnings.push("recovery.csv holds outages only: a row for every pair and step would be too many".to_owned());
     }
     warnings

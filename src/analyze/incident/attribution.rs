@@ -4,6 +4,7 @@
 //! episode from which the cluster had not yet settled. Any other part belongs to no step.
 
 use super::episodes::{self, Episode};
+use crate::analyze::Analysis;
 use crate::analyze::evidence::proof::IDLE_MIN_US;
 use crate::analyze::layers::path::OutageExplainer;
 use crate::analyze::outage::{GroupBasis, OutageInterval, OutageIntervals, StepOutage};
@@ -14,7 +15,7 @@ use crate::judge::segment::{Origin, OutageSegment, Why};
 use crate::ordering::Order;
 use crate::record::apps::owner_of;
 use crate::record::course::Subject;
-use crate::record::step::{DeclaredStep, StepLedger};
+use crate::record::step::DeclaredStep;
 
 /// A step, or a broker's return to the cluster, can cause stalls for this long.
 const SETTLES_US: i64 = 20 * SECOND_US;
@@ -44,7 +45,7 @@ impl OutageShare {
 pub(crate) struct Attribution {
     pub(crate) windows: Vec<StepWindow>,
     pub(crate) basis: Vec<GroupBasis>,
-    /// The indices of the intervals that are outages.
+    /// The indices of the intervals that are outages, in the order of their start.
     pub(crate) outages: Vec<usize>,
     pub(crate) step_outages: Vec<StepOutage>,
     pub(super) episodes: Vec<Episode>,
@@ -55,14 +56,11 @@ pub(crate) struct Attribution {
 }
 
 impl Attribution {
-    /// `outages` are in the order of their start.
-    pub(crate) fn of(
-        all: &OutageIntervals,
-        outages: Vec<usize>,
-        basis: Vec<GroupBasis>,
-        steps: &StepLedger,
-        explainer: &OutageExplainer<'_>,
-    ) -> Self {
+    pub(crate) fn of(analysis: &Analysis) -> Self {
+        let Analysis { intervals: all, steps, .. } = analysis;
+        let basis: Vec<GroupBasis> = all.groups.iter().map(|(_, name)| analysis.basis(name)).collect();
+        let outages = all.outages(&basis, analysis.end_us());
+        let explainer = &OutageExplainer::new(analysis, &outages);
         let windows = crate::analyze::window::step_windows(steps);
         let episodes = episodes::of(steps, &windows);
         let settled_us = |episode: &Episode| match episode.end_us {

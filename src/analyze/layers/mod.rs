@@ -39,9 +39,8 @@ pub use crate::compat::paths::layers_findings as findings;
 
 use std::collections::BTreeSet;
 
-use crate::analyze::outage::{GroupBasis, OutageIntervals, StepOutage};
+use crate::analyze::Analysis;
 use crate::analyze::settings::Settings;
-use crate::analyze::window::StepWindow;
 use crate::ids::{BrokerId, PartitionIndex, TopicName, TopicPartition};
 use crate::ordering::CollectTree;
 use crate::record::course::RunEvent;
@@ -85,16 +84,12 @@ pub(crate) struct Layers {
     pub(super) uses_zookeeper: bool,
 }
 
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct LayerContext<'a> {
-    pub(crate) steps: &'a StepLedger,
-    pub(crate) windows: &'a [StepWindow],
-    pub(crate) intervals: &'a OutageIntervals,
-    pub(crate) step_outages: &'a [StepOutage],
-    pub(crate) explainer: &'a path::OutageExplainer<'a>,
-    pub(crate) basis: &'a [GroupBasis],
-    /// The end of the run, or the time of its last event.
-    pub(crate) end_us: i64,
+/// The finding of each step. Empty if the metadata log was not read.
+pub(super) fn of_steps(analysis: &Analysis, explainer: &path::OutageExplainer<'_>) -> Vec<LayerFinding> {
+    if !analysis.layers.log.is_read {
+        return Vec::new();
+    }
+    step::steps(analysis, explainer).iter().map(|step| bottleneck::finding(&analysis.layers, step)).collect()
 }
 
 impl Layers {
@@ -175,14 +170,6 @@ impl Layers {
         let down = self.replicas_of(name).into_iter().filter(|node| self.health.was_down(*node, &(at_us..at_us + 1)));
         let down = String::from_iter(down.map(|node| format!("; broker {node} was down")));
         Some(format!("{name} had {leader} and the ISR {}{down}", text::nodes(self.index.nodes(state.isr))))
-    }
-
-    /// The finding of each step. Empty if the metadata log was not read.
-    pub(crate) fn findings(&self, context: LayerContext<'_>) -> Vec<LayerFinding> {
-        if !self.log.is_read {
-            return Vec::new();
-        }
-        step::steps(self, context).iter().map(|step| bottleneck::finding(self, step)).collect()
     }
 
     /// When a broker first reported a change or a later state. That includes a later state equal to the one before the change, because a

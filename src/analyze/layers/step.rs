@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use super::index::PartitionKey;
 use super::log::{ChangeKind, EventKind, LogEvent, PartitionChange};
 use super::order::TimeBounds;
-use super::path::Wait;
-use super::{BOTTLENECK_US, LayerContext, Layers};
+use super::path::{OutageExplainer, Wait};
+use super::{BOTTLENECK_US, Layers};
+use crate::analyze::Analysis;
 use crate::analyze::evidence::proof::Proof;
 use crate::analyze::outage::GroupBasis;
 use crate::analyze::window::StepWindow;
@@ -38,11 +39,13 @@ pub(crate) struct LayerStep<'a> {
     pub(crate) waits_of: BTreeMap<PartitionKey, Vec<Wait>>,
     /// The index of the interval that each of `waits` is a share of.
     intervals: Vec<usize>,
-    context: LayerContext<'a>,
+    analysis: &'a Analysis,
+    explainer: &'a OutageExplainer<'a>,
 }
 
 /// All steps that can cause a disturbance by themselves.
-pub(crate) fn steps<'a>(layers: &'a Layers, context: LayerContext<'a>) -> Vec<LayerStep<'a>> {
+pub(crate) fn steps<'a>(analysis: &'a Analysis, explainer: &'a OutageExplainer<'a>) -> Vec<LayerStep<'a>> {
+    let layers = &analysis.layers;
     let of_window = |(at, window): (usize, &StepWindow)| {
         let within = |time_us: i64| (window.requested_us..window.until_us).contains(&time_us);
         let mut changes: BTreeMap<PartitionKey, &PartitionChange> = BTreeMap::new();
@@ -52,25 +55,26 @@ pub(crate) fn steps<'a>(layers: &'a Layers, context: LayerContext<'a>) -> Vec<La
                 *counts = change;
             }
         }
-        let (waits, of_unknown_partitions) = waits(context, at);
+        let (waits, of_unknown_partitions) = waits(analysis, explainer, at);
         let (waits, intervals): (Vec<Wait>, Vec<usize>) = waits.into_iter().unzip();
         let mut waits_of: BTreeMap<PartitionKey, Vec<Wait>> = BTreeMap::new();
         waits.iter().for_each(|wait| waits_of.entry(wait.partition).or_default().push(*wait));
         Some(LayerStep {
-            record: context.steps.find(window.step).filter(|step| step.subject.members().is_none())?,
+            record: analysis.steps.find(window.step).filter(|step| step.subject.members().is_none())?,
             began_us: window.requested_us,
             until_us: window.until_us,
-            end_us: context.end_us,
+            end_us: analysis.end_us(),
             changes,
             events: layers.log.events().iter().filter(|event| within(event.written.earliest_us())).collect(),
             of_unknown_partitions,
             waits,
             waits_of,
             intervals,
-            context,
+            analysis,
+            explainer,
         })
     };
-    context.windows.iter().enumerate().filter_map(of_window).collect()
+    analysis.attribution().windows.iter().enumerate().filter_map(of_window).collect()
 }
 
 /// Ranks the changes in one window. The last one that set a leader counts most, because that is the leader that clients must find.
@@ -84,19 +88,19 @@ fn weight(change: &PartitionChange) -> u8 {
 }
 
 /// A step's shares of outages with their interval indices, and the number of shares on partitions that were not observed.
-fn waits(context: LayerContext<'_>, window: usize) -> (Vec<(Wait, usize)>, u64) {
+fn waits(analysis: &Analysis, explainer: &OutageExplainer<'_>, window: usize) -> (Vec<(Wait, usize)>, u64) {
     let (mut waits, mut unobserved) = (Vec::new(), 0);
-    for step_outage in context.step_outages.iter().filter(|step_outage| step_outage.window == Some(window)) {
+    for step_outage in analysis.attribution().step_outages.iter().filter(|step_outage| step_outage.window == Some(window)) {
         let Some((from_us, until_us)) = step_outage.share else { continue };
-        match context.explainer.wait(&context.intervals.intervals[step_outage.interval]) {
+        match explainer.wait(&analysis.intervals.intervals[step_outage.interval]) {
             Some(whole) => {
-                let has_ended = whole.until_us.is_some() || until_us < context.end_us;
+                let has_ended = whole.until_us.is_some() || until_us < analysis.end_us();
                 waits.push((Wait { from_us, until_us: has_ended.then_some(until_us), ..whole }, step_outage.interval));
             }
             None => unobserved += 1,
         }
     }
-    waits.order_by_key(|(wait, _)| (wait.until_us.is_none(), wait.until_us.unwrap_or(context.end_us) - wait.from_us));
+    waits.order_by_key(|(wait, _)| (wait.until_us.is_none(), wait.until_us.unwrap_or(analysis.end_us()) - wait.from_us));
     (waits, unobserved)
 }
 
@@ -104,7 +108,7 @@ impl<'a> LayerStep<'a> {
     /// The wait at this position and its segments. `None`: the metadata log has nothing on its partition.
     pub(crate) fn path(&self, layers: &Layers, at: usize) -> Option<ExplainedWait> {
         let wait = *self.waits.get(at).filter(|wait| !self.is_unobserved(layers, wait))?;
-        let whole = self.context.explainer.explain(&self.context.intervals.intervals[self.intervals[at]]);
+        let whole = self.explainer.explain(&self.analysis.intervals.intervals[self.intervals[at]]);
         let segments = whole.into_iter().filter_map(|segment| segment.clipped(wait.from_us, wait.until_us.unwrap_or(self.end_us)));
         Some(ExplainedWait { wait, segments: segments.collect() })
     }
@@ -151,7 +155,6 @@ impl<'a> LayerStep<'a> {
     }
 
     fn basis(&self, group: &str) -> Option<&GroupBasis> {
-        let number = self.context.intervals.groups.iter().find(|(_, name)| *name == group).map(|(number, _)| number);
-        number.and_then(|number| self.context.basis.get(number))
+        self.analysis.attribution().basis.get(self.analysis.intervals.groups.find(group)?)
     }
 }

@@ -5,7 +5,9 @@ use std::iter::repeat_n;
 
 use serde::{Deserialize, Serialize};
 
-use super::{GroupBasis, OutageIntervals, Pair, StepOutage, is_in_use};
+use super::{OutageIntervals, Pair, StepOutage, is_in_use};
+use crate::analyze::Analysis;
+use crate::analyze::incident::attribution::Attribution;
 use crate::analyze::spread::Spread;
 use crate::analyze::window::StepWindow;
 use crate::ids::{PartitionIndex, ProducerIndex, StepNumber, TopicName};
@@ -81,13 +83,8 @@ type Impacts = BTreeMap<Pair, PairImpact>;
 type Round = Vec<usize>;
 
 /// The metrics of every step, including those with child steps.
-pub(crate) fn report(
-    all: &OutageIntervals,
-    step_outages: &[StepOutage],
-    steps: &StepLedger,
-    windows: &[StepWindow],
-    basis: &[GroupBasis],
-) -> OutageReport {
+pub(crate) fn report(analysis: &Analysis) -> OutageReport {
+    let (Analysis { intervals: all, steps, .. }, Attribution { windows, basis, step_outages, .. }) = (analysis, analysis.attribution());
     let mut report = OutageReport::default();
     let mut by_window = vec![Impacts::new(); windows.len()];
     let mut outside = Impacts::new();
@@ -142,14 +139,7 @@ fn merge_into(impacts: &mut Impacts, pair: Pair, impact: PairImpact) {
 }
 
 fn is_part(steps: &StepLedger, window: &StepWindow, whole: StepNumber) -> bool {
-    let mut parent = window.parent;
-    while let Some(step) = parent {
-        if step == whole {
-            return true;
-        }
-        parent = steps.get(step).and_then(|step| step.parent);
-    }
-    false
+    std::iter::successors(window.parent, |step| steps.get(*step)?.parent).any(|step| step == whole)
 }
 
 /// The effects of all rounds, by group. Unaffected pairs are only counted.
@@ -192,13 +182,8 @@ impl ImpactsByGroup {
 }
 
 /// The rows of `recovery.csv`: one per outage and step. With `zeros`, also one for each pair that a step did not affect.
-pub(crate) fn rows<'a>(
-    all: &'a OutageIntervals,
-    step_outages: &'a [StepOutage],
-    windows: &'a [StepWindow],
-    basis: &'a [GroupBasis],
-    zeros: bool,
-) -> impl Iterator<Item = RecoveryRow> + 'a {
+pub(crate) fn rows(analysis: &Analysis, zeros: bool) -> impl Iterator<Item = RecoveryRow> {
+    let (all, Attribution { windows, basis, step_outages, .. }) = (&analysis.intervals, analysis.attribution());
     // Steps in order, then the outages that belong to none.
     (0..windows.len()).map(Some).chain([None]).flat_map(move |at| {
         let window = at.map(|at| &windows[at]);
@@ -210,24 +195,12 @@ pub(crate) fn rows<'a>(
             listed.extend(unaffected.map(|pair| (pair, None)));
         }
         listed.order_by_key(|(pair, step_outage)| (*pair, step_outage.map(|step_outage| all.intervals[step_outage.interval].first_due_us)));
-        listed.into_iter().map(move |(pair, step_outage)| {
-            let row = empty_row(all, window.map(|window| window.step), pair);
-            let Some(step_outage) = step_outage else { return row };
-            let interval = &all.intervals[step_outage.interval];
-            RecoveryRow {
-                last_ok_us: interval.last_ok_us,
-                first_due_us: Some(interval.first_due_us),
-                first_error_us: interval.first_error_us,
-                first_ok_us: interval.first_ok_us,
-                outage_us: step_outage.outage_us,
-                recovered: interval.first_ok_us.is_some(),
-                ..row
-            }
-        })
+        listed.into_iter().map(move |(pair, step_outage)| row(all, window.map(|window| window.step), pair, step_outage))
     })
 }
 
-fn empty_row(all: &OutageIntervals, step: Option<StepNumber>, pair: Pair) -> RecoveryRow {
+fn row(all: &OutageIntervals, step: Option<StepNumber>, pair: Pair, outage: Option<&StepOutage>) -> RecoveryRow {
+    let interval = outage.map(|outage| &all.intervals[outage.interval]);
     RecoveryRow {
         step,
         worker: all.pairs.get(&pair).map_or(0, |usage| usage.worker),
@@ -235,11 +208,11 @@ fn empty_row(all: &OutageIntervals, step: Option<StepNumber>, pair: Pair) -> Rec
         producer: ProducerIndex(pair.producer),
         topic: TopicName::from(all.topics.name(pair.topic)),
         partition: PartitionIndex(pair.partition),
-        last_ok_us: None,
-        first_due_us: None,
-        first_error_us: None,
-        first_ok_us: None,
-        outage_us: 0,
-        recovered: true,
+        last_ok_us: interval.and_then(|interval| interval.last_ok_us),
+        first_due_us: interval.map(|interval| interval.first_due_us),
+        first_error_us: interval.and_then(|interval| interval.first_error_us),
+        first_ok_us: interval.and_then(|interval| interval.first_ok_us),
+        outage_us: outage.map_or(0, |outage| outage.outage_us),
+        recovered: interval.is_none_or(|interval| interval.first_ok_us.is_some()),
     }
 }

@@ -22,10 +22,9 @@ pub use crate::compat::paths::series_findings as findings;
 #[cfg(test)]
 mod tests;
 
+use crate::analyze::Analysis;
 use crate::analyze::histograms::Histograms;
-use crate::analyze::load::Loads;
-use crate::analyze::outage::{GroupBasis, OutageIntervals, Pair, StepOutage};
-use crate::analyze::window::StepWindow;
+use crate::analyze::outage::Pair;
 use crate::ids::BrokerId;
 use crate::record::event::{Event, Phase, TimedEvent};
 use crate::record::files::millis;
@@ -46,18 +45,6 @@ pub(crate) struct Series {
     nodes: Lines<BrokerId, nodes::NodeSeries>,
     lanes: lanes::PartitionLanes,
     caches: caches::CacheSeries,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct ChartContext<'a> {
-    pub(crate) loads: &'a Loads,
-    pub(crate) intervals: &'a OutageIntervals,
-    pub(crate) step_outages: &'a [StepOutage],
-    pub(crate) windows: &'a [StepWindow],
-    /// Indexed by the group number used in the outages.
-    pub(crate) basis: &'a [GroupBasis],
-    /// End of the run, or the time of its last event.
-    pub(crate) end_us: i64,
 }
 
 impl Series {
@@ -116,12 +103,12 @@ impl Series {
         self.scale.bucket(second)
     }
 
-    pub(crate) fn finding(&self, context: ChartContext<'_>) -> SeriesFinding {
+    pub(crate) fn finding(&self, analysis: &Analysis) -> SeriesFinding {
         let scale = self.scale;
         let time_ms: Vec<i64> = scale.buckets().map(|bucket| scale.begin_ms(bucket)).collect();
-        let to_ms = millis(context.end_us);
+        let to_ms = millis(analysis.end_us());
         let begins = time_ms.first().into_iter().chain(self.phases.first().map(|(_, begin_ms)| begin_ms));
-        let longest = outages::longest(context.intervals, context.step_outages);
+        let longest = outages::longest(&analysis.intervals, &analysis.attribution().step_outages);
         SeriesFinding {
             from_ms: begins.copied().min().unwrap_or(0),
             to_ms,
@@ -144,16 +131,16 @@ impl Series {
             percentiles: self
                 .groups
                 .iter()
-                .filter_map(|(name, _)| Some(percentiles::curves(name, context.loads.get(name)?)))
+                .filter_map(|(name, _)| Some(percentiles::curves(name, analysis.loads.get(name)?)))
                 .flatten()
                 .collect(),
             partitions: self.lanes.finding(scale),
             caches: self.caches.finding(&|group, producer, topic, partition| {
-                let pair = context.intervals.groups.find(group).zip(context.intervals.topics.find(topic));
+                let pair = analysis.intervals.groups.find(group).zip(analysis.intervals.topics.find(topic));
                 let pair = pair.map(|(group, topic)| Pair { group, producer, topic, partition });
                 pair.and_then(|pair| longest.get(&pair).copied()).unwrap_or(0)
             }),
-            outages: outages::map(context),
+            outages: outages::map(analysis),
         }
     }
 

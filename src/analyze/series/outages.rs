@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::ChartContext;
 use super::charts::{OutageColumn, OutageMap, OutageRow, OutageStep, Points};
+use crate::analyze::Analysis;
 use crate::analyze::outage::{OutageIntervals, Pair, StepOutage};
 use crate::ordering::{CollectTree, Order};
 use crate::record::files::millis;
@@ -39,15 +39,15 @@ pub(super) fn longest(all: &OutageIntervals, step_outages: &[StepOutage]) -> BTr
 }
 
 /// Builds the map. If it exceeds the limits, the steps, producers and partitions with the longest outages are kept.
-pub(super) fn map(context: ChartContext<'_>) -> OutageMap {
-    let all = context.intervals;
-    let by_step = by_step(all, context.step_outages);
+pub(super) fn map(analysis: &Analysis) -> OutageMap {
+    let all = &analysis.intervals;
+    let by_step = by_step(all, &analysis.attribution().step_outages);
     let (rows, columns) = axes(all, &by_step);
-    let steps = shown(context, &by_step, &rows.positions, &columns.positions);
+    let steps = shown(analysis, &by_step, &rows.positions, &columns.positions);
     let total: usize = by_step.values().map(BTreeMap::len).sum();
     let count: usize = steps.iter().map(|step| step.cells.len()).sum();
     OutageMap {
-        rows: rows.positions.keys().map(|row| row_of(context, *row)).collect(),
+        rows: rows.positions.keys().map(|row| row_of(analysis, *row)).collect(),
         rows_left_out: rows.left_out,
         columns: columns.positions.keys().map(|column| column_of(all, *column)).collect(),
         columns_left_out: columns.left_out,
@@ -58,9 +58,9 @@ pub(super) fn map(context: ChartContext<'_>) -> OutageMap {
     }
 }
 
-fn row_of(context: ChartContext<'_>, (group, producer): Producer) -> OutageRow {
-    let due_until_us = context.basis.get(group).map(|basis| basis.due_until_us).filter(|us| *us > i64::MIN);
-    OutageRow { group: context.intervals.groups.name(group).to_owned(), producer, due_until_ms: due_until_us.map(millis) }
+fn row_of(analysis: &Analysis, (group, producer): Producer) -> OutageRow {
+    let due_until_us = analysis.attribution().basis.get(group).map(|basis| basis.due_until_us).filter(|us| *us > i64::MIN);
+    OutageRow { group: analysis.intervals.groups.name(group).to_owned(), producer, due_until_ms: due_until_us.map(millis) }
 }
 
 fn column_of(all: &OutageIntervals, (topic, partition): Partition) -> OutageColumn {
@@ -107,7 +107,7 @@ fn first_due_ms(all: &OutageIntervals, rows: &BTreeMap<Producer, usize>, columns
 
 /// The steps with the longest outages that fit within the limits, in firing order.
 fn shown(
-    context: ChartContext<'_>,
+    analysis: &Analysis,
     steps: &BTreeMap<usize, Cells>,
     rows: &BTreeMap<Producer, usize>,
     columns: &BTreeMap<Partition, usize>,
@@ -130,7 +130,7 @@ fn shown(
             break;
         }
         remaining -= cells.len();
-        let window = &context.windows[*at];
+        let window = &analysis.attribution().windows[*at];
         let until_ms = (window.until_us < i64::MAX).then(|| millis(window.until_us));
         shown.push(OutageStep { step: window.step.0, requested_ms: millis(window.requested_us), until_ms, cells });
     }
