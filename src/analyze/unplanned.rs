@@ -11,18 +11,10 @@ use crate::record::event::{Event, StepOutcome, TimedEvent};
 use crate::record::files::millis;
 use crate::record::step::StepLedger;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum NodeState {
-    Up,
-    /// Killed or stopped.
-    Down,
-    Paused,
-}
-
 #[derive(Clone, Debug)]
 struct Planned {
     /// Acceptable states: the target of the last step, plus earlier states as long as a poll can still show them.
-    allowed: Vec<NodeState>,
+    allowed: Vec<NodeEffect>,
     step: Option<StepNumber>,
     /// When that step completed; `None` if it is in progress or failed.
     done_us: Option<i64>,
@@ -30,7 +22,7 @@ struct Planned {
 
 impl Default for Planned {
     fn default() -> Self {
-        Self { allowed: vec![NodeState::Up], step: None, done_us: Some(i64::MIN) }
+        Self { allowed: vec![NodeEffect::Running], step: None, done_us: Some(i64::MIN) }
     }
 }
 
@@ -47,12 +39,8 @@ impl Unplanned {
     pub(crate) fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
         match &timed.fact {
             Event::StepRequested { step, nodes, .. } => {
-                let state = match steps.find(*step).map_or(NodeEffect::Unchanged, |step| step.effect.on_nodes()) {
-                    NodeEffect::Exited => NodeState::Down,
-                    NodeEffect::Paused => NodeState::Paused,
-                    NodeEffect::Running => NodeState::Up,
-                    NodeEffect::Disconnected | NodeEffect::Connected | NodeEffect::Unchanged => return,
-                };
+                let effect = steps.find(*step).map(|step| step.effect.on_nodes());
+                let Some(state @ (NodeEffect::Exited | NodeEffect::Paused | NodeEffect::Running)) = effect else { return };
                 for node in nodes {
                     let planned = self.planned.entry(*node).or_default();
                     planned.allowed.push(state);
@@ -81,9 +69,9 @@ impl Unplanned {
             planned.allowed.drain(..planned.allowed.len() - 1);
         }
         let seen = match state {
-            "running" => NodeState::Up,
-            "exited" => NodeState::Down,
-            "paused" => NodeState::Paused,
+            "running" => NodeEffect::Running,
+            "exited" => NodeEffect::Exited,
+            "paused" => NodeEffect::Paused,
             "absent" => return self.report(node, state, time_us),
             _ => return,
         };

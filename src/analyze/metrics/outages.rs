@@ -6,6 +6,7 @@ use super::scope::{Scope, float};
 use super::{Selection, Unknown};
 use crate::analyze::apps::model::App;
 use crate::analyze::findings::GroupFinding;
+use crate::analyze::incident::attribution::Attribution;
 use crate::analyze::outage::{Pair, StepOutage};
 use crate::analyze::spread::Spread;
 use crate::model::Point;
@@ -44,26 +45,25 @@ impl Scope<'_> {
 
     fn collect_outages(&self, selection: &Selection) -> Outages {
         let all = &self.measured.analysis.intervals;
+        let Attribution { windows, step_outages, .. } = self.measured.analysis.attribution();
         let first_due_us = |step_outage: &StepOutage| all.intervals[step_outage.interval].first_due_us;
         // An outage that no step explains still counts in the window in which it occurred: an expectation must not miss it.
         let step_of = |step_outage: &StepOutage| {
-            let during = || {
-                self.measured
-                    .windows
-                    .iter()
-                    .position(|window| window.overlaps(first_due_us(step_outage), first_due_us(step_outage) + step_outage.outage_us))
-            };
-            step_outage.window.or_else(during).map(|at| self.measured.windows[at].step)
+            let from_us = first_due_us(step_outage);
+            let during = || windows.iter().position(|window| window.overlaps(from_us, from_us + step_outage.outage_us));
+            step_outage.window.or_else(during).map(|at| windows[at].step)
         };
         // An outage that began at an excluded step is also excluded from the following step.
-        let excluded: BTreeSet<usize> = (self.measured.step_outages.iter())
+        let excluded: BTreeSet<usize> = step_outages
+            .iter()
             .filter(|step_outage| !step_outage.began_before && selection.excludes(step_of(step_outage), first_due_us(step_outage)))
             .map(|step_outage| step_outage.interval)
             .collect_tree();
         let is_of_group = |step_outage: &StepOutage| {
             self.group.is_none_or(|name| owner_of(all.groups.name(all.intervals[step_outage.interval].pair.group)) == name)
         };
-        let mut step_outages: Vec<&StepOutage> = (self.measured.step_outages.iter())
+        let mut step_outages: Vec<&StepOutage> = step_outages
+            .iter()
             .filter(|step_outage| {
                 selection.contains_outage(step_of(step_outage), first_due_us(step_outage))
                     && !excluded.contains(&step_outage.interval)

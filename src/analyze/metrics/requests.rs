@@ -98,10 +98,7 @@ impl Scope<'_> {
     fn stats(&self, client_kind: RequestSource) -> Result<&[RequestStats], Unknown> {
         let selection = self.selection()?;
         let cell = &self.request_stats[client_kind as usize];
-        match cell.get_or_init(|| self.collect_stats(client_kind, selection)) {
-            Ok(stats) => Ok(stats),
-            Err(unknown) => Err(unknown.clone()),
-        }
+        cell.get_or_init(|| self.collect_stats(client_kind, selection)).as_deref().map_err(Clone::clone)
     }
 
     fn collect_stats(&self, client_kind: RequestSource, selection: &Selection) -> Result<Vec<RequestStats>, Unknown> {

@@ -10,23 +10,18 @@ use crate::analyze::Analysis;
 use crate::analyze::coverage::length_us;
 use crate::analyze::findings::{Findings, GroupFinding};
 use crate::analyze::groups::model::GroupTotals;
-use crate::analyze::outage::StepOutage;
 use crate::analyze::storm::aggregate::RequestStats;
-use crate::analyze::window::StepWindow;
 use crate::model::{MetricId, RequestSource, Window};
 
 #[derive(Debug)]
 pub(crate) struct MetricSource<'a> {
     pub(super) analysis: &'a Analysis,
     pub(super) findings: &'a Findings,
-    pub(super) windows: &'a [StepWindow],
-    pub(super) step_outages: &'a [StepOutage],
 }
 
 impl<'a> MetricSource<'a> {
     pub(crate) fn of(analysis: &'a Analysis, findings: &'a Findings) -> Self {
-        let attribution = analysis.attribution();
-        Self { analysis, findings, windows: &attribution.windows, step_outages: &attribution.step_outages }
+        Self { analysis, findings }
     }
 
     /// One metric's value, excluding the `except` windows.
