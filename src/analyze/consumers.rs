@@ -37,7 +37,7 @@ pub(crate) fn error_name(kind: &str) -> String {
     kind.parse().map_or_else(|_| kind.to_owned(), |code| ErrorCode(code).name())
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Consumer {
     pub(crate) name: String,
     finding: ConsumerFinding,
@@ -103,16 +103,7 @@ impl Consumers {
 impl Consumer {
     fn new(info: &ConsumerInfo) -> Self {
         let finding = ConsumerFinding { name: info.name.clone(), topics: info.topics.clone(), ..ConsumerFinding::default() };
-        Self {
-            name: info.name.clone(),
-            finding,
-            records: [0; 3],
-            records_under_load: BTreeMap::new(),
-            times: [None, None, None],
-            errors: Default::default(),
-            error_times: BTreeMap::new(),
-            last_read: None,
-        }
+        Self { name: info.name.clone(), finding, ..Self::default() }
     }
 
     fn add(&mut self, second: &ConsumerSecond, steady_us: i64) -> Result<(), HistogramError> {

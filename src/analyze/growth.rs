@@ -1,13 +1,12 @@
 //! Partition growth: when each producer's cache shows a topic's new partitions, which request caused that, and when one is first used.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::analyze::findings::GrowthFinding;
 use crate::analyze::spread::Spread;
 use crate::ids::ProducerIndex;
-use crate::ordering::CollectTree;
 use crate::record::course::{Subject, TopicChange};
-use crate::record::event::{Event, TimedEvent};
+use crate::record::event::{Event, TimedEvent, UNKNOWN_REASON};
 use crate::record::files::millis;
 use crate::record::step::{StepLedger, StepRecord};
 
@@ -146,14 +145,9 @@ impl CachedTopic {
     }
 }
 
-/// Reasons other than age for which producers learned of growth, with counts. These must not be mistaken for the effect of a setting.
-pub(crate) fn non_periodic_reasons(finding: &GrowthFinding) -> BTreeSet<(String, u64)> {
-    finding
-        .by_reason
-        .iter()
-        .filter(|(reason, _)| *reason != "age" && *reason != crate::record::event::UNKNOWN_REASON)
-        .map(|(reason, count)| (reason.clone(), *count))
-        .collect_tree()
+/// The producers that learned of growth for a reason other than age. They must not be mistaken for the effect of a setting.
+pub(crate) fn non_periodic(finding: &GrowthFinding) -> u64 {
+    finding.by_reason.iter().filter(|(reason, _)| *reason != "age" && *reason != UNKNOWN_REASON).map(|(_, count)| count).sum()
 }
 
 #[cfg(test)]

@@ -76,15 +76,7 @@ impl Loads {
                     self.unreadable += 1;
                 }
             }
-            Event::ProducerTotals {
-                group,
-                producer,
-                totals,
-                metadata_requests: _,
-                blocked_metadata_us,
-                blocked_memory_us,
-                cached_partitions,
-            } => {
+            Event::ProducerTotals { group, producer, totals, blocked_metadata_us, blocked_memory_us, cached_partitions, .. } => {
                 let group = self.groups.entry(group.clone()).or_default();
                 group.producers.insert(*producer, *totals);
                 group.blocked_metadata_us.add(*blocked_metadata_us, |sum, us| *sum += us);
@@ -176,9 +168,9 @@ impl GroupLoad {
         let finding = |is_in: fn(RunPart) -> bool| {
             let loads = || self.parts().filter(move |(part, _)| is_in(*part)).map(|(_, load)| load);
             WindowFinding {
-                response: quantiles(merged(loads().map(|load| &load.response_ok)).as_deref()),
-                service: quantiles(merged(loads().map(|load| &load.service_ok)).as_deref()),
-                response_bad: quantiles(merged(loads().map(|load| &load.response_bad)).as_deref()),
+                response: quantiles(merged(loads().filter_map(|load| load.response_ok.as_ref())).as_deref()),
+                service: quantiles(merged(loads().filter_map(|load| load.service_ok.as_ref())).as_deref()),
+                response_bad: quantiles(merged(loads().filter_map(|load| load.response_bad.as_ref())).as_deref()),
             }
         };
         LatencyFinding {
@@ -229,9 +221,9 @@ pub(crate) fn add(sum: &mut Option<LatencyHistogram>, more: &LatencyHistogram) -
 }
 
 /// Several histograms as one; `None` without any.
-pub(crate) fn merged<'a>(histograms: impl IntoIterator<Item = &'a Option<LatencyHistogram>>) -> Option<Cow<'a, LatencyHistogram>> {
+pub(crate) fn merged<'a>(histograms: impl IntoIterator<Item = &'a LatencyHistogram>) -> Option<Cow<'a, LatencyHistogram>> {
     let mut sum: Option<Cow<'a, LatencyHistogram>> = None;
-    for histogram in histograms.into_iter().flatten() {
+    for histogram in histograms {
         match &mut sum {
             None => sum = Some(Cow::Borrowed(histogram)),
             // This cannot fail: a histogram with another bound would not have been decoded.

@@ -8,7 +8,8 @@ use std::num::NonZeroU32;
 
 use crate::analyze::findings::RequestFinding;
 use crate::analyze::known::Known;
-use crate::analyze::spread::Spread;
+use crate::analyze::requesters::add_all;
+use crate::analyze::storm::aggregate::spread;
 use crate::ids::ProducerIndex;
 use crate::record::event::{Event, GroupInfo, TimedEvent, UNKNOWN_REASON};
 
@@ -43,23 +44,23 @@ impl Requests {
         match &timed.fact {
             Event::RunStarted(run) => {
                 for GroupInfo { name, share, .. } in &run.groups {
-                    entry(&mut self.groups, name).share = *share;
+                    self.groups.entry(name.clone()).or_default().share = *share;
                 }
             }
             Event::MetadataRequest { group, producer, reason, request_bytes, response_bytes, outcome, .. } => {
-                let group = entry(&mut self.groups, group);
-                *entry(group.from_events.entry(*producer).or_default(), reason) += 1;
-                *entry(&mut group.by_outcome, outcome) += 1;
+                let group = self.groups.entry(group.clone()).or_default();
+                *group.from_events.entry(*producer).or_default().entry(reason.clone()).or_default() += 1;
+                *group.by_outcome.entry(outcome.clone()).or_default() += 1;
                 group.request_bytes += request_bytes.unwrap_or(0);
                 group.response_bytes += response_bytes.unwrap_or(0);
             }
             Event::ProducerTotals { group, producer, metadata_requests, .. } => {
-                entry(&mut self.groups, group).reported.insert(*producer, metadata_requests.clone());
+                self.groups.entry(group.clone()).or_default().reported.insert(*producer, metadata_requests.clone());
             }
             Event::Second(second) => {
-                let group = entry(&mut self.groups, &second.group);
+                let group = self.groups.entry(second.group.clone()).or_default();
                 group.has_seconds = true;
-                group.seconds.add(second.metadata_requests.as_ref(), add);
+                group.seconds.add(second.metadata_requests.as_ref(), add_all);
                 group.bytes.add(second.metadata_request_bytes, |sum, bytes| *sum += bytes);
             }
             _ => {}
@@ -80,10 +81,7 @@ impl Requests {
 
     /// Number of producers whose reported total differs from their per-request events. 0 for clients that emit no such events.
     pub(crate) fn disagreeing(&self, group: &str) -> usize {
-        let Some(group) = self.groups.get(group) else { return 0 };
-        if !group.has_details() {
-            return 0;
-        }
+        let Some(group) = self.groups.get(group).filter(|group| group.has_details()) else { return 0 };
         group
             .reported
             .iter()
@@ -95,7 +93,7 @@ impl Requests {
 impl GroupRequests {
     fn finding(&self) -> RequestFinding {
         let mut by_reason = ByReason::new();
-        self.producers().filter_map(|(_, reasons)| reasons).for_each(|reasons| add(&mut by_reason, reasons));
+        self.producers().filter_map(|(_, reasons)| reasons).for_each(|reasons| add_all(&mut by_reason, reasons));
         let is_counted = self.has_reported() && self.seconds.get().is_some() && self.producers().all(|(_, reasons)| reasons.is_some());
         let has_details = self.has_details();
         if let Some(seconds) = self.seconds.get().filter(|_| !has_details && self.reported.is_empty()) {
@@ -104,7 +102,7 @@ impl GroupRequests {
         let has_reasons = is_counted && !by_reason.contains_key(UNKNOWN_REASON);
         // A client that gives no reasons may still report every request.
         let reports_each = has_details || is_counted && self.by_outcome.values().sum::<u64>() == sum(&by_reason);
-        let counts = |of: fn(&ByReason) -> u64| Spread::of(self.clients().flatten().map(of).map(signed));
+        let counts = |of: fn(&ByReason) -> u64| spread(self.clients().flatten().map(of));
         RequestFinding {
             total: is_counted.then(|| sum(&by_reason)),
             by_reason,
@@ -139,24 +137,6 @@ impl GroupRequests {
     }
 }
 
-fn add(sum: &mut ByReason, reasons: &ByReason) {
-    for (reason, count) in reasons {
-        *entry(sum, reason) += count;
-    }
-}
-
 fn sum(reasons: &ByReason) -> u64 {
     reasons.values().sum()
-}
-
-/// Like `BTreeMap::entry`, but inserts a default value for a new name.
-fn entry<'a, V: Default>(map: &'a mut BTreeMap<String, V>, name: &str) -> &'a mut V {
-    if !map.contains_key(name) {
-        map.insert(name.to_owned(), V::default());
-    }
-    map.entry(name.to_owned()).or_default()
-}
-
-fn signed(count: u64) -> i64 {
-    i64::try_from(count).unwrap_or(i64::MAX)
 }

@@ -3,7 +3,7 @@
 use crate::analyze::audit::findings::AuditFinding;
 use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::{Findings, GrowthFinding};
-use crate::analyze::growth::non_periodic_reasons;
+use crate::analyze::growth::non_periodic;
 use crate::analyze::incident::model::{Incident, Overlap};
 use crate::analyze::{audit, storm};
 pub(super) use crate::digits::capitalize;
@@ -124,9 +124,7 @@ fn growth(growth: &GrowthFinding) -> String {
     if *never > 0 {
         text.push_str(&format!("; {never} of {producers} never did"));
     }
-    let non_periodic = non_periodic_reasons(growth);
-    if !non_periodic.is_empty() {
-        let count: u64 = non_periodic.iter().map(|(_, count)| count).sum();
+    if let count @ 1.. = non_periodic(growth) {
         text.push_str(&format!("; {count} refreshed for a reason other than metadata.max.age.ms"));
     }
     text + "."

@@ -119,8 +119,7 @@ impl Analysis {
 
     /// A quantile of a consumer's end-to-end latency.
     pub(crate) fn end_to_end_us(&self, name: &str, quantile: f64) -> Option<u64> {
-        let times: Vec<_> = self.consumers.named(Some(name)).flat_map(|consumer| consumer.times(&Window::Run)).cloned().map(Some).collect();
-        super::load::merged(times.iter())?.quantile_us(quantile)
+        super::load::merged(self.consumers.named(Some(name)).flat_map(|consumer| consumer.times(&Window::Run)))?.quantile_us(quantile)
     }
 }
 

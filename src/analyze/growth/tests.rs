@@ -38,9 +38,9 @@ fn each_group_has_its_own_discovery_time_and_reason() {
         assert_eq!(fast.by_reason, BTreeMap::from([("age".to_owned(), 2)]));
         let first_use = fast.first_use_ms.unwrap();
         assert_eq!((first_use.min, first_use.max), (105, 755), "partition 2 is not a new one");
-        assert!(non_periodic_reasons(fast).is_empty());
+        assert_eq!(non_periodic(fast), 0);
         assert_eq!((slow.producers, slow.never), (2, 1));
-        assert_eq!(non_periodic_reasons(slow), BTreeSet::from([("disconnect".to_owned(), 1)]));
+        assert_eq!((non_periodic(slow), &slow.by_reason), (1, &BTreeMap::from([("disconnect".to_owned(), 1)])));
     }
 }
 

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use super::results::ProbeFinding;
+use crate::analyze::known::Known;
 use crate::analyze::requesters::add_all;
 use crate::record::layer_events::ProbeSecond;
 
 /// CPU time summed over seconds. Unknown if any second's is.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Cpu {
     seconds: u64,
-    us: u64,
-    is_unknown: bool,
+    us: Known<u64>,
 }
 
 /// The most probe timeouts that are reported.
@@ -19,7 +19,6 @@ const GAVE_UP_MAX: usize = 10;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ProbeCost {
-    has_samples: bool,
     requests: BTreeMap<String, u64>,
     request_bytes: u64,
     response_bytes: u64,
@@ -30,7 +29,6 @@ pub(crate) struct ProbeCost {
 
 impl ProbeCost {
     pub(crate) fn fold(&mut self, second: &ProbeSecond) {
-        self.has_samples = true;
         add_all(&mut self.requests, &second.requests);
         self.request_bytes += second.request_bytes;
         self.response_bytes += second.response_bytes;
@@ -39,15 +37,12 @@ impl ProbeCost {
         }
         let cpu = if second.fast_ms == 0 { &mut self.quiet } else { &mut self.fast };
         cpu.seconds += 1;
-        match second.cpu_us {
-            Some(us) => cpu.us += us,
-            None => cpu.is_unknown = true,
-        }
+        cpu.us.add(second.cpu_us, |sum, us| *sum += us);
     }
 
     /// `None` if no probe ran.
     pub(crate) fn finding(&self) -> Option<ProbeFinding> {
-        self.has_samples.then(|| ProbeFinding {
+        (self.quiet.seconds + self.fast.seconds > 0).then(|| ProbeFinding {
             requests: self.requests.clone(),
             request_bytes: self.request_bytes,
             response_bytes: self.response_bytes,
@@ -61,12 +56,10 @@ impl ProbeCost {
 
 impl Cpu {
     /// Rounded to one decimal.
-    fn percent(self) -> Option<f64> {
-        if self.seconds == 0 || self.is_unknown {
-            return None;
-        }
+    fn percent(&self) -> Option<f64> {
+        let us = self.us.get().filter(|_| self.seconds > 0)?;
         // us / seconds / 10^4 is the percentage, so dividing by 10^3 instead gives tenths of a percent.
-        let tenths = u32::try_from((self.us + self.seconds * 500) / (self.seconds * 1_000)).ok()?;
+        let tenths = u32::try_from((us + self.seconds * 500) / (self.seconds * 1_000)).ok()?;
         Some(f64::from(tenths) / 10.0)
     }
 }

@@ -17,8 +17,7 @@ impl Scope<'_> {
     /// The times of the records that arrived in the window.
     pub(super) fn end_to_end_times(&self) -> Option<LatencyHistogram> {
         let consumers = self.measured.analysis.consumers.named(self.group);
-        let times: Vec<_> = consumers.flat_map(|consumer| consumer.times(self.window)).map(|times| Some(times.clone())).collect();
-        merged(times.iter()).map(Cow::into_owned)
+        merged(consumers.flat_map(|consumer| consumer.times(self.window))).map(Cow::into_owned)
     }
 
     /// As for producers: the records that arrived in the window while the load ran, over the length of that time.

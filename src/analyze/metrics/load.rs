@@ -115,8 +115,8 @@ impl Scope<'_> {
                 groups.flat_map(GroupLoad::parts).filter(|(part, _)| is_in(*part)).map(|(_, load)| load)
             };
             Latencies {
-                response: merged(loads().map(|load| &load.response_ok)).map(std::borrow::Cow::into_owned),
-                service: merged(loads().map(|load| &load.service_ok)).map(std::borrow::Cow::into_owned),
+                response: merged(loads().filter_map(|load| load.response_ok.as_ref())).map(std::borrow::Cow::into_owned),
+                service: merged(loads().filter_map(|load| load.service_ok.as_ref())).map(std::borrow::Cow::into_owned),
             }
         }))
     }

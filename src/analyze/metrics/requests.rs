@@ -27,7 +27,8 @@ impl Scope<'_> {
                 if clients > 0.0 { Ok(1000.0 * per_second / clients) } else { Err(Unknown::NotSeen) }
             }
             RequestMeasure::RoundTrip(quantile) => {
-                let times = merged(self.stats(client_kind)?.iter().map(|stats| &stats.round_trips)).ok_or(Unknown::NotSeen)?;
+                let times =
+                    merged(self.stats(client_kind)?.iter().filter_map(|stats| stats.round_trips.as_ref())).ok_or(Unknown::NotSeen)?;
                 quantile_ms(&times, quantile).ok_or(Unknown::NotSeen)
             }
         }

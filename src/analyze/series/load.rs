@@ -1,6 +1,6 @@
 //! Groups and requesters over time: records, Metadata requests, latencies.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::charts::{GroupLines, Points, RequesterLines};
 use super::number::Number;
@@ -9,6 +9,7 @@ use super::scale::{Line, Merge, Scale};
 use super::sketch::Sketch;
 use crate::analyze::histograms::Histograms;
 use crate::analyze::known::Known;
+use crate::analyze::requesters::add_all;
 use crate::ordering::CollectTree;
 use crate::record::event::{GroupSecond, RequesterSecond, Totals};
 
@@ -54,11 +55,7 @@ impl Merge for GroupBucket {
         self.counts.add(&later.counts);
         self.in_flight.merge(later.in_flight);
         self.stalled_pairs.merge(later.stalled_pairs);
-        self.requests.add(later.requests.get(), |sum, more| {
-            for (reason, count) in more {
-                *sum.entry(reason.clone()).or_default() += count;
-            }
-        });
+        self.requests.add(later.requests.get(), add_all);
         self.response.merge(later.response);
         self.service.merge(later.service);
     }
@@ -117,9 +114,7 @@ impl GroupSeries {
     fn requests(&self, scale: Scale) -> Option<BTreeMap<String, Points<Number>>> {
         let counted = || scale.buckets().filter_map(|bucket| self.line.get(bucket)?.requests.get());
         counted().next()?;
-        let mut reasons: Vec<&String> = counted().flat_map(BTreeMap::keys).collect();
-        reasons.sort_unstable();
-        reasons.dedup();
+        let reasons: BTreeSet<&String> = counted().flat_map(BTreeMap::keys).collect_tree();
         let rate = |load: &GroupBucket, reason: &str| {
             let count = load.requests.get()?.get(reason).copied().unwrap_or(0);
             Number::rate(count, load.samples.seconds())
@@ -128,23 +123,18 @@ impl GroupSeries {
     }
 }
 
-#[derive(Clone, Copy, Debug, Default)]
-struct RequestCounts {
-    sent: u64,
-    failed: u64,
-}
-
 #[derive(Clone, Debug, Default)]
 struct RequesterBucket {
     samples: SampleCount,
-    requests: RequestCounts,
+    sent: u64,
+    failed: u64,
 }
 
 impl Merge for RequesterBucket {
     fn merge(&mut self, later: Self) {
         self.samples.merge(later.samples);
-        self.requests.sent += later.requests.sent;
-        self.requests.failed += later.requests.failed;
+        self.sent += later.sent;
+        self.failed += later.failed;
     }
 }
 
@@ -155,8 +145,7 @@ pub(super) struct RequesterSeries {
 
 impl RequesterSeries {
     pub(super) fn add(&mut self, bucket: i64, worker: u32, second: &RequesterSecond) {
-        let requests = RequestCounts { sent: second.sent, failed: second.failed };
-        self.line.add(bucket, RequesterBucket { samples: SampleCount::once(worker), requests });
+        self.line.add(bucket, RequesterBucket { samples: SampleCount::once(worker), sent: second.sent, failed: second.failed });
     }
 
     pub(super) fn halve(&mut self) {
@@ -165,7 +154,7 @@ impl RequesterSeries {
 
     pub(super) fn finding(&self, name: &str, scale: Scale) -> RequesterLines {
         let rate =
-            |count: fn(RequestCounts) -> u64| self.line.values(scale, |value| Number::rate(count(value.requests), value.samples.seconds()));
+            |count: fn(&RequesterBucket) -> u64| self.line.values(scale, |value| Number::rate(count(value), value.samples.seconds()));
         RequesterLines { name: name.to_owned(), sent: rate(|requests| requests.sent), failed: rate(|requests| requests.failed) }
     }
 }

@@ -19,8 +19,10 @@ pub(super) fn curves(group: &str, load: &GroupLoad) -> Vec<PercentileCurve> {
     let windows: [NamedWindow; 2] = [("baseline", |part| part == RunPart::Baseline), ("after", RunPart::is_after)];
     let of_window = |(window, is_in): NamedWindow| {
         let loads = || load.parts().filter(move |(part, _)| is_in(*part)).map(|(_, load)| load);
-        let kinds =
-            [("response", merged(loads().map(|load| &load.response_ok))), ("service", merged(loads().map(|load| &load.service_ok)))];
+        let kinds = [
+            ("response", merged(loads().filter_map(|load| load.response_ok.as_ref()))),
+            ("service", merged(loads().filter_map(|load| load.service_ok.as_ref()))),
+        ];
         kinds.into_iter().filter_map(move |(kind, histogram)| {
             let histogram = histogram.filter(|histogram| !histogram.is_empty())?;
             Some(PercentileCurve { group: group.to_owned(), window, kind, count: histogram.count(), points: points(&histogram) })

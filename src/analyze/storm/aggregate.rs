@@ -6,6 +6,7 @@ use std::ops::Range;
 use super::clients::{ClientTraffic, GroupTraffic, Sent, Sums};
 use crate::analyze::load::merged;
 use crate::analyze::parts::RunPart;
+use crate::analyze::requesters::add_all;
 use crate::analyze::spread::Spread;
 use crate::record::histogram::LatencyHistogram;
 
@@ -44,7 +45,7 @@ impl ClientTraffic {
 }
 
 impl GroupTraffic {
-    fn aggregate(&self, parts: &[&Sums], ranges_us: Vec<Range<i64>>) -> RequestStats {
+    pub(super) fn aggregate(&self, parts: &[&Sums], ranges_us: Vec<Range<i64>>) -> RequestStats {
         let sum = |of: fn(&Sums) -> Option<u64>| parts.iter().map(|sums| of(sums)).sum::<Option<u64>>();
         let reports_each = parts.iter().all(|sums| self.reports_each(sums));
         let by_reason = by_reason(parts);
@@ -60,7 +61,7 @@ impl GroupTraffic {
             by_reason,
             request_bytes: sum(|sums| sums.request_bytes.get().copied()),
             response_bytes: sum(|sums| sums.response_bytes.get().map(|(sum, _)| *sum)),
-            round_trips: merged(parts.iter().map(|sums| &sums.round_trips)).map(std::borrow::Cow::into_owned),
+            round_trips: merged(parts.iter().filter_map(|sums| sums.round_trips.as_ref())).map(std::borrow::Cow::into_owned),
             per_client: reports_each.then(|| by_client.iter().map(|sent| sent.requests).collect()),
             per_client_second_max: reports_each.then_some(second_max),
         }
@@ -80,9 +81,7 @@ impl GroupTraffic {
 fn by_reason(parts: &[&Sums]) -> Option<BTreeMap<String, u64>> {
     let mut all = BTreeMap::new();
     for sums in parts {
-        for (reason, count) in sums.by_reason.get()? {
-            *all.entry(reason.clone()).or_default() += count;
-        }
+        add_all(&mut all, sums.by_reason.get()?);
     }
     Some(all)
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::aggregate::spread;
 use super::findings::ClientFinding;
 use super::peak::Peak;
 use crate::analyze::coverage::{Coverage, length_us};
@@ -9,7 +10,7 @@ use crate::analyze::known::Known;
 use crate::analyze::load::{merge, quantiles};
 use crate::analyze::parts::{RunPart, RunParts};
 use crate::analyze::peak::PeakSecond;
-use crate::analyze::spread::Spread;
+use crate::analyze::requesters::add_all;
 use crate::clock::SECOND_US;
 use crate::ids::ProducerIndex;
 use crate::record::event::{GroupSecond, RequesterSecond, RunStarted, UNKNOWN_REASON};
@@ -131,8 +132,7 @@ impl ClientTraffic {
             peak.add(more.second, count);
         };
         sums.requests.add(more.requests, count);
-        sums.by_reason
-            .add(more.by_reason, |sum, more| more.iter().for_each(|(reason, count)| *sum.entry(reason.clone()).or_default() += count));
+        sums.by_reason.add(more.by_reason, add_all);
         sums.request_bytes.add(more.request_bytes, |sum, bytes| *sum += bytes);
         sums.response_bytes.add(more.response_bytes, count);
         merge(&mut sums.round_trips, round_trips)
@@ -189,22 +189,18 @@ impl GroupTraffic {
     }
 
     fn finding(&self, sums: &Sums) -> ClientFinding {
-        let requests = sums.requests.get();
-        let response_bytes = sums.response_bytes.get();
-        let reports_each = self.reports_each(sums);
-        let counts = sums.by_client.values().map(|sent| i64::try_from(sent.requests).unwrap_or(i64::MAX));
-        let silent = usize::try_from(self.clients).unwrap_or(usize::MAX).saturating_sub(sums.by_client.len());
+        let stats = self.aggregate(&[sums], Vec::new());
         ClientFinding {
             group: self.name.clone(),
             is_requesters: self.is_requesters,
             clients: self.clients,
-            requests: requests.map(|(sum, _)| *sum),
-            requests_per_second_max: requests.map(|(_, peak)| peak.max()),
-            per_client: Spread::of(counts.chain(std::iter::repeat_n(0, silent))).filter(|_| reports_each),
-            per_client_second_max: reports_each.then(|| sums.by_client.values().map(|sent| sent.peak.max()).max().unwrap_or(0)),
-            request_bytes: sums.request_bytes.get().copied(),
-            response_bytes: response_bytes.map(|(sum, _)| *sum),
-            response_bytes_per_second_max: response_bytes.map(|(_, peak)| peak.max()),
+            requests: stats.requests,
+            requests_per_second_max: stats.per_second_max,
+            per_client: stats.per_client.and_then(spread),
+            per_client_second_max: stats.per_client_second_max,
+            request_bytes: stats.request_bytes,
+            response_bytes: stats.response_bytes,
+            response_bytes_per_second_max: sums.response_bytes.get().map(|(_, peak)| peak.max()),
             round_trip: quantiles(sums.round_trips.as_ref()),
         }
     }

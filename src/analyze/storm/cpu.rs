@@ -37,11 +37,8 @@ impl Cpus {
         let Some(usage) = seen.usage else { return };
         let before = self.last.insert(seen.node, (seen.second, usage)).filter(|(second, _)| second + 1 == seen.second);
         let Some((used_us, elapsed_us)) = before.and_then(|(_, before)| usage.cpu_since(&before)) else { return };
-        let sum = self.sums.entry((part, seen.node)).or_default();
-        sum.seconds += 1;
-        sum.used_us += used_us;
-        sum.elapsed_us += elapsed_us;
-        sum.tenths_max = sum.tenths_max.max(tenths_of_percent(used_us, elapsed_us));
+        let second = CpuSum { seconds: 1, used_us, elapsed_us, tenths_max: tenths_of_percent(used_us, elapsed_us) };
+        self.sums.entry((part, seen.node)).or_default().add(second);
     }
 
     pub(super) fn parts(&self) -> impl Iterator<Item = RunPart> {
@@ -56,8 +53,7 @@ impl Cpus {
         }
         let percents: Vec<f64> = nodes.values().map(|sum| percent(tenths_of_percent(sum.used_us, sum.elapsed_us))).collect();
         let worst = nodes.values().map(|sum| sum.tenths_max).max()?;
-        let count = u32::try_from(percents.len()).unwrap_or(u32::MAX);
-        Some((percents.iter().sum::<f64>() / f64::from(count), percent(worst)))
+        Some((percents.iter().sum::<f64>() / percents.len() as f64, percent(worst)))
     }
 
     pub(super) fn findings(&self, part: RunPart) -> Vec<BrokerFinding> {
