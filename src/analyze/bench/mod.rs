@@ -20,9 +20,10 @@ use crate::ids::BrokerId;
 /// The default of `batch.size`. The batch size is tuned only if the user has not set it.
 pub(crate) const DEFAULT_BATCH_BYTES: u64 = 16_384;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case", tag = "purpose", content = "of")]
 pub(crate) enum Purpose {
+    #[default]
     Plan,
     /// The maximum rate with the starting settings.
     Maximum,
@@ -50,7 +51,7 @@ pub(crate) enum Goal {
 }
 
 /// How a run differs from the plan.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub(crate) struct Variation {
     #[serde(flatten)]
     pub(crate) purpose: Purpose,
@@ -121,7 +122,7 @@ pub(crate) fn describe_changes(changes: &[String]) -> String {
     listed(&Vec::from_iter(changes.iter().map(short)))
 }
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct BenchRun {
     /// Its directory, relative to that of the benchmark. `None`: the cluster refused this trial.
     pub(crate) run: Option<String>,
@@ -178,21 +179,7 @@ impl CatchUp {
 
 impl BenchRun {
     pub(crate) fn new(run: String, variation: Variation) -> Self {
-        let run = Some(run);
-        Self {
-            run,
-            variation,
-            start_ms: 0,
-            is_continuous: false,
-            controller_wait_ms: 0,
-            problem: None,
-            errors: None,
-            is_problem_of_cluster: false,
-            is_late: false,
-            load_test: None,
-            backlogs: Vec::new(),
-            catch_up: None,
-        }
+        Self { run: Some(run), variation, ..Self::default() }
     }
 
     /// Adds what is known once the run has ended. Rates that it has already stay, because later runs were chosen by them.

@@ -201,7 +201,7 @@ impl Comparison<'_> {
         let seconds = self.extended(within, if before == 0 { BREAK_SECONDS } else { 1 }, &|second| {
             series.at(second).is_some_and(|sample| weight(sample) > 0)
         });
-        let samples = Vec::from_iter(series.within(&seconds).iter().filter(|sample| weight(sample) > 0));
+        let samples = Vec::from_iter(series.within(&seconds).iter().copied().filter(|sample| weight(sample) > 0));
         let (first, last) = (samples.first()?, samples.last()?);
         let texts = if key.what.is_membership() {
             samples.iter().filter_map(|sample| series.texts.get(&sample.second)).flatten().take(MEMBER_IDS_MAX).cloned().collect()
@@ -210,24 +210,13 @@ impl Comparison<'_> {
         };
         // A wait began before the second that reports it, and a throttle lasts beyond it.
         let lasts_us = |of: ChangeKind, sample: &Sample| if kind == of { sample.max_us.min(i32::MAX as u64).cast_signed() } else { 0 };
-        let began_us = |sample: &&Sample| {
+        let began_us = |sample: &Sample| {
             sample.second * SECOND_US - (lasts_us(ChangeKind::Slowed, sample) + lasts_us(ChangeKind::Late, sample) - SECOND_US).max(0)
         };
         let from_us = samples.iter().map(began_us).min()?.max(self.load_us.start);
         let is_moment = first.second == last.second && from_us == first.second * SECOND_US && kind != ChangeKind::Throttled;
         let until_us = if is_moment { from_us } else { (last.second + 1) * SECOND_US + lasts_us(ChangeKind::Throttled, last) };
-        let found = Found {
-            kind,
-            what: key.what.clone(),
-            nodes: Vec::from_iter(key.node),
-            counts_records: key.reporter == Reporter::Records,
-            during_us: from_us..until_us.min(self.load_us.end).max(from_us),
-            seconds: samples.len(),
-            count: samples.iter().map(|sample| sample.count).sum(),
-            max_us: samples.iter().map(|sample| sample.max_us).max()?,
-            usual: None,
-            texts,
-        };
+        let found = Found { texts, ..Found::of(kind, key, from_us..until_us.min(self.load_us.end).max(from_us), &samples) };
         (from_us <= self.during_us.end).then_some(found)
     }
 
@@ -258,18 +247,8 @@ impl Comparison<'_> {
         let overlaps = |gap: &&[i64]| gap.iter().any(|second| seconds_of(&self.during_us).contains(second));
         let gap = whole.split(has_response).filter(overlaps).max_by_key(|gap| gap.len()).filter(|gap| gap.len() >= 2 * usual)?;
         let gap = self.extended(gap[0]..gap[gap.len() - 1] + 1, 1, &|second| !has_response(&second));
-        Some(Found {
-            kind: ChangeKind::Stopped,
-            what: key.what.clone(),
-            nodes: Vec::from_iter(key.node),
-            counts_records: false,
-            during_us: gap.start * SECOND_US..gap.end * SECOND_US,
-            seconds: gap.count(),
-            count: 0,
-            max_us: 0,
-            usual: None,
-            texts: Vec::new(),
-        })
+        let during_us = gap.start * SECOND_US..gap.end * SECOND_US;
+        Some(Found { seconds: gap.count(), ..Found::of(ChangeKind::Stopped, key, during_us, &[]) })
     }
 
     /// The same observation on several nodes becomes one change, and so do the APIs that stopped together.

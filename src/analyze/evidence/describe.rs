@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::{MEMBER_IDS_MAX, What};
+use super::{Key, MEMBER_IDS_MAX, Reporter, Sample, What};
 use crate::analyze::incident::parts::{Change, ChangeKind};
 use crate::analyze::layers::text::span;
 use crate::digits::{counted, grouped, joined, listed};
@@ -32,6 +32,24 @@ pub(super) struct Found {
     pub(super) usual: Option<u64>,
     /// The first message, or the first member IDs.
     pub(super) texts: Vec<String>,
+}
+
+impl Found {
+    /// The sums of these samples, without a usual value and texts.
+    pub(super) fn of(kind: ChangeKind, key: &Key, during_us: Range<i64>, samples: &[Sample]) -> Self {
+        Self {
+            kind,
+            what: key.what.clone(),
+            nodes: Vec::from_iter(key.node),
+            counts_records: key.reporter == Reporter::Records,
+            during_us,
+            seconds: samples.len(),
+            count: samples.iter().map(|sample| sample.count).sum(),
+            max_us: samples.iter().map(|sample| sample.max_us).max().unwrap_or(0),
+            usual: None,
+            texts: Vec::new(),
+        }
+    }
 }
 
 pub(super) fn kind(what: &What) -> ChangeKind {

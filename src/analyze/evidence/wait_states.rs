@@ -38,18 +38,8 @@ fn shown(key: &Key, series: &Series, sample: &Sample, stall_second: i64) -> Opti
 
 /// A sentence on these samples of a series.
 fn described(client: &str, key: &Key, series: &Series, samples: &[Sample]) -> Option<String> {
-    let found = Found {
-        kind: describe::kind(&key.what),
-        what: key.what.clone(),
-        nodes: Vec::from_iter(key.node),
-        counts_records: key.reporter == Reporter::Records,
-        during_us: 0..0,
-        seconds: samples.len(),
-        count: samples.iter().map(|sample| sample.count).sum(),
-        max_us: samples.iter().map(|sample| sample.max_us).max()?,
-        usual: None,
-        texts: vec![series.text_at(samples[0].second).to_owned()],
-    };
+    let texts = vec![series.text_at(samples.first()?.second).to_owned()];
+    let found = Found { texts, ..Found::of(describe::kind(&key.what), key, 0..0, samples) };
     Some(describe::change(Some(client), &[found]).description)
 }
 

@@ -29,13 +29,8 @@ pub(super) fn findings(flow: &Flow, apps: &[App]) -> Vec<DamageFinding> {
                 }
             }
             None => all.push(DamageFinding {
-                kind,
-                cause,
-                records: finding.records.count,
-                group: Some(app.name.clone()),
-                partition: None,
                 incidents: Vec::from_iter(finding.incident),
-                why,
+                ..DamageFinding::new(kind, cause, finding.records.count, Some(&app.name), &why)
             }),
         }
     }

@@ -71,13 +71,9 @@ impl DamageBuilder<'_> {
     pub(super) fn explain_loss(&self, loss: &Loss<'_>, records: u64) -> DamageFinding {
         let (cause, at_us, why) = self.cause_of(loss);
         DamageFinding {
-            kind: Harm::Lost,
-            cause,
-            records,
-            group: Some(loss.group.to_owned()),
             partition: loss.partition.clone(),
             incidents: at_us.and_then(|at_us| self.incident_at(millis(at_us))).map(|incident| incident.incident).into_iter().collect(),
-            why,
+            ..DamageFinding::new(Harm::Lost, cause, records, Some(loss.group), &why)
         }
     }
 

@@ -48,6 +48,13 @@ struct DamageFinding {
     why: String,
 }
 
+impl DamageFinding {
+    /// Without a partition and incidents.
+    fn new(kind: Harm, cause: DamageCause, records: u64, group: Option<&str>, why: &str) -> Self {
+        Self { kind, cause, records, group: group.map(str::to_owned), partition: None, incidents: Vec::new(), why: why.to_owned() }
+    }
+}
+
 /// All damage, the worst first.
 pub(in crate::analyze) fn of(analysis: &Analysis, incidents: &[Incident], apps: &[App], flows: &[Flow]) -> Vec<Damage> {
     let builder = DamageBuilder { analysis, incidents };
@@ -104,15 +111,7 @@ impl DamageBuilder<'_> {
             let incidents = ranked(parts.iter().flat_map(|part| part.incidents.iter().map(|incident| (*incident, part.records))));
             DamageFinding { records: parts.iter().map(|part| part.records).sum(), incidents, ..parts.swap_remove(0) }
         };
-        let without_position = DamageFinding {
-            kind: Harm::Lost,
-            cause: DamageCause::Unknown,
-            records: self.analysis.audit.lost_without_position(),
-            group: None,
-            partition: None,
-            incidents: Vec::new(),
-            why: String::new(),
-        };
+        let without_position = DamageFinding::new(Harm::Lost, DamageCause::Unknown, self.analysis.audit.lost_without_position(), None, "");
         parts.into_values().map(merged).chain([without_position]).collect()
     }
 
@@ -133,13 +132,9 @@ impl DamageBuilder<'_> {
             let has_retried = self.analysis.audit.retries_of(group).next().is_some();
             let (cause, why) = retry_finding(kind, has_retried && !self.analysis.signals.shows_producer_id(group));
             DamageFinding {
-                kind,
-                cause,
-                records: by_partition.values().map(count).sum(),
-                group: Some(group.to_owned()),
                 partition: by_partition.iter().max_by_key(|(_, counts)| count(counts)).map(|(partition, _)| partition.clone()),
                 incidents: self.retrying(group),
-                why: why.to_owned(),
+                ..DamageFinding::new(kind, cause, by_partition.values().map(count).sum(), Some(group), why)
             }
         };
         [finding(Harm::Duplicated, |counts| counts.duplicated), finding(Harm::Reordered, |counts| counts.out_of_order)]
@@ -160,16 +155,7 @@ impl DamageBuilder<'_> {
             DamageCause::Retention => "retention or DeleteRecords removed them before the group had processed them",
             _ => "",
         };
-        let incidents = self.skipping(group);
-        DamageFinding {
-            kind: Harm::Skipped,
-            cause,
-            records,
-            group: Some(group.to_owned()),
-            partition: None,
-            incidents,
-            why: why.to_owned(),
-        }
+        DamageFinding { incidents: self.skipping(group), ..DamageFinding::new(Harm::Skipped, cause, records, Some(group), why) }
     }
 
     fn skips(&self, group: &ConsumerGroup) -> Vec<DamageFinding> {
@@ -183,13 +169,8 @@ impl DamageBuilder<'_> {
     /// The audit of an application has counts, but no log positions.
     fn of_app(&self, app @ App { name, audit, counts, .. }: &App) -> Vec<DamageFinding> {
         let finding = |kind, records: Option<u64>, (cause, why): (DamageCause, &str)| DamageFinding {
-            kind,
-            cause,
-            records: records.unwrap_or(0),
-            group: Some(name.clone()),
-            partition: None,
             incidents: self.retrying(name),
-            why: why.to_owned(),
+            ..DamageFinding::new(kind, cause, records.unwrap_or(0), Some(name), why)
         };
         let dropped = app.lost_without_ack().filter(|_| !app.writes_without_acks());
         let is_unprotected = counts.retried_batches + counts.unanswered_batches > 0 && !counts.requests.contains_key("InitProducerId");
@@ -247,13 +228,8 @@ impl DamageBuilder<'_> {
                 app.skips.iter().filter(|skip| skip.what.reason == reason && (reason == SkipReason::Deleted || app.audit.skipped.is_none()))
             };
             findings.push(DamageFinding {
-                kind: Harm::Skipped,
-                cause,
-                records: skips().map(|skip| skip.what.offsets).sum(),
-                group: Some(app.name.clone()),
                 partition: skips().max_by_key(|skip| skip.what.offsets).map(|skip| skip.what.partition.clone()),
-                incidents: Vec::new(),
-                why: why.to_owned(),
+                ..DamageFinding::new(Harm::Skipped, cause, skips().map(|skip| skip.what.offsets).sum(), Some(&app.name), why)
             });
         }
         findings
