@@ -141,10 +141,7 @@ impl<'a> StepAggregate<'a> {
     /// `is_waiting`: a record waited longest for this partition, so it is the one to show.
     fn add_change(&mut self, layers: &Layers, step: &LayerStep<'_>, change: &'a PartitionChange, is_waiting: bool) {
         let stages = stages::of_change(layers, step, change);
-        for late in scan::of_stages(layers, step, Some(change), change.offset, &stages) {
-            self.late = Some(scan::more_severe(step, self.late.take(), late));
-        }
-        self.add(&stages);
+        self.add(layers, step, Some(change), change.offset, &stages);
         let completed = stages.completed(change.kind);
         let is_worse = self.worst.as_ref().is_none_or(|(shown, worst)| completed > worst.completed(shown.kind));
         let is_shown =
@@ -156,14 +153,14 @@ impl<'a> StepAggregate<'a> {
 
     fn add_events(&mut self, layers: &Layers, step: &LayerStep<'_>) {
         let Some((what, offset, stages)) = stages::of_events(layers, step) else { return };
-        for late in scan::of_stages(layers, step, None, offset, &stages) {
-            self.late = Some(scan::more_severe(step, self.late.take(), late));
-        }
-        self.add(&stages);
+        self.add(layers, step, None, offset, &stages);
         self.events = Some((what, offset, stages));
     }
 
-    fn add(&mut self, stages: &LayerStages) {
+    fn add(&mut self, layers: &Layers, step: &LayerStep<'_>, change: Option<&'a PartitionChange>, offset: i64, stages: &LayerStages) {
+        for late in scan::of_stages(layers, step, change, offset, stages) {
+            self.late = Some(scan::more_severe(step, self.late.take(), late));
+        }
         for (stage, bounds) in stages.visible().filter(|(stage, _)| !stage.is_down) {
             let (times_us, missing) = self.by_key.entry((stage.layer, stage.node, stage.group)).or_default();
             match stage.group {

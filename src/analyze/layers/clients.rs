@@ -146,7 +146,7 @@ impl ClientHistory {
             Event::PartitionCount { group, producer, topic, topic_id, to, node, reason, .. } if self.quota.take() => {
                 let producer_key = index.producer_key(group, *producer);
                 let topic_id = topic_id.as_ref().map(|id| index.topic_ids.intern(id));
-                let reason = reason.as_ref().map(|reason| index.reason(reason));
+                let reason = reason.as_ref().map(|reason| index.reasons.intern(reason));
                 let count = CachedCount { time_us, producer_key, topic_id, to: *to, node: *node, reason };
                 self.counts.entry(index.topics.intern(topic)).or_default().push(count);
             }
@@ -165,7 +165,7 @@ impl ClientHistory {
             Event::MetadataRequest { group, producer, reason, round_trip_us, node, update_version, outcome, .. } if self.quota.take() => {
                 let producer_key = index.producer_key(group, *producer);
                 let sent_us = time_us - i64::try_from(*round_trip_us).unwrap_or(0);
-                let reason = index.reason(reason);
+                let reason = index.reasons.intern(reason);
                 let version = update_version.0;
                 let is_applied = outcome == "updated";
                 push_compact(

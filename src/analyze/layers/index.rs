@@ -177,10 +177,6 @@ impl Index {
     pub(crate) fn nodes(&self, set: NodeSet) -> &[BrokerId] {
         self.sets.get(set).map_or(&[], Vec::as_slice)
     }
-
-    pub(crate) fn reason(&mut self, reason: &str) -> u32 {
-        self.reasons.intern(reason)
-    }
 }
 
 #[cfg(test)]
@@ -206,6 +202,6 @@ mod tests {
         assert_eq!(index.nodes(9), []);
         let producer_key = index.producer_key("steady", ProducerIndex(4));
         assert_eq!((producer_key.producer, index.group_name(producer_key.group)), (4, "steady"));
-        assert_eq!(index.reason("age"), index.reason("age"));
+        assert_eq!(index.reasons.intern("age"), index.reasons.intern("age"));
     }
 }

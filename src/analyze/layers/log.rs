@@ -247,10 +247,7 @@ impl MetadataLog {
 
     fn changed(&mut self, offset: i64, written: TimeBounds, partition: PartitionKey, after: LeaderAndIsr, index: &Index) {
         let before = self.states.insert(partition, after);
-        if before == Some(after) {
-            return;
-        }
-        if !self.quota.take() {
+        if before == Some(after) || !self.quota.take() {
             return;
         }
         let kind = match before {
@@ -266,16 +263,15 @@ impl MetadataLog {
 
     /// Rolls back to this offset: the former controller's records from there on were never committed.
     fn roll_back(&mut self, offset: i64) {
-        let keep = |at: i64| at < offset;
-        while let Some(change) = self.changes.pop_if(|change| !keep(change.offset)) {
+        while let Some(change) = self.changes.pop_if(|change| change.offset >= offset) {
             self.changes_of.get_mut(&change.partition).and_then(Vec::pop);
             match change.before {
                 Some(before) => _ = self.states.insert(change.partition, before),
                 None => _ = self.states.remove(&change.partition),
             }
         }
-        self.events.retain(|event| keep(event.offset));
-        self.unapplied.retain(|offset| keep(*offset));
+        self.events.retain(|event| event.offset < offset);
+        self.unapplied.retain(|unapplied| *unapplied < offset);
     }
 }
 

@@ -74,17 +74,10 @@ impl NodeStates {
         self.last_change(node, time_us).is_some_and(|change| change.is_up)
     }
 
+    /// Whether it was down (or frozen) at any time in the interval.
     pub(crate) fn was_down(&self, node: BrokerId, from_us: i64, until_us: i64) -> bool {
-        self.down_from(node, from_us, until_us).is_some()
-    }
-
-    /// The first time in the interval at which it was down (or frozen), if any.
-    pub(crate) fn down_from(&self, node: BrokerId, from_us: i64, until_us: i64) -> Option<i64> {
-        if self.is_down(node, from_us) {
-            return Some(from_us);
-        }
-        let within = |change: &&StateChange| !change.is_up && (from_us..=until_us).contains(&change.time_us);
-        self.changes.get(&node)?.iter().find(within).map(|change| change.time_us)
+        let is_within = |change: &StateChange| !change.is_up && (from_us..=until_us).contains(&change.time_us);
+        self.is_down(node, from_us) || self.changes.get(&node).into_iter().flatten().any(is_within)
     }
 
     /// Whether it was running at that time, and had caught up since it last came up.

@@ -84,7 +84,10 @@ pub(crate) fn of_change(layers: &Layers, step: &LayerStep<'_>, change: &Partitio
     let what = text::state(layers, change);
     let record = stages.push(Some(stage(Layer::Detected, None, what)), Some(change.written), cause.as_slice());
     let (committed, fetched) = log_stages(&mut stages, layers, change.offset, change.written, record);
-    let caches = caches(&mut stages, layers, change, committed, &fetched);
+    let written_us = change.written.earliest_us();
+    let probed = layers.caches.brokers(written_us).filter(|broker| layers.caches.is_probed(*broker, change.partition));
+    let reports = probed.map(|broker| (broker, layers.first_reported(broker, change)));
+    let caches = broker_caches(&mut stages, layers, written_us, reports, committed, &fetched);
     let leader_cache = change.after.leader.and_then(|leader| caches.get(&leader).copied());
     let mut servable = committed;
     if let (Some(leader), true) = (change.after.leader, matches!(change.kind, ChangeKind::Created | ChangeKind::NewEpoch)) {
@@ -119,20 +122,26 @@ pub(crate) fn of_events(layers: &Layers, step: &LayerStep<'_>) -> Option<(String
         last = step.causes(layers, last.offset, last.written).last().copied()?;
     }
     if last.node.is_none() {
-        record = Some(stages.push(
-            Some(stage(Layer::Detected, None, text::describe_event(layers, last))),
-            Some(last.written),
-            record.as_slice(),
-        ));
+        record = Some(record_stage(&mut stages, layers, last, record));
     }
     let (committed, fetched) = log_stages(&mut stages, layers, last.offset, last.written, record?);
     if let EventKind::TopicRemoved { topic, topic_id } = &last.kind
         && let Some(topic) = layers.index.topics.find(topic)
     {
-        topic::removed(&mut stages, layers, step, topic, *topic_id, last.written, committed, &fetched);
+        let written_us = last.written.earliest_us();
+        let first_dropped = |broker| (broker, layers.caches.first_dropped(broker, topic, *topic_id, written_us));
+        let caches =
+            broker_caches(&mut stages, layers, written_us, layers.caches.brokers(written_us).map(first_dropped), committed, &fetched);
+        let dropped = layers.clients.dropped_topic(topic, *topic_id, written_us);
+        client_caches(&mut stages, layers, &by_group(layers, step, topic, written_us, &dropped), &caches, committed);
     }
     stages.tightened = tighten(&stages.graph);
     Some((text::describe_event(layers, last), last.offset, stages))
+}
+
+/// Adds the stage of a record that is not about a partition.
+fn record_stage(stages: &mut LayerStages, layers: &Layers, event: &LogEvent, after: Option<usize>) -> usize {
+    stages.push(Some(stage(Layer::Detected, event.node, text::describe_event(layers, event))), Some(event.written), after.as_slice())
 }
 
 /// Adds the controller's records that led to a change, in order. A registered broker must catch up before it is unfenced.
@@ -144,11 +153,7 @@ fn causes(stages: &mut LayerStages, layers: &Layers, step: &LayerStep<'_>, offse
             let what = "caught up to its registration".to_owned();
             last = Some(stages.push(Some(stage(Layer::Detected, Some(node), what)), Some(bounds), last.as_slice()));
         }
-        last = Some(stages.push(
-            Some(stage(Layer::Detected, event.node, text::describe_event(layers, event))),
-            Some(event.written),
-            last.as_slice(),
-        ));
+        last = Some(record_stage(stages, layers, event, last));
     }
     last
 }
@@ -180,22 +185,22 @@ fn log_stages(
     (committed, layers.quorum.nodes(written_us).map(&mut of_node).collect_tree())
 }
 
-/// Adds a stage for each broker's metadata cache.
-fn caches(
+/// Adds a stage for each broker's metadata cache. `reports` has when each first showed the change.
+fn broker_caches(
     stages: &mut LayerStages,
     layers: &Layers,
-    change: &PartitionChange,
+    written_us: i64,
+    reports: impl Iterator<Item = (BrokerId, Option<TimeBounds>)>,
     committed: usize,
     fetched: &BTreeMap<BrokerId, usize>,
 ) -> BTreeMap<BrokerId, usize> {
-    let watched = |broker: &BrokerId| layers.caches.is_probed(*broker, change.partition);
-    let mut of_broker = |broker: BrokerId| {
+    let of_broker = |(broker, bounds)| {
         let after: Vec<usize> = fetched.get(&broker).copied().into_iter().chain([committed]).collect();
-        let is_down = layers.nodes.is_down(broker, change.written.earliest_us());
+        let is_down = layers.nodes.is_down(broker, written_us);
         let stage = LayerStage { is_down, ..stage(Layer::BrokerCache, Some(broker), "Metadata response".to_owned()) };
-        (broker, stages.push(Some(stage), layers.first_reported(broker, change), &after))
+        (broker, stages.push(Some(stage), bounds, &after))
     };
-    layers.caches.brokers(change.written.earliest_us()).filter(watched).map(&mut of_broker).collect_tree()
+    reports.map(of_broker).collect_tree()
 }
 
 /// Adds each group's cache and route stages. Returns, by group, the indices of the hidden stages of its first informed producers.
@@ -210,14 +215,7 @@ fn client_stages(
 ) -> BTreeMap<u32, Vec<usize>> {
     let topic = layers.index.topic_and_index(change.partition).map_or(u32::MAX, |(topic, _)| topic);
     let groups = by_group(layers, step, topic, change.written.earliest_us(), learned);
-    let mut firsts: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
-    for (group, (learned, never)) in &groups {
-        let first = first_informed(stages, learned, caches, committed);
-        let cache = cache_stage(layers, *group, learned, *never);
-        let last = cache.times_us.iter().max().copied().map(TimeBounds::exact);
-        stages.push(Some(cache), last, &first);
-        firsts.insert(*group, first);
-    }
+    let firsts = client_caches(stages, layers, &groups, caches, committed);
     let waiting = waiting_clients(layers, step, change, learned);
     for (group, (learned, _)) in &groups {
         let Some(leader) = change.after.leader else { continue };
@@ -260,16 +258,30 @@ fn waiting_clients(
         .collect_tree()
 }
 
-fn cache_stage(layers: &Layers, group: u32, learned: &[(ProducerKey, Discovery)], never: u64) -> LayerStage {
-    let mut cache = LayerStage { group: Some(group), never, ..stage(Layer::ClientCache, None, "metadata cache".to_owned()) };
-    for (_, discovery) in learned {
-        cache.times_us.push(discovery.time_us);
-        *cache.by_reason.entry(text::reason(layers, discovery)).or_default() += 1;
-        if let Some(node) = discovery.node {
-            *cache.by_node.entry(node.0).or_default() += 1;
+/// Adds each group's cache stage. Returns the same indices as [`client_stages`].
+fn client_caches(
+    stages: &mut LayerStages,
+    layers: &Layers,
+    groups: &ByGroup,
+    caches: &BTreeMap<BrokerId, usize>,
+    committed: usize,
+) -> BTreeMap<u32, Vec<usize>> {
+    let mut firsts = BTreeMap::new();
+    for (&group, &(ref learned, never)) in groups {
+        let first = first_informed(stages, learned, caches, committed);
+        let mut cache = LayerStage { group: Some(group), never, ..stage(Layer::ClientCache, None, "metadata cache".to_owned()) };
+        for (_, discovery) in learned {
+            cache.times_us.push(discovery.time_us);
+            *cache.by_reason.entry(text::reason(layers, discovery)).or_default() += 1;
+            if let Some(node) = discovery.node {
+                *cache.by_node.entry(node.0).or_default() += 1;
+            }
         }
+        let last = cache.times_us.iter().max().copied().map(TimeBounds::exact);
+        stages.push(Some(cache), last, &first);
+        firsts.insert(group, first);
     }
-    cache
+    firsts
 }
 
 /// By group: the clients that learned of the change, and the number that did not although they had the topic cached and were still sending.
@@ -368,5 +380,3 @@ fn delivery(
         stages.push(Some(acks), last, &[first]);
     }
 }
-
-mod topic;
