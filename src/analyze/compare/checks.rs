@@ -99,7 +99,7 @@ fn runs(variant: &VariantRuns) -> Vec<String> {
 /// `2 UNKNOWN and 1 INTERRUPTED`, omitting zero counts.
 fn list_counts(counts: &[(usize, &str)]) -> String {
     let texts: Vec<String> = counts.iter().filter(|(count, _)| *count > 0).map(|(count, label)| format!("{count} {label}")).collect();
-    listed(&texts.iter().map(String::as_str).collect::<Vec<_>>())
+    listed(&texts)
 }
 
 fn controls(variants: &[VariantRuns]) -> Option<String> {

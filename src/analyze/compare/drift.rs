@@ -59,7 +59,7 @@ impl DriftTest<'_> {
     /// Controls outside the prediction interval of the first variant's runs.
     fn controls(&self) -> Vec<Drift> {
         let Some(first) = self.variants.first() else { return Vec::new() };
-        let Some(sample) = Sample::of(&known_values(first, self.name), self.unit) else { return Vec::new() };
+        let Some(sample) = Sample::of(&first.known_values(self.name), self.unit) else { return Vec::new() };
         let degrees = sample.count - 1.0;
         if degrees < DEGREES_MIN {
             return Vec::new();
@@ -78,7 +78,7 @@ impl DriftTest<'_> {
     fn pooled_variance(&self) -> f64 {
         let (mut squares, mut degrees) = (0.0, 0.0);
         for variant in self.variants {
-            let values = known_values(variant, self.name);
+            let values = variant.known_values(self.name);
             let Some(mean) = mean(&values) else { continue };
             squares += values.iter().map(|value| (value - mean).powi(2)).sum::<f64>();
             degrees += float(values.len()) - 1.0;
@@ -88,39 +88,29 @@ impl DriftTest<'_> {
 
     /// The change from the first run to the last, if a slope common to all variants is significant.
     fn trend(&self) -> Option<f64> {
-        let variants: Vec<Vec<(f64, f64)>> = self
-            .variants
-            .iter()
-            .enumerate()
-            .map(|(at, variant)| {
-                let mut observations = observations(variant, self.name);
-                if at == 0 {
-                    observations.extend(self::observations(self.controls, self.name));
-                }
-                observations
-            })
-            .collect();
+        let mut variants: Vec<_> = self.variants.iter().map(|variant| variant.in_sequence(self.name)).collect();
+        variants.first_mut()?.extend(self.controls.in_sequence(self.name));
         let line = LinearFit::fit(&variants)?;
         line.is_significant(self.floor(), self.significance).then(|| line.slope * self.length())
     }
 
     /// The fitted change in one variant's values from its first run to its last.
     fn trend_of(&self, variant: &UsableVariant<'_>) -> Option<f64> {
-        let observations = observations(variant, self.name);
+        let observations = variant.in_sequence(self.name);
         let line = LinearFit::fit(std::slice::from_ref(&observations)).filter(|_| observations.len() >= TREND_VALUES_MIN)?;
         let orders = || variant.runs.iter().map(|run| run.order);
         Some(line.slope * f64::from(orders().max()? - orders().min()?))
     }
 
     fn significant_trend_of(&self, variant: &UsableVariant<'_>) -> Option<Drift> {
-        let line = LinearFit::fit(&[observations(variant, self.name)])?;
+        let line = LinearFit::fit(&[variant.in_sequence(self.name)])?;
         let change = self.trend_of(variant).filter(|_| line.is_significant(self.floor(), self.significance))?;
         Some(Drift::TrendOfCell { cell: variant.name.to_owned(), change })
     }
 
     /// The variance due to measurement resolution alone.
     fn floor(&self) -> f64 {
-        let first = self.variants.first().and_then(|variant| mean(&known_values(variant, self.name)));
+        let first = self.variants.first().and_then(|variant| mean(&variant.known_values(self.name)));
         variance_floor(self.unit, first.unwrap_or(0.0))
     }
 
@@ -143,14 +133,14 @@ struct LinearFit {
 
 impl LinearFit {
     /// Fits each variant's (position, value) pairs. `None` if no variant has two positions.
-    fn fit(variants: &[Vec<(f64, f64)>]) -> Option<Self> {
+    fn fit(variants: &[Vec<(u32, f64)>]) -> Option<Self> {
         let (mut points, mut intercepts) = (Vec::new(), 0.0);
         for observations in variants {
-            let mean_position = mean(&observations.iter().map(|(position, _)| *position).collect::<Vec<_>>());
+            let mean_position = mean(&observations.iter().map(|(position, _)| f64::from(*position)).collect::<Vec<_>>());
             let mean_value = mean(&observations.iter().map(|(_, value)| *value).collect::<Vec<_>>());
             let Some((mean_position, mean_value)) = mean_position.zip(mean_value) else { continue };
             intercepts += 1.0;
-            points.extend(observations.iter().map(|(position, value)| (position - mean_position, value - mean_value)));
+            points.extend(observations.iter().map(|(position, value)| (f64::from(*position) - mean_position, value - mean_value)));
         }
         let squares: f64 = points.iter().map(|(position, _)| position * position).sum();
         let slope = points.iter().map(|(position, value)| position * value).sum::<f64>() / squares;
@@ -165,12 +155,4 @@ impl LinearFit {
         let error = ((self.residual_squares / self.degrees).max(floor) / self.squares).sqrt();
         two_sided_p(self.slope / error, self.degrees) <= significance
     }
-}
-
-fn known_values(variant: &UsableVariant<'_>, name: &MetricName) -> Vec<f64> {
-    variant.values(name).into_iter().flatten().collect()
-}
-
-fn observations(variant: &UsableVariant<'_>, name: &MetricName) -> Vec<(f64, f64)> {
-    variant.runs.iter().zip(variant.values(name)).filter_map(|(run, value)| Some((f64::from(run.order), value?))).collect()
 }

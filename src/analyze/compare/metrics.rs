@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::analyze::compare::duplicates::{DistinctMetric, distinct};
-use crate::analyze::compare::multiplicity::{adjusted, can_be_significant, combinations, power_penalty, runs_needed, weights};
+use crate::analyze::compare::multiplicity::{adjusted, combinations, is_testable, power_penalty, runs_min, weights};
 use crate::analyze::compare::permutation::{MetricSample, SECONDARY_WEIGHT, p_values, permutations_max};
 use crate::analyze::compare::results::{Basis, DifferenceFinding, Judgement, MetricFinding, Permutations};
 use crate::analyze::compare::runs::{MetricName, RunMetric, RunMetrics};
@@ -22,6 +22,15 @@ pub(super) struct UsableVariant<'a> {
 impl UsableVariant<'_> {
     pub(super) fn values(&self, name: &MetricName) -> Vec<Option<f64>> {
         self.runs.iter().map(|run| run.figures.iter().find(|metric| metric.name == *name)?.value).collect()
+    }
+
+    pub(super) fn known_values(&self, name: &MetricName) -> Vec<f64> {
+        self.values(name).into_iter().flatten().collect()
+    }
+
+    /// The known values, each with the position of its run.
+    pub(super) fn in_sequence(&self, name: &MetricName) -> Vec<(u32, f64)> {
+        self.runs.iter().zip(self.values(name)).filter_map(|(run, value)| Some((run.order, value?))).collect()
     }
 }
 
@@ -68,7 +77,7 @@ pub(super) fn metrics(variants: &[UsableVariant<'_>], basis: Basis, options: Opt
     let all: f64 = tests.iter().map(weight).sum();
     for test in &tests {
         let sizes = [0, test.pair + 1].map(|variant| metrics[test.metric].cells[variant].runs);
-        let cost = if basis == Basis::Runs { power_penalty(SIGNIFICANCE, sizes, variants.len() - 1) } else { 1.0 };
+        let cost = if basis == Basis::Runs { power_penalty(sizes, variants.len() - 1) } else { 1.0 };
         let smallest_detectable = cost * test.welch.detectable(SIGNIFICANCE * weight(test) / all);
         let difference = difference_of(&mut metrics, test);
         difference.judgement = judge(difference, smallest_detectable);
@@ -90,9 +99,8 @@ fn names<'a>(variants: &[UsableVariant<'a>]) -> Vec<&'a RunMetric> {
 
 fn summarise(variants: &[UsableVariant<'_>], DistinctMetric { metric, aliases: also }: DistinctMetric<'_>) -> MetricFinding {
     let of_variant = |variant: &UsableVariant<'_>| {
-        let values = variant.values(&metric.name);
-        let known: Vec<f64> = values.iter().flatten().copied().collect();
-        let unknown = values.len() - known.len();
+        let known = variant.known_values(&metric.name);
+        let unknown = variant.runs.len() - known.len();
         summary_statistics(known, unknown, metric.unit)
     };
     MetricFinding {
@@ -111,7 +119,7 @@ fn summarise(variants: &[UsableVariant<'_>], DistinctMetric { metric, aliases: a
 type TestOutcome = Result<Welch, Judgement>;
 
 fn of_runs(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &MetricFinding, pairs: usize) -> TestOutcome {
-    let [from, to] = [first, second].map(|variant| in_sequence(variant, &metric.name));
+    let [from, to] = [first, second].map(|variant| variant.in_sequence(&metric.name));
     let [of_first, of_second] = [&from, &to].map(|values| values.iter().map(|(_, value)| *value).collect::<Vec<f64>>());
     let samples = [Sample::of(&of_first, metric.unit), Sample::of(&of_second, metric.unit)];
     let [Some(one), Some(other)] = samples else { return Err(Judgement::NotMeasured) };
@@ -122,8 +130,8 @@ fn of_runs(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &Metri
     if is_known_in_all && of_second.iter().chain(&of_first).all(|value| value.total_cmp(&of_first[0]).is_eq()) {
         return Err(Judgement::SameInEveryRun);
     }
-    if !can_be_significant(SIGNIFICANCE, [from.len(), to.len()], pairs) {
-        return Err(Judgement::TooFewRuns { needed: runs_needed(SIGNIFICANCE, pairs), is_apart: are_disjoint(&of_first, &of_second) });
+    if !is_testable([from.len(), to.len()], pairs) {
+        return Err(Judgement::TooFewRuns { needed: runs_min(pairs), is_apart: are_disjoint(&of_first, &of_second) });
     }
     let mut observations: Vec<(u32, usize, f64)> = from.iter().map(|(order, value)| (*order, 0, *value)).collect();
     observations.extend(to.iter().map(|(order, value)| (*order, 1, *value)));
@@ -139,10 +147,6 @@ fn known_in_few(variants: [(usize, usize); 2]) -> Option<Judgement> {
     worst.map(|(known, of)| Judgement::KnownInFewRuns { known, of })
 }
 
-fn in_sequence(variant: &UsableVariant<'_>, name: &MetricName) -> Vec<(u32, f64)> {
-    variant.runs.iter().zip(variant.values(name)).filter_map(|(run, value)| Some((run.order, value?))).collect()
-}
-
 /// Whether the two ranges of values do not overlap.
 fn are_disjoint(one: &[f64], other: &[f64]) -> bool {
     let ends = |values: &[f64]| values.iter().fold((f64::INFINITY, f64::NEG_INFINITY), |(min, max), v| (min.min(*v), max.max(*v)));
@@ -151,7 +155,7 @@ fn are_disjoint(one: &[f64], other: &[f64]) -> bool {
 }
 
 fn of_seconds(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &MetricFinding) -> TestOutcome {
-    if [first, second].iter().any(|variant| variant.values(&metric.name).iter().flatten().next().is_none()) {
+    if [first, second].iter().any(|variant| variant.known_values(&metric.name).is_empty()) {
         return Err(Judgement::NotMeasured);
     }
     let series =

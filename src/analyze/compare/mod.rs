@@ -46,7 +46,8 @@ use std::collections::BTreeMap;
 pub(crate) use crate::analyze::compare::checks::alerts;
 use crate::analyze::compare::checks::{exclusion_reason, is_usable};
 use crate::analyze::compare::metrics::UsableVariant;
-use crate::analyze::compare::multiplicity::{can_be_significant, power_penalty};
+use crate::analyze::compare::multiplicity::power_penalty;
+pub(crate) use crate::analyze::compare::multiplicity::{is_testable, runs_min};
 use crate::analyze::compare::results::{
     Basis, ComparisonFindings, DifferenceFinding, Judgement, LeftOutRun, MetricFinding, RunFinding, VariantFinding, VariantLatency,
 };
@@ -125,24 +126,14 @@ pub fn compare(variants: &[VariantRuns], options: Options) -> ComparisonFindings
 /// `pairs` pairs of variants.
 #[must_use]
 pub fn runs_needed(tests: f64, pairs: usize) -> usize {
-    let finds = |runs: &usize| can_be_significant(SIGNIFICANCE, [*runs; 2], pairs) && detectable_by(*runs, tests, pairs) <= 2.0;
+    let finds = |runs: &usize| is_testable([*runs; 2], pairs) && detectable_by(*runs, tests, pairs) <= 2.0;
     (2..RUNS_MAX).find(finds).unwrap_or(RUNS_MAX)
-}
-
-/// Whether any difference can be significant between two variants with these numbers of runs, when `pairs` pairs are compared.
-pub(crate) fn is_testable(runs: [usize; 2], pairs: usize) -> bool {
-    can_be_significant(SIGNIFICANCE, runs, pairs)
-}
-
-/// The fewest runs per variant with which a difference can be significant.
-pub(crate) fn runs_min(pairs: usize) -> usize {
-    multiplicity::runs_needed(SIGNIFICANCE, pairs)
 }
 
 /// The difference, in standard deviations, that `runs` runs per variant detect with 95 % power.
 fn detectable_by(runs: usize, tests: f64, pairs: usize) -> f64 {
     let errors = student::detectable(SIGNIFICANCE / tests.max(1.0), 2.0 * (float(runs) - 1.0));
-    power_penalty(SIGNIFICANCE, [runs; 2], pairs) * errors * (2.0 / float(runs)).sqrt()
+    power_penalty([runs; 2], pairs) * errors * (2.0 / float(runs)).sqrt()
 }
 
 /// The suggested runs per variant, counting the tests that were run or would be with more runs.

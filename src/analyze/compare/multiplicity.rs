@@ -2,6 +2,7 @@
 //!
 //! It does not assume independence, which matters because metrics of the same runs are correlated.
 
+use super::SIGNIFICANCE;
 use crate::analyze::compare::sample::float;
 use crate::ordering::Order;
 
@@ -35,21 +36,21 @@ pub(super) fn combinations(first: usize, second: usize) -> f64 {
 
 /// The factor on the detectable difference because both tests must agree, compared with the t-test alone. Found by simulation: near 1 with
 /// many runs, and 1.25 if the permutation test passes only when the variants' values do not overlap.
-pub(super) fn power_penalty(significance: f64, sizes: [usize; 2], pairs: usize) -> f64 {
-    let allowed = significance * combinations(sizes[0], sizes[1]) / (2.0 * float(pairs));
+pub(super) fn power_penalty(sizes: [usize; 2], pairs: usize) -> f64 {
+    let allowed = SIGNIFICANCE * combinations(sizes[0], sizes[1]) / (2.0 * float(pairs));
     1.05 + 0.2 / allowed.floor().max(1.0)
 }
 
 /// Whether a permutation test on variants of these sizes can be significant when `pairs` pairs are compared.
-pub(super) fn can_be_significant(significance: f64, sizes: [usize; 2], pairs: usize) -> bool {
+pub(crate) fn is_testable(sizes: [usize; 2], pairs: usize) -> bool {
     // With equal sizes, swapping the two variants gives the same absolute difference.
     let same = if sizes[0] == sizes[1] { 2.0 } else { 1.0 };
-    sizes.iter().all(|size| *size >= 2) && significance * combinations(sizes[0], sizes[1]) >= same * float(pairs)
+    sizes.iter().all(|size| *size >= 2) && SIGNIFICANCE * combinations(sizes[0], sizes[1]) >= same * float(pairs)
 }
 
 /// The fewest runs per variant with which the test can be significant when `pairs` pairs are compared.
-pub(super) fn runs_needed(significance: f64, pairs: usize) -> usize {
-    (2..).find(|runs| can_be_significant(significance, [*runs; 2], pairs)).unwrap_or(usize::MAX)
+pub(crate) fn runs_min(pairs: usize) -> usize {
+    (2..).find(|runs| is_testable([*runs; 2], pairs)).unwrap_or(usize::MAX)
 }
 
 #[cfg(test)]
@@ -77,15 +78,15 @@ mod tests {
 
     #[test]
     fn few_runs_need_a_larger_difference_for_both_tests_to_agree() {
-        let costs = [(5, 1), (6, 1), (6, 4), (8, 1), (12, 1)].map(|(runs, pairs)| power_penalty(0.01, [runs; 2], pairs));
+        let costs = [(5, 1), (6, 1), (6, 4), (8, 1), (12, 1)].map(|(runs, pairs)| power_penalty([runs; 2], pairs));
         assert_eq!(costs.map(|power_penalty| (power_penalty * 100.0).round() / 100.0), [1.25, 1.1, 1.25, 1.05, 1.05]);
     }
 
     #[test]
     fn too_few_runs_cannot_be_significant() {
         assert_eq!([combinations(5, 5), combinations(2, 3), combinations(1, 9), combinations(0, 4)], [252.0, 10.0, 10.0, 1.0]);
-        let needed = [1, 2, 4, 5, 17, 18, 64].map(|pairs| runs_needed(0.01, pairs));
+        let needed = [1, 2, 4, 5, 17, 18, 64].map(runs_min);
         assert_eq!(needed, [5, 6, 6, 7, 7, 8, 8]);
-        assert!(can_be_significant(0.01, [4, 6], 2) && !can_be_significant(0.01, [4, 4], 1) && !can_be_significant(0.01, [1, 500], 1));
+        assert!(is_testable([4, 6], 2) && !is_testable([4, 4], 1) && !is_testable([1, 500], 1));
     }
 }

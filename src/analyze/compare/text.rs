@@ -1,11 +1,13 @@
 //! Describes the findings of a comparison in sentences. It draws no conclusions of its own.
 
+use std::fmt::Display;
+
 use crate::analyze::compare::SIGNIFICANCE;
 use crate::analyze::compare::refresh::{LONG_RUN_RATE, is_superseded};
 use crate::analyze::compare::results::{Basis, ComparisonFindings, DifferenceFinding, Drift, Judgement, MetricFinding, VariantMetric};
 use crate::analyze::compare::runs::MetricName;
 use crate::analyze::compare::values::value;
-use crate::digits::listed;
+use crate::digits::{joined, listed};
 use crate::model::Unit;
 
 const NAMED_MAX: usize = 8;
@@ -26,7 +28,6 @@ pub(super) fn summary(findings: &ComparisonFindings) -> Vec<String> {
     sentences.extend(main().filter_map(|metric| not_significant(findings, metric)));
     sentences.extend(too_few(findings));
     sentences.extend(others(findings));
-    sentences.extend(one_run(findings));
     sentences.extend(not_compared(findings));
     sentences.extend(repeat(findings));
     sentences
@@ -96,17 +97,15 @@ fn with_known(unit: Unit, median: f64, variant: &VariantMetric) -> String {
 
 /// Says that there are too few runs, and lists the main metrics whose ranges do not overlap.
 fn too_few(findings: &ComparisonFindings) -> Option<String> {
-    let is_too_few = |judgement: &Judgement| matches!(judgement, Judgement::TooFewRuns { .. });
-    let all = || {
-        findings.figures.iter().flat_map(move |metric| with_judgement(metric, is_too_few).map(move |(difference, _)| (metric, difference)))
-    };
-    let of_judgement = |(metric, difference): (&MetricFinding, &DifferenceFinding)| match difference.judgement {
-        Judgement::TooFewRuns { needed, is_apart } => Some((metric.is_main, metric.name.to_string(), needed, is_apart)),
-        _ => None,
-    };
-    let found: Vec<(bool, String, usize, bool)> = all().filter_map(of_judgement).collect();
-    let needed = found.iter().map(|(_, _, needed, _)| *needed).max()?;
-    let mut names: Vec<&str> = found.iter().filter(|(main, _, _, apart)| *main && *apart).map(|(_, name, ..)| name.as_str()).collect();
+    let (mut needed, mut names) = (None, Vec::new());
+    for metric in &findings.figures {
+        for difference in &metric.differences {
+            let Judgement::TooFewRuns { needed: runs, is_apart } = difference.judgement else { continue };
+            needed = needed.max(Some(runs));
+            names.extend((metric.is_main && is_apart).then(|| metric.name.to_string()));
+        }
+    }
+    let needed = needed?;
     names.dedup();
     let percent = SIGNIFICANCE * 100.0;
     let few = format!("With fewer than {needed} runs per variant, no difference can be significant at the {percent} % level");
@@ -122,7 +121,6 @@ fn others(findings: &ComparisonFindings) -> Option<String> {
     let tested = others.iter().filter(is_tested).count();
     let differs = |metric: &&&MetricFinding| with_judgement(metric, |judgement| *judgement == Judgement::Difference).next().is_some();
     let names: Vec<String> = others.iter().filter(differs).map(|metric| metric.name.to_string()).collect();
-    let names: Vec<&str> = names.iter().map(String::as_str).collect();
     match (tested, names.len()) {
         (0, _) => None,
         (_, 0) => Some(format!("Other metrics tested: {tested}; none differs significantly.")),
@@ -130,34 +128,22 @@ fn others(findings: &ComparisonFindings) -> Option<String> {
     }
 }
 
-fn one_run(findings: &ComparisonFindings) -> Option<String> {
-    let names: Vec<String> = main_names(findings, |judgement| *judgement == Judgement::OneRunEach);
-    let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    (!names.is_empty()).then(|| format!("Not testable with one run per variant: {}.", list_names(&names)))
-}
-
-/// Lists the main metrics that are constant or were not measured.
-fn not_compared(findings: &ComparisonFindings) -> Vec<String> {
-    let same = main_names(findings, |judgement| *judgement == Judgement::SameInEveryRun);
-    let unknown = main_names(findings, |judgement| *judgement == Judgement::NotMeasured);
-    let few = main_names(findings, |judgement| matches!(judgement, Judgement::KnownInFewRuns { .. }));
-    let mut sentences = Vec::new();
-    for (names, what) in [
-        (same, "Identical in every run of a variant and the baseline"),
-        (few, "Not compared, because unknown in most runs of a variant"),
-        (unknown, "Not measured in at least one variant"),
-    ] {
-        let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        if !names.is_empty() {
-            sentences.push(format!("{what}: {}.", list_names(&names)));
-        }
-    }
-    sentences
-}
-
-fn main_names(findings: &ComparisonFindings, predicate: impl Fn(&Judgement) -> bool) -> Vec<String> {
-    let main = findings.figures.iter().filter(|metric| metric.is_main);
-    main.filter(|metric| with_judgement(metric, &predicate).next().is_some()).map(|metric| metric.name.to_string()).collect()
+/// Lists the main metrics that were not tested, by reason.
+fn not_compared(findings: &ComparisonFindings) -> impl Iterator<Item = String> {
+    let sentence = |what: &str, predicate: fn(&Judgement) -> bool| {
+        let main = findings.figures.iter().filter(|metric| metric.is_main && with_judgement(metric, predicate).next().is_some());
+        let names = Vec::from_iter(main.map(|metric| &metric.name));
+        (!names.is_empty()).then(|| format!("{what}: {}.", list_names(&names)))
+    };
+    let sentences = [
+        sentence("Not testable with one run per variant", |judgement| *judgement == Judgement::OneRunEach),
+        sentence("Identical in every run of a variant and the baseline", |judgement| *judgement == Judgement::SameInEveryRun),
+        sentence("Not compared, because unknown in most runs of a variant", |judgement| {
+            matches!(judgement, Judgement::KnownInFewRuns { .. })
+        }),
+        sentence("Not measured in at least one variant", |judgement| *judgement == Judgement::NotMeasured),
+    ];
+    sentences.into_iter().flatten()
 }
 
 /// Suggests a number of runs, if there were fewer.
@@ -175,6 +161,7 @@ pub(crate) fn drift(name: &MetricName, unit: Unit, seen: &Drift, is_interleaved:
     } else {
         "the variants were not interleaved, so it may explain a difference"
     };
+    let changed = |by: f64| format!("it {} by {}", if by > 0.0 { "rose" } else { "fell" }, value(unit, by.abs()));
     match seen {
         Drift::Control { run, order, value: of_control, mean } => {
             let (of_control, mean) = (value(unit, *of_control), value(unit, *mean));
@@ -182,16 +169,9 @@ pub(crate) fn drift(name: &MetricName, unit: Unit, seen: &Drift, is_interleaved:
                 "{name} drifted: control {run} (run {order}) measured {of_control} against a mean of {mean} in the first variant; {effect}"
             )
         }
-        Drift::Trend { change } => {
-            let direction = if *change > 0.0 { "rose" } else { "fell" };
-            format!("{name} drifted: it {direction} by {} from the first run to the last; {effect}", value(unit, change.abs()))
-        }
+        Drift::Trend { change } => format!("{name} drifted: {} from the first run to the last; {effect}", changed(*change)),
         Drift::TrendOfCell { cell: variant, change } => {
-            let direction = if *change > 0.0 { "rose" } else { "fell" };
-            format!(
-                "{name} drifted in {variant}: it {direction} by {} from that variant's first run to its last",
-                value(unit, change.abs())
-            )
+            format!("{name} drifted in {variant}: {} from that variant's first run to its last", changed(*change))
         }
     }
 }
@@ -211,11 +191,11 @@ pub fn drift_tags(metric: &MetricFinding, variants: &[&str]) -> String {
 }
 
 /// Lists the first `NAMED_MAX` names and counts the rest.
-pub(crate) fn list_names(names: &[&str]) -> String {
+pub(crate) fn list_names<T: Display>(names: &[T]) -> String {
     if names.len() <= NAMED_MAX {
         return listed(names);
     }
-    format!("{} and {} more", names[..NAMED_MAX].join(", "), names.len() - NAMED_MAX)
+    format!("{} and {} more", joined(&names[..NAMED_MAX], ", "), names.len() - NAMED_MAX)
 }
 
 #[cfg(test)]
@@ -226,7 +206,6 @@ mod tests {
     fn a_long_list_of_names_is_truncated_and_counted() {
         assert_eq!(listed(&["a", "b", "c"]), "a, b and c");
         let names: Vec<String> = (0..10).map(|at| at.to_string()).collect();
-        let names: Vec<&str> = names.iter().map(String::as_str).collect();
         assert_eq!(list_names(&names), "0, 1, 2, 3, 4, 5, 6, 7 and 2 more");
     }
 }

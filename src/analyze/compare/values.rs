@@ -67,12 +67,7 @@ fn three_digits(value: f64) -> String {
 
 fn rounded(value: f64) -> String {
     let sign = if value.round() < 0.0 { "-" } else { "" };
-    format!("{sign}{}", grouped(whole(value.abs())))
-}
-
-#[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "not negative, and saturating is what a reader would want")]
-fn whole(size: f64) -> u64 {
-    size.round() as u64
+    format!("{sign}{}", grouped(value.abs().round() as u64))
 }
 
 #[cfg(test)]

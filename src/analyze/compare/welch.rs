@@ -1,7 +1,7 @@
 //! Welch's t-test of two means, corrected for serial correlation.
 
 use crate::analyze::compare::SIGNIFICANCE;
-use crate::analyze::compare::autocorrelation::{Inflation, Observation, inflation};
+use crate::analyze::compare::autocorrelation::{Observation, inflation};
 use crate::analyze::compare::results::{Interval, Statistic};
 use crate::analyze::compare::sample::Sample;
 use crate::analyze::compare::student::{detectable, two_sided_p, two_sided_quantile};
@@ -26,19 +26,12 @@ impl Welch {
     pub(super) fn of_runs(samples: [Sample; 2], observations: &[(usize, f64)]) -> Self {
         let variances = samples.map(|sample| sample.variance / sample.count);
         let plain = Self::new(samples[1].mean - samples[0].mean, variances, samples.map(|sample| sample.count - 1.0));
-        let positioned: Vec<Observation> = observations
-            .iter()
-            .map(|(variant, value)| Observation {
-                variant: *variant,
-                weight: weight(samples, *variant),
-                residual: value - samples[*variant].mean,
-            })
-            .collect();
-        plain.inflated(inflation(&positioned))
-    }
-
-    fn inflated(self, by: Inflation) -> Self {
-        Self { standard_error: self.standard_error * by.factor.sqrt(), degrees: self.degrees.min(by.degrees), ..self }
+        // A value's weight in the difference of the means.
+        let weights = [-1.0 / samples[0].count, 1.0 / samples[1].count];
+        let observation =
+            |&(variant, value): &(usize, f64)| Observation { variant, weight: weights[variant], residual: value - samples[variant].mean };
+        let by = inflation(&Vec::from_iter(observations.iter().map(observation)));
+        Self { standard_error: plain.standard_error * by.factor.sqrt(), degrees: plain.degrees.min(by.degrees), ..plain }
     }
 
     /// The two-sided p-value.
@@ -55,11 +48,6 @@ impl Welch {
     pub(super) fn detectable(&self, significance: f64) -> f64 {
         detectable(significance, self.degrees) * self.standard_error
     }
-}
-
-/// A value's weight in the difference of the means.
-pub(super) fn weight(samples: [Sample; 2], variant: usize) -> f64 {
-    if variant == 0 { -1.0 / samples[0].count } else { 1.0 / samples[1].count }
 }
 
 #[cfg(test)]
