@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::clock::SECOND_US;
+use crate::digits::joined;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, StepNumber, TopicName};
 use crate::ordering::{CollectTree, Order};
 use crate::record::course::{RunEvent, Subject};
@@ -132,11 +133,9 @@ impl Detector {
         while let Some(began_us) = self.moves.first().map(|first| first.time_us).filter(|began_us| *began_us < before_us) {
             let simultaneous: Vec<Move> = self.moves.extract_if(.., |moved| moved.time_us <= began_us + SIMULTANEOUS_US).collect();
             let nodes: Vec<BrokerId> = simultaneous.iter().map(|moved| moved.to).collect_tree::<BTreeSet<_>>().into_iter().collect();
-            let ids: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-            let target = format!("to broker{} {}", if ids.len() > 1 { "s" } else { "" }, ids.join(", "));
-            let moves: Vec<String> =
-                simultaneous.iter().map(|Move { partition, from, to, .. }| format!("{partition}: {from} -> {to}")).collect();
-            self.report(Detected::LeaderMove, target, nodes, began_us, moves.join(", "));
+            let target = format!("to broker{} {}", if nodes.len() > 1 { "s" } else { "" }, joined(&nodes, ", "));
+            let moves = simultaneous.iter().map(|Move { partition, from, to, .. }| format!("{partition}: {from} -> {to}"));
+            self.report(Detected::LeaderMove, target, nodes, began_us, joined(moves, ", "));
         }
     }
 

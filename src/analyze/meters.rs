@@ -156,12 +156,8 @@ impl Meters {
                     ("kafka", version("kafka")),
                 ];
                 self.run = labels.into();
-                run.groups.iter().for_each(|group| {
-                    self.group(&group.name);
-                });
-                run.requesters.iter().for_each(|group| {
-                    self.requester(&group.name);
-                });
+                run.groups.iter().for_each(|group| _ = self.group(&group.name));
+                run.requesters.iter().for_each(|group| _ = self.requester(&group.name));
                 let all = run.groups.len().max(GROUPS_MAX) + run.requesters.len().max(GROUPS_MAX) - 2 * GROUPS_MAX;
                 self.groups_left_out = all as u64;
             }

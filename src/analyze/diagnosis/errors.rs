@@ -65,7 +65,15 @@ impl Errors {
 
     /// The earliest error first. `None` without failures.
     pub(in crate::analyze) fn sentence(&self, apps: &[App]) -> Option<String> {
-        sentence(self.all(apps))
+        let mut all = self.all(apps);
+        all.order_by_key(|error| error.first_us);
+        let mut later = all.split_off(all.len().min(1));
+        later.order_by_key(|error| Reverse(error.count));
+        let omitted = later.split_off(later.len().min(SHOWN_MAX - 1)).len();
+        later.order_by_key(|error| error.first_us);
+        let text = |error: &ClientError| format!("{}, first at {} s{}", error.what, seconds(error.first_us), error.quotation());
+        let more = (omitted > 0).then(|| format!("and {} of error", counted(omitted, "more kind")));
+        (!all.is_empty()).then(|| joined(all.iter().chain(&later).map(text).chain(more), "; "))
     }
 }
 
@@ -146,17 +154,6 @@ fn of_records((key, sum): (&ErrorKey, &ErrorSum)) -> ClientError {
     };
     let message = if key.is_retry() { Masked::default() } else { one_line(sum.message(key)) };
     ClientError { client: group.clone(), first_us: sum.first_us, count: sum.count, is_retry: key.is_retry(), what, message }
-}
-
-fn sentence(mut all: Vec<ClientError>) -> Option<String> {
-    all.order_by_key(|error| error.first_us);
-    let mut later = all.split_off(all.len().min(1));
-    later.order_by_key(|error| Reverse(error.count));
-    let omitted = later.split_off(later.len().min(SHOWN_MAX - 1)).len();
-    later.order_by_key(|error| error.first_us);
-    let text = |error: &ClientError| format!("{}, first at {} s{}", error.what, seconds(error.first_us), error.quotation());
-    let more = (omitted > 0).then(|| format!("and {} of error", counted(omitted, "more kind")));
-    (!all.is_empty()).then(|| joined(all.iter().chain(&later).map(text).chain(more), "; "))
 }
 
 #[cfg(test)]

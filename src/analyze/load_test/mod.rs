@@ -197,10 +197,8 @@ impl Analysis {
 
     /// The last acknowledgement and the last arrival, if no record was left to send by then. A rate ends there, and not with the load.
     pub(super) fn work_ended_us(&self) -> [i64; 2] {
-        let has_ended =
-            |plan: &&std::sync::Arc<Scenario>| plan.producers.iter().all(|group| self.has_sent_all(plan, &group.name) == Some(true));
-        let has_ended = self.settings.plan.as_ref().filter(has_ended).is_some();
-        if !has_ended {
+        let has_ended = |plan: &Scenario| plan.producers.iter().all(|group| self.has_sent_all(plan, &group.name) == Some(true));
+        if !self.settings.plan.as_deref().is_some_and(has_ended) {
             return [i64::MAX; 2];
         }
         [self.load_test.last_ack_us, self.load_test.last_arrival_us].map(|at_us| at_us.unwrap_or(i64::MAX))

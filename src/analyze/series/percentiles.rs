@@ -34,12 +34,11 @@ pub(super) fn curves(group: &str, load: &GroupLoad) -> Vec<PercentileCurve> {
 /// Extends the curve to as many nines as the record count can resolve.
 fn points(histogram: &LatencyHistogram) -> Vec<(f64, u64)> {
     let mut points = Vec::new();
-    for nines in 0..NINES_MAX {
+    'nines: for nines in 0..NINES_MAX {
         let scale = 10_f64.powi(-nines);
         for above in ABOVE.into_iter().map(|above| above * scale) {
             if above * histogram.count() as f64 <= 100.0 && !points.is_empty() {
-                points.push((100.0, histogram.max_us()));
-                return points;
+                break 'nines;
             }
             let percentile = ((100.0 - above) * 1e7).round() / 1e7;
             if let Some(value_us) = histogram.quantile_us(percentile / 100.0) {

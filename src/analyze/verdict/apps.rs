@@ -69,13 +69,12 @@ pub(super) fn tls_failed(app @ App { name, .. }: &App) -> Vec<String> {
     Vec::from_iter(failure.map(|(node, why)| format!("`{name}` could not be served: broker {node} {why}")))
 }
 
-pub(super) fn not_decoded(app @ App { name, .. }: &App) -> Vec<String> {
-    let Some((api, version)) = &app.not_decoded else { return Vec::new() };
-    let text = format!(
+pub(super) fn not_decoded(App { name, not_decoded, .. }: &App) -> Vec<String> {
+    let Some((api, version)) = not_decoded else { return Vec::new() };
+    vec![format!(
         "`{name}` sent {api} requests of version {version}, which chaos cannot decode, so its counts and outages are unknown; \
          set its client's protocol version to Kafka 0.11 or later"
-    );
-    reason_if(app.is_unmeasured(), text)
+    )]
 }
 
 /// The reason for a crash names the request itself.

@@ -353,13 +353,7 @@ fn records_skipped(run: &Evidence<'_>, name: &str) -> Vec<String> {
 /// The audit that the two checks above rely on is missing or incomplete.
 fn not_audited(run: &Evidence<'_>, name: &str) -> Vec<String> {
     let why = match (run.app(name).filter(|app| app.is_process()), run.consumer_group(name)) {
-        (Some(app), _) => {
-            if app.writes() {
-                app.audit.not_audited.as_deref()
-            } else {
-                None
-            }
-        }
+        (Some(app), _) => app.audit.not_audited.as_deref().filter(|_| app.writes()),
         (None, Some(group)) => group.not_audited.as_deref(),
         (None, None) if run.findings.audit.as_ref().is_some_and(|audit| audit.is_complete(Some(name))) => None,
         (None, None) => Some(run.analysis.audit.skipped().unwrap_or("the audit is incomplete")),
