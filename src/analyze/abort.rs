@@ -46,8 +46,7 @@ mod tests {
     fn an_outage_in_progress_aborts_the_run_and_fails_it() {
         let text = "name = 'p'\nproducers = []\nabort-if = [{ metric = 'outage.max', is = '> 5s' }]";
         let conditions = read("p.toml", text).unwrap().plan.abort_if;
-        let mut analysis = Analysis::new();
-        Sample::new(&[("steady", 1)]).events.iter().for_each(|event| analysis.fold(event));
+        let mut analysis = Analysis::of_sample(&Sample::new(&[("steady", 1)]));
         let stalled = |ms| {
             let mut group = LiveGroup::default();
             group.stalled_max_ms = Some(ms);

@@ -156,6 +156,8 @@ impl Detector {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::record::sample::Sample;
+    use crate::record::sample::layers::PartitionSpec;
 
     #[derive(Clone, Copy)]
     enum Seen {
@@ -174,23 +176,7 @@ mod tests {
             RefusesConnection(node) | TimesOut(node) => shows(node, BrokerReport::Nothing { why: String::new() }),
             Responds(node) => shows(node, BrokerReport::Brokers { brokers: Vec::new() }),
             Leader(epoch, leader) => {
-                let leader = Some(BrokerId(leader));
-                let leader_epoch = Some(LeaderEpoch(epoch));
-                let topic = "t".into();
-                let partition = PartitionIndex(0);
-                shows(
-                    9,
-                    BrokerReport::Partition {
-                        topic,
-                        topic_id: None,
-                        partition,
-                        leader,
-                        leader_epoch,
-                        isr: Vec::new(),
-                        offline: Vec::new(),
-                        error: None,
-                    },
-                )
+                Sample { events: Vec::new() }.shows_partition(9, PartitionSpec(0, leader, epoch, &[]), 0).events.remove(0).fact
             }
         };
         let mut events = vec![(0, event(Leader(0, 1)))];

@@ -101,11 +101,9 @@ mod tests {
         let of_worker =
             |event| TimedEvent { time_us: 4_200_000, worker: 1, fact: Event::Worker(Box::new(WorkerEnvelope { event, clock_error_us })) };
         let run = Sample::new(&[("g", 1)]).expect("records.failed", "==", 0.0).load("g", -2, 20).generator(-2, 20, 1_000);
-        let mut analysis = Analysis::new();
         let mut events = run.end(20_000).events;
         events.splice(1..1, [of_worker(started), of_worker(end)]);
-        events.iter().for_each(|event| analysis.fold(event));
-        analysis
+        Analysis::of_sample(&Sample { events })
     }
 
     #[test]

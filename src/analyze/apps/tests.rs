@@ -14,8 +14,7 @@ fn analyse(events: impl FnOnce(Sample) -> Sample) -> (App, usize) {
         .started(|run| APP_ENGINE.clone_into(&mut run.groups[0].engine))
         .at(-10_000, AppEvent::Started { kind: AppKind::Process, tracks_progress: true, has_history: true }.of("app"))
         .at(-9_000, AppEvent::Second(Box::new(AppSecond { second: -10, counts, ..AppSecond::default() })).of("app"));
-    let mut analysis = Analysis::new();
-    events(run).end(30_000).events.iter().for_each(|event| analysis.fold(event));
+    let analysis = Analysis::of_sample(&events(run).end(30_000));
     (analysis.diagnosis().apps[0].clone(), analysis.diagnosis().incidents.len())
 }
 

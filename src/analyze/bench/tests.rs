@@ -51,13 +51,8 @@ fn simulate(mut bench: Bench, capacity: impl Fn(i64, &Variation) -> f64, adjust:
             limit: Some(Limit::of(LimitKind::Link, String::new())),
             ..LoadTest::default()
         };
-        test.curves.timeline.extend((0..seconds).map(|second| TimePoint {
-            second,
-            written_per_second: Some(rate_at(second)),
-            read_per_second: None,
-            latency_p99_ms: None,
-            end_to_end_p99_ms: None,
-        }));
+        let point = |second| TimePoint { second, written_per_second: Some(rate_at(second)), ..TimePoint::default() };
+        test.curves.timeline.extend((0..seconds).map(point));
         let mut run = BenchRun {
             start_ms: 1_000 * now as u64,
             is_continuous: true,

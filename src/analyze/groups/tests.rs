@@ -43,9 +43,7 @@ fn analyse(events: Events) -> ConsumerGroup {
     let events = [started, generation(-1_500, 1, 1, &[0, 1]), formed, events, vec![(30_000, Closing)]].concat();
     let run = Sample::new(&[("steady", 1)]).started(|run| PLAN.clone_into(&mut run.plan_text));
     let run = events.into_iter().fold(run, |run, (at_ms, event)| run.at(at_ms, event.of("g"))).end(31_000);
-    let mut analysis = Analysis::new();
-    run.events.iter().for_each(|event| analysis.fold(event));
-    analysis.consumer_groups()[0].clone()
+    Analysis::of_sample(&run).consumer_groups()[0].clone()
 }
 
 #[test]

@@ -16,9 +16,7 @@ producers = [{ name = "steady", topics = ["orders"], rate = "1/s", config = { ac
 "#;
 
 fn analysis(stream: Sample) -> Analysis {
-    let mut analysis = Analysis::new();
-    stream.end(90_000).events.iter().for_each(|event| analysis.fold(event));
-    analysis
+    Analysis::of_sample(&stream.end(90_000))
 }
 
 fn incidents(stream: Sample) -> Vec<Incident> {

@@ -22,6 +22,18 @@ fn outline(bottleneck: &Bottleneck) -> (Layer, Option<i32>, Option<&str>, bool, 
     (bottleneck.layer, bottleneck.node, bottleneck.group.as_deref(), bottleneck.is_stuck, &bottleneck.in_words)
 }
 
+/// An election moves `orders/0` to broker 3, and these brokers apply that.
+fn elected(nodes: &[i32]) -> Sample {
+    propagated(cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020), nodes, 10_030)
+}
+
+/// All brokers have applied the election, but the new leader returns this error.
+fn rejecting(code: i16) -> Sample {
+    let mut stream = elected(&[1, 2, 3]);
+    stream.events.retain(|timed| !matches!(timed.fact, Event::Servable { .. }));
+    stream.serves(3, MOVED, Some(code), 10_050)
+}
+
 mod scenarios;
 mod zookeeper;
 
@@ -154,11 +166,7 @@ fn a_wait_that_a_later_step_ends_is_explained_by_that_steps_records() {
 
 #[test]
 fn a_leader_that_rejects_requests_for_a_while_is_named_with_its_error() {
-    let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
-    let mut stream = propagated(stream, &[1, 2, 3], 10_030);
-    stream.events.retain(|timed| !matches!(timed.fact, Event::Servable { .. }));
-    let stream = stream
-        .serves(3, MOVED, Some(78), 10_050)
+    let stream = rejecting(78)
         .requested(STEADY, succeeded(1, "produce_error", 4), 10_200)
         .learned(STEADY, MOVED, 1, 4, 10_200)
         .routed(STEADY, 3, 10_210)
@@ -244,9 +252,7 @@ fn a_partition_without_a_leader_waits_for_one() {
 #[test]
 fn a_leader_hint_does_not_depend_on_a_broker_cache() {
     // Broker 2 names the new leader in a Produce response, before its Metadata responses are polled again.
-    let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
-    let stream =
-        propagated(stream, &[1, 2, 3], 10_030).learned(STEADY, MOVED, 2, 2, 10_033).delivered(STEADY, 3, 10_030, 10_060).end(40_000);
+    let stream = elected(&[1, 2, 3]).learned(STEADY, MOVED, 2, 2, 10_033).delivered(STEADY, 3, 10_030, 10_060).end(40_000);
     let finding = finding(&stream, 1);
     let waterfall = finding.waterfall.unwrap();
     let stage = |layer: Layer, node: Option<i32>| waterfall.stages.iter().find(|stage| stage.layer == layer && stage.node == node).unwrap();

@@ -112,7 +112,7 @@ pub(crate) fn is_hot_partition(share: f64, partitions: usize) -> bool {
 }
 
 /// One second, or several in a long run: their mean rates, and the highest p99 that any group or worker had in one of them.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct TimePoint {
     pub(crate) second: i64,
     pub(crate) written_per_second: Option<f64>,

@@ -14,8 +14,7 @@ use crate::record::histogram::LatencyHistogram;
 use crate::record::sample::{Pair, Sample, scenarios};
 
 fn analysis(stream: &Sample) -> (Analysis, Findings) {
-    let mut analysis = Analysis::new();
-    stream.events.iter().for_each(|event| analysis.fold(event));
+    let analysis = Analysis::of_sample(stream);
     let findings = analysis.finish();
     (analysis, findings)
 }

@@ -8,13 +8,12 @@ use crate::analyze::findings::Verdict;
 
 /// Runs whose only metric has these values, at every other position from `first` on.
 fn runs(first: u32, values: &[f64]) -> Vec<RunMetrics> {
-    let orders = (0..).map(|at| first + 2 * at);
-    orders.zip(values).map(|(order, value)| RunMetrics::sample(order, vec![run_metric("outage.max", Some(*value))])).collect()
+    at_positions(first, 2, values)
 }
 
-/// Runs with these values, at position `position` in each round of `cells` variants.
-fn at_positions(position: u32, variants: u32, values: &[f64]) -> Vec<RunMetrics> {
-    let orders = (0..).map(|round| 1 + position + variants * round);
+/// The same with one run in each round of this many variants.
+fn at_positions(first: u32, variants: u32, values: &[f64]) -> Vec<RunMetrics> {
+    let orders = (0..).map(|round| first + variants * round);
     orders.zip(values).map(|(order, value)| RunMetrics::sample(order, vec![run_metric("outage.max", Some(*value))])).collect()
 }
 
@@ -84,9 +83,9 @@ fn metrics_of_identical_windows_are_tested_once() {
 #[test]
 fn the_permutation_limit_grows_with_the_number_of_variants() {
     let values = |by: f64| (0..8).map(|at| by + f64::from(at)).collect::<Vec<f64>>();
-    let mut variants = vec![variant("0", at_positions(0, 61, &values(0.0)))];
-    variants.extend((1..=60).map(|position| variant(&position.to_string(), at_positions(position, 61, &values(0.0)))));
-    variants[60] = variant("60", at_positions(60, 61, &values(900.0)));
+    let mut variants = vec![variant("0", at_positions(1, 61, &values(0.0)))];
+    variants.extend((1..=60).map(|position| variant(&position.to_string(), at_positions(position + 1, 61, &values(0.0)))));
+    variants[60] = variant("60", at_positions(61, 61, &values(900.0)));
     let found = compare(&variants, Options::default());
     let judgements: Vec<Judgement> = found.figures[0].differences.iter().map(|difference| difference.judgement).collect();
     assert_eq!(judgements[59], Judgement::Difference, "{:?}", found.figures[0].differences[59]);

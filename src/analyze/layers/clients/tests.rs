@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::analyze::layers::log::MetadataLog;
+use crate::analyze::layers::log::tests::log;
 use crate::record::sample::layers::{PartitionSpec as Partition, succeeded};
 use crate::record::sample::{Pair, Sample};
 
@@ -14,15 +15,9 @@ struct Folded {
 }
 
 fn folded(stream: &Sample) -> Folded {
-    let mut folded = Folded { clients: ClientHistory::default(), log: MetadataLog::default(), index: Index::default() };
-    for timed in &stream.events {
-        match &timed.fact {
-            Event::ControllerImage(image) => folded.log.image(timed.time_us, image, &mut folded.index),
-            Event::ControllerRecord(record) => folded.log.record(timed.time_us, record, &mut folded.index),
-            _ => folded.clients.fold(timed, &mut folded.index),
-        }
-    }
-    folded
+    let (mut clients, (log, mut index)) = (ClientHistory::default(), log(stream));
+    stream.events.iter().for_each(|timed| clients.fold(timed, &mut index));
+    Folded { clients, log, index }
 }
 
 fn moved() -> Sample {

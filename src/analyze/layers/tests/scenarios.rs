@@ -1,8 +1,8 @@
 //! Scenarios in which one layer is stuck, or none.
 
-use super::{bottleneck, finding, outline};
+use super::{bottleneck, elected, finding, outline, rejecting};
 use crate::record::broker_second::{LedPartitions, LogEnd};
-use crate::record::event::{Event, StepOutcome};
+use crate::record::event::StepOutcome;
 use crate::record::evidence::{Signal, Stage};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::layer_events::{BrokerReport, ControllerChange, Layer};
@@ -70,18 +70,14 @@ fn a_broker_that_was_cut_off_for_a_while_is_named_too() {
 
 #[test]
 fn a_broker_that_fetched_but_did_not_apply_a_change_is_stuck_in_its_cache() {
-    let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
-    let stream = propagated(stream, &[1, 3], 10_030).fetched(2, 503, 10_040).end(40_000);
+    let stream = elected(&[1, 3]).fetched(2, 503, 10_040).end(40_000);
     let text = "broker 2 fetched offset 503 at 10.0 s but never applied it; it still reported leader 2, epoch 4 for orders/0";
     assert_eq!(outline(&bottleneck(&stream, 1)), (Layer::BrokerCache, Some(2), None, true, text));
 }
 
 #[test]
 fn a_leader_that_rejects_requests_is_stuck_in_serving() {
-    let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
-    let mut stream = propagated(stream, &[1, 2, 3], 10_030);
-    stream.events.retain(|timed| !matches!(timed.fact, Event::Servable { .. }));
-    let bottleneck = bottleneck(&stream.serves(3, MOVED, Some(56), 10_050).end(40_000), 1);
+    let bottleneck = bottleneck(&rejecting(56).end(40_000), 1);
     let text = "leader 3 never served orders/0: it returns KAFKA_STORAGE_ERROR (56)";
     assert_eq!(outline(&bottleneck), (Layer::Servable, Some(3), None, true, text));
 }
@@ -130,8 +126,7 @@ fn moved_and_known() -> Sample {
 }
 
 fn moved_and_known_until(ok_ms: Option<i64>) -> Sample {
-    let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
-    propagated(stream, &[1, 2, 3], 10_030)
+    elected(&[1, 2, 3])
         .requested(STEADY, succeeded(1, "produce_error", 4), 10_200)
         .learned(STEADY, MOVED, 1, 4, 10_200)
         .gap(STEADY, 10_050, ok_ms)
@@ -153,9 +148,8 @@ fn requests_that_do_not_reach_the_new_leader_are_stuck_on_their_route() {
 /// The same, and the client's Metadata request goes to the unreachable broker.
 #[test]
 fn a_metadata_request_without_a_response_is_stuck_on_its_route() {
-    let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
     let unanswered = CompletedRequest { node: 3, reason: "produce_error", outcome: "unanswered", took_ms: 29_800, version: 2 };
-    let stream = propagated(stream, &[1, 2, 3], 10_030).requested(STEADY, unanswered, 40_000).gap(STEADY, 10_050, None).end(40_000);
+    let stream = elected(&[1, 2, 3]).requested(STEADY, unanswered, 40_000).gap(STEADY, 10_050, None).end(40_000);
     let text = "orders/0: from 10.2 s to the end of the run because `steady` waited for metadata from broker 3, which did not respond";
     assert_eq!(outline(&bottleneck(&stream, 1)), (Layer::Route, Some(3), Some("steady"), true, text));
 }
@@ -163,8 +157,7 @@ fn a_metadata_request_without_a_response_is_stuck_on_its_route() {
 /// The same, but the new connection for the Metadata request never becomes ready.
 #[test]
 fn a_connection_that_never_becomes_ready_is_stuck_on_its_route() {
-    let moved = || cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
-    let stream = || propagated(moved(), &[1, 2, 3], 10_030).gap(STEADY, 10_050, None);
+    let stream = || elected(&[1, 2, 3]).gap(STEADY, 10_050, None);
     let text = "orders/0: from 10.1 s to the end of the run because `steady` waited for metadata from broker 3, which did not respond";
     let found = bottleneck(&stream().never_ready(STEADY, 3, 33_000, 40_000).end(40_000), 1);
     assert_eq!(outline(&found), (Layer::Route, Some(3), Some("steady"), true, text));
@@ -222,9 +215,7 @@ fn records_for_a_deleted_partition_wait_in_the_client() {
 
 #[test]
 fn a_running_broker_that_does_not_respond_is_named() {
-    let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
-    let stream =
-        propagated(stream, &[1, 3], 10_030).fetched(2, 503, 10_040).shows(2, BrokerReport::Nothing { why: "timed out".into() }, 11_000);
+    let stream = elected(&[1, 3]).fetched(2, 503, 10_040).shows(2, BrokerReport::Nothing { why: "timed out".into() }, 11_000);
     let text = "broker 2 did not respond to Metadata requests (timed out)";
     assert_eq!(outline(&bottleneck(&stream.end(40_000), 1)), (Layer::BrokerCache, Some(2), None, true, text));
 }
