@@ -11,13 +11,12 @@ pub(crate) type Case<'a> = (&'a str, Option<(&'static str, String)>);
 
 /// The whole document, with a suite for each name.
 pub(crate) fn suites(suites: &[(&str, Vec<Case<'_>>)]) -> String {
-    let all: Vec<Case<'_>> = suites.iter().flat_map(|(_, cases)| cases.clone()).collect();
-    let root = counted(Element::new("testsuites").attribute("name", "chaos"), &all);
-    document(&suites.iter().fold(root, |root, (name, cases)| root.child(suite(name, cases))))
+    let root = Element::new("testsuites").attribute("name", "chaos");
+    document(&counted_with_skipped(suites.iter().fold(root, |root, (name, cases)| root.child(suite(name, cases)))))
 }
 
 fn suite(class: &str, cases: &[Case<'_>]) -> Element {
-    let mut suite = counted(Element::new("testsuite").attribute("name", class), cases);
+    let mut suite = Element::new("testsuite").attribute("name", class);
     for (name, outcome) in cases {
         let mut case = Element::new("testcase").attribute("classname", class).attribute("name", name);
         if let Some((kind, text)) = outcome {
@@ -25,11 +24,10 @@ fn suite(class: &str, cases: &[Case<'_>]) -> Element {
         }
         suite = suite.child(case);
     }
-    suite
+    counted_with_skipped(suite)
 }
 
-fn counted(element: Element, cases: &[Case<'_>]) -> Element {
-    let count = |wanted: &str| cases.iter().filter(|(_, outcome)| outcome.as_ref().is_some_and(|(kind, _)| *kind == wanted)).count();
-    let counts = [("tests", cases.len()), ("failures", count(FAILURE)), ("errors", count(ERROR)), ("skipped", count(SKIPPED))];
-    counts.into_iter().fold(element, |element, (name, count)| element.attribute(name, &count.to_string()))
+fn counted_with_skipped(element: Element) -> Element {
+    let skipped = element.count(SKIPPED);
+    super::counted(element).attribute("skipped", &skipped.to_string())
 }

@@ -8,6 +8,7 @@ pub(super) mod xml;
 
 use std::path::Path;
 
+use self::cases::{ERROR, FAILURE};
 use self::xml::Element;
 use super::problems::Problem;
 use super::text::{self, Place};
@@ -34,7 +35,7 @@ impl Suite<'_> {
 
     /// A failed case has the blocks of the problems that stand for its reasons.
     pub(crate) fn with_problems(&self, problems: &[Problem]) -> Told {
-        Told { kinds: self.findings.checks.iter().map(|check| kind(check.verdict)).collect(), element: suite(self, problems) }
+        Told { element: suite(self, problems) }
     }
 }
 
@@ -42,46 +43,39 @@ impl Suite<'_> {
 #[derive(Clone, Debug)]
 pub struct Told {
     element: Element,
-    /// The outcome element of each case; `None` if it passed.
-    kinds: Vec<Option<&'static str>>,
 }
 
 /// The document for these suites, ending with a newline.
 #[must_use]
 pub fn document(suites: impl IntoIterator<Item = Told>) -> String {
-    let suites: Vec<Told> = suites.into_iter().collect();
-    let kinds: Vec<_> = suites.iter().flat_map(|suite| suite.kinds.iter().copied()).collect();
-    let root = counted(Element::new("testsuites").attribute("name", "chaos"), &kinds);
-    xml::document(&suites.into_iter().fold(root, |root, suite| root.child(suite.element)))
+    let root = Element::new("testsuites").attribute("name", "chaos");
+    xml::document(&counted(suites.into_iter().fold(root, |root, suite| root.child(suite.element))))
 }
 
 /// The document for a run that did not finish or never started: one case, with an error that gives the reason.
 #[must_use]
 pub fn unfinished(plan: &str, reason: &str) -> String {
-    let counts = |element| counted(element, &[kind(Verdict::Interrupted)]);
     let error = Element::new("error").attribute("message", reason).attribute("type", Verdict::Interrupted.word()).text(reason);
     let case = Element::new("testcase").attribute("classname", plan).attribute("name", "the run came to its end").child(error);
-    let suite = counts(Element::new("testsuite").attribute("name", plan)).child(case);
-    xml::document(&counts(Element::new("testsuites").attribute("name", "chaos")).child(suite))
+    document([Told { element: counted(Element::new("testsuite").attribute("name", plan).child(case)) }])
 }
 
 fn suite(suite: &Suite<'_>, problems: &[Problem]) -> Element {
     let Suite { run, findings, folder } = *suite;
     let name = run.map_or("(unnamed run)", |run| run.plan.as_str());
-    let kinds: Vec<_> = findings.checks.iter().map(|check| kind(check.verdict)).collect();
-    let mut element = counted(Element::new("testsuite").attribute("name", name), &kinds);
+    let mut element = Element::new("testsuite").attribute("name", name).child(properties(run, findings, folder));
+    for check in &findings.checks {
+        let own =
+            problems.iter().filter(|problem| problem.reasons.first().is_some_and(|at| check.reasons.contains(&findings.reasons[*at])));
+        element = element.child(case(name, check, &Vec::from_iter(own)));
+    }
+    element = counted(element);
     if let Some(length_ms) = findings.ended_ms.zip(run).map(|(ended_ms, run)| ended_ms + run.phases_us[0] / 1000) {
         element = element.attribute("time", &seconds(length_ms));
     }
     if let Some(began_at) = run.and_then(|run| super::json::after_steady(run, -run.phases_us[0])) {
         // Strict parsers accept neither fractional seconds nor a time zone. The time is UTC.
         element = element.attribute("timestamp", &began_at.strftime("%Y-%m-%dT%H:%M:%S").to_string());
-    }
-    element = element.child(properties(run, findings, folder));
-    for check in &findings.checks {
-        let own =
-            problems.iter().filter(|problem| problem.reasons.first().is_some_and(|at| check.reasons.contains(&findings.reasons[*at])));
-        element = element.child(case(name, check, &Vec::from_iter(own)));
     }
     element.child(Element::new("system-out").text(&text::render(run, findings, Some(Place { folder, has_page: false }), false)))
 }
@@ -102,25 +96,21 @@ fn case(plan: &str, check: &CheckFinding, problems: &[&Problem]) -> Element {
     if let Some(for_ms) = check.for_ms {
         case = case.attribute("time", &seconds(for_ms));
     }
-    let Some(kind) = kind(check.verdict) else { return case };
+    let kind = match check.verdict {
+        Verdict::Pass => return case,
+        Verdict::Fail | Verdict::Hang => FAILURE,
+        Verdict::Unknown | Verdict::Interrupted => ERROR,
+    };
     let message = problems.first().map(|problem| &problem.effect).or(check.reasons.first()).map_or("", String::as_str);
     let blocks = Vec::from_iter(problems.iter().flat_map(|problem| [problem.effect.clone()].into_iter().chain(problem.lines(false))));
     let failure = Element::new(kind).attribute("message", message).attribute("type", check.verdict.word());
     case.child(failure.text(&if blocks.is_empty() { &check.reasons } else { &blocks }.join("\n")))
 }
 
-/// The element name for a verdict; `None` for PASS.
-fn kind(verdict: Verdict) -> Option<&'static str> {
-    match verdict {
-        Verdict::Pass => None,
-        Verdict::Fail | Verdict::Hang => Some("failure"),
-        Verdict::Unknown | Verdict::Interrupted => Some("error"),
-    }
-}
-
-fn counted(element: Element, kinds: &[Option<&str>]) -> Element {
-    let count = |wanted: &str| kinds.iter().filter(|kind| **kind == Some(wanted)).count().to_string();
-    element.attribute("tests", &kinds.len().to_string()).attribute("failures", &count("failure")).attribute("errors", &count("error"))
+/// Adds the counts of the test cases that the element holds.
+fn counted(element: Element) -> Element {
+    let [tests, failures, errors] = ["testcase", FAILURE, ERROR].map(|name| element.count(name).to_string());
+    element.attribute("tests", &tests).attribute("failures", &failures).attribute("errors", &errors)
 }
 
 fn seconds(ms: i64) -> String {

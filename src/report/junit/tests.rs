@@ -110,13 +110,10 @@ proptest! {
     /// The document parses whatever the names contain, and preserves every name that XML can represent.
     #[test]
     fn hostile_names_do_not_break_the_document(plan in any::<String>(), target in any::<String>(), why in any::<String>()) {
-        let mut stream = Sample::new(&[("steady", 1)]).child(2, None, None, "kill", &target, 14_000);
-        for timed in &mut stream.events {
-            if let Event::RunStarted(run) = &mut timed.fact {
-                run.plan.clone_from(&plan);
-                run.versions.insert(why.clone(), target.clone());
-            }
-        }
+        let stream = Sample::new(&[("steady", 1)]).child(2, None, None, "kill", &target, 14_000).started(|run| {
+            run.plan.clone_from(&plan);
+            run.versions.insert(why.clone(), target.clone());
+        });
         let text = xml_of(&stream.at(20_000, Event::RunEnded { interrupted: Some(why.clone()) }));
         let document = Document::parse(&text).unwrap();
         let allowed: String = plan.chars().filter(|character| !character.is_control() || matches!(character, '\t' | '\n' | '\r')).collect();

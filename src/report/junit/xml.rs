@@ -32,6 +32,11 @@ impl Element {
         self
     }
 
+    /// The number of elements with this name, at any depth.
+    pub(crate) fn count(&self, name: &str) -> usize {
+        usize::from(self.name == name) + self.children.iter().map(|child| child.count(name)).sum::<usize>()
+    }
+
     fn write(&self, writer: &mut Writer<Vec<u8>>) -> std::io::Result<()> {
         let tag = writer.create_element(self.name).with_attributes(self.attributes.iter().map(|(name, value)| (*name, value.as_str())));
         match (self.children.as_slice(), self.text.as_str()) {
