@@ -210,8 +210,8 @@ impl PartitionCheck {
             compactable -= compacted.len() as usize;
             let missing = missing.without(&compacted);
             let producer = index.producer(position);
-            let ranges = lost::lost_ranges(&missing, outcomes, &found.segments, &self.summary).take(lost_max - lost.len());
-            let reported: Vec<LostRecords> = ranges.map(|lost_range| lost_range.into_event(producer, &self.partition)).collect();
+            let ranges = lost::lost_ranges(producer, &missing, outcomes, &found.segments, &self.summary).take(lost_max - lost.len());
+            let reported: Vec<LostRecords> = ranges.collect();
             lost_unlisted += missing.len() - reported.iter().map(|lost_range| lost_range.records).sum::<u64>();
             lost.extend(reported);
             pairs.push(self.pair(position, outcomes, &found, missing.len(), index));

@@ -4,13 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::apps::AppLogCheck;
 use super::check::{PartitionCheck, PartitionFindings};
 use super::ledger::Index;
-use super::reader::Progress;
+use super::reader::{CLIENT_ID, Job, LOST_MAX, Progress};
 use crate::clock::{Clock, Moment};
 use crate::ids::{HostPort, LeaderEpoch, TopicId, TopicName, TopicPartition};
-use crate::kafka::admin::{Admin, AdminError, Caller, End, ErrorCode, FetchBounds, FetchFrom, FetchPosition, Fetched, Identity, Traffic};
+use crate::kafka::admin::{Admin, AdminError, Caller, End, ErrorCode, FetchBounds, FetchFrom, FetchPosition, Traffic};
 use crate::kafka::wire::log::{LogError, next_unpacked};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -69,7 +68,6 @@ pub(super) struct LeaderReader {
 pub(super) struct CheckContext {
     pub(super) index: Arc<Index>,
     pub(super) progress: Arc<Progress>,
-    pub(super) lost_max: usize,
     pub(super) admin: Arc<Admin>,
 }
 
@@ -82,8 +80,9 @@ impl CheckContext {
 }
 
 impl LeaderReader {
-    pub(super) fn new(listener: HostPort, client: Identity, clock: Clock, traffic: Traffic, deadline: Moment) -> Self {
-        Self { caller: Caller::new(listener, client, REQUEST_TIMEOUT, clock.clone(), traffic), clock, deadline, is_throttled: false }
+    pub(super) fn new(listener: HostPort, job: &Job, traffic: Traffic, deadline: Moment) -> Self {
+        let caller = Caller::new(listener, job.security.named(CLIENT_ID), REQUEST_TIMEOUT, job.clock.clone(), traffic);
+        Self { caller, clock: job.clock.clone(), deadline, is_throttled: false }
     }
 
     /// Reads a log from its start. Returns `None` if it still ends at `known_end`.
@@ -116,14 +115,19 @@ impl LeaderReader {
             if let Some(code) = fetched.error {
                 return Err(LogReadError::Rejected(code));
             }
-            let committed = fetched.high_watermark;
-            check_batches(fetched, &mut check, &mut apps, &context.index)?;
+            let (committed, mut log) = (fetched.high_watermark, fetched.records);
+            while let Some(batch) = next_unpacked(&mut log)? {
+                if batch.next_offset > check.next_offset() {
+                    apps.batch(&batch);
+                }
+                check.batch(&batch, &context.index);
+            }
             context.progress.records.fetch_add((check.next_offset() - offset).unsigned_abs(), Ordering::Relaxed);
             if check.next_offset() >= committed {
                 if self.is_complete(target, check.next_offset()).await? {
                     check.is_compacted = check.has_gaps() && context.is_compacted(&partition.topic).await?;
                     apps.finish(check.is_compacted);
-                    return Ok(Some(check.finish(committed, &context.index, context.lost_max)));
+                    return Ok(Some(check.finish(committed, &context.index, LOST_MAX)));
                 }
             } else if check.next_offset() == offset {
                 return Err(LogReadError::NoRecords { offset, end: committed });
@@ -146,21 +150,6 @@ impl LeaderReader {
 
     async fn end(&mut self, end: End, target: &ReadTarget) -> Result<i64, LogReadError> {
         let offsets = self.caller.ends(end, &[(target.partition.clone(), target.leader_epoch)]).await?;
-        match offsets.into_values().next() {
-            Some(Ok(offset)) => Ok(offset),
-            Some(Err(code)) => Err(LogReadError::Rejected(code)),
-            None => Err(LogReadError::Rejected(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)),
-        }
+        offsets.into_values().next().unwrap_or(Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)).map_err(LogReadError::Rejected)
     }
-}
-
-fn check_batches(fetched: Fetched, check: &mut PartitionCheck, apps: &mut AppLogCheck<'_>, index: &Index) -> Result<(), LogReadError> {
-    let mut log = fetched.records;
-    while let Some(batch) = next_unpacked(&mut log)? {
-        if batch.next_offset > check.next_offset() {
-            apps.batch(&batch);
-        }
-        check.batch(&batch, index);
-    }
-    Ok(())
 }

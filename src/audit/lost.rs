@@ -3,7 +3,7 @@
 //! Every batch carries its leader epoch. If an acknowledged record was truncated because the new leader did not have it, the producer's
 //! records before the gap are from one epoch and those after it from a later one.
 
-use crate::ids::{LeaderEpoch, TopicPartition};
+use crate::ids::LeaderEpoch;
 use crate::record::audit::{AuditPartition, LostPlace, LostRecords};
 
 use super::check::EPOCHS_MAX;
@@ -58,40 +58,14 @@ impl EpochSpans {
     }
 }
 
-#[derive(Debug)]
-pub(super) struct LostRange {
-    first: u32,
-    last: u32,
-    records: u64,
-    due_after_us: Option<i64>,
-    due_before_us: Option<i64>,
-    place: LostPlace,
-}
-
-impl LostRange {
-    pub(super) fn into_event(self, producer: &ProducerEntry, partition: &TopicPartition) -> LostRecords {
-        LostRecords {
-            group: producer.group.clone(),
-            producer: producer.producer,
-            topic: partition.topic.clone(),
-            partition: partition.partition,
-            first_sequence: self.first,
-            last_sequence: self.last,
-            records: self.records,
-            due_after_us: self.due_after_us,
-            due_before_us: self.due_before_us,
-            place: self.place,
-        }
-    }
-}
-
 /// Groups a producer's lost records into ranges that contain no surviving acknowledged record of this partition.
 pub(super) fn lost_ranges<'a>(
+    producer: &'a ProducerEntry,
     missing: &'a Sequences,
     outcomes: &'a Outcomes,
     found: &'a EpochSpans,
     log: &'a AuditPartition,
-) -> impl Iterator<Item = LostRange> + 'a {
+) -> impl Iterator<Item = LostRecords> + 'a {
     let mut ranges = missing.ranges().peekable();
     std::iter::from_fn(move || {
         let (first, mut last) = ranges.next()?.into_inner();
@@ -101,11 +75,11 @@ pub(super) fn lost_ranges<'a>(
             records += u64::from(next.end() - next.start()) + 1;
             last = *next.end();
         }
-        Some(lost_range(first, last, records, found, log))
+        Some(lost_range(producer, first, last, records, found, log))
     })
 }
 
-fn lost_range(first: u32, last: u32, records: u64, found: &EpochSpans, log: &AuditPartition) -> LostRange {
+fn lost_range(producer: &ProducerEntry, first: u32, last: u32, records: u64, found: &EpochSpans, log: &AuditPartition) -> LostRecords {
     let (before, following) = (found.before(first), found.following(last));
     let next_epoch = |after: LeaderEpoch| log.epochs.iter().find(|start| start.epoch > after);
     let change = |epoch_before: Option<LeaderEpoch>, at: &crate::record::audit::EpochStart| LostPlace::LeaderChange {
@@ -134,9 +108,13 @@ fn lost_range(first: u32, last: u32, records: u64, found: &EpochSpans, log: &Aud
         },
         (None, None) => LostPlace::Nowhere,
     };
-    LostRange {
-        first,
-        last,
+    LostRecords {
+        group: producer.group.clone(),
+        producer: producer.producer,
+        topic: log.topic.clone(),
+        partition: log.partition,
+        first_sequence: first,
+        last_sequence: last,
         records,
         due_after_us: before.and_then(|span| span.last_below(first)),
         due_before_us: following.and_then(|span| span.first_above(last)),

@@ -24,7 +24,7 @@ pub const CLIENT_ID: &str = "chaos-audit";
 /// Delay between passes over the partitions that could not be read yet.
 const PASS_INTERVAL: Duration = Duration::from_millis(250);
 /// Maximum ranges of lost records reported per partition. All lost records are counted.
-const LOST_MAX: usize = 1_000;
+pub(super) const LOST_MAX: usize = 1_000;
 
 /// The scope and time limit of an audit.
 #[derive(Clone, Debug)]
@@ -77,30 +77,31 @@ pub async fn read(job: &Job, index: &Arc<Index>, progress: &Arc<Progress>) -> Re
     let admin =
         Admin::new(bootstrap, job.security.named(CLIENT_ID), job.clock.clone()).with_traffic(traffic.clone()).with_patience(job.within);
     let deadline = job.clock.now() + job.within;
-    let mut audit = AuditRead { job, index, progress, traffic: &traffic, deadline, reading: Reading::default() };
-    audit.until_read(&Arc::new(admin)).await;
+    let context = CheckContext { index: Arc::clone(index), progress: Arc::clone(progress), admin: Arc::new(admin) };
+    let mut audit = AuditRead { job, context: &context, traffic: &traffic, deadline, reading: Reading::default() };
+    audit.until_read().await;
     audit.reading.bytes = traffic.take().response_bytes;
     audit.reading
 }
 
 struct AuditRead<'a> {
     job: &'a Job,
-    index: &'a Arc<Index>,
-    progress: &'a Arc<Progress>,
+    context: &'a CheckContext,
     traffic: &'a Traffic,
     deadline: Moment,
     reading: Reading,
 }
 
 impl AuditRead<'_> {
-    async fn until_read(&mut self, admin: &Arc<Admin>) {
+    async fn until_read(&mut self) {
+        let CheckContext { index, admin, .. } = self.context;
         let mut topics = self.job.topics.clone();
-        topics.extend(self.index.partitions().map(|partition| partition.topic.clone()));
-        topics.extend(self.index.claims.apps.topics());
+        topics.extend(index.partitions().map(|partition| partition.topic.clone()));
+        topics.extend(index.claims.apps.topics());
         let topics: Vec<TopicName> = topics.into_iter().collect();
         loop {
             let needs_pass = match admin.metadata(Some(&topics)).await {
-                Ok(view) => self.pass(admin, &classify(&view, &topics, self.index)).await,
+                Ok(view) => self.pass(&classify(&view, &topics, index)).await,
                 Err(error) => self.on_metadata_error(&error),
             };
             if !needs_pass || self.job.clock.now() + PASS_INTERVAL >= self.deadline {
@@ -111,11 +112,11 @@ impl AuditRead<'_> {
     }
 
     /// Reads the partitions that are unread or have grown. Returns whether another pass is needed.
-    async fn pass(&mut self, admin: &Arc<Admin>, classified: &Classified) -> bool {
+    async fn pass(&mut self, classified: &Classified) -> bool {
         let partitions = classified.by_leader.values().map(Vec::len).sum::<usize>() + classified.gone.len() + classified.waiting.len();
-        self.progress.partitions.store(partitions as u64, Ordering::Relaxed);
+        self.context.progress.partitions.store(partitions as u64, Ordering::Relaxed);
         for partition in &classified.gone {
-            let gone = PartitionCheck::new(partition.clone(), 0).finish_deleted(self.index, LOST_MAX);
+            let gone = PartitionCheck::new(partition.clone(), 0).finish_deleted(&self.context.index, LOST_MAX);
             self.reading.read.insert(partition.clone(), gone);
             self.reading.unread.remove(partition);
         }
@@ -126,19 +127,8 @@ impl AuditRead<'_> {
             let targets: Vec<(ReadTarget, Option<i64>)> = targets.iter().map(|target| (target.clone(), known(target))).collect();
             match self.job.brokers.get(leader) {
                 Some(listener) => {
-                    let reader = LeaderReader::new(
-                        listener.clone(),
-                        self.job.security.named(CLIENT_ID),
-                        self.job.clock.clone(),
-                        self.traffic.clone(),
-                        self.deadline,
-                    );
-                    let (index, progress) = (Arc::clone(self.index), Arc::clone(self.progress));
-                    leaders.spawn(read_leader(
-                        reader,
-                        targets,
-                        CheckContext { index, progress, lost_max: LOST_MAX, admin: Arc::clone(admin) },
-                    ));
+                    let reader = LeaderReader::new(listener.clone(), self.job, self.traffic.clone(), self.deadline);
+                    leaders.spawn(read_leader(reader, targets, self.context.clone()));
                 }
                 None => {
                     let why = format!("its leader, node {leader}, is not part of this run");
@@ -178,9 +168,8 @@ impl AuditRead<'_> {
     }
 
     fn on_metadata_error(&mut self, error: &AdminError) -> bool {
-        let partitions: Vec<TopicPartition> = self.index.partitions().cloned().collect();
-        for partition in partitions {
-            self.reading.unread.entry(partition).or_insert_with(|| error.to_string());
+        for partition in self.context.index.partitions() {
+            self.reading.unread.entry(partition.clone()).or_insert_with(|| error.to_string());
         }
         true
     }

@@ -93,9 +93,7 @@ impl Sequences {
         if to - from >= RUN_MIN {
             self.update_bitmap(|bitmap| bitmap.insert_range(from..=to));
         } else {
-            (from..=to).for_each(|number| {
-                self.insert(number);
-            });
+            (from..=to).for_each(|number| _ = self.insert(number));
         }
     }
 

@@ -6,7 +6,7 @@ use kafka_protocol::records::{Compression, Record, RecordBatchEncoder, RecordEnc
 use super::apps::{AppAuditor, AppClaims};
 use super::check::{EPOCHS_MAX, PartitionCheck, PartitionFindings};
 use super::ledger::{Index, Ledger, NO_PARTITION, Outcomes, PairOutcomes, ProducerEntry};
-use crate::ids::{LeaderEpoch, PartitionIndex, ProducerIndex, TopicPartition};
+use crate::ids::{LeaderEpoch, PartitionIndex, ProducerIndex, orders};
 use crate::kafka::raft::sample::topic_id;
 use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::log::next_unpacked;
@@ -17,15 +17,12 @@ use crate::record::event::Event;
 
 const GROUP: &str = "steady";
 
-fn partition() -> TopicPartition {
-    TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) }
-}
-
 /// The value of a producer's record. Records are due 1 ms apart.
 fn value(producer: u32, number: u32) -> Vec<u8> {
     Payload::new(100, GROUP, ProducerIndex(producer), 7).write(u64::from(number), i64::from(number) * 1_000).to_vec()
 }
 
+#[derive(Default)]
 struct Log {
     bytes: BytesMut,
     next: i64,
@@ -34,10 +31,6 @@ struct Log {
 }
 
 impl Log {
-    fn new() -> Self {
-        Self { bytes: BytesMut::new(), next: 0, epoch: 0, is_compacted: false }
-    }
-
     fn values(mut self, values: Vec<Vec<u8>>, is_control: bool) -> Self {
         let record = |(offset, value): (i64, Vec<u8>)| Record {
             transactional: is_control,
@@ -66,15 +59,13 @@ impl Log {
         self.values(numbers.into_iter().map(|number| value(producer, number)).collect(), false)
     }
 
-    fn epoch(mut self, epoch: i32) -> Self {
-        self.epoch = epoch;
-        self
+    fn epoch(self, epoch: i32) -> Self {
+        Self { epoch, ..self }
     }
 
     /// Skips offsets.
-    fn gap(mut self, offsets: i64) -> Self {
-        self.next += offsets;
-        self
+    fn gap(self, offsets: i64) -> Self {
+        Self { next: self.next + offsets, ..self }
     }
 
     /// Audits the log from `start` against the reported outcomes.
@@ -83,7 +74,7 @@ impl Log {
     }
 
     fn check_against(self, start: i64, index: &Index) -> PartitionFindings {
-        let mut check = PartitionCheck::new(partition(), start).with_topic_id(topic_id(2));
+        let mut check = PartitionCheck::new(orders(0), start).with_topic_id(topic_id(2));
         check.is_compacted = self.is_compacted;
         let (mut bytes, end) = (self.bytes.freeze(), self.next);
         while let Some(batch) = next_unpacked(&mut bytes).unwrap() {
@@ -126,7 +117,7 @@ fn counts(findings: &PartitionFindings, producer: u32) -> AuditCounts {
 
 #[test]
 fn a_clean_history_passes() {
-    let log = Log::new().batch(0, 0..50).batch(1, [0, 2, 4]).batch(0, 50..100).values(vec![vec![0; 6]], true);
+    let log = Log::default().batch(0, 0..50).batch(1, [0, 2, 4]).batch(0, 50..100).values(vec![vec![0; 6]], true);
     let findings = log.check(&[(0, 0, acknowledged(0..100)), (1, 0, acknowledged([0, 2, 4]))]);
     assert_eq!(counts(&findings, 0), AuditCounts { acknowledged: 100, found: 100, ..AuditCounts::default() });
     assert_eq!(counts(&findings, 1), AuditCounts { acknowledged: 3, found: 3, ..AuditCounts::default() });
@@ -138,7 +129,7 @@ fn a_clean_history_passes() {
 
 #[test]
 fn records_truncated_by_a_new_leader_are_lost_at_its_first_offset() {
-    let log = Log::new().batch(0, 0..10).epoch(3).batch(0, 15..20);
+    let log = Log::default().batch(0, 0..10).epoch(3).batch(0, 15..20);
     let findings = log.check(&[(0, 0, acknowledged(0..20))]);
     assert_eq!(counts(&findings, 0), AuditCounts { acknowledged: 20, found: 15, lost: 5, ..AuditCounts::default() });
     let [lost] = &findings.lost[..] else { panic!("{:?}", findings.lost) };
@@ -155,24 +146,24 @@ fn every_location_of_lost_records_is_reported() {
         start_offset,
     };
     let rows: [(&str, Log, i64, LostPlace); 6] = [
-        ("within", Log::new().epoch(2).batch(0, (0..10).chain(15..20)), 0, LostPlace::WithinEpoch { epoch: LeaderEpoch(2) }),
-        ("deleted", Log::new().gap(5).batch(0, 5..20), 5, LostPlace::BeforeStart { log_start_offset: 5 }),
-        ("at the end", Log::new().batch(0, 0..10), 0, LostPlace::AtEnd { epoch: LeaderEpoch(0), end_offset: 10 }),
-        ("cut off for good", Log::new().batch(0, 0..10).epoch(1).batch(1, 0..3), 0, change(Some(0), 1, 10)),
-        ("at the beginning", Log::new().epoch(4).batch(0, 10..20), 0, change(None, 4, 0)),
-        ("a new topic", Log::new().batch(0, 10..20), 0, LostPlace::Nowhere),
+        ("within", Log::default().epoch(2).batch(0, (0..10).chain(15..20)), 0, LostPlace::WithinEpoch { epoch: LeaderEpoch(2) }),
+        ("deleted", Log::default().gap(5).batch(0, 5..20), 5, LostPlace::BeforeStart { log_start_offset: 5 }),
+        ("at the end", Log::default().batch(0, 0..10), 0, LostPlace::AtEnd { epoch: LeaderEpoch(0), end_offset: 10 }),
+        ("cut off for good", Log::default().batch(0, 0..10).epoch(1).batch(1, 0..3), 0, change(Some(0), 1, 10)),
+        ("at the beginning", Log::default().epoch(4).batch(0, 10..20), 0, change(None, 4, 0)),
+        ("a new topic", Log::default().batch(0, 10..20), 0, LostPlace::Nowhere),
     ];
     for (name, log, start, place) in rows {
         let findings = log.check_from(start, &[(0, 0, acknowledged(0..20))]);
         assert_eq!(findings.lost[0].place, place, "{name}");
     }
-    let gone = PartitionCheck::new(partition(), 0).finish_deleted(&index(&[(0, 0, acknowledged(0..20))]), 100);
+    let gone = PartitionCheck::new(orders(0), 0).finish_deleted(&index(&[(0, 0, acknowledged(0..20))]), 100);
     assert_eq!((gone.lost[0].place, gone.lost[0].records), (LostPlace::NoPartition, 20));
 }
 
 #[test]
 fn duplicates_are_counted_and_are_not_out_of_order() {
-    let findings = Log::new().batch(0, 0..10).batch(0, 5..10).batch(0, 10..20).check(&[(0, 0, acknowledged(0..20))]);
+    let findings = Log::default().batch(0, 0..10).batch(0, 5..10).batch(0, 10..20).check(&[(0, 0, acknowledged(0..20))]);
     let expected = AuditCounts { acknowledged: 20, found: 20, duplicated: 5, ..AuditCounts::default() };
     assert_eq!(counts(&findings, 0), expected);
     assert_eq!(findings.partition.records, 25);
@@ -180,7 +171,7 @@ fn duplicates_are_counted_and_are_not_out_of_order() {
 
 #[test]
 fn records_after_a_higher_sequence_are_out_of_order() {
-    let findings = Log::new().batch(0, [0, 1, 4, 5, 2, 3, 6]).check(&[(0, 0, acknowledged(0..7))]);
+    let findings = Log::default().batch(0, [0, 1, 4, 5, 2, 3, 6]).check(&[(0, 0, acknowledged(0..7))]);
     assert_eq!(counts(&findings, 0), AuditCounts { acknowledged: 7, found: 7, out_of_order: 2, ..AuditCounts::default() });
 }
 
@@ -188,7 +179,7 @@ fn records_after_a_higher_sequence_are_out_of_order() {
 fn a_corrupt_record_is_unattributed_and_the_original_is_lost() {
     let mut corrupt = value(0, 1);
     corrupt[60] ^= 0x10;
-    let log = Log::new().batch(0, [0]).values(vec![corrupt], false).batch(0, [2]);
+    let log = Log::default().batch(0, [0]).values(vec![corrupt], false).batch(0, [2]);
     let findings = log.check(&[(0, 0, acknowledged(0..3))]);
     assert_eq!(findings.partition.corrupt, 1);
     assert_eq!(counts(&findings, 0), AuditCounts { acknowledged: 3, found: 2, lost: 1, ..AuditCounts::default() });
@@ -199,7 +190,7 @@ fn a_corrupt_record_is_unattributed_and_the_original_is_lost() {
 fn records_of_unknown_producers_are_foreign() {
     let foreign = Payload::new(100, "other", ProducerIndex(0), 7).write(0, 0).to_vec();
     let unknown = value(9, 0);
-    let log = Log::new().values(vec![foreign, unknown, b"{}".to_vec(), Vec::new()], false).batch(0, [0]);
+    let log = Log::default().values(vec![foreign, unknown, b"{}".to_vec(), Vec::new()], false).batch(0, [0]);
     let findings = log.check(&[(0, 0, acknowledged([0]))]);
     assert_eq!(findings.partition.foreign, 4);
     assert_eq!(counts(&findings, 0).found, 1);
@@ -212,7 +203,7 @@ fn failed_and_indeterminate_records_are_compared_with_the_log() {
     reported.indeterminate_mut().extend([4, 5, 6]);
     let mut unassigned = Outcomes::default();
     unassigned.failed_mut().extend([7, 8]);
-    let log = Log::new().batch(0, [0, 1, 2, 4, 5, 7, 30]);
+    let log = Log::default().batch(0, [0, 1, 2, 4, 5, 7, 30]);
     let findings = log.check(&[(0, 0, reported), (0, NO_PARTITION.0, unassigned)]);
     let expected = AuditCounts {
         acknowledged: 2,
@@ -229,7 +220,7 @@ fn failed_and_indeterminate_records_are_compared_with_the_log() {
 
 #[test]
 fn offset_gaps_are_counted() {
-    let log = Log::new().batch(0, 0..5).gap(3).batch(0, 5..10).gap(2);
+    let log = Log::default().batch(0, 0..5).gap(3).batch(0, 5..10).gap(2);
     let findings = log.check(&[(0, 0, acknowledged(0..10))]);
     assert_eq!((findings.partition.records, findings.partition.missing_offsets, findings.partition.end_offset), (10, 5, 15));
     assert_eq!(counts(&findings, 0).lost, 0);
@@ -237,7 +228,7 @@ fn offset_gaps_are_counted() {
 
 #[test]
 fn repeated_batches_and_records_before_the_log_start_are_skipped() {
-    let log = Log::new().batch(0, 0..10).batch(0, 10..20);
+    let log = Log::default().batch(0, 0..10).batch(0, 10..20);
     let again = [&log.bytes[..], &log.bytes[..]].concat();
     let log = Log { bytes: BytesMut::from(&again[..]), ..log };
     let findings = log.check_from(4, &[(0, 0, acknowledged(0..20))]);
@@ -248,13 +239,11 @@ fn repeated_batches_and_records_before_the_log_start_are_skipped() {
 
 #[test]
 fn lost_ranges_beyond_the_limit_are_counted() {
-    let findings = {
-        let index = index(&[(0, 0, acknowledged(0..100))]);
-        let mut check = PartitionCheck::new(partition(), 0);
-        let mut bytes = Log::new().batch(0, (0..100).step_by(2)).bytes.freeze();
-        check.batch(&next_unpacked(&mut bytes).unwrap().unwrap(), &index);
-        check.finish(50, &index, 3)
-    };
+    let index = index(&[(0, 0, acknowledged(0..100))]);
+    let mut check = PartitionCheck::new(orders(0), 0);
+    let mut bytes = Log::default().batch(0, (0..100).step_by(2)).bytes.freeze();
+    check.batch(&next_unpacked(&mut bytes).unwrap().unwrap(), &index);
+    let findings = check.finish(50, &index, 3);
     assert_eq!((counts(&findings, 0).lost, findings.lost.len(), findings.lost_untold), (50, 3, 47));
 }
 
@@ -262,7 +251,7 @@ fn lost_ranges_beyond_the_limit_are_counted() {
 fn a_lost_range_spans_sequences_sent_to_other_partitions() {
     // Odd numbers went to another partition.
     let reported = acknowledged((0..20).filter(|number| number % 2 == 0));
-    let findings = Log::new().batch(0, [0, 2, 4]).epoch(1).batch(0, [14, 16, 18]).check(&[(0, 0, reported)]);
+    let findings = Log::default().batch(0, [0, 2, 4]).epoch(1).batch(0, [14, 16, 18]).check(&[(0, 0, reported)]);
     let [lost] = &findings.lost[..] else { panic!("{:?}", findings.lost) };
     assert_eq!((lost.first_sequence, lost.last_sequence, lost.records), (6, 12, 4));
 }
@@ -270,7 +259,7 @@ fn a_lost_range_spans_sequences_sent_to_other_partitions() {
 #[test]
 fn a_partition_beyond_the_epoch_limit_is_still_counted_in_full() {
     let written = (0..1_500_u32).filter(|number| *number != 1_250);
-    let log = written.fold(Log::new(), |log, number| log.epoch(i32::try_from(number).unwrap()).batch(0, [number]));
+    let log = written.fold(Log::default(), |log, number| log.epoch(i32::try_from(number).unwrap()).batch(0, [number]));
     let findings = log.check(&[(0, 0, acknowledged(0..1_500))]);
     assert_eq!(counts(&findings, 0), AuditCounts { acknowledged: 1_500, found: 1_499, lost: 1, ..AuditCounts::default() });
     assert_eq!(findings.partition.epochs.len(), EPOCHS_MAX);
@@ -282,7 +271,7 @@ fn a_partition_beyond_the_epoch_limit_is_still_counted_in_full() {
 /// The second producer wrote only in epochs beyond the limit, whose start offsets are not stored.
 #[test]
 fn start_offsets_beyond_the_epoch_limit_are_not_reported() {
-    let log = (0..1_200_u32).fold(Log::new(), |log, number| log.epoch(i32::try_from(number).unwrap()).batch(0, [number]));
+    let log = (0..1_200_u32).fold(Log::default(), |log, number| log.epoch(i32::try_from(number).unwrap()).batch(0, [number]));
     let log = log.epoch(1_300).batch(1, [1, 2]).epoch(1_400).batch(1, [5, 6]);
     let findings = log.check(&[(0, 0, acknowledged(0..1_200)), (1, 0, acknowledged(0..10))]);
     let places: Vec<_> = findings.lost.iter().map(|lost| (lost.first_sequence, lost.last_sequence, lost.place)).collect();
@@ -292,13 +281,11 @@ fn start_offsets_beyond_the_epoch_limit_are_not_reported() {
 
 #[test]
 fn records_that_the_plan_deleted_are_not_lost_and_hide_no_other_loss() {
-    let mut reported = Outcomes::default();
-    reported.acknowledged.extend(0..10);
     // Deleted before, log start offset, remaining records, lost.
     for (before, start, remaining, lost) in [(4, 4, 4..10, 0), (4, 6, 6..10, 2), (4, 4, 5..10, 1), (5, 5, 4..9, 1), (4, 0, 4..10, 4)] {
-        let mut index = index(&[(0, 0, reported.clone())]);
+        let mut index = index(&[(0, 0, acknowledged(0..10))]);
         index.deleted.insert((topic_id(2), PartitionIndex(0)), before);
-        let findings = Log::new().gap(start).batch(0, remaining).check_against(start, &index);
+        let findings = Log::default().gap(start).batch(0, remaining).check_against(start, &index);
         assert_eq!(findings.pairs[0].counts.lost, lost, "deleted before {before}, log starts at {start}");
     }
 }
@@ -307,22 +294,26 @@ fn records_that_the_plan_deleted_are_not_lost_and_hide_no_other_loss() {
 fn a_deletion_before_the_topic_was_recreated_excuses_no_loss() {
     let mut index = index(&[(0, 0, acknowledged(0..10))]);
     index.deleted.insert((topic_id(1), PartitionIndex(0)), 4);
-    assert_eq!(Log::new().gap(4).batch(0, 4..10).check_against(4, &index).pairs[0].counts.lost, 4);
+    assert_eq!(Log::default().gap(4).batch(0, 4..10).check_against(4, &index).pairs[0].counts.lost, 4);
 }
 
 /// Audits an application against a log of one-record batches. `claim` gets the offset and fingerprint of each.
 fn app_audit(values: &[&str], start: i64, claim: impl Fn(&mut AppClaims, &[(i64, u64)])) -> AppAudit {
-    let mut log = values.iter().fold(Log::new(), |log, value| log.values(vec![value.as_bytes().to_vec()], false)).bytes.freeze();
+    audit_of(values.iter().fold(Log::default(), |log, value| log.values(vec![value.as_bytes().to_vec()], false)), start, claim)
+}
+
+fn audit_of(log: Log, start: i64, claim: impl Fn(&mut AppClaims, &[(i64, u64)])) -> AppAudit {
+    let (is_compacted, mut log) = (log.is_compacted, log.bytes.freeze());
     let batches: Vec<_> = std::iter::from_fn(|| next_unpacked(&mut log).unwrap()).collect();
     let mut apps = AppAuditor::default();
-    let of = partition();
+    let of = orders(0);
     claim(
         apps.claims.entry("app".to_owned()).or_default(),
         &batches.iter().map(|batch| (batch.base_offset, batch.fingerprint)).collect::<Vec<_>>(),
     );
     let mut check = apps.check(&of, start);
     batches.iter().filter(|batch| batch.base_offset >= start).for_each(|batch| check.batch(batch));
-    check.finish(false);
+    check.finish(is_compacted);
     let [Event::App(event)] = &apps.events(&Default::default())[..] else { panic!("one event for one application") };
     let AppEvent::Audit(audit) = event.event.clone() else { panic!("{event:?}") };
     audit
@@ -338,7 +329,7 @@ fn different_batches_that_were_acknowledged_at_one_offset_are_lost() {
         let audit = app_audit(&["0"], 0, |claims, log| {
             contents
                 .into_iter()
-                .for_each(|content| claims.acknowledged(&partition(), 0, &BatchHeader { records_crc: content, ..header(log[0].1, 1) }));
+                .for_each(|content| claims.acknowledged(&orders(0), 0, &BatchHeader { records_crc: content, ..header(log[0].1, 1) }));
         });
         assert_eq!([audit.found, audit.lost], [Some(1), Some(lost)]);
         assert_eq!(audit.reused_sequence, lost);
@@ -349,7 +340,7 @@ fn different_batches_that_were_acknowledged_at_one_offset_are_lost() {
 fn duplicates_are_unknown_if_any_records_are_identical() {
     for (values, duplicated, identical) in [(["a", "b", "c"], Some(0), 0), (["a", "b", "a"], None, 1)] {
         let audit = app_audit(&values, 0, |claims, log| {
-            log.iter().for_each(|(offset, fingerprint)| claims.acknowledged(&partition(), *offset, &header(*fingerprint, 1)));
+            log.iter().for_each(|(offset, fingerprint)| claims.acknowledged(&orders(0), *offset, &header(*fingerprint, 1)));
         });
         assert_eq!((audit.duplicated, audit.identical), (duplicated, Some(identical)));
     }
@@ -359,13 +350,11 @@ fn duplicates_are_unknown_if_any_records_are_identical() {
 fn an_applications_batches_must_be_where_they_were_acknowledged() {
     for start in [0, 1] {
         let audit = app_audit(&["0", "1", "1", "9"], start, |claims, log| {
-            [log[0], log[2]]
-                .into_iter()
-                .for_each(|(offset, fingerprint)| claims.acknowledged(&partition(), offset, &header(fingerprint, 1)));
-            claims.indeterminate(&partition(), &header(log[1].1, 1));
+            [log[0], log[2]].into_iter().for_each(|(offset, fingerprint)| claims.acknowledged(&orders(0), offset, &header(fingerprint, 1)));
+            claims.indeterminate(&orders(0), &header(log[1].1, 1));
             // One is overwritten by another batch, and one is beyond the end of the log.
-            claims.acknowledged(&partition(), 3, &header(7, 1));
-            claims.acknowledged(&partition(), 4, &header(8, 5));
+            claims.acknowledged(&orders(0), 3, &header(7, 1));
+            claims.acknowledged(&orders(0), 4, &header(8, 5));
         });
         assert_eq!([audit.found, audit.lost, audit.written_without_ack, audit.duplicated], [Some(2), Some(6), Some(1), None], "{start}");
     }
@@ -373,7 +362,7 @@ fn an_applications_batches_must_be_where_they_were_acknowledged() {
 
 #[test]
 fn a_batch_that_reuses_the_sequence_numbers_of_a_failed_but_stored_one_is_lost() {
-    let stored = next_unpacked(&mut Log::new().values(vec![b"0".to_vec()], false).bytes.freeze()).unwrap().unwrap().records_crc();
+    let stored = next_unpacked(&mut Log::default().values(vec![b"0".to_vec()], false).bytes.freeze()).unwrap().unwrap().records_crc();
     let rows = [
         ("the failed batch was stored", stored, 7, 1),
         ("the failed batch was not stored", 7, stored, 0),
@@ -382,8 +371,8 @@ fn a_batch_that_reuses_the_sequence_numbers_of_a_failed_but_stored_one_is_lost()
     ];
     for (case, failed, acknowledged, lost) in rows {
         let audit = app_audit(&["0"], 0, |claims, log| {
-            claims.indeterminate(&partition(), &BatchHeader { records_crc: failed, ..header(log[0].1, 1) });
-            claims.acknowledged(&partition(), 0, &BatchHeader { records_crc: acknowledged, ..header(log[0].1, 1) });
+            claims.indeterminate(&orders(0), &BatchHeader { records_crc: failed, ..header(log[0].1, 1) });
+            claims.acknowledged(&orders(0), 0, &BatchHeader { records_crc: acknowledged, ..header(log[0].1, 1) });
         });
         assert_eq!([audit.lost, audit.written_without_ack], [Some(lost); 2], "{case}");
     }
@@ -394,7 +383,7 @@ fn reported_values_get_the_full_audit_unless_they_repeat() {
     let report = |claims: &mut AppClaims| {
         ["0", "1", "2", "4"].into_iter().for_each(|value| claims.reported(0, "orders".into(), value, true));
         claims.reported(0, "orders".into(), "3", false);
-        [0..2, 1..2, 4..5].into_iter().for_each(|offsets| claims.consumed(partition(), offsets));
+        [0..2, 1..2, 4..5].into_iter().for_each(|offsets| claims.consumed(orders(0), offsets));
     };
     let audit = app_audit(&["0", "2", "1", "1", "3"], 0, |claims, _| report(claims));
     assert_eq!([audit.lost, audit.duplicated, audit.out_of_order, audit.failed_found, audit.reprocessed], [Some(1); 5]);
@@ -409,7 +398,7 @@ fn reported_values_get_the_full_audit_unless_they_repeat() {
 fn compaction_accounts_only_for_records_whose_offsets_remain() {
     // 0, 1 and 4 were compacted. 7 and 8 were truncated, and the later gap is of another writer's records.
     for (is_compacted, lost) in [(true, 2), (false, 5)] {
-        let log = Log { is_compacted, ..Log::new() }.gap(2).batch(0, [2, 3]).gap(1).batch(0, [5, 6]).epoch(1).batch(0, [9]);
+        let log = Log { is_compacted, ..Log::default() }.gap(2).batch(0, [2, 3]).gap(1).batch(0, [5, 6]).epoch(1).batch(0, [9]);
         assert_eq!(counts(&log.gap(9).batch(0, [10]).check(&[(0, 0, acknowledged(0..11))]), 0).lost, lost);
     }
 }
@@ -417,15 +406,11 @@ fn compaction_accounts_only_for_records_whose_offsets_remain() {
 #[test]
 fn an_application_has_not_lost_the_batches_in_a_compacted_gap() {
     for (is_compacted, lost) in [(true, 1), (false, 4)] {
-        let kept = next_unpacked(&mut Log::new().gap(3).batch(0, [0]).bytes.freeze()).unwrap().unwrap();
-        let (mut apps, of) = (AppAuditor::default(), partition());
-        for (offset, fingerprint, records) in [(0, 1, 3), (3, kept.fingerprint, 1), (4, 2, 1)] {
-            apps.claims.entry("app".to_owned()).or_default().acknowledged(&of, offset, &header(fingerprint, records));
-        }
-        let mut check = apps.check(&of, 0);
-        check.batch(&kept);
-        check.finish(is_compacted);
-        let [Event::App(event)] = &apps.events(&Default::default())[..] else { panic!("one event for one application") };
-        assert!(matches!(&event.event, AppEvent::Audit(audit) if audit.lost == Some(lost)), "{event:?}");
+        let audit = audit_of(Log { is_compacted, ..Log::default() }.gap(3).batch(0, [0]), 0, |claims, log| {
+            for (offset, fingerprint, records) in [(0, 1, 3), (3, log[0].1, 1), (4, 2, 1)] {
+                claims.acknowledged(&orders(0), offset, &header(fingerprint, records));
+            }
+        });
+        assert_eq!(audit.lost, Some(lost), "{audit:?}");
     }
 }

@@ -27,13 +27,13 @@ fn log(text: &str) -> LogShape {
         let value = value(if kind == 'n' { offset + 1_000 } else { offset });
         let key = format!("{COPY_KEY_PREFIX}g/in/0/{kind}");
         let record = LogRecord { offset: offset as i64, timestamp_ms: 0, key: None, value: Some(&value) };
+        let entry = |record| RecordEntry { record, headers: Headers::default() };
         match kind {
             '-' => {}
-            '.' | 'n' => shape.record(&RecordEntry { record, headers: Headers::default() }, None),
-            't' => shape.record(&RecordEntry { record, headers: Headers::default() }, Some(7)),
+            '.' | 'n' => shape.record(&entry(record), None),
+            't' => shape.record(&entry(record), Some(7)),
             'C' | 'A' => shape.marker(&LogRecord { key: Some(&[0, 0, 0, u8::from(kind == 'C')]), ..record }, Some(7)),
-            _ => shape
-                .record(&RecordEntry { record: LogRecord { key: Some(key.as_bytes()), ..record }, headers: Headers::default() }, Some(7)),
+            _ => shape.record(&entry(LogRecord { key: Some(key.as_bytes()), ..record }), Some(7)),
         }
     }
     let start = text.matches('-').count() as u64;

@@ -124,17 +124,13 @@ fn merged(spans: impl IntoIterator<Item = FindingSpan>, gap_ms: i64) -> Vec<Find
 
 #[derive(Debug)]
 pub(crate) struct PendingExamples {
-    inputs: Inputs,
-    source: IdSource,
-    seed: u64,
-    wanted: ExampleSlots,
+    pub(super) inputs: Inputs,
+    pub(super) source: IdSource,
+    pub(super) seed: u64,
+    pub(super) wanted: ExampleSlots,
 }
 
 impl PendingExamples {
-    pub(super) fn new(inputs: Inputs, source: IdSource, seed: u64, wanted: ExampleSlots) -> Self {
-        Self { inputs, source, seed, wanted }
-    }
-
     pub(crate) fn is_empty(&self) -> bool {
         self.wanted.is_empty()
     }

@@ -245,7 +245,7 @@ impl FlowCheck {
         let max_ms = self.latency.max_us() / 1_000;
         let latency = latency.map(|(p50_ms, p99_ms)| FlowLatency { p50_ms: p50_ms.min(max_ms), p99_ms: p99_ms.min(max_ms), max_ms });
         let (findings, wanted) = self.findings.finish();
-        let examples = PendingExamples::new(self.inputs, self.setup.spec.input_id, self.setup.seed, wanted);
+        let examples = PendingExamples { inputs: self.inputs, source: self.setup.spec.input_id, seed: self.setup.seed, wanted };
         (FlowOutcome { counts, latency, findings, unknown }, examples)
     }
 
