@@ -56,8 +56,7 @@ impl Tracker {
         match observed {
             OnWire::Request(call) => {
                 if let Some(id) = &call.client_id {
-                    let is_bootstrap = connection.is_bootstrap;
-                    self.identify(at, &mut connection, id, is_bootstrap, matches!(call.body, Body::ApiVersions(_)));
+                    self.identify(at, &mut connection, id, matches!(call.body, Body::ApiVersions(_)));
                 }
                 connection.calls.extend(call.expects_response.then(|| Arc::clone(call)));
             }
@@ -130,11 +129,11 @@ impl Tracker {
     }
 
     /// The clients of a group are called `GROUP-0`, `GROUP-1` and so on.
-    fn identify(&mut self, at: Moment, connection: &mut Connection, id: &str, is_bootstrap: bool, names_software: bool) {
+    fn identify(&mut self, at: Moment, connection: &mut Connection, id: &str, names_software: bool) {
         id.chars().take(200).for_each(|character| connection.client_id.push(character));
         if connection.instance.is_none() {
             connection.instance = id.rsplit_once('-').and_then(|(_, index)| index.parse().ok());
-            connection.instance.into_iter().for_each(|index| self.count_connection(index, is_bootstrap));
+            connection.instance.into_iter().for_each(|index| self.count_connection(index, connection.is_bootstrap));
         }
         if !names_software {
             self.client(at, connection, None);

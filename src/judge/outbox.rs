@@ -9,9 +9,10 @@ use crate::record::groups::GroupEvent;
 /// Enough for a start-up of a minute, and no more than the event stream accepts at once.
 const WAITING_MAX: usize = 50_000;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Role {
     /// An application, known only from its traffic.
+    #[default]
     App,
     /// Java or librdkafka producers, which do not report their leaders and routes.
     ForeignProducers,
@@ -35,7 +36,7 @@ impl Gap {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Outbox {
     pub(super) name: String,
     pub(crate) role: Role,
@@ -53,15 +54,10 @@ pub(super) fn absolute_us(at: Moment) -> i64 {
 
 impl Outbox {
     pub(super) fn new(name: &str, role: Role, at: Moment) -> Self {
-        let mut this = Self { name: name.to_owned(), role, waiting: Vec::new(), lost: 0, times: None, ignores_read_stalls: false };
-        this.event(
-            at,
-            AppEvent::Started {
-                kind: if role == Role::App { AppKind::Process } else { AppKind::Group },
-                tracks_progress: role == Role::App,
-                has_history: role == Role::App,
-            },
-        );
+        let mut this = Self { name: name.to_owned(), role, ..Self::default() };
+        let is_app = role == Role::App;
+        let kind = if is_app { AppKind::Process } else { AppKind::Group };
+        this.event(at, AppEvent::Started { kind, tracks_progress: is_app, has_history: is_app });
         this
     }
 

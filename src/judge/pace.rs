@@ -62,8 +62,8 @@ pub(super) struct Pace {
     /// Its last progress, or the start of its process.
     since: Option<Moment>,
     first: Option<Moment>,
-    /// There was an interruption when its next progress was due.
-    is_interrupted: bool,
+    /// It has written, and made no progress after an interruption that came when it would have written again.
+    pub(super) is_interrupted: bool,
     /// Its process has not written yet.
     is_starting: bool,
     /// The first and the last input since then.
@@ -97,11 +97,6 @@ impl Pace {
 
     pub(super) fn interrupt(&mut self, at: Moment) {
         self.is_interrupted |= self.since.is_some_and(|since| at.since(since) <= self.allowed());
-    }
-
-    /// Whether it has written, and made no progress after an interruption that came when it would have written again.
-    pub(super) fn is_interrupted(&self) -> bool {
-        self.is_interrupted
     }
 
     pub(super) fn rejected(&mut self, at: Moment) {
@@ -178,12 +173,8 @@ impl Pace {
         self.transactions.values().filter(|open| open.has_stalled).map(|open| open.since).min()
     }
 
-    /// Whether an EndTxn request should have succeeded by now.
-    pub(super) fn is_ending_transaction(&self, now: Moment) -> bool {
-        self.held_since(now).is_some()
-    }
-
-    fn held_since(&self, now: Moment) -> Option<Moment> {
+    /// The first EndTxn request that should have succeeded by now.
+    pub(super) fn held_since(&self, now: Moment) -> Option<Moment> {
         self.transactions
             .values()
             .filter(|open| Some(open.since) >= self.since && open.is_held(now))

@@ -93,7 +93,7 @@ impl Tracker {
         if let Some((since, symptom)) = pace.due_since()
             && (instance.silent_since(now).is_some() || !pace.has_advanced(after))
         {
-            let is_open = symptom == StallKind::InTransaction && !pace.is_ending_transaction(now);
+            let is_open = symptom == StallKind::InTransaction && pace.held_since(now).is_none();
             add(symptom, since, if is_open { for_commit } else { pace.allowed() });
         }
         if let Some(since) = pace.unfinished_since() {

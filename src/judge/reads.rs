@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::checkers::commit_rewind::Rewinds;
 use super::input::{LeaderPoll, LogOffsets};
-use super::instance::{Instance, KnownLeader, leader_seen};
+use super::instance::{Instance, leader_seen};
 use super::outbox::{Outbox, absolute_us};
 use super::read::{PartitionRead, ReadProfile};
 use super::timing::SOCKET_TIMEOUT;
@@ -121,10 +121,9 @@ impl Reads {
         let read = self.read(of);
         let former = read.reader.replace(reader);
         if former != Some(reader) {
-            by.leaders
-                .get(of)
-                .into_iter()
-                .for_each(|given| outbox.client_event(at, leader_seen(outbox.reader(), of, read.route, *given, false)));
+            if let Some(given) = by.leaders.get(of) {
+                outbox.client_event(at, leader_seen(outbox.reader(), of, read.route, *given, false));
+            }
             if let Some((previous_position, offset)) = read.backlog.position.zip(offset)
                 && former.is_some_and(is_gone)
             {
@@ -255,19 +254,6 @@ impl Reads {
             at,
             Event::BatchError { group, producer, topic, partition: of.partition, node, code: code.0, retried: true, records: 0 },
         );
-    }
-
-    pub(super) fn leader_changed(
-        &self,
-        instance: u32,
-        of: &TopicPartition,
-        from: Option<BrokerId>,
-        given: KnownLeader,
-        outbox: &mut Outbox,
-    ) {
-        if self.all.get(of).is_some_and(|read| read.is_read_by(instance)) {
-            outbox.client_event(given.at, leader_seen(outbox.reader(), of, from, given, false));
-        }
     }
 
     /// Marks the partitions that an instance was reading, from one broker or from all, as disturbed. Returns whether there were any.

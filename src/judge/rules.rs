@@ -169,14 +169,7 @@ impl Tracker {
         }
     }
 
-    pub(super) fn rules_response(
-        &mut self,
-        at: Moment,
-        (index, node): (u32, BrokerId),
-        (call, reply): (&Call, &Reply),
-        error: Option<ErrorCode>,
-    ) {
-        self.trace(at, (index, node), call, Some(error));
+    pub(super) fn rules_response(&mut self, at: Moment, index: u32, call: &Call, reply: &Reply, error: Option<ErrorCode>) {
         if error.is_none() && matches!(&call.body, Body::Member(member) if member.is_leaving) {
             self.instance(index).lifetime.member = None;
         }

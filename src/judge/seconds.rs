@@ -190,7 +190,7 @@ impl Tracker {
             }
         }
         self.retries.exited(index, instance.stopping_at).into_iter().for_each(|(at, event)| self.outbox.event(at, event));
-        if is_done && instance.pace.is_interrupted() && !instance.is_reading {
+        if is_done && instance.pace.is_interrupted && !instance.is_reading {
             self.outbox.event(at, AppEvent::GaveUp { instance: index });
         }
         instance.state = Some(ProcessState::Exited);

@@ -114,17 +114,13 @@ impl Signals {
         for code in errors_of(reply).into_iter().filter(|code| !code.is_protocol_step(api)) {
             let message = reply.message(code).unwrap_or_default();
             self.second.add(Signal::Error { api, code: code.0 }, node, 1, Duration::ZERO, || message.to_owned());
-            if matches!(ApiKey::try_from(call.api), Ok(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)) {
+            let failure = if matches!(ApiKey::try_from(call.api), Ok(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)) {
                 self.failed(at, connection, Stage::Login, if message.is_empty() { code.default_message() } else { message });
-                self.attempts.failed(at, connection.instance, connection.node, Failure::Connection { stage: Stage::Login });
+                Failure::Connection { stage: Stage::Login }
             } else {
-                self.attempts.failed(
-                    at,
-                    connection.instance,
-                    connection.node,
-                    Failure::Response { api: api_name(call.api), error: code.name() },
-                );
-            }
+                Failure::Response { api: api_name(call.api), error: code.name() }
+            };
+            self.attempts.failed(at, connection.instance, connection.node, failure);
         }
         // A request of a fetch session omits a partition whose offset is unchanged, so only the response shows every repeat.
         let (Body::Fetch(_), Content::Partitions(replies)) = (&call.body, &reply.content) else { return };

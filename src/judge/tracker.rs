@@ -16,7 +16,7 @@ use super::connection::Connection;
 use super::history::History;
 use super::in_flight::is_overdue;
 use super::input::{Input, Settings};
-use super::instance::{Instance, KnownLeader};
+use super::instance::{Instance, KnownLeader, leader_seen};
 use super::membership::Groups;
 use super::outbox::{Outbox, Role, absolute_us};
 use super::reads::{FetchedPartition, Reads};
@@ -37,7 +37,7 @@ use crate::ordering::CollectTree;
 use crate::record::apps::{AppEvent, Capped, ConnectionProblem};
 use crate::record::event::{Event, UNKNOWN_REASON};
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Tracker {
     pub(crate) outbox: Outbox,
     /// `None` for a group, whose engine has its own audit.
@@ -79,38 +79,18 @@ pub(super) fn instance_of(instances: &mut BTreeMap<u32, Instance>, index: u32) -
     instances.entry(index).or_insert_with(|| Instance::new(index))
 }
 
+fn partitions_of(reply: &Reply) -> &[PartitionReply] {
+    if let Content::Partitions(partitions) = &reply.content { partitions } else { &[] }
+}
+
 impl Tracker {
     pub(crate) fn new(settings: Settings, role: Role, now: Moment, is_recorded: bool) -> Self {
-        let epoch_us = settings.unix_us - absolute_us(now);
         let mut this = Self {
             outbox: Outbox::new(&settings.name, role, now),
             claims: (role == Role::App).then(AppClaims::default),
-            instances: BTreeMap::new(),
-            connections: FxHashMap::default(),
-            access: Access::default(),
-            reads: Reads::default(),
-            groups: Groups::default(),
-            transactions: Transactions::default(),
-            settings: Settings::default(),
-            versions: Versions::default(),
-            request_timeout: Duration::ZERO,
-            transaction_timeout: Duration::ZERO,
-            have_drivers_finished: false,
-            has_backlog: false,
-            stalled_from: None,
-            liveness: Liveness::default(),
-            rules: Rules::default(),
-            resends: Resends::default(),
-            retries: Retries::default(),
-            refetches: Refetches::default(),
-            restarts: Restarts::default(),
-            rejections: Rejections::default(),
-            signals: Signals::default(),
-            metrics: WireMetrics::default(),
-            closed_at: None,
-            epoch_us,
+            epoch_us: settings.unix_us - absolute_us(now),
             history: History::new(is_recorded),
-            service: GroupService::default(),
+            ..Self::default()
         };
         this.apply(now, Input::Created(Box::new(settings)));
         this
@@ -268,7 +248,7 @@ impl Tracker {
             self.check_decoded(at, call);
         }
         self.follow_access(at, connection, call.api);
-        let partitions = if let Content::Partitions(partitions) = &reply.content { partitions.as_slice() } else { &[] };
+        let partitions = partitions_of(reply);
         let topics = if let Content::Metadata(topics) = &reply.content { topics.as_slice() } else { &[] };
         let errors =
             reply.error.into_iter().chain(partitions.iter().filter_map(|one| one.error)).chain(topics.iter().filter_map(|one| one.error));
@@ -299,9 +279,9 @@ impl Tracker {
             (Body::Metadata(_), _) => self.metadata(at, index, connection.node, (call, bytes), topics),
             (Body::Produce(produce), _) => {
                 self.rejections.response(at, index, produce, reply);
-                self.produced(at, index, connection.node, call.sent_at, produce, partitions);
+                self.produced(at, index, connection.node, call.sent_at, produce, reply);
             }
-            (Body::Fetch(fetch), _) => self.fetched(at, index, connection, (call, fetch.max_wait), reply.error, partitions),
+            (Body::Fetch(fetch), _) => self.fetched(at, index, connection, (call, reply), fetch.max_wait),
             (_, Content::Capped(apis)) => apis.iter().for_each(|&(api, broker_version, offered_version)| {
                 self.emit_once(at, AppEvent::Capped(Capped { api: api_name(api), broker_version, offered_version }));
             }),
@@ -311,7 +291,9 @@ impl Tracker {
             self.update_leader(index, partition, KnownLeader { leader, at, by: connection.node, version: None }, false);
         }
         if self.rules.is_on {
-            self.rules_response(at, (index, connection.node), (call, reply), errors.first().copied().map(ErrorCode));
+            let error = errors.first().copied().map(ErrorCode);
+            self.trace(at, (index, connection.node), call, Some(error));
+            self.rules_response(at, index, call, reply, error);
         }
     }
 
@@ -381,23 +363,17 @@ impl Tracker {
     }
 
     fn update_leader(&mut self, index: u32, partition: &TopicPartition, given: KnownLeader, is_new_topic: bool) {
-        if let Some(from) = instance_of(&mut self.instances, index).update_leader(partition, given, is_new_topic, &mut self.outbox) {
-            self.reads.leader_changed(index, partition, from, given, &mut self.outbox);
+        if let Some(from) = instance_of(&mut self.instances, index).update_leader(partition, given, is_new_topic, &mut self.outbox)
+            && self.reads.all.get(partition).is_some_and(|read| read.is_read_by(index))
+        {
+            self.outbox.client_event(given.at, leader_seen(self.outbox.reader(), partition, from, given, false));
         }
     }
 
-    fn produced(
-        &mut self,
-        at: Moment,
-        index: u32,
-        node: BrokerId,
-        sent_at: Moment,
-        Produce { batches, transaction, .. }: &Produce,
-        replies: &[PartitionReply],
-    ) {
+    fn produced(&mut self, at: Moment, index: u32, node: BrokerId, sent_at: Moment, produce: &Produce, reply: &Reply) {
         let (mut records, mut is_progress) = (0, false);
-        let replies: FxHashMap<_, _> = replies.iter().map(|reply| (&reply.partition, reply)).collect();
-        for sent @ (partition, batch) in batches {
+        let replies: FxHashMap<_, _> = partitions_of(reply).iter().map(|reply| (&reply.partition, reply)).collect();
+        for sent @ (partition, batch) in &produce.batches {
             let is_own_state = self.is_own_state(&partition.topic);
             let (error, offset) =
                 replies.get(partition).map_or((Some(ErrorCode::UNKNOWN_SERVER_ERROR), None), |one| (one.error, one.offset));
@@ -427,10 +403,10 @@ impl Tracker {
                 claims.acknowledged(partition, offset, batch);
             }
             records += u64::from(batch.records);
-            is_progress |= !self.settings.ignored_topics.contains(&partition.topic);
+            is_progress |= !self.is_ignored(&partition.topic);
         }
         let instance = instance_of(&mut self.instances, index);
-        match transaction {
+        match &produce.transaction {
             Some(id) => instance.pace.transaction(sent_at, id).records += records,
             None if is_progress => {
                 instance.advanced(at, self.has_backlog, &mut self.outbox);
@@ -442,15 +418,8 @@ impl Tracker {
         }
     }
 
-    fn fetched(
-        &mut self,
-        at: Moment,
-        index: u32,
-        connection: &Connection,
-        (call, max_wait): (&Call, Duration),
-        error: Option<ErrorCode>,
-        replies: &[PartitionReply],
-    ) {
+    fn fetched(&mut self, at: Moment, index: u32, connection: &Connection, (call, reply): (&Call, &Reply), max_wait: Duration) {
+        let (error, replies) = (reply.error, partitions_of(reply));
         let since = if is_overdue(call.sent_at + max_wait, at) { at } else { call.sent_at };
         let has_input =
             replies.iter().any(|reply| reply.records > 0 && self.reads.all.get(&reply.partition).is_none_or(|read| !read.is_exempt));

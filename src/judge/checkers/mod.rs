@@ -122,7 +122,7 @@ pub(crate) fn of(evidence: &BugEvidence<'_>) -> Vec<Bug> {
     let all: Vec<Instance<'_>> = by_instance.iter().map(|(index, seconds)| (*index, seconds.as_slice())).map(instance).collect();
     let first_finding = |checker: &Checker| {
         let Checker::Counts(kind, check) = checker else { return None };
-        all.iter().find_map(check).and_then(|(second, text)| bug(*kind, second, text))
+        all.iter().find_map(check).map(|(second, evidence)| Bug { bug: *kind, at_ms: second * 1_000, evidence })
     };
     CHECKERS.iter().filter_map(first_finding).collect()
 }
@@ -140,7 +140,7 @@ pub(crate) fn of_event(app: &str, at_us: i64, event: &AppEvent) -> Option<Bug> {
     let second = at_us / SECOND_US;
     CHECKERS.iter().find_map(|checker| {
         let Checker::Requests(kind, evidence) = checker else { return None };
-        bug(*kind, second, evidence(app, second, event)?)
+        Some(Bug { bug: *kind, at_ms: second * 1_000, evidence: evidence(app, second, event)? })
     })
 }
 
@@ -158,10 +158,6 @@ struct Instance<'a> {
     index: u32,
     name: String,
     seconds: &'a [&'a AppSecond],
-}
-
-fn bug(bug: BugKind, second: i64, evidence: String) -> Option<Bug> {
-    Some(Bug { bug, at_ms: second * 1_000, evidence })
 }
 
 fn has_errors(second: &AppSecond) -> bool {

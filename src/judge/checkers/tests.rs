@@ -26,21 +26,17 @@ fn found_with(
         let segment = OutageSegment { reason, origin: Origin::at(None, from_us), from_us, until_us: 50 * SECOND_US };
         StallSegment { instance: Some(0), partition: "t/0".to_owned(), began_us: from_us, segment }
     });
+    bugs(&BugEvidence { misrouted, stalls: stall.as_slice(), ..evidence(&seconds, processes) })
+}
+
+/// A run without stalls, whose faults last from 10 s to its end at 60 s.
+fn evidence<'a>(seconds: &'a [AppSecond], processes: &'a ProcessFacts) -> BugEvidence<'a> {
     let faults = Some(10 * SECOND_US..60 * SECOND_US);
-    of(&BugEvidence {
-        app: "a",
-        clients: 1,
-        seconds: &seconds,
-        misrouted,
-        stalls: stall.as_slice(),
-        loops: &[],
-        steps_us: &[],
-        faults,
-        processes,
-    })
-    .iter()
-    .map(|bug| bug.bug)
-    .collect()
+    BugEvidence { app: "a", clients: 1, seconds, misrouted: &[], stalls: &[], loops: &[], steps_us: &[], faults, processes }
+}
+
+fn bugs(evidence: &BugEvidence<'_>) -> Vec<BugKind> {
+    of(evidence).iter().map(|bug| bug.bug).collect()
 }
 
 #[test]
@@ -145,19 +141,7 @@ fn of_process(used: impl Fn(u64) -> (Resources, bool), others: &[(i64, AppEvent)
         }
     }
     facts.fold(60 * SECOND_US, &AppEvent::Recovered, Some(60 * SECOND_US));
-    let (faults, steps_us) = (Some(10 * SECOND_US..60 * SECOND_US), &[10 * SECOND_US]);
-    let evidence = BugEvidence {
-        app: "a",
-        clients: 1,
-        seconds: &seconds,
-        misrouted: &[],
-        stalls: &[],
-        loops: &[],
-        steps_us,
-        faults,
-        processes: &facts,
-    };
-    of(&evidence).iter().map(|bug| bug.bug).collect()
+    bugs(&BugEvidence { steps_us: &[10 * SECOND_US], ..evidence(&seconds, &facts) })
 }
 
 const USUAL: Resources =

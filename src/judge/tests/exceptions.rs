@@ -1,27 +1,14 @@
 //! Healthy applications that a simpler rule would call stalled, and broken ones that it would miss.
 
-use super::pending::symptoms;
 use super::reading::input;
 use super::*;
-use crate::ids::GroupProtocol;
-use crate::kafka::proxy::Membership;
-use crate::record::apps::StallKind;
-
-const REBALANCE_IN_PROGRESS: ErrorCode = ErrorCode(27);
 
 fn output() -> TopicPartition {
     TopicPartition { topic: "invoices".into(), ..partition() }
 }
 
-fn heartbeat(owned: Option<Vec<TopicPartition>>) -> Body {
-    let member = Membership::new(GroupProtocol::Consumer, "billing".to_owned(), "member".to_owned());
-    Body::Member(Membership { topics: vec!["orders".into()], owned, ..member })
-}
-
 fn member() -> Script {
-    let mut script = Script::new(Role::App);
-    script.exchange(0, ApiKey::ConsumerGroupHeartbeat, heartbeat(Some(vec![partition()])), None);
-    script
+    Script::member(Some(vec![partition()]))
 }
 
 /// It fetches whatever its input has, and commits and writes as these functions of the time say.
@@ -39,7 +26,7 @@ fn pipeline(end: fn(u64) -> i64, commits: impl Fn(u64) -> Option<i64>, writes: i
 #[test]
 fn a_reader_that_writes_only_at_its_start_may_then_be_silent() {
     for (until_ms, expected) in [(4_000, vec![]), (20_000, vec![StallKind::Silent])] {
-        assert_eq!(symptoms(&pipeline(input, |ms| Some(input(ms)), |ms| ms <= until_ms)), expected);
+        assert_eq!(pipeline(input, |ms| Some(input(ms)), |ms| ms <= until_ms).symptoms(), expected);
     }
 }
 
@@ -97,7 +84,7 @@ fn a_member_need_not_write_to_a_partition_after_a_rebalance() {
         if ms == 5_000 {
             let call = script.send(ms, 1, 5_000);
             script.respond(ms, 1, &call, &result(Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)));
-            script.exchange(ms, ApiKey::ConsumerGroupHeartbeat, heartbeat(Some(Vec::new())), None);
+            script.heartbeat(ms, "billing", "orders", Some(Vec::new()));
         }
         script.write_to(ms, output());
     });
@@ -118,7 +105,7 @@ fn a_poll_of_the_coordinator_does_not_undo_a_later_commit() {
 fn a_writer_hangs_on_a_request_that_never_gets_its_response() {
     let mut script = Script::new(Role::App);
     script.request(2, call(100, ApiKey::InitProducerId as i16, Body::Other));
-    assert_eq!(symptoms(&script.run(20_000, |_, _| {})), [StallKind::Unacknowledged]);
+    assert_eq!(script.run(20_000, |_, _| {}).symptoms(), [StallKind::Unacknowledged]);
 }
 
 #[test]

@@ -18,17 +18,20 @@ use kafka_protocol::messages::ApiKey;
 
 use super::{Input, Role, Settings, Tracker};
 use crate::clock::Moment;
-use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicPartition};
+use crate::ids::{BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, TopicPartition};
 use crate::judge::Ending;
 use crate::kafka::proxy::{
-    BatchHeader, Body, Call, Commit, ConnectionSource, Content, Fetch, PartitionLeader, PartitionReply, Produce, ProxyEvent, Reply,
-    TopicMetadata,
+    BatchHeader, Body, Call, Commit, ConnectionSource, Content, Fetch, Membership, PartitionLeader, PartitionReply, Produce, ProxyEvent,
+    Reply, TopicMetadata,
 };
 use crate::kafka::wire::error::ErrorCode;
-use crate::record::apps::{AppEvent, Exit, ProcessState, Stall};
+use crate::record::apps::{AppEvent, Exit, ProcessState, Stall, StallKind};
 use crate::record::event::Event;
 
 const MAX_WAIT: Duration = Duration::from_secs(5);
+/// The application's member ID.
+const OWN: &str = "own";
+const REBALANCE_IN_PROGRESS: ErrorCode = ErrorCode(27);
 
 /// Times are in milliseconds. Connection N goes to broker N.
 struct Script {
@@ -62,8 +65,12 @@ fn of_partition(partition: TopicPartition, error: Option<ErrorCode>) -> Partitio
     PartitionReply { partition, error, offset: Some(0), records: 0, data_end: None, hint: None, rejected: Vec::new() }
 }
 
+fn reply_with(partition: PartitionReply) -> Reply {
+    Reply { content: Content::Partitions(vec![partition]), ..Reply::default() }
+}
+
 fn result(error: Option<ErrorCode>) -> Reply {
-    Reply { error: None, throttle_ms: None, messages: Vec::new(), content: Content::Partitions(vec![of_partition(partition(), error)]) }
+    reply_with(of_partition(partition(), error))
 }
 
 fn commit(offset: i64) -> Body {
@@ -92,6 +99,10 @@ impl Outcome {
         let stalls = events.iter().filter_map(|event| if let AppEvent::Stall(stall) = event { Some((**stall).clone()) } else { None });
         Self { gaps, stalls: stalls.collect(), events, ended_ms }
     }
+
+    fn symptoms(&self) -> Vec<StallKind> {
+        self.stalls.iter().map(|stall| stall.symptom).collect()
+    }
 }
 
 fn gap(event: &Event) -> Option<(i64, Option<i64>)> {
@@ -112,6 +123,13 @@ impl Script {
         let mut script = Self { tracker: Tracker::new(settings.clone(), role, at(0), false), requests: 0 };
         script.apply(0, Input::LoadStarted { start: at(0), steady: at(0) });
         script.start(0);
+        script
+    }
+
+    /// A member of the group `billing` that subscribes to `orders`.
+    fn member(owned: Option<Vec<TopicPartition>>) -> Self {
+        let mut script = Self::new(Role::App);
+        script.heartbeat(0, "billing", "orders", owned);
         script
     }
 
@@ -156,7 +174,12 @@ impl Script {
     /// A request to broker 2, which responds at once.
     fn exchange(&mut self, ms: u64, api: ApiKey, body: Body, error: Option<ErrorCode>) {
         let call = self.request(2, call(ms, api as i16, body));
-        self.respond(ms, 2, &call, &Reply { error, throttle_ms: None, messages: Vec::new(), content: Content::Other });
+        self.respond(ms, 2, &call, &Reply { error, ..Reply::default() });
+    }
+
+    fn heartbeat(&mut self, ms: u64, group: &str, topic: &str, owned: Option<Vec<TopicPartition>>) {
+        let member = Membership::new(GroupProtocol::Consumer, group.to_owned(), OWN.to_owned());
+        self.exchange(ms, ApiKey::ConsumerGroupHeartbeat, Body::Member(Membership { topics: vec![topic.into()], owned, ..member }), None);
     }
 
     fn exit(&mut self, ms: u64, code: i64) {
@@ -205,7 +228,7 @@ impl Script {
         let leaders = vec![(PartitionIndex(0), PartitionLeader { node: Some(BrokerId(leader)), epoch: Some(LeaderEpoch(epoch)) })];
         let content = Content::Metadata(vec![TopicMetadata { name: "orders".into(), id: None, error: None, leaders }]);
         let call = self.request(2, call(ms, 3, Body::Metadata(Some(1))));
-        self.respond(ms, 2, &call, &Reply { error: None, throttle_ms: None, messages: Vec::new(), content });
+        self.respond(ms, 2, &call, &Reply { content, ..Reply::default() });
     }
 
     fn lose(&mut self, ms: u64, node: i32) {
@@ -290,17 +313,8 @@ fn a_retry_counts_its_records_once() {
     let events = script.all_events(3_010);
     let totals = events.iter().find_map(|event| if let Event::Second(second) = event { Some(second.counts) } else { None }).unwrap();
     assert_eq!([totals.sent, totals.ok, totals.indeterminate], [2, 2, 0]);
-    let second = |event: &Event| match event {
-        Event::App(app) => {
-            if let AppEvent::Second(second) = &app.event {
-                Some(second.counts.clone())
-            } else {
-                None
-            }
-        }
-        _ => None,
-    };
-    let counts = events.iter().find_map(second).unwrap();
+    let second = |event| if let AppEvent::Second(second) = event { Some(second.counts) } else { None };
+    let counts = events.into_iter().filter_map(event).find_map(second).unwrap();
     assert_eq!([counts.acknowledged, counts.unanswered_batches, counts.retried_batches, counts.lost_connections], [2, 1, 1, 1]);
 }
 

@@ -4,23 +4,14 @@ use super::reading::input;
 use super::*;
 use crate::ids::{TopicId, orders};
 use crate::judge::{LeaderPoll, LogOffsets};
-use crate::record::apps::{SkipReason, StallKind};
-
-pub(super) fn symptoms(outcome: &Outcome) -> Vec<StallKind> {
-    outcome.stalls.iter().map(|stall| stall.symptom).collect()
-}
+use crate::record::apps::SkipReason;
 
 impl Script {
     pub(super) fn write_to(&mut self, ms: u64, of: TopicPartition) {
         let batch = BatchHeader { records: 1, timestamp_ms: ms.cast_signed(), fingerprint: ms, ..BatchHeader::default() };
         let call =
             self.request(1, call(ms, 0, Body::Produce(Produce { acks: -1, batches: vec![(of.clone(), batch)], ..Produce::default() })));
-        self.respond(
-            ms,
-            1,
-            &call,
-            &Reply { error: None, throttle_ms: None, messages: Vec::new(), content: Content::Partitions(vec![of_partition(of, None)]) },
-        );
+        self.respond(ms, 1, &call, &reply_with(of_partition(of, None)));
     }
 
     fn poll_log(&mut self, ms: u64, id: u128, log: std::ops::Range<i64>) {
@@ -44,7 +35,7 @@ fn a_partition_that_a_sticky_partitioner_has_left_is_not_pending_but_one_of_a_ke
                 script.write_to(ms, orders(1));
             }
         });
-        assert_eq!(symptoms(&outcome), expected);
+        assert_eq!(outcome.symptoms(), expected);
     }
 }
 
@@ -95,7 +86,7 @@ fn the_allowance_covers_a_timeout_and_the_retry_after_it() {
             69_000.. if retries => script.write(ms - 5, 2, 1_000),
             _ => {}
         });
-        assert_eq!(symptoms(&outcome), expected);
+        assert_eq!(outcome.symptoms(), expected);
     }
 }
 
@@ -109,7 +100,7 @@ fn a_first_transaction_may_stay_open_until_its_timeout() {
             let call = script.send_in(ms, 1, ms.cast_signed(), Some(id()));
             script.respond(ms, 1, &call, &result(None));
         });
-        assert_eq!(symptoms(&outcome), expected);
+        assert_eq!(outcome.symptoms(), expected);
     }
 }
 

@@ -4,8 +4,6 @@ use proptest::prelude::*;
 
 use super::reading::input;
 use super::*;
-use crate::ids::GroupProtocol;
-use crate::kafka::proxy::Membership;
 
 #[derive(Clone, Copy, Debug)]
 enum Kind {
@@ -22,11 +20,7 @@ fn kinds() -> impl Strategy<Value = Kind> {
 
 /// It advances every `interval_ms` until `stops_ms`. At `reset_ms` it loses its connection. The steps end after 400 s.
 fn simulate(kind: Kind, interval_ms: u64, reset_ms: u64, stops_ms: u64) -> Outcome {
-    let mut script = Script::new(Role::App);
-    if matches!(kind, Kind::Committer(_)) {
-        let member = Membership::new(GroupProtocol::Consumer, "billing".to_owned(), "member".to_owned());
-        script.exchange(0, ApiKey::ConsumerGroupHeartbeat, Body::Member(Membership { topics: vec!["orders".into()], ..member }), None);
-    }
+    let script = if matches!(kind, Kind::Committer(_)) { Script::member(None) } else { Script::new(Role::App) };
     let mut position = 0;
     script.run(400_000, |script, ms| {
         let advances = ms % interval_ms == 0 && ms <= stops_ms;

@@ -1,10 +1,7 @@
 //! Whole runs that compare broken consumers with healthy ones. The steps end at 60 s.
 
 use super::*;
-use crate::ids::GroupProtocol;
 use crate::judge::{LeaderPoll, LogOffsets};
-use crate::kafka::proxy::Membership;
-use crate::record::apps::StallKind;
 
 const UNKNOWN_MEMBER_ID: ErrorCode = ErrorCode(25);
 
@@ -50,22 +47,14 @@ impl Script {
         let call = self.request(1, call(ms, ApiKey::Fetch as i16, Body::Fetch(fetch)));
         let end = (!offsets.is_empty()).then_some(offsets.end);
         let reply = PartitionReply { offset: end, data_end: end, records: offsets.count() as u64, ..of_partition(of, None) };
-        self.respond(
-            ms,
-            1,
-            &call,
-            &Reply { error: None, throttle_ms: None, messages: Vec::new(), content: Content::Partitions(vec![reply]) },
-        );
+        self.respond(ms, 1, &call, &reply_with(reply));
     }
 }
 
 impl Consumer {
     fn run(self) -> Outcome {
-        let mut script = Script::new(Role::App);
-        let member = Membership::new(GroupProtocol::Consumer, "billing".to_owned(), "member".to_owned());
-        script.exchange(0, ApiKey::ConsumerGroupHeartbeat, Body::Member(Membership { topics: vec!["orders".into()], ..member }), None);
         let mut position = 0;
-        script.run(60_000, |script, ms| {
+        Script::member(None).run(60_000, |script, ms| {
             script.poll_leader(ms, (self.partitions)(ms), (self.end)(ms));
             if self.loses_leader_ms == Some(ms) {
                 script.lose(ms, 1);
@@ -158,7 +147,7 @@ fn a_consumer_that_stops_for_good_hangs_with_its_symptom() {
     ];
     for (consumer, symptom, from_ms) in consumers {
         let outcome = consumer.run();
-        assert_eq!(Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom)), [symptom]);
+        assert_eq!(outcome.symptoms(), [symptom]);
         assert_eq!(outcome.gaps, [(from_ms, None)], "{symptom:?}");
         // The run has waited for the session timeout of 45 s.
         assert!(outcome.ended_ms >= 110_000, "{outcome:?}");
@@ -174,7 +163,7 @@ fn the_unread_records_of_a_stalled_consumer_include_those_that_it_prefetched() {
 #[test]
 fn a_consumer_none_of_whose_commits_succeeds_hangs() {
     let outcome = Consumer { commit_fails: |_| true, ..HEALTHY }.run();
-    assert_eq!(Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom)), [StallKind::CommitsStopped]);
+    assert_eq!(outcome.symptoms(), [StallKind::CommitsStopped]);
 }
 
 #[test]
@@ -196,7 +185,7 @@ fn a_commit_that_goes_back_is_recorded_unless_the_consumer_went_back_first() {
 #[test]
 fn a_member_that_keeps_going_back_to_one_record_hangs_although_it_never_commits() {
     let stuck = Consumer { fetches: |ms| Some(if ms > 10_000 && ms % 1_000 == 0 { 200 } else { input(ms) }), commits: |_| None, ..HEALTHY };
-    assert_eq!(Vec::from_iter(stuck.run().stalls.iter().map(|stall| stall.symptom)), [StallKind::FetchesNothing]);
+    assert_eq!(stuck.run().symptoms(), [StallKind::FetchesNothing]);
 
     let fetches = |ms| Some(if (10_001..20_000).contains(&ms) && ms % 1_000 == 0 { 200 } else { input(ms) });
     assert_eq!(Consumer { fetches, ..stuck }.run().stalls, []);
@@ -239,12 +228,7 @@ fn offsets_are_jumped_over_only_if_no_response_holds_them() {
         script.fetch(30, 2, 50);
         if is_delivered {
             let reply = PartitionReply { offset: Some(50), records: 40, ..of_partition(partition(), None) };
-            script.respond(
-                40,
-                1,
-                &earlier,
-                &Reply { error: None, throttle_ms: None, messages: Vec::new(), content: Content::Partitions(vec![reply]) },
-            );
+            script.respond(40, 1, &earlier, &reply_with(reply));
         }
         assert_eq!(script.events(100).iter().filter(|event| matches!(event, AppEvent::Jumped { from: 10, to: 50, .. })).count(), expected);
     }
@@ -266,12 +250,7 @@ fn a_member_may_not_jump_before_its_first_commit_either() {
         if has_rejoined {
             let lookup = script.request(2, call(25, ApiKey::OffsetFetch as i16, Body::Other));
             let without_offset = PartitionReply { offset: None, ..of_partition(partition(), None) };
-            script.respond(
-                25,
-                2,
-                &lookup,
-                &Reply { error: None, throttle_ms: None, messages: Vec::new(), content: Content::Partitions(vec![without_offset]) },
-            );
+            script.respond(25, 2, &lookup, &reply_with(without_offset));
         }
         script.fetch(30, 1, 50);
         assert_eq!(script.events(100).iter().filter(|event| matches!(event, AppEvent::Jumped { from: 10, to: 50, .. })).count(), expected);
@@ -329,12 +308,7 @@ fn a_grace_period_that_is_too_short_to_judge_an_open_transaction_gives_no_pass()
             let call = script.request(1, call(ms, ApiKey::Fetch as i16, Body::Fetch(fetch)));
             let end = (from < stable).then_some(stable);
             let reply = PartitionReply { offset: end, data_end: end, records: stable.abs_diff(from), ..of_partition(partition(), None) };
-            script.respond(
-                ms,
-                1,
-                &call,
-                &Reply { error: None, throttle_ms: None, messages: Vec::new(), content: Content::Partitions(vec![reply]) },
-            );
+            script.respond(ms, 1, &call, &reply_with(reply));
             if ms % 5_000 == 0 {
                 script.exchange(ms, ApiKey::OffsetCommit, commit(stable), None);
             }

@@ -28,8 +28,6 @@ fn only_exits_that_go_on_after_the_faults_are_a_crash_loop() {
 #[test]
 fn a_group_that_rejoins_after_another_has_committed_was_not_replaced() {
     use super::reading::input;
-    use crate::ids::GroupProtocol;
-    use crate::kafka::proxy::Membership;
 
     let hangs = |rejoins: bool, commits_again: bool| {
         let mut position = 0;

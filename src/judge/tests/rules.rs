@@ -4,9 +4,6 @@ use super::*;
 use crate::ids::ClientPhase;
 use crate::judge::input::OnWire;
 use crate::model::{RequestFault, RuleAction, RuleSpec};
-use crate::record::apps::StallKind;
-
-const REBALANCE_IN_PROGRESS: ErrorCode = ErrorCode(27);
 
 fn with_rule(spec: &Settings) -> Script {
     let fault = RequestFault {
@@ -34,9 +31,7 @@ impl Script {
         let batch = BatchHeader { records: 2, timestamp_ms: ms.cast_signed(), fingerprint: ms, ..BatchHeader::default() };
         let produce = Produce { acks: -1, batches: vec![(partition(), batch)], resent: resent.to_vec(), ..Produce::default() };
         let call = self.request(1, call(ms, 0, Body::Produce(produce)));
-        let rejected = rejected.to_vec();
-        let content = Content::Partitions(vec![PartitionReply { rejected, ..of_partition(partition(), error) }]);
-        self.respond(ms, 1, &call, &Reply { error: None, throttle_ms: None, messages: Vec::new(), content });
+        self.respond(ms, 1, &call, &reply_with(PartitionReply { rejected: rejected.to_vec(), ..of_partition(partition(), error) }));
     }
 }
 
@@ -80,7 +75,7 @@ fn a_process_that_never_works_after_a_rule_hangs_unless_it_may_be_silent() {
             _ if ms >= resumes_ms => script.produce(ms, &[], &[], None),
             _ => {}
         });
-        Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom))
+        outcome.symptoms()
     };
     assert_eq!(run(service(), u64::MAX), [StallKind::NotResumed]);
     assert_eq!(run(service(), 31_000), []);
@@ -122,12 +117,7 @@ fn fetching_on_after_the_last_commit_of_a_rebalance_repeats_records() {
         let mut script = with_rule(&service());
         let fetch = script.fetch(100, 1, 0);
         let records = PartitionReply { records: 10, offset: Some(10), ..of_partition(partition(), None) };
-        script.respond(
-            100,
-            1,
-            &fetch,
-            &Reply { error: None, throttle_ms: None, messages: Vec::new(), content: Content::Partitions(vec![records]) },
-        );
+        script.respond(100, 1, &fetch, &reply_with(records));
         script.exchange(5_000, ApiKey::Heartbeat, Body::Other, Some(REBALANCE_IN_PROGRESS));
         let commit = script.request(2, call(5_000, ApiKey::OffsetCommit as i16, commit(10)));
         (1..=advances).for_each(|step| _ = script.fetch(5_000 + 100 * step, 1, 10 + step.cast_signed()));

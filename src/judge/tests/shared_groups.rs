@@ -2,12 +2,9 @@
 
 use super::reading::input;
 use super::*;
-use crate::ids::{GroupProtocol, orders};
+use crate::ids::orders;
 use crate::kafka::admin::GroupView;
-use crate::kafka::proxy::Membership;
-use crate::record::apps::StallKind;
 
-const OWN: &str = "own";
 const OTHER: &str = "other";
 
 fn of_topic(topic: &str, index: i32) -> TopicPartition {
@@ -15,12 +12,6 @@ fn of_topic(topic: &str, index: i32) -> TopicPartition {
 }
 
 impl Script {
-    fn heartbeat(&mut self, ms: u64, group: &str, topic: &str, owned: &[TopicPartition]) {
-        let member = Membership::new(GroupProtocol::Consumer, group.to_owned(), OWN.to_owned());
-        let member = Membership { topics: vec![topic.into()], owned: Some(owned.to_vec()), ..member };
-        self.exchange(ms, ApiKey::ConsumerGroupHeartbeat, Body::Member(member), None);
-    }
-
     /// Each member with its assignment, if the coordinator reports that.
     fn describe(&mut self, ms: u64, group: &str, members: &[(&str, Option<TopicPartition>)]) {
         let view = GroupView {
@@ -36,7 +27,7 @@ impl Script {
 /// Whether it hangs, which it must do on `orders/1` alone.
 fn hangs_with(settings: &Settings, mut turn: impl FnMut(&mut Script, u64)) -> bool {
     let mut script = Script::of(Role::App, settings);
-    script.heartbeat(0, "billing", "orders", &[orders(0)]);
+    script.heartbeat(0, "billing", "orders", Some(vec![orders(0)]));
     let outcome = script.run(60_000, |script, ms| {
         turn(script, ms);
         script.poll_leader(ms, 2, input(ms));
@@ -82,7 +73,7 @@ fn the_later_of_the_description_and_the_wire_decides() {
             if ms == described_ms {
                 script.describe(ms, "billing", &[(OWN, Some(orders(0))), (OTHER, Some(orders(1)))]);
             } else if ms == received_ms {
-                script.heartbeat(ms, "billing", "orders", &[orders(0), orders(1)]);
+                script.heartbeat(ms, "billing", "orders", Some(vec![orders(0), orders(1)]));
             }
         };
         assert_eq!(hangs(turn), expected);
@@ -106,7 +97,7 @@ fn an_owner_counts_only_in_the_group_that_reads_the_topic() {
     for (shared, expected) in [("billing", false), ("audit", true)] {
         let turn = |script: &mut Script, ms| {
             if ms == 250 {
-                script.heartbeat(ms, "audit", "payments", &[orders(0)]);
+                script.heartbeat(ms, "audit", "payments", Some(vec![orders(0)]));
             }
             script.describe(ms, shared, &[(OWN, Some(orders(0))), (OTHER, Some(orders(1)))]);
         };
@@ -126,9 +117,7 @@ fn the_assignments_of_a_classic_group_lack_the_prefix_of_its_namespace() {
 
 #[test]
 fn the_outage_of_a_killed_application_lasts_until_another_member_takes_its_partition() {
-    let mut script = Script::new(Role::App);
-    script.heartbeat(0, "billing", "orders", &[orders(0)]);
-    let outcome = script.run(60_000, |script, ms| {
+    let outcome = Script::member(Some(vec![orders(0)])).run(60_000, |script, ms| {
         script.poll_leader(ms, 1, input(ms));
         match ms {
             ..=10_000 => script.read(ms, input(ms - 250)..input(ms)),

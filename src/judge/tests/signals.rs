@@ -120,7 +120,7 @@ fn only_offsets_that_were_received_before_are_refetched() {
     for (offset, end) in [(0, 10), (10, 20), (10, 20), (12, 20), (20, 30)] {
         let call = script.fetch(100, 1, offset);
         let reply = PartitionReply { offset: Some(end), records: 10, ..of_partition(partition(), None) };
-        script.respond(100, 1, &call, &Reply { content: Content::Partitions(vec![reply]), ..Reply::default() });
+        script.respond(100, 1, &call, &reply_with(reply));
     }
     assert_eq!(script.signals(1_000), [(Signal::Refetched, 1, 2, 0, "orders/0 at offset 10".to_owned())]);
 }

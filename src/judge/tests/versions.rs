@@ -39,6 +39,5 @@ fn a_request_with_acks_0_is_rejected_too() {
 
 #[test]
 fn a_response_overrules_the_versions_that_a_broker_had() {
-    let reply = Reply { error: None, throttle_ms: None, messages: Vec::new(), content: Content::Other };
-    assert_eq!(reported(KAFKA_4_3, true, |script, call| script.respond(2_005, 1, call, &reply)), (true, vec![]));
+    assert_eq!(reported(KAFKA_4_3, true, |script, call| script.respond(2_005, 1, call, &Reply::default())), (true, vec![]));
 }

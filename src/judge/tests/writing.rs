@@ -1,7 +1,6 @@
 //! Whole runs that compare broken producers with healthy ones.
 
 use super::*;
-use crate::record::apps::StallKind;
 
 const COORDINATOR_NOT_AVAILABLE: ErrorCode = ErrorCode(15);
 
@@ -128,7 +127,7 @@ fn a_late_acknowledgement_is_no_recovery_until_its_transaction_ends() {
                 script.exchange(ms, ApiKey::EndTxn, Body::EndTransaction { id: id(), commits: true }, None);
             }
         });
-        assert_eq!(Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom)), expected);
+        assert_eq!(outcome.symptoms(), expected);
     }
 }
 
@@ -164,7 +163,7 @@ fn a_producer_that_never_gets_its_id_hangs_although_it_has_no_rhythm() {
             2_000 if retries => script.exchange(ms, ApiKey::InitProducerId, Body::Other, None),
             _ => {}
         });
-        assert_eq!(Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom)), expected);
+        assert_eq!(outcome.symptoms(), expected);
     }
 }
 
@@ -181,7 +180,7 @@ fn a_producer_that_keeps_looking_for_a_broker_hangs_although_it_has_no_rhythm() 
                 script.apply(ms, Input::Second { second: 0, is_refusing: false });
             }
         });
-        assert_eq!(Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom)), expected);
+        assert_eq!(outcome.symptoms(), expected);
     }
 }
 
