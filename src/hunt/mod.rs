@@ -25,7 +25,6 @@ mod tests;
 
 pub(crate) use self::evidence::Message;
 pub(crate) use self::fault::Trial;
-pub(crate) use self::outcome::Outcome;
-pub(crate) use self::outcome::SymptomKind;
+pub(crate) use self::outcome::{Outcome, SymptomKind};
 pub(crate) use self::search::{Budget, Search, Settings};
 pub(crate) use self::summary::{FaultCoverage, FaultResult, Finding, Summary};

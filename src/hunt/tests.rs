@@ -109,6 +109,15 @@ fn hunt_with(total: Duration, run: impl FnMut(&Trial) -> (Outcome, Duration)) ->
     search.summary(false)
 }
 
+/// `change` adds to each simulated outcome.
+fn hunt_changing(total: Duration, bug: Bug<'_>, mut change: impl FnMut(&Trial, &mut Outcome)) -> Summary {
+    hunt_with(total, |trial| {
+        let (mut outcome, took) = simulate(trial, bug);
+        change(trial, &mut outcome);
+        (outcome, took)
+    })
+}
+
 fn hunt(bug: Bug<'_>) -> Summary {
     hunt_with(TEN_MINUTES, |trial| simulate(trial, bug))
 }
@@ -185,10 +194,8 @@ fn a_bug_is_reduced_to_its_fault_and_repeated_with_and_without_it() {
 fn a_broken_guarantee_is_first_blamed_on_a_kill() {
     let bug = on("is killed at one Fetch", SymptomKind::BrokenGuarantee);
     let mut broken = Vec::new();
-    hunt_with(TEN_MINUTES, |trial| {
-        let (outcome, took) = simulate(trial, &bug);
+    hunt_changing(TEN_MINUTES, &bug, |trial, outcome| {
         broken.extend((!outcome.symptoms.is_empty()).then_some((trial.number, trial.parts.len())));
-        (outcome, took)
     });
     assert!(broken[0].1 > 1 && broken[1] == (broken[0].0 + 1, 1), "{broken:?}");
 }
@@ -289,9 +296,8 @@ fn giving_up_at_once_is_a_finding_and_giving_up_after_retries_is_a_note() {
 
 #[test]
 fn a_fault_whose_recovery_outlasts_a_short_trial_is_tried_again_with_the_full_wait() {
-    let summary = hunt_with(10 * TEN_MINUTES, |trial| {
-        let (outcome, took) = simulate(trial, &|_, _| None);
-        (Outcome { is_interrupted: trial.grace.is_some() && !trial.parts.is_empty(), ..outcome }, took)
+    let summary = hunt_changing(10 * TEN_MINUTES, &|_, _| None, |trial, outcome| {
+        outcome.is_interrupted = trial.grace.is_some() && !trial.parts.is_empty();
     });
     assert_eq!((summary.verdict, summary.faults_not_tried), (Verdict::Pass, 0));
 }
@@ -356,10 +362,8 @@ fn a_fatal_error_may_stop_the_application_but_not_skip_records() {
     assert_eq!((stopped.verdict, stopped.remarks.len()), (Verdict::Pass, 1));
     assert_eq!(long(SymptomKind::Skipped).verdict, Verdict::Fail);
 
-    let both = hunt_with(10 * TEN_MINUTES, |trial| {
-        let (mut outcome, took) = simulate(trial, &on("one Fetch gets UNKNOWN_SERVER_ERROR", SymptomKind::Crash));
+    let both = hunt_changing(10 * TEN_MINUTES, &on("one Fetch gets UNKNOWN_SERVER_ERROR", SymptomKind::Crash), |_, outcome| {
         outcome.symptoms.extend(outcome.is_interrupted.then(|| symptom(SymptomKind::Loss)));
-        (outcome, took)
     });
     assert_eq!(descriptions(&both.findings), ["Loss after one Fetch gets UNKNOWN_SERVER_ERROR after 2s"]);
 }
@@ -367,15 +371,13 @@ fn a_fatal_error_may_stop_the_application_but_not_skip_records() {
 #[test]
 fn a_fatal_error_does_not_excuse_what_a_later_fault_causes_once() {
     let mut has_hung = false;
-    let summary = hunt_with(10 * TEN_MINUTES, |trial| {
-        let (mut outcome, took) = simulate(trial, &|_, _| None);
+    let summary = hunt_changing(10 * TEN_MINUTES, &|_, _| None, |_, outcome| {
         let is_fatal = |fired: &Fired| fired.part.fault.0.iter().any(Injection::is_fatal);
         if !has_hung && outcome.fired.iter().any(is_fatal) && !outcome.fired.iter().all(is_fatal) {
             outcome.fired.sort_by_key(|fired| !is_fatal(fired));
             outcome.symptoms.push(symptom(SymptomKind::Hang));
             has_hung = true;
         }
-        (outcome, took)
     });
     assert_eq!((summary.verdict, summary.unconfirmed.len(), summary.remarks.len()), (Verdict::Unknown, 1, 0));
 }
@@ -389,9 +391,8 @@ fn what_happens_once_or_also_without_a_fault_is_neither_a_finding_nor_a_pass() {
     // A run without a fault has only the short wait, after which a slow application can still owe outputs.
     let unknown = [SymptomKind::ClientBug, SymptomKind::BrokenGuarantee, SymptomKind::CheckFailed].map(|kind| (kind, Verdict::Unknown));
     for (kind, verdict) in [(SymptomKind::Loss, Verdict::Fail)].into_iter().chain(unknown) {
-        let always = hunt_with(TEN_MINUTES, |trial| {
-            let (outcome, took) = simulate(trial, &|_, _| None);
-            (Outcome { symptoms: Vec::from_iter((trial.purpose != Purpose::Clean).then(|| symptom(kind))), ..outcome }, took)
+        let always = hunt_changing(TEN_MINUTES, &|_, _| None, |trial, outcome| {
+            outcome.symptoms = Vec::from_iter((trial.purpose != Purpose::Clean).then(|| symptom(kind)));
         });
         assert_eq!((always.verdict, always.findings.len()), (verdict, 0));
     }
@@ -399,9 +400,8 @@ fn what_happens_once_or_also_without_a_fault_is_neither_a_finding_nor_a_pass() {
 
 #[test]
 fn an_overloaded_machine_or_an_unhealthy_clean_run_ends_the_hunt_without_a_finding() {
-    let starved = hunt_with(TEN_MINUTES, |trial| {
-        let (outcome, took) = simulate(trial, &|_, _| Some(SymptomKind::Hang));
-        (Outcome { inconclusive: (trial.number > 1).then(|| "the machine was overloaded".to_owned()), ..outcome }, took)
+    let starved = hunt_changing(TEN_MINUTES, &|_, _| Some(SymptomKind::Hang), |trial, outcome| {
+        outcome.inconclusive = (trial.number > 1).then(|| "the machine was overloaded".to_owned());
     });
     assert_eq!((starved.verdict, starved.trials, starved.findings.len() + starved.unconfirmed.len()), (Verdict::Unknown, 6, 0));
 

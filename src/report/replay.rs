@@ -222,17 +222,11 @@ mod tests {
     use crate::record::files::RUN;
 
     #[test]
-    fn the_events_alone_reproduce_run_json() {
+    fn the_events_alone_reproduce_run_json_and_the_page() {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
         let json = Replay::read(root.path()).unwrap().json().unwrap();
         assert_eq!(json, fs::read_to_string(root.path().join(RUN)).unwrap());
-    }
-
-    #[test]
-    fn the_events_alone_reproduce_the_page() {
-        let root = tempfile::tempdir().unwrap();
-        sample_run(root.path(), true);
         let path = root.path().join(REPORT);
         let written = fs::read(&path).unwrap();
         fs::remove_file(&path).unwrap();
@@ -240,14 +234,18 @@ mod tests {
         assert!(written == fs::read(&path).unwrap(), "another page");
     }
 
-    #[test]
-    fn a_run_with_a_truncated_last_line_is_still_reported() {
+    /// A complete run of whose events only a part remains.
+    fn damaged(remaining: fn(&str) -> &str) -> Replay {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
         let path = root.path().join(FACTS);
-        let events = fs::read_to_string(&path).unwrap();
-        fs::write(&path, &events[..events.len() - 9]).unwrap();
-        let replay = Replay::read(root.path()).unwrap();
+        fs::write(&path, remaining(&fs::read_to_string(&path).unwrap())).unwrap();
+        Replay::read(root.path()).unwrap()
+    }
+
+    #[test]
+    fn a_run_with_a_truncated_last_line_is_still_reported() {
+        let replay = damaged(|events| &events[..events.len() - 9]);
         assert_eq!(replay.findings().verdict, Verdict::Interrupted);
         let text = replay.text(false, false);
         assert!(text.contains(" 1/2 ") && text.contains("is cut off"), "{text}");
@@ -255,12 +253,7 @@ mod tests {
 
     #[test]
     fn events_without_run_started_give_text_but_no_json() {
-        let root = tempfile::tempdir().unwrap();
-        sample_run(root.path(), true);
-        let path = root.path().join(FACTS);
-        let events = fs::read_to_string(&path).unwrap();
-        fs::write(&path, events.split_once('\n').unwrap().1).unwrap();
-        let replay = Replay::read(root.path()).unwrap();
+        let replay = damaged(|events| events.split_once('\n').unwrap().1);
         assert!(replay.text(false, false).starts_with("(unnamed run)  "));
         assert!(matches!(replay.json(), Err(ReplayError::NoRun { .. })));
     }

@@ -5,10 +5,8 @@ use crate::hunt::outcome::Nature;
 
 /// Every symptom has this nature, and follows an error of this API.
 fn hunt_of(bug: Bug<'_>, nature: Nature, api: Option<&str>) -> Summary {
-    hunt_with(10 * TEN_MINUTES, |trial| {
-        let (mut outcome, took) = simulate(trial, bug);
+    hunt_changing(10 * TEN_MINUTES, bug, |_, outcome| {
         outcome.symptoms.iter_mut().for_each(|symptom| (symptom.nature, symptom.failed_api) = (nature, api.map(str::to_owned)));
-        (outcome, took)
     })
 }
 
@@ -60,14 +58,12 @@ fn load_that_every_fault_causes_does_not_use_up_the_search() {
 #[test]
 fn a_known_crash_at_the_start_is_not_blamed_on_the_last_of_its_faults() {
     const WORDS: &str = "at start-up gets COORDINATOR_NOT_AVAILABLE";
-    let summary = hunt_with(10 * TEN_MINUTES, |trial| {
-        let (mut outcome, took) = simulate(trial, &|_, _| None);
+    let summary = hunt_changing(10 * TEN_MINUTES, &|_, _| None, |trial, outcome| {
         if trial.parts.iter().any(|part| part.fault.needs_first_start() && part.fault.to_string().contains(WORDS)) {
             outcome.fired.retain(|fired| fired.part.fault.needs_first_start());
             outcome.symptoms.push(Symptom { failed_api: Some("JoinGroup".to_owned()), ..symptom(SymptomKind::Crash) });
             outcome.is_interrupted = true;
         }
-        (outcome, took)
     });
     let broke = Vec::from_iter(summary.coverage.iter().filter(|fault| fault.result == FaultResult::Broke));
     assert!(broke.len() > 1 && broke.iter().all(|fault| fault.description.contains(WORDS)), "{broke:?}");
@@ -76,14 +72,12 @@ fn a_known_crash_at_the_start_is_not_blamed_on_the_last_of_its_faults() {
 #[test]
 fn an_excused_crash_in_an_overlap_clears_no_other_fault() {
     let (mut survived, mut shared) = (Vec::new(), 0);
-    let summary = hunt_with(10 * TEN_MINUTES, |trial| {
-        let (outcome, took) = simulate(trial, &|_, fault| fault.outage().and(Some(SymptomKind::Crash)));
+    let summary = hunt_changing(10 * TEN_MINUTES, &|_, fault| fault.outage().and(Some(SymptomKind::Crash)), |_, outcome| {
         if outcome.symptoms.is_empty() {
             survived.extend(outcome.fired.iter().map(|fired| fired.part.fault.to_string()));
         } else {
             shared += outcome.fired.len() - 1;
         }
-        (outcome, took)
     });
     assert!(shared > 0, "no overlap has followed another fault");
     for fault in summary.coverage.iter().filter(|fault| fault.result == FaultResult::Held) {
@@ -103,12 +97,10 @@ fn one_symptom_in_the_overlaps_of_one_failing_api_is_one_finding() {
 fn a_hang_after_a_request_that_only_the_proxy_rejects_is_no_finding() {
     // A client that always probes with such a request does not depend on it.
     for (always_probes, verdict, findings, notes) in [(false, Verdict::Unknown, 0, 1), (true, Verdict::Hang, 1, 0)] {
-        let summary = hunt_with(10 * TEN_MINUTES, |trial| {
-            let (mut outcome, took) = simulate(trial, &on("reset at one ApiVersions at start-up", SymptomKind::Hang));
+        let summary = hunt_changing(10 * TEN_MINUTES, &on("reset at one ApiVersions at start-up", SymptomKind::Hang), |_, outcome| {
             if always_probes || !outcome.symptoms.is_empty() {
                 outcome.profile.protocol_errors.push("version 0 of ListOffsets".to_owned());
             }
-            (outcome, took)
         });
         let noted = summary.remarks.iter().filter(|note| note.contains("the proxy had rejected")).count();
         assert_eq!((summary.verdict, summary.findings.len(), noted), (verdict, findings, notes));
