@@ -134,10 +134,7 @@ fn rules(app: &App) -> impl Iterator<Item = HeadlineRow> {
 
 fn metadata(findings: &Findings, diagnosis: &Diagnosis) -> HeadlineRow {
     let total: Option<u64> = findings.groups.iter().map(|group| group.metadata_requests.total).sum();
-    let mut text = total.map_or_else(
-        || "request count unknown".to_owned(),
-        |total| format!("{} request{}", grouped(total), if total == 1 { "" } else { "s" }),
-    );
+    let mut text = total.map_or_else(|| "request count unknown".to_owned(), |total| counted(total as usize, "request"));
     text.extend(total.and(diagnosis.traffic.metadata_requests_per_second_max).map(|peak| format!(", peak {}/s", grouped(peak))));
     if !findings.requesters.is_empty() {
         let (sent, received) = findings.requesters.iter().fold((0, 0), |sum, group| (sum.0 + group.sent, sum.1 + group.response_bytes));

@@ -1,5 +1,8 @@
 //! Escaping and tables for GitHub Flavored Markdown. Used by the Markdown reports of runs and comparisons, which decide the content.
 
+use super::text::table::Table;
+use crate::digits::joined;
+
 /// Escapes `text` so that it renders literally, on one line, in a paragraph, heading, list item or table cell.
 pub(crate) fn escape(text: &str) -> String {
     let line = text.replace(char::is_control, " ");
@@ -25,16 +28,17 @@ fn block_marker(line: &str) -> Option<usize> {
     }
 }
 
-/// Renders a table and escapes its cells. Every line ends with a newline.
-pub(crate) fn table(header: &[&str], rows: &[Vec<String>]) -> String {
-    let mut table = row(header) + &"|---".repeat(header.len()) + "|\n";
-    table.extend(rows.iter().map(|cells| row(cells)));
-    table
+/// Renders a table and escapes its cells. Every line ends with a newline. `None` if it has no rows.
+pub(crate) fn table(table: &Table) -> Option<String> {
+    (!table.rows().is_empty()).then(|| columns(table, &Vec::from_iter(0..table.columns().len())))
 }
 
-fn row(cells: &[impl AsRef<str>]) -> String {
-    let cells: Vec<String> = cells.iter().map(|cell| escape(cell.as_ref())).collect();
-    format!("| {} |\n", cells.join(" | "))
+/// The same for the columns at these positions.
+pub(crate) fn columns(table: &Table, shown: &[usize]) -> String {
+    let header = joined(shown.iter().map(|at| escape(&table.columns()[*at].0)), " | ");
+    let mut text = format!("| {header} |\n{}|\n", "|---".repeat(shown.len()));
+    text.extend(table.rows().iter().map(|row| format!("| {} |\n", joined(shown.iter().map(|at| escape(&row[*at])), " | "))));
+    text
 }
 
 #[cfg(test)]
@@ -59,6 +63,8 @@ mod tests {
 
     #[test]
     fn a_cell_cannot_end_its_column_or_row() {
-        assert_eq!(table(&["a|b", "c"], &[vec!["d\ne".into(), "f".into()]]), "| a\\|b | c |\n|---|---|\n| d e | f |\n");
+        let mut rows = Table::new(&["a|b", "c"]);
+        rows.row(["d\ne".into(), "f".into()]);
+        assert_eq!(table(&rows).unwrap(), "| a\\|b | c |\n|---|---|\n| d e | f |\n");
     }
 }

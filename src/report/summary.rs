@@ -308,11 +308,7 @@ fn text_lines(table: Table, style: Style) -> Vec<String> {
 }
 
 fn markdown_lines(table: &Table) -> Vec<String> {
-    if table.rows().is_empty() {
-        return Vec::new();
-    }
-    let titles: Vec<&str> = table.columns().iter().map(|(title, _)| title.as_ref()).collect();
-    markdown::table(&titles, table.rows()).lines().map(str::to_owned).collect()
+    markdown::table(table).unwrap_or_default().lines().map(str::to_owned).collect()
 }
 
 fn prose(sentences: &[String]) -> Vec<String> {

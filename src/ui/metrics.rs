@@ -29,15 +29,10 @@ fn of_app(group: &LiveGroup, progress: Option<Progress>) -> String {
 
 fn of_producers(group: &LiveGroup, painter: Painter) -> String {
     let totals = &group.totals;
-    let mut text = format!("sent {}, ok {}", grouped(totals.sent), grouped(totals.ok));
-    for (count, word) in [(totals.failed, "failed"), (totals.indeterminate, "indeterminate")] {
-        let part = format!("{} {word}", grouped(count));
-        if count > 0 {
-            text.push_str(", ");
-            text.push_str(&painter.paint(Tone::Bad, &part));
-        } else if word == "failed" {
-            text.push_str(", 0 failed");
-        }
+    let failed = painter.paint(if totals.failed > 0 { Tone::Bad } else { Tone::Plain }, &format!("{} failed", grouped(totals.failed)));
+    let mut text = format!("sent {}, ok {}, {failed}", grouped(totals.sent), grouped(totals.ok));
+    if totals.indeterminate > 0 {
+        text += &format!(", {}", painter.paint(Tone::Bad, &format!("{} indeterminate", grouped(totals.indeterminate))));
     }
     let requests = group.metadata_requests.map_or_else(|| "?".to_owned(), |count| count.to_string());
     format!("{text}, {} in flight, {requests} metadata/s", grouped(group.in_flight))

@@ -217,18 +217,12 @@ pub(crate) mod tests {
 
     #[test]
     fn a_warning_may_repeat_beyond_the_limit() {
-        let recorder = Recorder::default();
-        let parent = Screen {
-            drawn: Arc::new(Mutex::new(Box::new(recorder.clone()))),
-            style: Style::Lines,
-            is_part: false,
-            shown_warnings: Arc::default(),
-        };
+        let (parent, lines) = recorded(Style::Lines);
         let part = parent.of_a_part();
         for _ in 0..2 {
             (0..=SHOWN_WARNINGS_MAX).for_each(|number| part.note(Tone::Warning, &format!("warning {number}")));
         }
-        let drawn = recorder.0.lock().unwrap().clone();
+        let drawn = lines.lock().unwrap().clone();
         assert_eq!(drawn.len(), SHOWN_WARNINGS_MAX + 2);
         assert_eq!(
             drawn[SHOWN_WARNINGS_MAX..],

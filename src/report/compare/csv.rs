@@ -11,36 +11,21 @@ use crate::analyze::compare::runs::{MetricName, VariantRuns};
 use crate::analyze::compare::text::drift_tags;
 use crate::judge::cause::code;
 use crate::ordering::{CollectTree, Order};
+use crate::record::files::cell;
 
 /// `compare.csv`: statistics over each variant's runs.
 ///
 /// # Errors
 /// If the CSV writer fails.
 pub fn compare_csv(findings: &ComparisonFindings) -> Result<String> {
-    let mut table = Writer::from_writer(Vec::new());
-    let mut header = strings(["metric", "group", "window", "unit", "main", "cell"]);
-    header.extend(keys(&findings.cells));
-    header.extend(strings([
-        "runs",
-        "unknown",
-        "median",
-        "mean",
-        "standard_deviation",
-        "min",
-        "max",
-        "low",
-        "high",
-        "interval_of",
-        "also",
-        "trend",
-        "drift",
-    ]));
-    table.write_record(header)?;
+    let keys = keys(&findings.cells);
+    let statistics = "runs,unknown,median,mean,standard_deviation,min,max,low,high,interval_of,also,trend,drift";
+    let mut table = with_header("metric,group,window,unit,main,cell", &keys, statistics, &[])?;
     for metric in &findings.figures {
         for (variant, stats) in findings.cells.iter().zip(&metric.cells) {
             let mut row = metric_columns(metric);
             row.push(variant.name.clone());
-            row.extend(settings(findings, variant));
+            row.extend(keys.iter().map(|key| setting(&variant.settings, key)));
             row.extend([stats.runs.to_string(), stats.unknown.to_string()]);
             let numbers = [stats.median, stats.mean, stats.standard_deviation, stats.min, stats.max];
             row.extend(numbers.map(number));
@@ -58,17 +43,14 @@ pub fn compare_csv(findings: &ComparisonFindings) -> Result<String> {
 /// # Errors
 /// If the CSV writer fails.
 pub fn differences_csv(findings: &ComparisonFindings) -> Result<String> {
-    let mut table = Writer::from_writer(Vec::new());
-    let mut header = strings(["metric", "group", "window", "unit", "main", "baseline", "cell"]);
-    header.extend(keys(&findings.cells));
-    header.extend(strings(["basis", "difference", "low", "high", "p", "p_adjusted", "p_permutation", "judgement"]));
-    header.extend(strings(["smallest_detectable", "runs_needed", "apart", "also", "drift"]));
-    table.write_record(header)?;
+    let keys = keys(&findings.cells);
+    let test = "basis,difference,low,high,p,p_adjusted,p_permutation,judgement,smallest_detectable,runs_needed,apart,also,drift";
+    let mut table = with_header("metric,group,window,unit,main,baseline,cell", &keys, test, &[])?;
     for metric in &findings.figures {
         for (variant, difference) in findings.cells.iter().skip(1).zip(&metric.differences) {
             let mut row = metric_columns(metric);
             row.extend([findings.cells[0].name.clone(), variant.name.clone()]);
-            row.extend(settings(findings, variant));
+            row.extend(keys.iter().map(|key| setting(&variant.settings, key)));
             row.extend([code(difference.basis), number(difference.difference)]);
             row.extend(bounds(difference.interval));
             row.extend([difference.p, difference.p_adjusted, difference.p_permutation].map(number));
@@ -85,20 +67,11 @@ pub fn differences_csv(findings: &ComparisonFindings) -> Result<String> {
 /// # Errors
 /// If the CSV writer fails.
 pub fn runs_csv(variants: &[VariantRuns]) -> Result<String> {
-    let mut names: Vec<&MetricName> = Vec::new();
     let mut seen = BTreeSet::new();
-    for metric in variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.figures) {
-        if seen.insert(&metric.name) {
-            names.push(&metric.name);
-        }
-    }
-    let keys: Vec<&String> = variants.first().map_or_else(Vec::new, |variant| variant.settings.iter().map(|(key, _)| key).collect());
-    let mut table = Writer::from_writer(Vec::new());
-    let mut header = strings(["order", "run", "cell", "control"]);
-    header.extend(keys.iter().map(|key| (*key).clone()));
-    header.extend(strings(["started_at", "verdict", "unconfirmed", "plan_sha256"]));
-    header.extend(names.iter().map(ToString::to_string));
-    table.write_record(header)?;
+    let metrics = variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.figures);
+    let names: Vec<&MetricName> = metrics.map(|metric| &metric.name).filter(|name| seen.insert(*name)).collect();
+    let keys = variants.first().map_or_else(Vec::new, |variant| variant.settings.iter().map(|(key, _)| key.clone()).collect());
+    let mut table = with_header("order,run,cell,control", &keys, "started_at,verdict,unconfirmed,plan_sha256", &names)?;
     let mut runs: Vec<_> = variants.iter().flat_map(|variant| variant.runs.iter().map(move |run| (variant, run))).collect();
     runs.order_by_key(|(_, run)| run.order);
     for (variant, run) in runs {
@@ -134,16 +107,11 @@ fn judgement_columns(judgement: Judgement) -> [String; 4] {
         Judgement::NotMeasured => ("not-measured", None, None, None),
         Judgement::KnownInFewRuns { .. } => ("known-in-few-runs", None, None, None),
     };
-    let text = |value: Option<String>| value.unwrap_or_default();
-    [name.to_owned(), number(detectable), text(needed.map(|needed| needed.to_string())), text(apart.map(|apart| apart.to_string()))]
+    [name.to_owned(), number(detectable), cell(needed), cell(apart)]
 }
 
 fn keys(variants: &[VariantFinding]) -> Vec<String> {
     variants.first().map_or_else(Vec::new, |variant| variant.settings.iter().map(|(key, _)| key.clone()).collect())
-}
-
-fn settings(findings: &ComparisonFindings, variant: &VariantFinding) -> Vec<String> {
-    keys(&findings.cells).iter().map(|key| setting(&variant.settings, key)).collect()
 }
 
 fn setting(settings: &[(String, String)], key: &str) -> String {
@@ -160,8 +128,12 @@ fn number(value: Option<f64>) -> String {
     value.map_or_else(String::new, |value| rounded(value).to_string())
 }
 
-fn strings<const N: usize>(names: [&str; N]) -> Vec<String> {
-    names.map(str::to_owned).to_vec()
+/// The columns are `leading`, one for each key, `trailing`, and one for each metric.
+fn with_header(leading: &str, keys: &[String], trailing: &str, metrics: &[&MetricName]) -> Result<Writer<Vec<u8>>> {
+    let mut table = Writer::from_writer(Vec::new());
+    let named = leading.split(',').chain(keys.iter().map(String::as_str)).chain(trailing.split(','));
+    table.write_record(named.map(str::to_owned).chain(metrics.iter().map(ToString::to_string)))?;
+    Ok(table)
 }
 
 fn into_text(table: Writer<Vec<u8>>) -> Result<String> {

@@ -3,8 +3,7 @@
 use super::overview::Overview;
 use super::text;
 use crate::analyze::compare::results::ComparisonFindings;
-use crate::report::markdown::{self, escape};
-use crate::report::text::table::Table;
+use crate::report::markdown::{escape, table};
 
 /// The overview with every variant and warning; `details` appends the full tables.
 pub(crate) fn render(findings: &ComparisonFindings, alerts: &[String], details: bool) -> String {
@@ -25,9 +24,4 @@ pub(crate) fn render(findings: &ComparisonFindings, alerts: &[String], details: 
         }
     }
     blocks.join("\n")
-}
-
-fn table(table: &Table) -> Option<String> {
-    let header: Vec<&str> = table.columns().iter().map(|(title, _)| title.as_ref()).collect();
-    (!table.rows().is_empty()).then(|| markdown::table(&header, table.rows()))
 }

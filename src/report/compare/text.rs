@@ -14,7 +14,7 @@ use crate::analyze::compare::text::{drift_tags, repeat};
 use crate::analyze::compare::values::{probability, value};
 use crate::digits::counted;
 use crate::ordering::Order;
-use crate::report::text::format::wrapped;
+use crate::report::text::format::bullet;
 use crate::report::text::style::Style;
 use crate::report::text::table::{Table, Titled, push_section};
 
@@ -39,9 +39,9 @@ pub(crate) fn with_alerts(findings: &ComparisonFindings, alerts: &[String], colo
     let mut lines = screen::opening(findings, &overview, style);
     for Titled { title, table, notes } in tables(findings) {
         push_section(&mut lines, title, table.lines(style), style);
-        lines.extend(notes.iter().flat_map(|note| bullet(note)).map(|line| style.faint(&line)));
+        lines.extend(notes.iter().flat_map(|note| bullet("  ", note, WIDTH - 4)).map(|line| style.faint(&line)));
     }
-    let warnings = findings.warnings.iter().flat_map(|warning| bullet(warning)).map(|line| style.warning(&line));
+    let warnings = findings.warnings.iter().flat_map(|warning| bullet("  ", warning, WIDTH - 4)).map(|line| style.warning(&line));
     push_section(&mut lines, "Warnings", warnings.collect(), style);
     lines.join("\n") + "\n"
 }
@@ -208,9 +208,4 @@ fn test_result(metric: &MetricFinding, difference: &DifferenceFinding) -> (&'sta
         Judgement::NotMeasured => ("not measured", String::new()),
         Judgement::KnownInFewRuns { known, of } => ("not compared", format!("known in {known} of {of} runs")),
     }
-}
-
-fn bullet(sentence: &str) -> Vec<String> {
-    let lines = wrapped(sentence, WIDTH - 4).into_iter().enumerate();
-    lines.map(|(at, line)| format!("{}{line}", if at == 0 { "  - " } else { "    " })).collect()
 }

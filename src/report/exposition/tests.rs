@@ -233,11 +233,8 @@ fn the_parser_rejects_malformed_pages() {
 fn the_documentation_lists_every_family() {
     let document = include_str!("../../../docs/reference/output.md");
     let requesters = vec![crate::record::event::RequesterInfo { name: "storm".into(), requesters: 1, list: "all".into() }];
-    let mut stream = Sample::new(&[("steady", 1)]).step(1, "kill", "2", 0).at(0, Event::Generator(Box::default()));
-    if let Some(Event::RunStarted(run)) = stream.events.first_mut().map(|timed| &mut timed.fact) {
-        run.requesters = requesters;
-    }
-    let page = page(&stream) + &counter("chaos_metrics_refused_total", "x", 0);
+    let stream = Sample::new(&[("steady", 1)]).step(1, "kill", "2", 0).at(0, Event::Generator(Box::default()));
+    let page = page(&stream.started(|run| run.requesters = requesters)) + &counter("chaos_metrics_refused_total", "x", 0);
     let families: BTreeSet<String> = page.lines().filter_map(|line| line.strip_prefix("# TYPE ")).map(str::to_owned).collect();
     let listed: BTreeSet<String> = document
         .lines()

@@ -10,15 +10,10 @@ use crate::record::event::RunStarted;
 const PLAN_MAX: usize = 100_000;
 
 pub(crate) fn section(content: Content<'_>) -> Markup {
-    let ended = content.findings.ended_ms.map_or_else(
-        || "not recorded: the run was aborted".to_owned(),
-        |ms| {
-            let side = if ms < 0 { "before" } else { "after" };
-            let ms = ms.unsigned_abs();
-            format!("{}.{:03} s {side} the start of the steady phase", ms / 1_000, ms % 1_000)
-        },
-    );
-    of_run(content.run, Some(&ended))
+    let Some(ms) = content.findings.ended_ms else { return of_run(content.run, Some("not recorded: the run was aborted")) };
+    let side = if ms < 0 { "before" } else { "after" };
+    let ms = ms.unsigned_abs();
+    of_run(content.run, Some(&format!("{}.{:03} s {side} the start of the steady phase", ms / 1_000, ms % 1_000)))
 }
 
 pub(crate) fn of_run(run: &RunStarted, ended: Option<&str>) -> Markup {

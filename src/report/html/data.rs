@@ -61,7 +61,7 @@ struct StepLayers<'a> {
     last_ack_ms: Option<i64>,
     stages: Vec<LayerStage<'a>>,
     stages_left_out: usize,
-    segments: Vec<WaitSegment<'a>>,
+    segments: &'a [SegmentFinding],
     segments_left_out: usize,
     held: Option<&'a str>,
 }
@@ -76,15 +76,6 @@ struct LayerStage<'a> {
     time_ms: Option<i64>,
     is_down: bool,
     never: u64,
-}
-
-#[derive(Debug, Serialize)]
-struct WaitSegment<'a> {
-    layer: Layer,
-    node: Option<i32>,
-    group: Option<&'a str>,
-    since_ms: i64,
-    for_ms: i64,
 }
 
 #[derive(Debug, Serialize)]
@@ -183,7 +174,7 @@ fn step_layers<'a>(findings: &Findings, layers: &'a LayerFinding) -> StepLayers<
         last_ack_ms: waterfall.and_then(|waterfall| waterfall.last_ack_ms),
         stages: stages.iter().take(STAGES_MAX).map(stage).collect(),
         stages_left_out: stages.len().saturating_sub(STAGES_MAX),
-        segments: segments.iter().take(STAGES_MAX).map(segment).collect(),
+        segments: &segments[..segments.len().min(STAGES_MAX)],
         segments_left_out: segments.len().saturating_sub(STAGES_MAX),
         held: layers.held.as_ref().map(|held| held.in_words.as_str()),
     }
@@ -199,16 +190,6 @@ fn stage(stage: &StageFinding) -> LayerStage<'_> {
         time_ms: stage.time_ms,
         is_down: stage.is_down,
         never: stage.never,
-    }
-}
-
-fn segment(segment: &SegmentFinding) -> WaitSegment<'_> {
-    WaitSegment {
-        layer: segment.layer,
-        node: segment.node,
-        group: segment.group.as_deref(),
-        since_ms: segment.since_ms,
-        for_ms: segment.for_ms,
     }
 }
 

@@ -16,7 +16,7 @@ pub(super) fn header(Input { content, diagnosis, headline, problems, .. }: Input
     let warnings = all_warnings(findings).len();
     html! {
         h1 { (run.plan) }
-        p class={ "verdict " (verdict_class(findings.verdict)) } { (findings.verdict.word()) }
+        (badge(findings.verdict))
         @if let Some((text, _)) = worst(problems, diagnosis) {
             p class="worst" { @if findings.verdict == Verdict::Pass { "but " } (with_code(&truncated(&text))) }
         } @else if let Some(headline) = headline { p class="qualifier" { (headline.qualifier) } }
@@ -32,14 +32,8 @@ pub(super) fn footer(run: &RunStarted) -> Markup {
     }
 }
 
-fn verdict_class(verdict: Verdict) -> &'static str {
-    match verdict {
-        Verdict::Pass => "verdict-pass",
-        Verdict::Fail => "verdict-fail",
-        Verdict::Hang => "verdict-hang",
-        Verdict::Unknown => "verdict-unknown",
-        Verdict::Interrupted => "verdict-interrupted",
-    }
+pub(crate) fn badge(verdict: Verdict) -> Markup {
+    html! { p class={ "verdict verdict-" (verdict.word().to_lowercase()) } { (verdict.word()) } }
 }
 
 /// `plans/x.toml, seed 7, Kafka 4.3.0, baseline from 2026-11-29 10:00:02 UTC`.

@@ -10,7 +10,7 @@ use super::inline_code::with_code;
 use super::table::{more, truncated};
 use crate::analyze::incident::model::Incident;
 use crate::analyze::incident::parts::Advice;
-use crate::digits::grouped;
+use crate::digits::{grouped, joined};
 use crate::judge::cause::Cause;
 use crate::ordering::{CollectTree, Order};
 use crate::report::text::format::{moment_ms, span_ms};
@@ -161,7 +161,7 @@ fn explanations(incidents: &[&Incident]) -> Markup {
                         p { (with_code(&truncated(&incident.explanation))) }
                         @if !incident.breakdown.is_empty() { p class="note" { (sum(incident)) } }
                         @if let Some(overlap) = &incident.overlap {
-                            @let numbers = overlap.incidents.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+                            @let numbers = joined(&overlap.incidents, ", ");
                             p class="note" {
                                 "An outage of " (span_ms(overlap.outage_ms))
                                 @if overlap.incidents.len() > 1 { " is split between incidents " (truncated(&numbers)) "." }
@@ -191,16 +191,11 @@ fn changes(incident: &Incident) -> Markup {
 
 /// The breakdown as text, since a narrow part of a bar has no room for its label.
 fn sum(incident: &Incident) -> String {
-    let parts = incident.by_cause().into_iter().map(|(cause, ms)| format!("{} {}", cause.label(), span_ms(ms)));
-    parts.collect::<Vec<_>>().join(" + ")
+    joined(incident.by_cause().into_iter().map(|(cause, ms)| format!("{} {}", cause.label(), span_ms(ms))), " + ")
 }
 
 /// An incident has a row for the producers, and for each application and consumer group that it affected.
 fn anchor(incident: &Incident) -> String {
-    let group = incident
-        .group
-        .as_ref()
-        .filter(|_| incident.is_of_group() || incident.is_of_app)
-        .map_or_else(String::new, |group| format!("-{group}"));
-    format!("incident-{}{group}", incident.incident)
+    let group = incident.group.as_ref().filter(|_| incident.is_of_group() || incident.is_of_app);
+    format!("incident-{}{}", incident.incident, group.map(|group| format!("-{group}")).unwrap_or_default())
 }

@@ -10,7 +10,7 @@ use super::table::{TableAttrs, more, table, truncated};
 use crate::analyze::findings::Findings;
 use crate::analyze::layers::results::{LayerFinding, Waterfall};
 use crate::record::layer_events::Layer;
-use crate::report::text::layers::{caches, delay_text, end_of, most_delayed, rows, title};
+use crate::report::text::layers::{caches, delay_text, most_delayed, rows, title};
 use crate::report::text::table::{Table, Titled};
 
 /// Maximum number of steps shown. Those with the longest delays are chosen.
@@ -61,7 +61,7 @@ fn step(findings: &Findings, layers: &LayerFinding) -> Markup {
 }
 
 fn stages_of(layers: &LayerFinding, waterfall: &Waterfall) -> Markup {
-    let rows = rows(layers, waterfall, end_of(layers, waterfall));
+    let rows = rows(layers, waterfall);
     html! {
         details class="stages" {
             summary { "Stages" }

@@ -96,5 +96,5 @@ fn render(content: Content<'_>, diagnosis: Option<&Diagnosis>) -> Result<String,
         data: &data::json(content, incidents)?,
         scripts: RUN_SCRIPTS,
     };
-    Ok(document(page).into_string())
+    Ok(document(page))
 }

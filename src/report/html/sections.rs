@@ -13,7 +13,7 @@ use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Incident;
 use crate::digits::grouped;
 use crate::ordering::Order;
-use crate::record::files::millis;
+use crate::record::files::{cell, millis};
 use crate::report::headline::Headline;
 use crate::report::problems::Problem;
 use crate::report::sections::{SECTIONS, Section};
@@ -61,7 +61,7 @@ pub(crate) struct Input<'a> {
 
 pub(super) fn chapters(chapters: &[(&'static str, &'static str)], input: Input<'_>) -> Vec<frame::HtmlSection> {
     let body = |id| html! { @for section in SECTIONS.iter().filter(|section| section.chapter() == Some(id)) { (markup(section, input)) } };
-    chapters.iter().map(|&(id, title)| frame::HtmlSection { id, title, body: body(id) }).collect()
+    chapters.iter().map(|&(id, title)| (id, title, body(id))).collect()
 }
 
 fn markup(section: &Section, input @ Input { content, diagnosis, .. }: Input<'_>) -> Markup {
@@ -77,24 +77,15 @@ fn markup(section: &Section, input @ Input { content, diagnosis, .. }: Input<'_>
 }
 
 pub(crate) fn latency(Input { content, incidents, .. }: Input<'_>) -> Markup {
-    let has_latency = !content.series.percentiles.is_empty();
-    html! {
-        @if !overview::shows_latency(incidents) { (overview::latency(content)) }
-        @if has_latency {
-            (placeholder("percentiles", "Latency percentiles during and after the baseline", "latency.hlog"))
-        }
-    }
+    html! { @if !overview::shows_latency(incidents) { (overview::latency(content)) } }
 }
 
-pub(crate) fn cluster(content: Content<'_>) -> Markup {
-    html! {
-        @if !content.series.partitions.topics.is_empty() {
-            (placeholder("replicas", "Leaders, in-sync replicas and high watermarks", "layers.csv"))
-        }
-        @if !content.series.brokers.nodes.is_empty() {
-            (placeholder("brokers", "Node state and resource usage", "brokers.csv"))
-        }
-    }
+pub(crate) fn has_latency(content: Content<'_>) -> bool {
+    !content.series.percentiles.is_empty()
+}
+
+pub(crate) fn has_partitions(content: Content<'_>) -> bool {
+    !content.series.partitions.topics.is_empty()
 }
 
 pub(crate) fn has_requests(Content { series, .. }: Content<'_>) -> bool {
@@ -127,7 +118,7 @@ pub(crate) fn errors(content: Content<'_>) -> Markup {
         rows.row([
             key.group.clone(),
             key.kind.clone(),
-            key.code.map_or_else(String::new, |code| code.to_string()),
+            cell(key.code),
             grouped(sum.count),
             moment_ms(millis(sum.first_us)),
             moment_ms(millis(sum.last_us)),

@@ -97,14 +97,11 @@ fn every_anchor_resolves_and_every_id_is_unique() {
 
 pub(crate) fn assert_links_resolve(page: &str) {
     let values = |before: &str| page.split(before).skip(1).map(|rest| rest.split('"').next().unwrap()).collect::<Vec<_>>();
-    let mut ids = values(" id=\"");
+    let ids = values(" id=\"");
     for link in values("href=\"#") {
         assert!(ids.contains(&link), "{link} leads nowhere");
     }
-    let count = ids.len();
-    ids.sort_unstable();
-    ids.dedup();
-    assert_eq!(ids.len(), count, "an id is there twice");
+    assert_eq!(BTreeSet::from_iter(&ids).len(), ids.len(), "an id is there twice");
 }
 
 pub(crate) const HOSTILE: &str = "</script></style></title><img src=x onerror=alert(1)>\"'><svg onload=alert(2)><!--\u{2028}";
@@ -245,7 +242,7 @@ fn an_aborted_or_unstarted_run_has_a_page() {
             && cut.contains("<dd>not recorded: the run was aborted</dd>")
     );
     let stopped = Event::RunEnded { interrupted: Some("SIGINT".to_owned()) };
-    let nothing = page_of(&Sample { events: Sample::new(&[("steady", 1)]).at(-2_000, stopped).events });
+    let nothing = page_of(&Sample::new(&[("steady", 1)]).at(-2_000, stopped));
     assert!(nothing.contains("INTERRUPTED") && !nothing.contains("<figure"), "there is nothing to draw");
 }
 

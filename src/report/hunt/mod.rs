@@ -74,13 +74,13 @@ pub(crate) fn text(summary: &Summary, problems: &Problems, folder: &Path, colour
     let style = Style { colour };
     let block = |finding: &Finding| {
         let problem = problems.of(finding).into_iter();
-        Vec::from_iter(problem.flat_map(|problem| indented("", &capitalize(&problem.effect), INDENT).chain(problem.lines(true))))
+        let lines = problem.flat_map(|problem| indented("", &capitalize(&problem.effect), INDENT).chain(problem.lines(true)));
+        Vec::from_iter(lines.chain([format!("{:INDENT$}{}  {}", "", repeats(finding), command(finding, folder))]))
     };
     let mut lines = vec![style.heading(&headline(summary))];
     for (finding, number) in summary.findings.iter().zip(1..) {
         lines.push(format!("{number:<2} {}  {}", style.verdict(finding.verdict), finding.description));
         lines.extend(block(finding));
-        lines.push(format!("{:INDENT$}{}  {}", "", repeats(finding), command(finding, folder)));
         if !finding.also.is_empty() {
             lines.push(format!("{:INDENT$}The report lists {} with this symptom.", "", counted(finding.also.len(), "other fault")));
         }
@@ -88,7 +88,6 @@ pub(crate) fn text(summary: &Summary, problems: &Problems, folder: &Path, colour
     for finding in &summary.unconfirmed {
         lines.push(format!("{}  {}", style.warning("Unconfirmed"), finding.description));
         lines.extend(block(finding));
-        lines.push(format!("{:INDENT$}{}  {}", "", repeats(finding), command(finding, folder)));
     }
     lines.push(String::new());
     lines.push(format!("{}: {}", style.verdict(summary.verdict), coverage(summary)));

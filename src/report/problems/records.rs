@@ -21,13 +21,12 @@ pub(super) fn damaged(diagnosis: &Diagnosis) -> Vec<Problem> {
     }
     let of_flows = all.len();
     for damage in diagnosis.damage.iter().filter(|damage| damage.flow.is_none()) {
-        let own = Problem::new(kind_of(damage.kind), damage.group.as_slice(), damage.effect.clone());
+        let mut own = Problem::new(kind_of(damage.kind), damage.group.as_slice(), damage.effect.clone());
         // A flow has counted these records too.
         let is_same = |of: &&mut Problem| of.kind == own.kind && of.shares_client(&own) && of.cause.is_none();
         match all[..of_flows].iter_mut().find(is_same) {
             Some(problem) => explain(problem, damage, true, diagnosis),
             None => {
-                let mut own = own;
                 explain(&mut own, damage, false, diagnosis);
                 all.push(own);
             }

@@ -4,11 +4,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::input::{App, Exit, FaultSample, Flow, Run, RunFile};
+use super::input::{App, Client, Exit, FaultSample, Flow, Run, RunFile};
 use super::{AppScore, BugScore, FAULTS, FaultScore, Scorecard, SummaryStats};
 use crate::analyze::findings::Verdict;
 use crate::digits::grouped;
-use crate::ordering::Order;
+use crate::ordering::{Order, Tree};
 use crate::report::text::format::moment_ms;
 use crate::report::text::table::fitted;
 
@@ -31,9 +31,10 @@ impl Scorecard {
         let finished: Vec<(u32, &RunFile)> = runs.iter().filter_map(|run| Some((run.number, run.file.as_ref()?))).collect();
         let unfinished_runs: Vec<String> = runs.iter().filter(|run| run.file.is_none()).map(|run| Run::folder(run.number)).collect();
         let mut by_name = Vec::<Vec<AppRun<'_>>>::new();
-        let mut warnings = Vec::new();
+        let (mut warnings, mut flows) = (Vec::new(), Vec::new());
         for &(number, file) in &finished {
             warnings.extend(file.warnings().into_iter().map(|warning| with_run_prefix(number, warning)));
+            flows.extend(file.flows.iter().map(|flow| with_run_prefix(number, &flow_text(file, flow))));
             for app in &file.apps {
                 let added = |exit| format!("`{}` could not be scaled, because its new instance {}", app.name, crash_text(file, exit));
                 warnings.extend(file.crashes(app).1.first().map(|exit| with_run_prefix(number, &added(exit))));
@@ -62,10 +63,7 @@ impl Scorecard {
             unfinished_runs,
             faults: faults.iter().map(|fault| &FAULTS[*fault]).collect(),
             apps,
-            flows: finished
-                .iter()
-                .flat_map(|(number, file)| file.flows.iter().map(|flow| with_run_prefix(*number, &flow_text(file, flow))))
-                .collect(),
+            flows,
             warnings,
         }
     }
@@ -198,13 +196,8 @@ fn unknown(entries: &[AppRun<'_>], included: &[usize], cells: &[FaultScore]) -> 
 }
 
 fn clients(entries: &[AppRun<'_>]) -> Vec<String> {
-    let mut names = BTreeSet::new();
-    for client in entries.iter().flat_map(|entry| &entry.app.clients) {
-        if let Some(software) = &client.software {
-            names.insert(sanitize(&format!("{software} {}", client.version.as_deref().unwrap_or(""))));
-        }
-    }
-    names.into_iter().collect()
+    let name = |client: &Client| Some(sanitize(&format!("{} {}", client.software.as_ref()?, client.version.as_deref().unwrap_or(""))));
+    Vec::from_iter(BTreeSet::of(entries.iter().flat_map(|entry| &entry.app.clients).filter_map(name)))
 }
 
 fn bugs(entries: &[AppRun<'_>]) -> Vec<BugScore> {
@@ -249,13 +242,7 @@ pub(super) fn sanitize(text: &str) -> String {
 
 fn without_directories(word: &str) -> String {
     let is_url = word.contains("://") && !word.contains(":///");
-    let start = if word.starts_with('/') {
-        Some(0)
-    } else if is_url {
-        None
-    } else {
-        word.find(":/").map(|colon| colon + 1)
-    };
+    let start = if word.starts_with('/') { Some(0) } else { word.find(":/").filter(|_| !is_url).map(|colon| colon + 1) };
     match (start, word.rfind('/')) {
         (Some(start), Some(last)) if last > start => format!("{}...{}", &word[..start], &word[last..]),
         _ => word.to_owned(),

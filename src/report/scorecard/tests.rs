@@ -2,6 +2,7 @@ use serde_json::{Value, json};
 
 use super::score::sanitize;
 use super::{Run, Scorecard};
+use crate::analyze::compare::gate::{Gate, Tolerance};
 use crate::analyze::findings::Verdict;
 
 /// A clean run with one application. Fault N is incident N + 1 and starts at N * 40 s. Step 2 is a part of step 1.
@@ -25,6 +26,12 @@ fn run() -> Value {
         "verdict": "PASS", "versions": {"kafka": "4.3.0"}, "machine": {"cores": "2", "cpu": "Test CPU"},
         "steps": steps, "incidents": incidents, "apps": [app]
     })
+}
+
+/// Sets one of the application's keys.
+fn with_app(mut run: Value, key: &str, value: Value) -> Value {
+    run["apps"][0][key] = value;
+    run
 }
 
 fn with_outage(fault: usize, outage_ms: i64) -> Value {
@@ -67,13 +74,8 @@ fn outages_are_medians_and_unknown_counts_stay_unknown() {
 
 #[test]
 fn the_gate_accepts_the_problems_of_the_baseline_and_no_others() {
-    use crate::analyze::compare::gate::{Gate, Tolerance};
     let subjects = |runs: &[Value]| super::gate::subjects(&Vec::from_iter(runs.iter().map(|run| Run::parse(1, &run.to_string()).unwrap())));
-    let lossy = |outage_ms| {
-        let mut run = with_outage(1, outage_ms);
-        run["apps"][0]["lost"] = json!(5);
-        run
-    };
+    let lossy = |outage_ms| with_app(with_outage(1, outage_ms), "lost", json!(5));
     let baseline = subjects(&[9_900, 10_000, 10_100].map(lossy));
     let gate = |run: Value| Gate::of(&baseline, &subjects(&[run]), &[Tolerance::parse("outage.max=20%").unwrap()]);
     let mut hung = lossy(10_000);
@@ -104,8 +106,7 @@ fn loss_a_bug_or_an_early_crash_fails() {
         ("bugs", json!([{"bug": "no_refresh", "at_ms": 5, "evidence": "no Metadata request"}])),
         ("exits", json!([{"at_ms": -15_000, "code": null, "is_crash": true}])),
     ] {
-        let mut run = run();
-        run["apps"][0][key] = value;
+        let run = with_app(run(), key, value);
         let scorecard = score(&[run.clone(), run]);
         assert_eq!((scorecard.verdict(), junit_counts(&scorecard)), (Verdict::Fail, [11, 1, 0, 0]), "{key}");
         assert!(scorecard.text(false).matches("no Metadata request").count() <= 1);
@@ -114,7 +115,6 @@ fn loss_a_bug_or_an_early_crash_fails() {
 
 #[test]
 fn damage_outranks_doubt_and_a_hang_does_not() {
-    use crate::analyze::compare::gate::Gate;
     let subjects = |run: &Value| super::gate::subjects(&[Run::parse(1, &run.to_string()).unwrap()]);
     let bug = json!([{"bug": "no_refresh", "at_ms": 5, "evidence": "no Metadata request"}]);
     for (code, key, value, verdict) in [
@@ -125,8 +125,7 @@ fn damage_outranks_doubt_and_a_hang_does_not() {
         ("not_recovered", "lost", json!(0), Verdict::Unknown),
     ] {
         for doubt in ["events_lost", "outcomes_missing", "plan_unreadable", "a_code_of_a_later_version"] {
-            let mut doubted = with_reason(doubt, "why");
-            doubted["apps"][0][key] = value.clone();
+            let mut doubted = with_app(with_reason(doubt, "why"), key, value.clone());
             doubted["apps"][0]["reason_codes"] = json!([code, doubt]);
             let scorecard = score(std::slice::from_ref(&doubted));
             let gate = Gate::of(&subjects(&run()), &subjects(&doubted), &[]);
@@ -159,17 +158,14 @@ fn a_fault_of_another_application_is_not_measured() {
     let scorecard = score(std::slice::from_ref(&run));
     assert_eq!(row(&scorecard), "UNKNOWN|-");
     assert!(scorecard.apps[0].unknown[0].contains("none of the selected faults applied"), "{:?}", scorecard.apps[0].unknown);
-    let mut reference = run.clone();
-    reference["apps"][0]["kind"] = json!("group");
-    assert_eq!(row(&score(&[reference])), "PASS|0");
+    assert_eq!(row(&score(&[with_app(run.clone(), "kind", json!("group"))])), "PASS|0");
     run["apps"][0]["exits"] = json!([{"at_ms": 20, "code": 137, "is_crash": false, "is_planned": true}]);
     assert_eq!(row(&score(&[run])), "PASS|0");
 }
 
 #[test]
 fn the_outages_of_a_writer_without_acks_are_not_measured() {
-    let mut run = with_outage(0, 2_000);
-    run["apps"][0]["sent_without_acks"] = json!(500);
+    let run = with_app(with_outage(0, 2_000), "sent_without_acks", json!(500));
     assert_eq!(row(&score(&[run])), "UNKNOWN|-|-|-|-|-|-|-|-");
 }
 
@@ -183,16 +179,14 @@ fn a_missing_audit_prevents_a_pass_and_keeps_the_outages() {
 
 #[test]
 fn the_first_error_of_a_series_is_not_called_the_last() {
-    let mut run = run();
-    run["apps"][0]["exits"] = json!([{"at_ms": 1_000, "code": 1, "is_crash": true, "logged_error": "ERROR fenced"}]);
+    let run = with_app(run(), "exits", json!([{"at_ms": 1_000, "code": 1, "is_crash": true, "logged_error": "ERROR fenced"}]));
     let text = serde_json::to_string(&score(&[run])).unwrap();
     assert!(text.contains("the first of its last errors: ERROR fenced"), "{text}");
 }
 
 #[test]
 fn a_crashed_application_has_no_outage_in_later_faults() {
-    let mut run = with_outage(2, 60_000);
-    run["apps"][0]["exits"] = json!([{"at_ms": 1_000, "code": 1, "is_crash": true}]);
+    let mut run = with_app(with_outage(2, 60_000), "exits", json!([{"at_ms": 1_000, "code": 1, "is_crash": true}]));
     (1..8_usize).for_each(|fault| run["apps"][0]["incidents"][fault]["is_active"] = json!(false));
     assert_eq!(row(&score(&[run])), "FAIL|crash|-|-|-|-|-|-|-");
 }
@@ -241,8 +235,7 @@ fn reasons_void_only_what_they_concern() {
 
 #[test]
 fn no_connection_or_an_unfinished_run_is_unknown() {
-    let (mut silent, mut interrupted) = (run(), run());
-    silent["apps"][0]["connections"] = json!(0);
+    let (silent, mut interrupted) = (with_app(run(), "connections", json!(0)), run());
     interrupted["verdict"] = json!("INTERRUPTED");
     for (runs, counts) in [(vec![silent], [11, 0, 11, 0]), (vec![run(), interrupted], [12, 0, 1, 0]), (vec![], [1, 0, 1, 0])] {
         let scorecard = score(&runs);
@@ -280,11 +273,7 @@ fn absolute_paths_lose_their_directories() {
 
 #[test]
 fn the_acks_of_all_runs_are_shown() {
-    let runs = [1, -1].map(|acks| {
-        let mut run = run();
-        run["apps"][0]["acks"] = json!([acks]);
-        run
-    });
+    let runs = [1, -1].map(|acks| with_app(run(), "acks", json!([acks])));
     assert!(score(&runs).markdown().contains("| sarama 1.0 | all, 1 |"));
     assert!(!score(&[run()]).markdown().contains("| acks |"));
 }

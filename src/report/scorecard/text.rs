@@ -5,24 +5,17 @@ use super::tables::LEGEND;
 use crate::report::markdown::{self, escape};
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
-use crate::report::text::table::{Table, WIDTH, fitted};
+use crate::report::text::table::{WIDTH, fitted, push_section};
 
 impl Scorecard {
     /// Lines of at most 120 columns.
     pub(crate) fn text(&self, colour: bool) -> String {
         let style = Style { colour };
         let mut lines = vec![format!("{}  {}", style.verdict(self.verdict), fitted(&self.subtitle(), WIDTH - 10))];
-        if !self.apps.is_empty() {
-            for titled in [self.outages(), self.totals()] {
-                lines.extend([String::new(), style.heading(titled.title)]);
-                lines.extend(titled.table.lines(style));
-            }
+        for titled in [self.outages(), self.totals()] {
+            push_section(&mut lines, titled.title, titled.table.lines(style), style);
         }
-        let findings = self.findings();
-        if !findings.is_empty() {
-            lines.extend([String::new(), style.heading("Findings")]);
-            lines.extend(findings.iter().flat_map(|finding| paragraph(finding)));
-        }
+        push_section(&mut lines, "Findings", self.findings().iter().flat_map(|finding| paragraph(finding)).collect(), style);
         for warning in self.all_warnings() {
             lines.extend(paragraph(&format!("Warning: {warning}")).iter().map(|line| style.warning(line)));
         }
@@ -38,8 +31,9 @@ impl Scorecard {
     pub(crate) fn markdown(&self) -> String {
         let mut text = format!("# Scorecard: {}\n\n{}\n", self.verdict.word(), escape(&self.subtitle()));
         if !self.apps.is_empty() {
+            // Empty columns are left out, as in the other formats.
             for titled in [self.outages(), self.totals()] {
-                text += &format!("\n## {}\n\n{}", titled.title, markdown_table(&titled.table));
+                text += &format!("\n## {}\n\n{}", titled.title, markdown::columns(&titled.table, &titled.table.used_columns()));
             }
         }
         let faults: Vec<String> = self.faults.iter().map(|fault| format!("{}: {}", fault.name, fault.description)).collect();
@@ -56,12 +50,4 @@ impl Scorecard {
 fn paragraph(text: &str) -> Vec<String> {
     let lines = wrapped(text, WIDTH - 4).into_iter().enumerate();
     lines.map(|(at, line)| fitted(&format!("{}{line}", if at == 0 { "  " } else { "    " }), WIDTH)).collect()
-}
-
-/// Leaves out empty columns, as the other formats do.
-fn markdown_table(table: &Table) -> String {
-    let used = table.used_columns();
-    let header: Vec<&str> = used.iter().map(|at| &*table.columns()[*at].0).collect();
-    let rows: Vec<Vec<String>> = table.rows().iter().map(|row| used.iter().map(|at| row[*at].clone()).collect()).collect();
-    markdown::table(&header, &rows)
 }

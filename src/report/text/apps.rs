@@ -54,11 +54,8 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
         if hidden > 0 {
             parts.push(format!("{} behind an open transaction", counted(hidden as usize, "offset")));
         }
-        parts.extend(
-            [(audit.skipped, "skipped"), (audit.reprocessed, "reprocessed")]
-                .iter()
-                .filter_map(|(count, what)| Some(format!("{} {what}", grouped((*count)?)))),
-        );
+        parts.extend(audit.skipped.map(|count| format!("{} skipped", grouped(count))));
+        parts.extend(audit.reprocessed.map(|count| format!("{} reprocessed", grouped(count))));
         let (count, noun) = app.rebalances.map_or((app.assignments, "assignment"), |count| (count, "rebalance"));
         parts.extend([counted(counts.commits as usize, "commit"), counted(count as usize, noun)]);
     }
@@ -70,9 +67,8 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
         (ms, false) => format!("longest outage {}", moment_ms(ms)),
         (ms, true) => format!("longest outage at least {}", moment_ms(ms)),
     };
-    let software = Some(app.software())
-        .filter(|software| !software.is_empty())
-        .map_or_else(String::new, |software| format!(" ({})", fitted(&software, 60)));
+    let software = app.software();
+    let software = if software.is_empty() { software } else { format!(" ({})", fitted(&software, 60)) };
     let verdict = work.map_or_else(String::new, |work| format!("{}; ", work.verdict.word()));
     let text = if counts.connections == 0 {
         format!("{name}: {verdict}never connected")
@@ -124,15 +120,9 @@ pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
     for &(app @ App { counts, audit, .. }, work) in &apps {
         let if_used = |is_used: bool, count| if is_used { known(count) } else { String::new() };
         let measured = |count: u64| (!app.is_unmeasured()).then_some(count);
-        let [input, output, lost, duplicated] = own_flow(app).map_or_else(
-            || {
-                let (reads, writes) = (app.reads(), app.writes());
-                let written = measured(counts.acknowledged + counts.sent_without_acks);
-                [(reads, measured(counts.fetched)), (writes, written), (writes, audit.lost), (writes, audit.duplicated)]
-                    .map(|(is_used, count)| if_used(is_used, count))
-            },
-            of_flow,
-        );
+        let (reads, writes, written) = (app.reads(), app.writes(), measured(counts.acknowledged + counts.sent_without_acks));
+        let on_wire = [(reads, measured(counts.fetched)), (writes, written), (writes, audit.lost), (writes, audit.duplicated)];
+        let [input, output, lost, duplicated] = own_flow(app).map_or(on_wire.map(|(is_used, count)| if_used(is_used, count)), of_flow);
         let failed = at_least_failed(app).unwrap_or_else(|| if_used(has_failures && app.writes(), app.failed));
         let unread = own_flow(app).and_then(|flow| flow.counts.unread).or(work.not_fetched).or(work.unread);
         let outage = match (app.longest_outage_ms, app.is_unmeasured() || app.has_unseen_outages()) {
@@ -156,16 +146,11 @@ pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
 
 /// Where a new process resumed, if that was not the committed offset.
 pub(crate) fn resumed(App { name, resumed, .. }: &App) -> Option<String> {
-    let distance = |one: &Resumed| Some(one.offset - one.committed?).filter(|distance| *distance != 0);
-    let Timed { at_ms, what } =
-        resumed.iter().filter(|one| distance(&one.what).is_some()).max_by_key(|one| distance(&one.what).map(i64::abs))?;
-    let (records, side) =
-        distance(what).map(|distance| (grouped(distance.unsigned_abs()), if distance < 0 { "before" } else { "after" }))?;
-    let Resumed { instance, partition, offset, .. } = what;
-    Some(format!(
-        "{name}/{instance} resumed {partition} at {} from offset {offset}, {records} {side} the committed offset",
-        moment_ms(*at_ms)
-    ))
+    let moved = resumed.iter().filter_map(|one| Some((one, one.what.offset - one.what.committed?))).filter(|(_, distance)| *distance != 0);
+    let (Timed { at_ms, what: Resumed { instance, partition, offset, .. } }, distance) =
+        moved.max_by_key(|(_, distance)| distance.abs())?;
+    let (at, records, side) = (moment_ms(*at_ms), grouped(distance.unsigned_abs()), if distance < 0 { "before" } else { "after" });
+    Some(format!("{name}/{instance} resumed {partition} at {at} from offset {offset}, {records} {side} the committed offset"))
 }
 
 /// The tables, each with its HTML ID.

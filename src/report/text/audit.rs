@@ -5,15 +5,14 @@ use super::table::{Table, Titled};
 use crate::analyze::audit::{findings::LostFinding, remarks};
 use crate::analyze::findings::Findings;
 use crate::digits::grouped;
+use crate::record::files::cell;
 
 pub(crate) fn audit(findings: &Findings) -> Titled {
     let mut table = Table::new(&COLUMNS);
     let Some(audit) = &findings.audit else { return Titled::new(TITLE, table) };
     for group in &audit.groups {
-        let mut row = vec![group.name.clone()];
         // The last count has no column. It gets a remark if it is not 0.
-        row.extend(group.counts.in_order().into_iter().take(SHOWN).map(grouped));
-        table.row(row);
+        table.row([group.name.clone()].into_iter().chain(group.counts.in_order().into_iter().take(SHOWN).map(grouped)));
     }
     Titled { notes: remarks(audit), ..Titled::new(TITLE, table) }
 }
@@ -36,22 +35,18 @@ pub(crate) fn lost(findings: &Findings) -> Titled {
             grouped(range.records),
             grouped(range.producers),
             due(range),
-            range.step.map_or_else(String::new, |step| step.to_string()),
+            cell(range.step),
             range.elected_ms.map_or_else(String::new, moment_ms),
-            range.leader.map_or_else(String::new, |leader| leader.to_string()),
-            range.leader_epoch.map_or_else(String::new, |epoch| epoch.to_string()),
-            range.truncated_at.map_or_else(String::new, |offset| offset.to_string()),
+            cell(range.leader),
+            cell(range.leader_epoch),
+            cell(range.truncated_at),
             // For a truncation after a clean leader change, the other columns are explanation enough.
             if range.truncated_at.is_none() || range.is_unclean == Some(true) { range.in_words.clone() } else { String::new() },
         ]);
     }
     let unlisted = findings.audit.as_ref().map_or(0, |audit| audit.lost_untold);
-    let notes = if unlisted > 0 {
-        vec![format!("lost records not listed because there are too many ranges: {}", grouped(unlisted))]
-    } else {
-        Vec::new()
-    };
-    Titled { notes, ..Titled::new("Lost records: acknowledged but not in the log", table) }
+    let note = (unlisted > 0).then(|| format!("lost records not listed because there are too many ranges: {}", grouped(unlisted)));
+    Titled { notes: Vec::from_iter(note), ..Titled::new("Lost records: acknowledged but not in the log", table) }
 }
 
 fn due(range: &LostFinding) -> String {

@@ -45,6 +45,12 @@ pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
     lines
 }
 
+/// An item of a list, with its text wrapped at `width`.
+pub(crate) fn bullet(indent: &str, text: &str, width: usize) -> Vec<String> {
+    let lines = wrapped(text, width).into_iter().enumerate();
+    lines.map(|(at, line)| format!("{indent}{} {line}", if at == 0 { "-" } else { " " })).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::format::{span_ms, span_us};
-use super::head::{min_median_max_ms, or_dash};
+use super::head::or_dash;
 use super::table::{Table, Titled};
 use crate::analyze::Spread;
 use crate::analyze::consumers::error_name;
@@ -108,7 +108,11 @@ pub(super) fn counts_by_name<'a>(counts: impl IntoIterator<Item = (&'a String, &
 }
 
 pub(super) fn min_median_max(stats: Option<Spread>) -> String {
-    or_dash(stats.map(|s| if s.min == s.max { s.max.to_string() } else { format!("{} / {} / {}", s.min, s.median, s.max) }))
+    spread(stats, |count| count.to_string())
+}
+
+fn spread(stats: Option<Spread>, show: fn(i64) -> String) -> String {
+    or_dash(stats.map(|s| if s.min == s.max { show(s.max) } else { [s.min, s.median, s.max].map(show).join(" / ") }))
 }
 
 /// How producers discovered the partitions that steps added.
@@ -120,9 +124,9 @@ pub(crate) fn growth(findings: &Findings) -> Titled {
             growth.step.to_string(),
             format!("{} {from} -> {}", growth.topic, growth.to),
             growth.group.clone(),
-            min_median_max_ms(growth.cached_ms),
+            spread(growth.cached_ms, span_ms),
             or_dash((!growth.by_reason.is_empty()).then(|| counts_by_name(&growth.by_reason))),
-            min_median_max_ms(growth.first_use_ms),
+            spread(growth.first_use_ms, span_ms),
             format!("{} of {}", grouped(growth.never), grouped(growth.producers)),
         ]);
     }
@@ -164,10 +168,8 @@ pub(crate) fn generator(findings: &Findings) -> Vec<String> {
 }
 
 pub(crate) fn processes(findings: &Findings) -> Vec<String> {
-    let process = |process: &ProcessFinding| {
-        let cpu = process.cpu_seconds;
-        let memory = bytes(process.rss_bytes_max);
-        format!("CPU {cpu:.1} s in total; memory {memory}; {} threads", process.threads_max)
+    let process = |name: &str, &ProcessFinding { cpu_seconds, rss_bytes_max, threads_max, .. }| {
+        format!("{name}: CPU {cpu_seconds:.1} s in total; memory {}; {threads_max} threads", bytes(rss_bytes_max))
     };
-    findings.groups.iter().filter_map(|group| Some(format!("{}: {}", group.name, process(group.process.as_ref()?)))).collect()
+    findings.groups.iter().filter_map(|group| Some(process(&group.name, group.process.as_ref()?))).collect()
 }

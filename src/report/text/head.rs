@@ -1,11 +1,12 @@
 //! The top of the page (verdict, summary, expectations) and its bottom (warnings, files).
 
-use super::format::wrapped;
+use super::format::{bullet, wrapped};
 use super::table::{Table, Titled, WIDTH};
-use super::{Place, TextPage, format};
+use super::{Place, TextPage};
 use crate::analyze::findings::Findings;
 use crate::record::event::RunStarted;
 use crate::report::html::REPORT;
+use crate::report::html::head::to_the_second;
 
 pub(super) fn head(page: &mut TextPage, run: Option<&RunStarted>, findings: &Findings) {
     let style = page.style;
@@ -15,18 +16,14 @@ pub(super) fn head(page: &mut TextPage, run: Option<&RunStarted>, findings: &Fin
         page.lines.extend(wrapped(sentence, WIDTH));
     }
     for reason in &findings.reasons {
-        let lines = wrapped(reason, WIDTH - 4);
-        page.lines.extend(lines.iter().enumerate().map(|(at, line)| {
-            let mark = if at == 0 { "  - " } else { "    " };
-            style.bad(&format!("{mark}{line}"))
-        }));
+        page.lines.extend(bullet("  ", reason, WIDTH - 4).iter().map(|line| style.bad(line)));
     }
 }
 
 pub(super) fn identity(page: &mut TextPage, run: Option<&RunStarted>) {
     if let Some(run) = run {
         let kafka = run.cluster().map_or_else(String::new, |cluster| format!(", {cluster}"));
-        let at = run.steady_at.get(..19).unwrap_or(&run.steady_at).replace('T', " ");
+        let at = to_the_second(&run.steady_at);
         page.lines.push(page.style.faint(&format!("{}, seed {}{kafka}, baseline from {at} UTC", run.plan_path, run.seed)));
     }
 }
@@ -51,32 +48,17 @@ pub(crate) fn all_warnings(findings: &Findings) -> Vec<String> {
 }
 
 pub(super) fn warnings(page: &mut TextPage, findings: &Findings) {
-    let warnings = all_warnings(findings);
-    let style = page.style;
-    let lines = warnings.iter().flat_map(|warning| {
-        wrapped(warning, WIDTH - 4).into_iter().enumerate().map(move |(at, line)| {
-            let mark = if at == 0 { "  - " } else { "    " };
-            style.warning(&format!("{mark}{line}"))
-        })
-    });
-    page.section("Warnings", lines.collect::<Vec<_>>());
+    let lines = all_warnings(findings).into_iter().flat_map(|warning| bullet("  ", &warning, WIDTH - 4));
+    page.section("Warnings", lines.map(|line| page.style.warning(&line)).collect());
 }
 
 pub(super) fn files(page: &mut TextPage, location: Option<Place<'_>>) {
     if let Some(Place { folder, has_page }) = location {
         let report = has_page.then(|| format!("  {} (open it in a browser)", folder.join(REPORT).display()));
-        page.section("Files", [format!("  {}", folder.display())].into_iter().chain(report));
+        page.section("Files", [format!("  {}", folder.display())].into_iter().chain(report).collect());
     }
 }
 
 pub(super) fn or_dash(text: Option<String>) -> String {
     text.unwrap_or_else(|| "-".to_owned())
-}
-
-/// A spread of milliseconds as `min / median / max`.
-pub(super) fn min_median_max_ms(stats: Option<crate::analyze::Spread>) -> String {
-    or_dash(stats.map(|s| {
-        let [min, median, max] = [s.min, s.median, s.max].map(format::span_ms);
-        if s.min == s.max { max } else { format!("{min} / {median} / {max}") }
-    }))
 }

@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::TextPage;
-use super::format::{moment_ms, span_ms, wrapped};
+use super::format::{bullet, moment_ms, span_ms, wrapped};
 use super::table::{Table, WIDTH};
 use crate::analyze::findings::{Findings, StepFinding};
 use crate::analyze::layers::results::{LayerFinding, NOT_PROBED, ProbeFinding, StageFinding, Waterfall};
-use crate::digits::{bytes, grouped};
+use crate::digits::{bytes, grouped, joined};
 use crate::ordering::{CollectTree, Order};
 use crate::record::layer_events::Layer;
 
@@ -54,33 +54,24 @@ fn step(page: &TextPage, findings: &Findings, layers: &LayerFinding) -> Vec<Stri
         if is_stuck { style.bad(&line) } else { line }
     }));
     if let Some(waterfall) = &layers.waterfall {
-        let end_ms = end_of(layers, waterfall);
-        lines.extend(rows(layers, waterfall, end_ms).lines(style).into_iter().map(|line| format!("  {line}")));
+        lines.extend(rows(layers, waterfall).lines(style).into_iter().map(|line| format!("  {line}")));
         let of_clients = waterfall.stages.iter().filter(|stage| stage.layer == Layer::ClientCache);
-        lines.extend(of_clients.flat_map(|stage| item("    ", &caches(stage))));
+        lines.extend(of_clients.flat_map(|stage| bullet("    ", &caches(stage), WIDTH - 6)));
     }
-    lines.extend(layers.remarks.iter().flat_map(|note| item("    ", note)));
+    lines.extend(layers.remarks.iter().flat_map(|note| bullet("    ", note, WIDTH - 6)));
     lines
 }
 
 pub(crate) fn delay_text(layers: &LayerFinding) -> String {
-    layers.held.as_ref().map_or_else(
-        || match layers.unexplained {
-            0 => "no unusual delay".to_owned(),
-            unexplained => {
-                format!("unknown: {} of {} outages were on partitions that were not probed", grouped(unexplained), grouped(layers.waits))
-            }
-        },
-        |delay| {
-            let stuck = if delay.is_stuck { "stuck" } else { "delayed" };
-            format!("{stuck} in {}: {}", layer_label(delay.layer), delay.in_words)
-        },
-    )
-}
-
-fn item(indent: &str, text: &str) -> Vec<String> {
-    let parts = wrapped(text, WIDTH - 6);
-    parts.iter().enumerate().map(|(at, line)| format!("{indent}{} {line}", if at == 0 { "-" } else { " " })).collect()
+    match (&layers.held, layers.unexplained) {
+        (Some(delay), _) => {
+            format!("{} in {}: {}", if delay.is_stuck { "stuck" } else { "delayed" }, layer_label(delay.layer), delay.in_words)
+        }
+        (None, 0) => "no unusual delay".to_owned(),
+        (None, count) => {
+            format!("unknown: {} of {} outages were on partitions that were not probed", grouped(count), grouped(layers.waits))
+        }
+    }
 }
 
 /// `step 2, kill 2 at 10.0 s: orders/0, leader 2 -> 3, epoch 4 -> 5 (the slowest of 6 partitions)`.
@@ -96,13 +87,14 @@ pub(crate) fn title(layers: &LayerFinding, of_step: Option<&StepFinding>) -> Str
 }
 
 /// The end of the bars' scale: the last observed stage or the end of the last wait, whichever is later.
-pub(crate) fn end_of(layers: &LayerFinding, waterfall: &Waterfall) -> i64 {
+fn end_of(layers: &LayerFinding, waterfall: &Waterfall) -> i64 {
     let seen = waterfall.stages.iter().filter(|stage| !stage.is_down).filter_map(|stage| stage.time_ms);
     let wait_ends = waterfall.segments.iter().map(|segment| segment.since_ms + segment.for_ms);
     seen.chain(wait_ends).max().unwrap_or(layers.began_ms).max(layers.began_ms + 1)
 }
 
-pub(crate) fn rows(layers: &LayerFinding, waterfall: &Waterfall, end_ms: i64) -> Table {
+pub(crate) fn rows(layers: &LayerFinding, waterfall: &Waterfall) -> Table {
+    let end_ms = end_of(layers, waterfall);
     let mut table = Table::new(&["<layer", "<node or group", "<event", "after", "within", "<timeline"]);
     let mut reached_ms = layers.began_ms;
     let mut last_layer = None;
@@ -135,10 +127,6 @@ struct WaterfallRow {
 fn merged(waterfall: &Waterfall) -> Vec<WaterfallRow> {
     let mut rows: Vec<WaterfallRow> = Vec::new();
     let mut first: BTreeMap<Layer, usize> = BTreeMap::new();
-    let down = |layer: Layer| {
-        let nodes = waterfall.stages.iter().filter(|stage| stage.layer == layer && stage.is_down).filter_map(|stage| stage.node);
-        nodes.map(|node| node.to_string()).collect::<Vec<_>>().join(", ")
-    };
     let not_queried = |stage: &&StageFinding| stage.layer == Layer::Servable && stage.time_ms.is_none() && stage.what == NOT_PROBED;
     for stage in waterfall.stages.iter().filter(|stage| !stage.is_down && !not_queried(stage)) {
         let is_of_nodes = matches!(stage.layer, Layer::Fetched | Layer::BrokerCache);
@@ -155,10 +143,10 @@ fn merged(waterfall: &Waterfall) -> Vec<WaterfallRow> {
         rows.push(row_of(stage));
     }
     for (layer, at) in first {
-        let down = down(layer);
-        let row = &mut rows[at];
+        let down = waterfall.stages.iter().filter(|stage| stage.layer == layer && stage.is_down).filter_map(|stage| stage.node);
+        let down = joined(down, ", ");
         if !down.is_empty() {
-            row.what = format!("{down} down");
+            rows[at].what = format!("{down} down");
         }
     }
     rows
@@ -172,8 +160,7 @@ fn row_of(stage: &StageFinding) -> WaterfallRow {
         (None, None) => String::new(),
     };
     let what = match stage.layer {
-        Layer::Detected => stage.what.clone(),
-        Layer::Committed => stage.what.clone(),
+        Layer::Detected | Layer::Committed => stage.what.clone(),
         Layer::Servable if stage.time_ms.is_none() => stage.what.clone(),
         Layer::ClientCache | Layer::Delivery => {
             let updated = stage.after_ms.map_or(0, |stats| stats.count);
@@ -216,23 +203,14 @@ pub(crate) fn caches(stage: &StageFinding) -> String {
     format!("caches of {group}: {spans} (min / median / p99 / max){never}; refresh reasons: {}{nodes}", reasons.join(", "))
 }
 
-fn layer_label(layer: Layer) -> &'static str {
-    match layer {
-        Layer::Detected => "detected",
-        Layer::Committed => "committed",
-        Layer::Fetched => "fetched",
-        Layer::BrokerCache => "broker cache",
-        Layer::Servable => "servable",
-        Layer::ClientCache => "client cache",
-        Layer::Route => "route",
-        Layer::Delivery => "delivery",
-    }
+fn layer_label(layer: Layer) -> String {
+    layer.name().replace('_', " ")
 }
 
 pub(crate) fn probes(page: &mut TextPage, findings: &Findings) {
     let Some(probes) = &findings.probes else { return };
     let mut lines: Vec<String> = probe_costs(probes).iter().map(|line| format!("  {line}")).collect();
-    lines.extend(fast_poll_timeouts(probes).flat_map(|what| item("  ", &what)));
+    lines.extend(fast_poll_timeouts(probes).flat_map(|what| bullet("  ", &what, WIDTH - 6)));
     page.section("Probes", lines);
 }
 

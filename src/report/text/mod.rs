@@ -26,7 +26,7 @@ use crate::analyze::findings::Findings;
 use crate::record::event::RunStarted;
 use crate::report::sections::{SECTIONS, Section};
 use style::Style;
-use table::Titled;
+use table::{Titled, push_section};
 
 /// Where a run's files are.
 #[derive(Clone, Copy, Debug)]
@@ -75,18 +75,12 @@ pub(crate) struct TextPage {
 
 impl TextPage {
     /// A part with a heading; left out if it has no lines.
-    fn section(&mut self, title: &str, lines: impl IntoIterator<Item = String>) {
-        let lines: Vec<String> = lines.into_iter().collect();
-        if lines.is_empty() {
-            return;
-        }
-        self.lines.push(String::new());
-        self.lines.push(self.style.heading(title));
-        self.lines.extend(lines);
+    fn section(&mut self, title: &str, lines: Vec<String>) {
+        push_section(&mut self.lines, title, lines, self.style);
     }
 
     pub(super) fn list(&mut self, title: &str, items: &[String]) {
-        self.section(title, items.iter().map(|item| format!("  {item}")));
+        self.section(title, items.iter().map(|item| format!("  {item}")).collect());
     }
 
     pub(super) fn table(&mut self, titled: &Titled) {

@@ -53,14 +53,8 @@ fn step_cells(findings: &Findings, step: &StepFinding) -> [String; 4] {
     [step.step.to_string(), moment_ms(step.requested_ms), what, controller.to_owned()]
 }
 
-pub(crate) fn depth(findings: &Findings, step: &StepFinding) -> usize {
-    let mut depth = 0;
-    let mut parent = step.parent;
-    while let Some(number) = parent {
-        depth += 1;
-        parent = findings.steps.iter().find(|step| step.step == number).and_then(|step| step.parent);
-    }
-    depth
+fn depth(findings: &Findings, step: &StepFinding) -> usize {
+    std::iter::successors(step.parent, |parent| findings.steps.iter().find(|step| step.step == *parent)?.parent).count()
 }
 
 /// `kill node 2`, `stop leader-of(orders/0) = node 3`.

@@ -94,11 +94,9 @@ fn cpu(findings: &Findings) -> Titled {
 /// `baseline`, `1 kill node 2`.
 fn name(findings: &Findings, window: &StormFinding) -> String {
     let step = window.step.and_then(|number| findings.steps.iter().find(|step| step.step == number));
-    step.map_or_else(
-        || window.part.clone(),
-        |step| match step.nodes.as_slice() {
-            [node] if !step.is_kind("link") => format!("{} {} node {node}", step.step, step.action),
-            _ => format!("{} {} {}", step.step, step.action, step.target),
-        },
-    )
+    let Some(step) = step else { return window.part.clone() };
+    match step.nodes.as_slice() {
+        [node] if !step.is_kind("link") => format!("{} {} node {node}", step.step, step.action),
+        _ => format!("{} {} {}", step.step, step.action, step.target),
+    }
 }

@@ -135,29 +135,22 @@ fn no_line_is_wider_than_a_screen_and_colours_only_add_to_the_text() {
     for stream in [rolling(), layered(), storm()] {
         let analysis = Analysis::of_sample(&stream);
         let findings = analysis.finish();
-        assert_width_and_colours(&analysis, &findings);
+        let plain = render(analysis.run(), &findings, None, false);
+        assert!(plain.lines().all(|line| line.chars().count() <= 120), "{plain}");
+        let coloured = render(analysis.run(), &findings, None, true);
+        let mut bare = String::new();
+        for part in coloured.split('\x1b') {
+            bare.push_str(part.strip_prefix('[').and_then(|part| part.split_once('m')).map_or(part, |(_, text)| text));
+        }
+        assert_eq!(bare, plain);
     }
-}
-
-fn assert_width_and_colours(analysis: &Analysis, findings: &Findings) {
-    let plain = render(analysis.run(), findings, None, false);
-    assert!(plain.lines().all(|line| line.chars().count() <= 120), "{plain}");
-    let coloured = render(analysis.run(), findings, None, true);
-    let mut bare = String::new();
-    for part in coloured.split('\x1b') {
-        bare.push_str(part.strip_prefix('[').and_then(|part| part.split_once('m')).map_or(part, |(_, text)| text));
-    }
-    assert_eq!(bare, plain);
 }
 
 /// A kill after which producers send many more Metadata requests and requesters wait longer for responses.
 fn storm() -> Sample {
-    let slow = {
-        let mut slow = LatencyHistogram::new();
-        slow.record_n(40_000, 99);
-        slow.record(90_000);
-        slow
-    };
+    let mut slow = LatencyHistogram::new();
+    slow.record_n(40_000, 99);
+    slow.record(90_000);
     let mut stream = Sample::new(&[("steady", 40)]);
     for second in -2..10 {
         stream = stream.metadata_second("steady", second, u32::from(second == 4));

@@ -43,12 +43,8 @@ fn table(findings: &ComparisonFindings, metrics: &[&MetricFinding], id: &str, ti
                     caption { (title) }
                     thead {
                         tr {
-                            th scope="col" class="text" { "metric" }
-                            th scope="col" class="text" { "unit" }
-                            th scope="col" class="text" { "variant" }
-                            th scope="col" class="number" { "median" }
-                            th scope="col" class="number" { (difference) }
-                            th scope="col" class="number" { "p" }
+                            @for title in ["metric", "unit", "variant"] { th scope="col" class="text" { (title) } }
+                            @for title in ["median", difference, "p"] { th scope="col" class="number" { (title) } }
                             th scope="col" class="text" { "result" }
                             @if has_drift { th scope="col" class="text" { "drift" } }
                         }
@@ -77,7 +73,7 @@ fn body(findings: &ComparisonFindings, metric: &MetricFinding, has_drift: bool) 
                         td rowspan=(rows) class="text" { (metric.unit.name()) }
                     }
                     th scope="row" class="text" { (truncated(&variant.name)) }
-                    (median(metric, at))
+                    td.number.unknown[metric.cells[at].median.is_none()] { (median_text(metric, at)) }
                     @match at.checked_sub(1).and_then(|at| metric.differences.get(at)) {
                         Some(difference) => (difference_cells(metric, difference)),
                         None => { td {} td {} td class="text" { "baseline" } },
@@ -87,11 +83,6 @@ fn body(findings: &ComparisonFindings, metric: &MetricFinding, has_drift: bool) 
             }
         }
     }
-}
-
-fn median(metric: &MetricFinding, variant: usize) -> Markup {
-    let is_known = metric.cells[variant].median.is_some();
-    html! { td class=(if is_known { "number" } else { "number unknown" }) { (median_text(metric, variant)) } }
 }
 
 fn difference_cells(metric: &MetricFinding, difference: &DifferenceFinding) -> Markup {

@@ -18,7 +18,7 @@ mod variants;
 #[cfg(test)]
 mod tests;
 
-use maud::{Markup, html};
+use maud::html;
 
 use self::summary::heading;
 use crate::analyze::compare::results::ComparisonFindings;
@@ -84,29 +84,23 @@ pub(crate) fn page_with_alerts(
         data: &data::json(content.findings)?,
         scripts: COMPARE_SCRIPTS,
     };
-    Ok(document(page).into_string())
+    Ok(document(page))
 }
 
 /// All sections; those without content have an empty body.
 fn sections(content: Content<'_>, alerts: &[String], load_tests: &[(String, Curves)]) -> Vec<HtmlSection> {
     let findings = content.findings;
     let curves = Vec::from_iter(load_tests.iter().take(OVERLAID_MAX).map(|(name, curves)| (name.clone(), curves)));
-    let section = |id, title, body| HtmlSection { id, title, body };
+    let has_latencies = data::latencies(findings).next().is_some();
+    let percentiles = has_latencies.then(|| placeholder("cell-percentiles", "Latency percentiles by variant", "compare.json"));
     vec![
-        section("summary", "Summary", summary::section(findings, alerts)),
-        section("cells", "Variants", variants::section(findings)),
-        section("load-test", "Load test: the run of each variant with the median throughput", load_test::charts(&curves)),
-        section("curve", "Trade-off", variants::curve(findings)),
-        section("figures", "Metrics", metrics::section(findings)),
-        section("percentiles", "Latency by percentile", percentiles(findings)),
-        section("runs", "Runs", runs::section(content)),
-        section("about", "Method", summary::method(content)),
+        ("summary", "Summary", summary::section(findings, alerts)),
+        ("cells", "Variants", variants::section(findings)),
+        ("load-test", "Load test: the run of each variant with the median throughput", load_test::charts(&curves)),
+        ("curve", "Trade-off", variants::curve(findings)),
+        ("figures", "Metrics", metrics::section(findings)),
+        ("percentiles", "Latency by percentile", percentiles.unwrap_or_default()),
+        ("runs", "Runs", runs::section(content)),
+        ("about", "Method", summary::method(content)),
     ]
-}
-
-fn percentiles(findings: &ComparisonFindings) -> Markup {
-    let has_any = data::latencies(findings).next().is_some();
-    html! {
-        @if has_any { (placeholder("cell-percentiles", "Latency percentiles by variant", "compare.json")) }
-    }
 }

@@ -1,6 +1,6 @@
 //! Tests of the whole page: static content, escaping and size limits.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::*;
 use crate::analyze::compare::results::{Basis, DifferenceFinding, Drift, DriftFinding, Judgement, LeftOutRun, VariantLatency};
@@ -161,17 +161,13 @@ fn every_judgement_has_a_description() {
 #[test]
 fn chart_data_has_the_curve_and_the_plotted_windows() {
     let data = embedded_data(&page_of(&full_findings()));
-    assert_eq!(data["cells"], serde_json::json!(["5s", "600s"]));
+    assert_eq!(data["cells"], json!(["5s", "600s"]));
     assert_eq!(data["curve"][0]["outage_ms"]["median"], 11_010.0);
     assert_eq!(data["curve"][0]["seen_ms"], Value::Null, "what was not measured");
-    let latencies: Vec<_> = data["latencies"].as_array().unwrap().iter().map(|one| (&one["cell"], &one["group"], &one["window"])).collect();
-    let expected =
-        [(0, Value::Null, "baseline"), (0, "steady".into(), "after"), (1, Value::Null, "baseline"), (1, "steady".into(), "after")];
-    assert_eq!(latencies.len(), expected.len(), "{latencies:?}");
-    for (found, (variant, group, window)) in latencies.into_iter().zip(expected) {
-        assert_eq!(found, (&Value::from(variant), &group, &Value::from(window)));
-    }
-    assert_eq!(data["latencies"][0]["points"][0], serde_json::json!([50.0, 1.5, 1.25, 2.0]));
+    let latencies = data["latencies"].as_array().unwrap().iter().map(|one| json!([one["cell"], one["group"], one["window"]]));
+    let expected = json!([[0, null, "baseline"], [0, "steady", "after"], [1, null, "baseline"], [1, "steady", "after"]]);
+    assert_eq!(Value::from_iter(latencies), expected);
+    assert_eq!(data["latencies"][0]["points"][0], json!([50.0, 1.5, 1.25, 2.0]));
 }
 
 #[test]

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use self::rows::OverviewRow;
 use crate::analyze::compare::results::{Basis, ComparisonFindings, Judgement};
 use crate::analyze::compare::text;
-use crate::digits::{counted, listed};
+use crate::digits::{counted, joined, listed};
 use crate::ordering::CollectTree;
 use crate::report::text::table::Table;
 
@@ -42,8 +42,7 @@ impl<'a> Overview<'a> {
             }
         }
         if !unchanged.is_empty() {
-            let labels: Vec<&str> = unchanged.iter().map(|row| row.label.as_str()).collect();
-            notes.push(format!("No significant difference: {}.", labels.join(", ")));
+            notes.push(format!("No significant difference: {}.", joined(unchanged.iter().map(|row| &row.label), ", ")));
         }
         if rows.iter().chain(&unchanged).any(|row| row.metric == "records.failed") {
             notes.extend(without_failures(findings));
