@@ -1,10 +1,11 @@
 //! The connection to the container engine, with API version negotiation and timeouts. `address` locates the engine.
 
-use std::future::Future;
 use std::time::Duration;
 
 use bollard::Docker;
 use bollard::errors::Error;
+use bollard::models::{ContainerCreateBody, ContainerInspectResponse};
+use bollard::query_parameters::CreateContainerOptionsBuilder;
 
 use super::error::root_cause;
 use super::{ClusterError, address};
@@ -88,6 +89,21 @@ impl Daemon {
         &self.docker
     }
 
+    /// Returns the engine's warnings.
+    pub(super) async fn create(&self, container: &str, request: ContainerCreateBody) -> Result<Vec<String>, ClusterError> {
+        let named = CreateContainerOptionsBuilder::new().name(container).build();
+        let created = self.docker.create_container(Some(named), request).await;
+        created.map(|response| response.warnings).map_err(engine_error(format!("create the container {container}")))
+    }
+
+    pub(super) async fn start(&self, container: &str) -> Result<(), ClusterError> {
+        self.docker.start_container(container, None).await.map_err(engine_error(format!("start the container {container}")))
+    }
+
+    pub(super) async fn inspect(&self, container: &str) -> Result<ContainerInspectResponse, ClusterError> {
+        self.docker.inspect_container(container, None).await.map_err(engine_error(format!("inspect the container {container}")))
+    }
+
     /// Unpacks a tar archive in a container's root directory.
     pub(super) async fn upload(&self, container: &str, archive: Vec<u8>) -> Result<(), ClusterError> {
         let into = bollard::query_parameters::UploadToContainerOptionsBuilder::new().path("/").build();
@@ -109,15 +125,20 @@ pub(crate) async fn with_timeout<T>(
     action: &str,
     work: impl Future<Output = Result<T, ClusterError>>,
 ) -> Result<T, ClusterError> {
-    match tokio::time::timeout(within, work).await {
-        Ok(outcome) => outcome,
-        Err(_) => Err(ClusterError::EngineTooSlow { doing: action.to_owned(), within }),
-    }
+    tokio::time::timeout(within, work).await.map_err(|_| ClusterError::EngineTooSlow { doing: action.to_owned(), within })?
 }
 
 pub(crate) fn engine_error(action: impl Into<String>) -> impl FnOnce(Error) -> ClusterError {
     let action = action.into();
     move |source| ClusterError::Engine { doing: action, source: Box::new(source) }
+}
+
+/// `None` if the engine responds that the object does not exist.
+pub(super) fn if_exists<T>(response: Result<T, ClusterError>) -> Result<Option<T>, ClusterError> {
+    match response {
+        Err(ClusterError::Engine { source, .. }) if status_of(&source) == Some(404) => Ok(None),
+        other => other.map(Some),
+    }
 }
 
 pub(crate) fn status_of(error: &Error) -> Option<u16> {

@@ -267,14 +267,14 @@ fn engine_hint(reason: &str) -> &'static str {
 
 /// The root cause of an error. The top-level message of an HTTP client is only "client error".
 pub(super) fn root_cause(error: &(dyn Error + 'static)) -> String {
-    let mut root = error;
-    while let Some(source) = root.source() {
-        root = source;
-    }
-    root.to_string()
+    std::iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error).to_string()
 }
 
 impl ClusterError {
+    pub(super) fn refused(node: BrokerId, action: &'static str, because: impl Into<String>) -> Self {
+        Self::Refused { node, action, because: because.into() }
+    }
+
     /// An environment error on an existing cluster.
     pub(crate) fn unusable(reason: String) -> Self {
         Self::Existing { reason, is_request_fault: false }

@@ -1,6 +1,8 @@
 //! Fixtures for cluster tests.
 
 use super::Node;
+use super::existing::ClusterEndpoint;
+use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort};
 use crate::model::{ClusterConfig, Layout, NetworkMode};
 
@@ -11,6 +13,10 @@ pub(super) fn spec(layout: Layout, network: NetworkMode) -> ClusterConfig {
 
 /// A combined broker and controller node that exists from the start.
 pub(crate) fn node(id: i32, client_listener: Option<HostPort>) -> Node {
-    let id = BrokerId(id);
-    Node { id, is_broker: true, is_controller: true, client_listener, relay_listener: None, controller_listener: None, joins_later: false }
+    Node { is_broker: true, ..Node::of(BrokerId(id), client_listener, true) }
+}
+
+/// An existing cluster without TLS and SASL.
+pub(super) fn endpoint(bootstrap: Vec<HostPort>) -> ClusterEndpoint {
+    ClusterEndpoint { bootstrap, controllers: Vec::new(), security: Default::default(), clock: Clock::real() }
 }

@@ -14,17 +14,14 @@ use std::time::Duration;
 use bollard::container::{AttachContainerResults, LogOutput};
 use bollard::errors::Error;
 use bollard::models::{ContainerCreateBody, HostConfig, HostConfigLogConfig};
-use bollard::query_parameters::{
-    AttachContainerOptionsBuilder, CreateContainerOptionsBuilder, InspectContainerOptions, KillContainerOptionsBuilder,
-    StartContainerOptions, WaitContainerOptionsBuilder,
-};
+use bollard::query_parameters::{AttachContainerOptionsBuilder, KillContainerOptionsBuilder, WaitContainerOptionsBuilder};
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt};
 use tokio::io::AsyncWrite;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::daemon::{Daemon, engine_error, status_of, with_timeout};
+use super::daemon::{Daemon, engine_error, if_exists, with_timeout};
 use super::owner::{Liveness, Owner};
 use super::{ClusterError, RunId, labels, remove};
 
@@ -130,10 +127,7 @@ impl GuestHost {
     ) -> Result<Guest, ClusterError> {
         let name = self.run.clients_name(&format!("{}{}", self.prefix, request.group));
         self.remove_leftover(&name).await?;
-        let client = self.daemon.client();
-        let named = CreateContainerOptionsBuilder::new().name(&name).build();
-        let created = client.create_container(Some(named), body).await;
-        created.map_err(engine_error(format!("create the container {name}")))?;
+        self.daemon.create(&name, body).await?;
         let remover = GuestRemover { host: self.clone(), name };
         match self.start_created(&remover, files).await {
             Ok(guest) => Ok(guest),
@@ -146,17 +140,15 @@ impl GuestHost {
     }
 
     async fn start_created(&self, remover: &GuestRemover, files: Option<Vec<u8>>) -> Result<Guest, ClusterError> {
-        let client = self.daemon.client();
         let name = &remover.name;
         if let Some(files) = files {
             self.daemon.upload(name, files).await?;
         }
         let streams = AttachContainerOptionsBuilder::new().stream(true).stdin(true).stdout(true).stderr(true).build();
-        let attached = client.attach_container(name, Some(streams)).await;
+        let attached = self.daemon.client().attach_container(name, Some(streams)).await;
         let AttachContainerResults { output, input } = attached.map_err(engine_error(format!("attach to the container {name}")))?;
         let exit = self.exit_code(name);
-        let started = client.start_container(name, None::<StartContainerOptions>).await;
-        started.map_err(engine_error(format!("start the container {name}")))?;
+        self.daemon.start(name).await?;
         let reading = format!("read from the container {name}");
         let output = output
             .try_filter_map(|chunk| std::future::ready(Ok(output_of(chunk))))
@@ -167,10 +159,7 @@ impl GuestHost {
     /// Removes a container of this name left by an earlier run on the same cluster. One owned by a live process may be about to start, so
     /// it stays and causes a name conflict.
     async fn remove_leftover(&self, name: &str) -> Result<(), ClusterError> {
-        let found = match self.daemon.client().inspect_container(name, None::<InspectContainerOptions>).await {
-            Err(error) if status_of(&error) == Some(404) => return Ok(()),
-            found => found.map_err(engine_error(format!("inspect the container {name}")))?,
-        };
+        let Some(found) = if_exists(self.daemon.inspect(name).await)? else { return Ok(()) };
         let labels = found.config.and_then(|config| config.labels).unwrap_or_default();
         match labels::owner_of(&labels).map(|owner| owner.liveness()) {
             Some(Liveness::Alive) => Ok(()),
@@ -276,7 +265,7 @@ impl GuestRemover {
 
     /// The ID of its first process. `None` if it does not run, or the engine's process IDs are not those of this machine.
     pub(crate) async fn pid(&self) -> Option<i32> {
-        let container = self.host.daemon.client().inspect_container(&self.name, None).await.ok()?;
+        let container = self.host.daemon.inspect(&self.name).await.ok()?;
         let pid = i32::try_from(container.state?.pid?).ok()?;
         tokio::fs::read_to_string(format!("/proc/{pid}/cgroup")).await.ok()?.contains(&container.id?).then_some(pid)
     }

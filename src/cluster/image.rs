@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use bollard::models::ImageInspect;
 use bollard::query_parameters::CreateImageOptionsBuilder;
 use futures_util::TryStreamExt;
 
-use super::daemon::{Daemon, engine_error, status_of};
+use super::daemon::{Daemon, engine_error, if_exists};
 use super::{ClusterError, Progress, ProgressFn};
 use crate::model::Release;
 
@@ -23,19 +24,16 @@ pub fn candidates(version: &str) -> [String; 2] {
 /// If the engine does not respond.
 pub async fn find(daemon: &Daemon, version: &str) -> Result<Option<String>, ClusterError> {
     for image in candidates(version) {
-        if exists(daemon, &image).await? {
+        if inspect(daemon, &image).await?.is_some() {
             return Ok(Some(image));
         }
     }
     Ok(None)
 }
 
-async fn exists(daemon: &Daemon, image: &str) -> Result<bool, ClusterError> {
-    match daemon.client().inspect_image(image).await {
-        Ok(_) => Ok(true),
-        Err(error) if status_of(&error) == Some(404) => Ok(false),
-        Err(error) => Err(engine_error(format!("look up the image {image}"))(error)),
-    }
+/// `None` if the image does not exist locally.
+pub(super) async fn inspect(daemon: &Daemon, image: &str) -> Result<Option<ImageInspect>, ClusterError> {
+    if_exists(daemon.client().inspect_image(image).await.map_err(engine_error(format!("look up the image {image}"))))
 }
 
 /// Returns the image of a release, pulling it if necessary.
@@ -48,7 +46,7 @@ pub(super) async fn obtain(daemon: &Daemon, release: &Release, within: Duration,
         progress(Progress::Pulling { image });
         return pull(daemon, &release.kafka, within).await;
     };
-    if !exists(daemon, &image).await? {
+    if inspect(daemon, &image).await?.is_none() {
         progress(Progress::Pulling { image: image.clone() });
         download(daemon, &image, within).await.map_err(|reason| ClusterError::OwnImageMissing { image: image.clone(), reason })?;
     }
@@ -74,7 +72,7 @@ async fn download(daemon: &Daemon, image: &str, within: Duration) -> Result<(), 
     let pulled = tokio::time::timeout(within, layers).await.map_err(|_| format!("timed out after {} s", within.as_secs()))?;
     pulled.map_err(|error| error.to_string())?;
     // The stream can end without an error even if nothing was pulled, so check that the image exists.
-    let is_here = exists(daemon, image).await.map_err(|error| error.to_string())?;
+    let is_here = inspect(daemon, image).await.map_err(|error| error.to_string())?.is_some();
     if is_here { Ok(()) } else { Err(format!("the container engine reported no error, but {image} is still missing")) }
 }
 

@@ -3,8 +3,8 @@
 
 use sha2::{Digest, Sha256};
 
-use super::daemon::{Daemon, engine_error, status_of};
-use super::{ClusterError, sources};
+use super::daemon::Daemon;
+use super::{ClusterError, image, sources};
 use crate::digits::hex;
 
 const SOURCES_LABEL: &str = "io.kafka-chaos.java-client";
@@ -27,15 +27,9 @@ impl JavaImage {
     /// If the engine does not respond.
     pub async fn find(daemon: &Daemon, kafka: &str) -> Result<Self, ClusterError> {
         let image = format!("chaos-java-client:{kafka}");
-        match daemon.client().inspect_image(&image).await {
-            Ok(found) => {
-                let labels = found.config.and_then(|config| config.labels).unwrap_or_default();
-                let is_ready = labels.get(SOURCES_LABEL) == Some(&sources_digest());
-                Ok(if is_ready { Self::Ready(image) } else { Self::Stale(image) })
-            }
-            Err(error) if status_of(&error) == Some(404) => Ok(Self::Missing(image)),
-            Err(error) => Err(engine_error(format!("look up the image {image}"))(error)),
-        }
+        let Some(found) = image::inspect(daemon, &image).await? else { return Ok(Self::Missing(image)) };
+        let labels = found.config.and_then(|config| config.labels).unwrap_or_default();
+        Ok(if labels.get(SOURCES_LABEL) == Some(&sources_digest()) { Self::Ready(image) } else { Self::Stale(image) })
     }
 
     /// The command that builds the image.

@@ -92,18 +92,13 @@ pub struct Node {
 
 impl Node {
     pub(crate) fn broker(id: BrokerId, listener: HostPort) -> Self {
-        let client_listener = Some(listener);
-        let proxy_listener = None;
-        let controller_listener = None;
-        Self {
-            id,
-            is_broker: true,
-            is_controller: false,
-            client_listener,
-            relay_listener: proxy_listener,
-            controller_listener,
-            joins_later: false,
-        }
+        Self::of(id, Some(listener), false)
+    }
+
+    /// A node that exists from the start and has no proxy. It is a broker if it has a listener.
+    fn of(id: BrokerId, client_listener: Option<HostPort>, is_controller: bool) -> Self {
+        let is_broker = client_listener.is_some();
+        Self { id, is_broker, is_controller, client_listener, relay_listener: None, controller_listener: None, joins_later: false }
     }
 
     /// The listener for load clients: the proxy's if there is one, else the broker's own.

@@ -28,10 +28,7 @@ pub fn usable_range() -> RangeInclusive<u16> {
 
 fn parse_range(text: &str) -> Option<RangeInclusive<u16>> {
     let mut numbers = text.split_ascii_whitespace().map(str::parse);
-    match (numbers.next(), numbers.next()) {
-        (Some(Ok(first)), Some(Ok(last))) => Some(first..=last),
-        _ => None,
-    }
+    Some(numbers.next()?.ok()?..=numbers.next()?.ok()?)
 }
 
 /// The ports below the ephemeral range, or above it if there are too few. If both are too small, the ports below the default range.

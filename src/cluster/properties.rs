@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use sha2::{Digest, Sha256};
 
 use super::{ClusterError, Node, RunId};
@@ -263,16 +264,10 @@ fn variable_of(property: &str) -> String {
 
 /// The cluster's id: 16 bytes from the run's id, in Kafka's base64 (URL-safe, no padding).
 fn cluster_id(run: &RunId) -> String {
-    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    let digest = Sha256::digest(format!("cluster {run}").as_bytes());
-    let mut id = [0_u8; 16];
-    id.copy_from_slice(&digest[..16]);
+    let mut digest = Sha256::digest(format!("cluster {run}").as_bytes());
     // A leading dash would be parsed as a command-line option. Kafka avoids it too.
-    id[0] &= 0x7f;
-    let bits = u128::from_be_bytes(id);
-    // 128 bits are 21 six-bit digits plus two bits, which are padded to a last digit.
-    let digit = |value: u128| char::from(ALPHABET[usize::try_from(value & 63).unwrap_or(0)]);
-    (0..21_u32).map(|index| digit(bits >> (122 - 6 * index))).chain([digit(bits << 4)]).collect()
+    digest[0] &= 0x7f;
+    BASE64_URL_SAFE_NO_PAD.encode(&digest[..16])
 }
 
 #[cfg(test)]

@@ -38,13 +38,9 @@ pub(crate) async fn create_user(cluster: &DockerCluster, user: &Credentials, clo
     let controllers = controllers.map(HostPort::from).collect();
     let client = cluster.access().controllers.named("chaos-admin");
     let admin = Admin::new(controllers, client, clock.clone()).with_call_timeout(RESPONSE_TIMEOUT).with_patience(within);
-    match admin.enrol(user).await {
-        Ok(()) => Ok(()),
-        Err(error) => {
-            let missing = format!("could not create user {}: {error}", user.user);
-            Err(ClusterError::NotReady { within, missing, log: all_log_excerpts(cluster).await })
-        }
-    }
+    let Err(error) = admin.enrol(user).await else { return Ok(()) };
+    let missing = format!("could not create user {}: {error}", user.user);
+    Err(ClusterError::NotReady { within, missing, log: all_log_excerpts(cluster).await })
 }
 
 /// Waits until the cluster is ready.

@@ -213,10 +213,7 @@ impl LastResort {
                 until_gone(&daemon, target.run.as_str(), EMPTY_LISTINGS_AFTER_INTERRUPT, REMOVE_TIMEOUT).await
             })
         });
-        match removal.join() {
-            Ok(outcome) => outcome.map(|_| ()),
-            Err(_) => Err(no_runtime(std::io::Error::other("the cleanup thread panicked"))),
-        }
+        removal.join().map_err(|_| no_runtime(std::io::Error::other("the cleanup thread panicked")))?.map(drop)
     }
 }
 

@@ -29,7 +29,7 @@ use super::guest::{Guest, GuestRequest, share};
 use super::owner::Owner;
 use super::proxy::name_server::{DNS_PORT, NameServer};
 use super::proxy::{AppSubnet, KafkaProxy};
-use super::remove::LastResort;
+use super::remove::{CleanupGuard, LastResort};
 use super::{ClusterError, GuestHost, RunId, labels};
 use crate::model::ComposeService;
 use crate::ordering::Tree;
@@ -39,16 +39,6 @@ const NAMED_ADDRESSES: usize = 4;
 
 /// Starts the proxy through which the other services reach Kafka, on the gateway of their network or on loopback.
 pub(crate) type StartProxy<'a> = &'a (dyn Fn(Option<AppSubnet>) -> std::io::Result<(KafkaProxy, Box<dyn ServiceAccess>)> + Sync);
-
-#[derive(Debug)]
-struct Cleanup(LastResort);
-
-impl Drop for Cleanup {
-    fn drop(&mut self) {
-        // The janitor removes anything that remains.
-        let _ = self.0.fire();
-    }
-}
 
 #[derive(derive_more::Debug)]
 // The template holds the service's environment.
@@ -63,7 +53,7 @@ pub(crate) struct Project {
     run: RunId,
     /// The other services, except those that only run once.
     services: Vec<String>,
-    _cleanup: Cleanup,
+    _cleanup: CleanupGuard,
     proxy: Option<(KafkaProxy, Box<dyn ServiceAccess>)>,
 }
 
@@ -88,7 +78,7 @@ impl Project {
     ) -> Result<Self, String> {
         let (daemon, name) = (host.daemon(), run.network_name());
         let Definition { compose, original, mut private, inline_files, .. } = definition;
-        let cleanup = Cleanup(LastResort::armed(daemon.address(), run));
+        let cleanup = CleanupGuard(LastResort::armed(daemon.address(), run));
         compose.apply(&name, &private, &["up", "--no-start"]).await?;
         let has_network = |service: &serde_json::Value| service["network_mode"].is_null();
         let subnet = match file::services(&private).any(|(_, service)| has_network(service)) {

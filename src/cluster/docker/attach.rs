@@ -1,6 +1,5 @@
 //! Reuses a kept cluster: finds it by the digest of its configuration, undoes its faults and waits until it is ready.
 
-use std::net::Ipv4Addr;
 use std::str::FromStr;
 
 use super::network::RunNetwork;
@@ -8,9 +7,10 @@ use super::{DockerCluster, UpOptions};
 use crate::cluster::daemon::Daemon;
 use crate::cluster::inventory::{self, Container, RunObjects};
 use crate::cluster::janitor::{self, Fate};
+use crate::cluster::properties::Wiring;
 use crate::cluster::remove::{CleanupGuard, LastResort};
 use crate::cluster::{Cluster, ClusterError, LinkProxy, Node, NodeState, Progress, RunId, labels};
-use crate::ids::{BrokerId, HostPort};
+use crate::ids::BrokerId;
 use crate::model::ClusterConfig;
 
 impl DockerCluster {
@@ -85,7 +85,7 @@ impl DockerCluster {
     /// Starts the anchors, then reconnects every node, resets its limits and resumes it.
     async fn restore_nodes(&self, objects: &RunObjects, options: &UpOptions) -> Result<(), ClusterError> {
         for anchor in objects.anchors().filter(|anchor| anchor.state != "running") {
-            self.start_container(&anchor.name).await?;
+            self.daemon.start(&anchor.name).await?;
         }
         for node in self.nodes() {
             if !self.is_connected(node.id).await? {
@@ -120,21 +120,13 @@ fn age_key(objects: &RunObjects) -> i64 {
 /// Rebuilds a node from its container's labels.
 fn node_of(run: &RunId, container: &Container) -> Result<Node, ClusterError> {
     let bad = |label| ClusterError::BadLabels { run: run.to_string(), container: container.name.clone(), label };
-    let id = number(container, labels::NODE).ok_or_else(|| bad(labels::NODE))?;
-    let client_port: Option<u16> = number(container, labels::CLIENT_PORT);
-    let controller_port: Option<u16> = number(container, labels::CONTROLLER_PORT);
-    if client_port.is_none() && controller_port.is_none() {
+    let id = BrokerId(number(container, labels::NODE).ok_or_else(|| bad(labels::NODE))?);
+    let [client, controller, proxy] =
+        [labels::CLIENT_PORT, labels::CONTROLLER_PORT, labels::RELAY_PORT].map(|port| number(container, port));
+    if client.is_none() && controller.is_none() {
         return Err(bad(labels::CLIENT_PORT));
     }
-    Ok(Node {
-        id: BrokerId(id),
-        is_broker: client_port.is_some(),
-        is_controller: controller_port.is_some(),
-        client_listener: client_port.map(|port| HostPort::new("127.0.0.1", port)),
-        relay_listener: number(container, labels::RELAY_PORT).map(|port| HostPort::new("127.0.0.1", port)),
-        controller_listener: controller_port.map(|port| (Ipv4Addr::LOCALHOST, port).into()),
-        joins_later: false,
-    })
+    Ok(Wiring { id, client, controller, proxy, internal: None, joins_later: false, replication_proxy: None }.node())
 }
 
 fn number<N: FromStr>(container: &Container, label: &str) -> Option<N> {
@@ -143,10 +135,11 @@ fn number<N: FromStr>(container: &Container, label: &str) -> Option<N> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::HashMap;
+    use std::net::Ipv4Addr;
 
     use super::*;
     use crate::cluster::owner::Owner;
+    use crate::ids::HostPort;
     use crate::model::{Layout, NetworkMode};
 
     fn spec() -> ClusterConfig {
@@ -155,12 +148,9 @@ mod tests {
 
     fn container(own: &[(&str, &str)], keep: &str, owner: &Owner) -> Container {
         let digest = labels::digest(&spec(), false);
-        let shared = [(labels::RUN, "r1"), (labels::KEEP, keep), (labels::SPEC, digest.as_str())];
-        let mut all: HashMap<String, String> =
-            shared.iter().chain(own).map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        all.insert(labels::OWNER_PID.into(), owner.pid.to_string());
-        all.insert(labels::OWNER_START.into(), owner.start_ticks.to_string());
-        all.insert(labels::OWNER_PLACE.into(), owner.place.to_label());
+        let shared = [(labels::KEEP, keep), (labels::SPEC, digest.as_str())];
+        let mut all = labels::of_run(&RunId::new("r1").unwrap(), owner);
+        all.extend(shared.iter().chain(own).map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
         Container { id: "c".into(), name: "chaos-r1-x".into(), state: "running".into(), status: "Up".into(), created_s: 7, labels: all }
     }
 

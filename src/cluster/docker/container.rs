@@ -14,6 +14,7 @@ use bollard::models::{
 use crate::cluster::properties::{self, Wiring};
 use crate::cluster::subnet::Subnet;
 use crate::cluster::{RunId, labels};
+use crate::digits::joined;
 use crate::ids::BrokerId;
 use crate::model::{ClusterConfig, NetworkMode};
 
@@ -39,7 +40,7 @@ pub(super) struct ContainerSettings<'a> {
 pub(super) fn anchor(common: &ContainerSettings<'_>, node: &Wiring, subnet: Subnet) -> ContainerCreateBody {
     let (run, name) = (common.run, common.run.container_name(node.id));
     let bindings = published(node);
-    let own_labels = [(labels::ANCHOR_OF, node.id.to_string()), (labels::PORTS, ports_of(node))];
+    let own_labels = [(labels::ANCHOR_OF, node.id.to_string()), (labels::PORTS, joined(node.ports(), ","))];
     ContainerCreateBody {
         image: Some(common.image.to_owned()),
         hostname: Some(name),
@@ -111,12 +112,9 @@ fn with(mut labels: HashMap<String, String>, own: impl IntoIterator<Item = (&'st
     labels
 }
 
-fn ports_of(node: &Wiring) -> String {
-    node.ports().iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
-}
-
 fn labels_of(node: &Wiring) -> Vec<(&'static str, String)> {
-    let mut labels = vec![(labels::NODE, node.id.to_string()), (labels::ROLES, node.roles().to_owned()), (labels::PORTS, ports_of(node))];
+    let ports = joined(node.ports(), ",");
+    let mut labels = vec![(labels::NODE, node.id.to_string()), (labels::ROLES, node.roles().to_owned()), (labels::PORTS, ports)];
     labels.extend(node.client.map(|port| (labels::CLIENT_PORT, port.to_string())));
     labels.extend(node.proxy.map(|port| (labels::RELAY_PORT, port.to_string())));
     labels.extend(node.controller.map(|port| (labels::CONTROLLER_PORT, port.to_string())));
@@ -135,6 +133,10 @@ mod tests {
     use super::*;
     use crate::model::Layout;
 
+    fn wiring(id: i32, client: Option<u16>, controller: Option<u16>, internal: Option<u16>) -> Wiring {
+        Wiring { id: BrokerId(id), client, controller, internal, proxy: None, replication_proxy: None, joins_later: false }
+    }
+
     /// A node's anchor and its Kafka container.
     fn requests(network: NetworkMode, node: &Wiring) -> (ContainerCreateBody, ContainerCreateBody) {
         let spec = crate::cluster::fixtures::spec(Layout::Combined { nodes: 1 }, network);
@@ -146,15 +148,7 @@ mod tests {
 
     #[test]
     fn the_anchor_holds_name_and_ports_and_kafka_joins_it() {
-        let node = Wiring {
-            id: BrokerId(1),
-            client: Some(20_001),
-            controller: Some(20_002),
-            internal: None,
-            proxy: None,
-            replication_proxy: None,
-            joins_later: false,
-        };
+        let node = wiring(1, Some(20_001), Some(20_002), None);
         let (anchor, kafka) = requests(NetworkMode::Bridge, &node);
         let host = anchor.host_config.unwrap();
         let bindings = host.port_bindings.unwrap();
@@ -191,15 +185,7 @@ mod tests {
 
     #[test]
     fn on_the_hosts_network_nothing_is_published() {
-        let node = Wiring {
-            id: BrokerId(1),
-            client: Some(20_001),
-            controller: None,
-            internal: Some(20_003),
-            proxy: None,
-            replication_proxy: None,
-            joins_later: false,
-        };
+        let node = wiring(1, Some(20_001), None, Some(20_003));
         let (_, kafka) = requests(NetworkMode::Host, &node);
         let host = kafka.host_config.unwrap();
         assert_eq!((host.port_bindings, kafka.hostname, kafka.exposed_ports), (None, None, None));
@@ -209,15 +195,7 @@ mod tests {
 
     #[test]
     fn labels_contain_everything_that_a_later_process_needs() {
-        let node = Wiring {
-            id: BrokerId(4),
-            client: None,
-            controller: Some(20_002),
-            internal: None,
-            proxy: None,
-            replication_proxy: None,
-            joins_later: false,
-        };
+        let node = wiring(4, None, Some(20_002), None);
         let (anchor, kafka) = requests(NetworkMode::Bridge, &node);
         let labels = kafka.labels.unwrap();
         assert_eq!(labels[labels::RUN], "r1");

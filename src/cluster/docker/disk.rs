@@ -17,9 +17,7 @@ const NEEDS: &str = "a slow disk needs root, a local engine on a block device, a
 
 impl DockerCluster {
     pub(super) async fn throttle_disk(&self, node: BrokerId, rate: Option<u64>) -> Result<(), ClusterError> {
-        let name = self.container(node)?;
-        let container = self.daemon.client().inspect_container(&name, None).await;
-        let container = container.map_err(engine_error(format!("inspect the container {name}")))?;
+        let container = self.daemon.inspect(&self.container(node)?).await?;
         let because = match container.state.and_then(|state| state.pid).filter(|pid| *pid > 0).zip(container.id) {
             // The limit has ended with the cgroup.
             None if rate.is_none() => return Ok(()),

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use bollard::errors::Error;
 use bollard::models::ContainerStateStatusEnum;
-use bollard::query_parameters::{InspectContainerOptions, KillContainerOptionsBuilder, StartContainerOptions, StopContainerOptionsBuilder};
+use bollard::query_parameters::{KillContainerOptionsBuilder, StopContainerOptionsBuilder};
 
-use crate::cluster::daemon::{Daemon, engine_error, status_of};
+use crate::cluster::daemon::{Daemon, engine_error, if_exists, status_of};
 use crate::cluster::{ClusterError, NodeState};
 use crate::ids::BrokerId;
 
@@ -28,20 +28,23 @@ impl ContainerHandle {
     }
 
     pub(in crate::cluster) async fn stop(&self, grace: Duration) -> Result<(), ClusterError> {
-        self.reject_if("stopped", already_stopped).await?;
+        // The engine reports success for a stop or a start that changes nothing.
+        if matches!(self.state().await?, NodeState::Exited { .. } | NodeState::NotStarted) {
+            return Err(ClusterError::refused(self.node, "stopped", "it is not running"));
+        }
         // The engine takes whole seconds. Round up, so that a node gets at least its grace period.
         let seconds = i32::try_from(grace.as_millis().div_ceil(1000)).unwrap_or(i32::MAX);
         let options = StopContainerOptionsBuilder::new().t(seconds).build();
-        action_result(
-            self.node,
-            "stopped",
-            self.daemon.client_with_extra_timeout(grace).stop_container(&self.container, Some(options)).await,
-        )
+        let stopped = self.daemon.client_with_extra_timeout(grace).stop_container(&self.container, Some(options)).await;
+        action_result(self.node, "stopped", stopped)
     }
 
     pub(in crate::cluster) async fn start(&self) -> Result<(), ClusterError> {
-        self.reject_if("started", already_running).await?;
-        action_result(self.node, "started", self.daemon.client().start_container(&self.container, None::<StartContainerOptions>).await)
+        match self.state().await? {
+            NodeState::Running | NodeState::Disconnected => Err(ClusterError::refused(self.node, "started", "it is already running")),
+            NodeState::Paused => Err(ClusterError::refused(self.node, "started", "it is paused, not stopped")),
+            _ => action_result(self.node, "started", self.daemon.client().start_container(&self.container, None).await),
+        }
     }
 
     pub(in crate::cluster) async fn pause(&self) -> Result<(), ClusterError> {
@@ -62,25 +65,14 @@ impl ContainerHandle {
 
     /// Never returns `Disconnected`, because networks are not inspected.
     pub(in crate::cluster) async fn state(&self) -> Result<NodeState, ClusterError> {
-        let state = match self.daemon.client().inspect_container(&self.container, None::<InspectContainerOptions>).await {
-            Ok(response) => response.state.unwrap_or_default(),
-            Err(error) if status_of(&error) == Some(404) => return Ok(NodeState::Absent),
-            Err(error) => return Err(engine_error(format!("inspect the container {}", self.container))(error)),
-        };
+        let Some(container) = if_exists(self.daemon.inspect(&self.container).await)? else { return Ok(NodeState::Absent) };
+        let state = container.state.unwrap_or_default();
         Ok(match state.status {
             Some(ContainerStateStatusEnum::PAUSED) => NodeState::Paused,
             Some(ContainerStateStatusEnum::CREATED) => NodeState::NotStarted,
             _ if state.running == Some(true) => NodeState::Running,
             _ => NodeState::Exited { code: state.exit_code.unwrap_or_default() },
         })
-    }
-
-    /// Rejects an action that would change nothing, for which the engine would report success.
-    async fn reject_if(&self, action: &'static str, no_op: fn(NodeState) -> Option<&'static str>) -> Result<(), ClusterError> {
-        match no_op(self.state().await?) {
-            Some(because) => Err(ClusterError::Refused { node: self.node, action, because: because.to_owned() }),
-            None => Ok(()),
-        }
     }
 }
 
@@ -92,25 +84,9 @@ fn is_freeze_timeout(error: &Error) -> bool {
 /// Converts the engine's response to an action on a node. An action that the node's state does not allow is `ClusterError::Refused`.
 pub(super) fn action_result(node: BrokerId, action: &'static str, outcome: Result<(), Error>) -> Result<(), ClusterError> {
     match outcome {
-        Err(Error::DockerResponseServerError { status_code: 409, message }) => {
-            Err(ClusterError::Refused { node, action, because: message })
-        }
-        Err(error) if status_of(&error) == Some(404) => {
-            Err(ClusterError::Refused { node, action, because: "its container no longer exists".to_owned() })
-        }
+        Err(Error::DockerResponseServerError { status_code: 409, message }) => Err(ClusterError::refused(node, action, message)),
+        Err(error) if status_of(&error) == Some(404) => Err(ClusterError::refused(node, action, "its container no longer exists")),
         other => other.map_err(engine_error(format!("change the state of node {node} to {action}"))),
-    }
-}
-
-fn already_stopped(state: NodeState) -> Option<&'static str> {
-    matches!(state, NodeState::Exited { .. } | NodeState::NotStarted).then_some("it is not running")
-}
-
-fn already_running(state: NodeState) -> Option<&'static str> {
-    match state {
-        NodeState::Running | NodeState::Disconnected => Some("it is already running"),
-        NodeState::Paused => Some("it is paused, not stopped"),
-        NodeState::Exited { .. } | NodeState::NotStarted | NodeState::Absent => None,
     }
 }
 

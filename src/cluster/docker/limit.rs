@@ -1,10 +1,8 @@
 //! Reads and changes the CPU and memory limits of a running node.
 
 use bollard::models::{ContainerUpdateBody, HostConfig};
-use bollard::query_parameters::InspectContainerOptions;
 
 use super::{DockerCluster, action_result};
-use crate::cluster::daemon::engine_error;
 use crate::cluster::{ClusterError, Limits};
 use crate::ids::BrokerId;
 
@@ -14,10 +12,7 @@ const CPU_UNLIMITED: i64 = -1;
 
 impl DockerCluster {
     pub(super) async fn read_limits(&self, node: BrokerId) -> Result<Limits, ClusterError> {
-        let container = self.container(node)?;
-        let response = self.daemon.client().inspect_container(&container, None::<InspectContainerOptions>).await;
-        let response = response.map_err(engine_error(format!("inspect the container {container}")))?;
-        Ok(limits_of(&response.host_config.unwrap_or_default()))
+        Ok(limits_of(&self.daemon.inspect(&self.container(node)?).await?.host_config.unwrap_or_default()))
     }
 
     /// Sets a node's limits. They persist across restarts.

@@ -17,7 +17,7 @@ use crate::masking::Masked;
 
 /// Maximum bytes read of one node's log. The engine keeps no more than this (see `container`).
 pub(super) const LOG_BYTES_MAX: usize = 256 << 20;
-const SAVED_BYTES_MAX: usize = 16 << 20;
+pub(super) const SAVED_BYTES_MAX: usize = 16 << 20;
 /// For error messages: how many lines are searched for errors, and how many error lines and final lines are shown.
 const LINES_SEARCHED: usize = 1000;
 const ERROR_LINES_MAX: usize = 12;
@@ -30,21 +30,6 @@ const READ_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) enum LogRange {
     Last { bytes: usize },
     Lines(usize),
-}
-
-/// A log or its tail.
-#[derive(Debug)]
-pub(super) struct Log {
-    pub(super) bytes: Vec<u8>,
-    pub(super) bytes_cut: u64,
-    /// Request counts of the whole log, including the omitted part. `None` if the engine no longer has its start.
-    pub(super) requests: Option<RequestCounts>,
-}
-
-impl Log {
-    fn masked(&self) -> Masked {
-        Masked::new(&String::from_utf8_lossy(&self.bytes))
-    }
 }
 
 /// A node's log, saved to a file.
@@ -97,7 +82,7 @@ impl DockerCluster {
         let log = self.read_log(node.id, LogRange::Last { bytes: SAVED_BYTES_MAX }).await?;
         let note = if log.bytes_cut > 0 { format!("[chaos: {} earlier bytes omitted]\n", log.bytes_cut) } else { String::new() };
         tokio::fs::write(&path, note + &log.masked()).await.map_err(write_error(&path))?;
-        Ok(SavedLog { node: node.id, path, bytes_cut: log.bytes_cut, requests: log.requests.filter(|_| !self.is_reused()) })
+        Ok(SavedLog { node: node.id, path, bytes_cut: log.bytes_cut, requests: log.requests.finish().filter(|_| !self.is_reused()) })
     }
 
     /// The last lines of each node's current container. A spare broker that was never started has none.
@@ -105,7 +90,7 @@ impl DockerCluster {
         let mut logs = Vec::new();
         for node in self.nodes() {
             match self.read_log(node.id, LogRange::Lines(RECENT_LINES)).await {
-                Ok(log) => logs.push((node.id, String::from_utf8_lossy(&log.bytes).into_owned())),
+                Ok(log) => logs.push((node.id, String::from_utf8_lossy(&log.contents()).into_owned())),
                 Err(error) => tracing::info!(%error, "no incident lists the warnings of node {}", node.id),
             }
         }
@@ -120,16 +105,7 @@ impl DockerCluster {
         }
     }
 
-    pub(super) async fn read_log(&self, node: BrokerId, part: LogRange) -> Result<Log, ClusterError> {
-        Ok(self.read_tail(node, part).await?.finish())
-    }
-
-    /// The tail of a node's log, to be kept when its container is replaced.
-    pub(super) async fn log_to_keep(&self, node: BrokerId) -> Result<LogTail, ClusterError> {
-        self.read_tail(node, LogRange::Last { bytes: SAVED_BYTES_MAX }).await
-    }
-
-    async fn read_tail(&self, node: BrokerId, part: LogRange) -> Result<LogTail, ClusterError> {
+    pub(super) async fn read_log(&self, node: BrokerId, part: LogRange) -> Result<LogTail, ClusterError> {
         let container = self.container(node)?;
         let earlier_logs = self.recreated.read().await;
         let (bytes_max, tail) = match part {
@@ -138,7 +114,7 @@ impl DockerCluster {
         };
         let options = LogsOptionsBuilder::new().stdout(true).stderr(true).tail(&tail).build();
         let earlier = earlier_logs.get(&node).filter(|_| matches!(part, LogRange::Last { .. }));
-        let mut end = earlier.map_or_else(|| LogTail::new(bytes_max), |earlier| LogTail { bytes_max, ..earlier.clone() });
+        let mut end = LogTail { bytes_max, ..earlier.cloned().unwrap_or_default() };
         let read = async {
             let mut chunks = std::pin::pin!(self.daemon.client().logs(&container, Some(options)));
             while let Some(chunk) = chunks.try_next().await.map_err(engine_error(format!("read the log of {container}")))? {
@@ -169,20 +145,18 @@ fn is_error_line(line: &str) -> bool {
     has(&[" ERROR ", " FATAL ", "Exception", "Caused by:", "Error:"]) && !has(&[" INFO ", " DEBUG ", " TRACE "])
 }
 
-#[derive(Clone, Debug)]
+/// A log or its tail.
+#[derive(Clone, Debug, Default)]
 pub(super) struct LogTail {
     chunks: VecDeque<Bytes>,
     bytes: usize,
     bytes_max: usize,
     bytes_cut: u64,
+    /// Counts the whole log, including the omitted part.
     requests: RequestCounter,
 }
 
 impl LogTail {
-    fn new(bytes_max: usize) -> Self {
-        Self { chunks: VecDeque::new(), bytes: 0, bytes_max, bytes_cut: 0, requests: RequestCounter::default() }
-    }
-
     fn push(&mut self, chunk: Bytes) {
         self.requests.push(&chunk);
         self.bytes += chunk.len();
@@ -195,8 +169,12 @@ impl LogTail {
         }
     }
 
-    fn finish(self) -> Log {
-        Log { bytes: self.chunks.into_iter().flatten().collect(), bytes_cut: self.bytes_cut, requests: self.requests.finish() }
+    pub(super) fn contents(&self) -> Vec<u8> {
+        self.chunks.iter().flatten().copied().collect()
+    }
+
+    fn masked(&self) -> Masked {
+        Masked::new(&String::from_utf8_lossy(&self.contents()))
     }
 }
 
@@ -205,13 +183,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_log_keeps_its_tail_and_counts_the_omitted_bytes() {
-        let mut end = LogTail::new(8);
-        for line in ["one\n", "two\n", "three\n"] {
-            end.push(Bytes::from_static(line.as_bytes()));
+    fn a_log_keeps_its_tail_and_counts_the_omitted_bytes() {
+        for (lines, kept, bytes_cut) in [(&["one\n", "two\n", "three\n"][..], "three\n", 8), (&["one\n", "two\n"], "one\ntwo\n", 0)] {
+            let mut log = LogTail { bytes_max: 8, ..LogTail::default() };
+            lines.iter().for_each(|line| log.push(Bytes::from_static(line.as_bytes())));
+            assert_eq!((log.contents().as_slice(), log.bytes_cut), (kept.as_bytes(), bytes_cut));
         }
-        let log = end.finish();
-        assert_eq!((log.bytes.as_slice(), log.bytes_cut), (b"three\n".as_slice(), 8));
     }
 
     #[test]
@@ -225,14 +202,5 @@ mod tests {
         assert_eq!(lines[7], "  [..] INFO shut down 39, no Exception");
         assert_eq!(excerpt("one\ntwo\n"), "  one\n  two");
         assert_eq!(excerpt(""), "");
-    }
-
-    #[test]
-    fn a_short_log_is_kept_whole() {
-        let mut end = LogTail::new(8);
-        end.push(Bytes::from_static(b"one\n"));
-        end.push(Bytes::from_static(b"two\n"));
-        let log = end.finish();
-        assert_eq!((log.bytes.as_slice(), log.bytes_cut), (b"one\ntwo\n".as_slice(), 0));
     }
 }

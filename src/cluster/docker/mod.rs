@@ -202,10 +202,9 @@ impl Cluster for DockerCluster {
     fn state(&self, node: BrokerId) -> BoxFuture<'_, Result<NodeState, ClusterError>> {
         async move {
             let _not_renaming = self.recreated.read().await;
-            Ok(match self.handle(node)?.state().await? {
-                NodeState::Running if self.network.may_be_disconnected(node) && !self.is_on_network(node).await? => NodeState::Disconnected,
-                state => state,
-            })
+            let state = self.handle(node)?.state().await?;
+            let may_be_disconnected = state == NodeState::Running && self.network.disconnected().contains(&node);
+            Ok(if may_be_disconnected && !self.is_on_network(node).await? { NodeState::Disconnected } else { state })
         }
         .boxed()
     }
@@ -240,6 +239,6 @@ impl Cluster for DockerCluster {
     }
 
     fn logs(&self, node: BrokerId) -> BoxFuture<'_, Result<Vec<u8>, ClusterError>> {
-        async move { self.read_log(node, logs::LogRange::Last { bytes: logs::LOG_BYTES_MAX }).await.map(|log| log.bytes) }.boxed()
+        async move { self.read_log(node, logs::LogRange::Last { bytes: logs::LOG_BYTES_MAX }).await.map(|log| log.contents()) }.boxed()
     }
 }

@@ -4,14 +4,14 @@
 //! so their connections are closed and new ones refused. Only peers see timeouts.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use bollard::models::{Ipam, IpamConfig, NetworkConnectRequest, NetworkCreateRequest, NetworkDisconnectRequest};
-use bollard::query_parameters::{InspectContainerOptions, InspectNetworkOptions};
+use bollard::query_parameters::InspectNetworkOptions;
 
 use super::{DockerCluster, UpOptions, action_result, container};
 use crate::cluster::ClusterError;
-use crate::cluster::daemon::{engine_error, status_of};
+use crate::cluster::daemon::{engine_error, if_exists};
 use crate::cluster::properties::{INTERNAL_PORT, Wiring};
 use crate::cluster::proxy::{AppSubnet, LinkProxy, ProxiedBroker};
 use crate::cluster::subnet::Subnet;
@@ -32,17 +32,8 @@ pub(super) struct RunNetwork {
 }
 
 impl RunNetwork {
-    pub(super) fn may_be_disconnected(&self, node: BrokerId) -> bool {
-        self.disconnected.lock().unwrap_or_else(PoisonError::into_inner).contains(&node)
-    }
-
-    fn set_disconnected(&self, node: BrokerId, is_disconnected: bool) {
-        let mut disconnected = self.disconnected.lock().unwrap_or_else(PoisonError::into_inner);
-        if is_disconnected {
-            disconnected.insert(node)
-        } else {
-            disconnected.remove(&node)
-        };
+    pub(super) fn disconnected(&self) -> MutexGuard<'_, BTreeSet<BrokerId>> {
+        self.disconnected.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -109,50 +100,40 @@ impl DockerCluster {
         if let Some(subnet) = self.network.subnet.get() {
             return Ok(Some(*subnet));
         }
-        match self.subnet_in_use().await {
-            Ok(subnet) => Ok(Some(*self.network.subnet.get_or_init(|| subnet))),
-            Err(ClusterError::Engine { source, .. }) if status_of(&source) == Some(404) => Ok(None),
-            Err(error) => Err(error),
-        }
+        Ok(if_exists(self.subnet_in_use().await)?.map(|subnet| *self.network.subnet.get_or_init(|| subnet)))
     }
 
     pub(super) async fn disconnect_node(&self, node: BrokerId) -> Result<(), ClusterError> {
-        let rejected = |because: &str| ClusterError::Refused { node, action: "disconnected", because: because.to_owned() };
         if self.subnet().await?.is_none() {
-            return Err(rejected("it uses the host network"));
+            return Err(ClusterError::refused(node, "disconnected", "it uses the host network"));
         }
         if !self.is_on_network(node).await? {
-            return Err(rejected("it is already disconnected"));
+            return Err(ClusterError::refused(node, "disconnected", "it is already disconnected"));
         }
         let request = NetworkDisconnectRequest { container: self.run.anchor_name(node), force: None };
         // Set before the call, because an interrupted call may have taken effect.
-        self.network.set_disconnected(node, true);
+        self.network.disconnected().insert(node);
         action_result(node, "disconnected", self.daemon.client().disconnect_network(&self.run.network_name(), request).await)
     }
 
     /// Reconnects a node with its original address, name and ports.
     pub(super) async fn reconnect_node(&self, node: BrokerId) -> Result<(), ClusterError> {
-        let rejected = |because: &str| ClusterError::Refused { node, action: "connected", because: because.to_owned() };
-        let Some(subnet) = self.subnet().await? else { return Err(rejected("it uses the host network")) };
+        let Some(subnet) = self.subnet().await? else { return Err(ClusterError::refused(node, "connected", "it uses the host network")) };
         if self.is_on_network(node).await? {
-            return Err(rejected("it is already connected"));
+            return Err(ClusterError::refused(node, "connected", "it is already connected"));
         }
         let endpoint = container::endpoint(&self.run, node, subnet);
         let request = NetworkConnectRequest { container: self.run.anchor_name(node), endpoint_config: Some(endpoint) };
         action_result(node, "connected", self.daemon.client().connect_network(&self.run.network_name(), request).await)?;
-        self.network.set_disconnected(node, false);
+        self.network.disconnected().remove(&node);
         Ok(())
     }
 
     /// Whether the engine reports the node as connected. A node without an anchor is on the host network.
     pub(super) async fn is_on_network(&self, node: BrokerId) -> Result<bool, ClusterError> {
         self.container(node)?;
-        let anchor = self.run.anchor_name(node);
-        let response = match self.daemon.client().inspect_container(&anchor, None::<InspectContainerOptions>).await {
-            Err(error) if status_of(&error) == Some(404) => return Ok(true),
-            response => response.map_err(engine_error(format!("inspect the container {anchor}")))?,
-        };
-        let networks = response.network_settings.and_then(|settings| settings.networks).unwrap_or_default();
+        let Some(anchor) = if_exists(self.daemon.inspect(&self.run.anchor_name(node)).await)? else { return Ok(true) };
+        let networks = anchor.network_settings.and_then(|settings| settings.networks).unwrap_or_default();
         Ok(networks.contains_key(&self.run.network_name()))
     }
 }

@@ -22,7 +22,7 @@ const COMMANDS_PER_SCRIPT: usize = 200;
 impl DockerCluster {
     pub(super) async fn truncate_logs(&self, node: BrokerId, flushed: &BTreeSet<TopicName>) -> Result<Truncation, ClusterError> {
         if !matches!(self.state(node).await?, NodeState::Exited { .. }) {
-            return Err(ClusterError::Refused { node, action: "cut", because: "it is not stopped".to_owned() });
+            return Err(ClusterError::refused(node, "cut", "it is not stopped"));
         }
         let container = self.container(node)?;
         let helper = format!("{container}-disk");
@@ -42,7 +42,7 @@ impl DockerCluster {
             async || remove::container(&self.daemon, &helper, true).await.map_err(engine_error(format!("remove the container {helper}")));
         // A kept cluster may still have the helper of a cancelled step.
         remove().await?;
-        self.create_container(&helper, request).await?;
+        self.daemon.create(&helper, request).await?;
         let cut = self.truncate_with_helper(&helper, node, flushed).await;
         let removed = remove().await;
         cut.and_then(|cut| removed.map(|_| cut))
@@ -58,7 +58,7 @@ impl DockerCluster {
                 (0, output) => Ok(String::from_utf8_lossy(&output).into_owned()),
                 (code, output) => Err(failed(command, code, &output)),
             };
-        self.start_container(helper).await?;
+        self.daemon.start(helper).await?;
         let mut cut = Truncation::default();
         let mut commands = Vec::new();
         for UnflushedTail { recovery_point, first, later } in unflushed::tails(&run("find", unflushed::LISTING).await?, flushed) {

@@ -7,33 +7,23 @@ use procfs_core::net::InterfaceDeviceStatus;
 use crate::cluster::NodeUsage;
 use crate::cluster::process_usage::ProcessUsage;
 
-#[derive(Debug)]
-pub(super) struct InitProcess<'a> {
-    /// The PID on the engine's host.
-    pub(super) pid: i64,
-    pub(super) container: &'a str,
-    pub(super) has_own_network: bool,
-}
-
-impl InitProcess<'_> {
-    /// `None` if the PID is not a local process of that container.
-    pub(super) fn usage(&self) -> Option<NodeUsage> {
-        let folder = format!("/proc/{}", self.pid);
-        let read = |name: &str| std::fs::read_to_string(format!("{folder}/{name}")).ok();
-        let groups = read("cgroup")?;
-        if self.container.is_empty() || !groups.contains(self.container) {
-            return None;
-        }
-        let traffic = if self.has_own_network { read("net/dev").and_then(|table| traffic(&table)) } else { None };
-        let usage = ProcessUsage::read(&folder)?;
-        Some(NodeUsage {
-            cpu_us_total: Some(usage.cpu_us),
-            // An exiting process reports 0.
-            memory_bytes: Some(usage.rss_bytes).filter(|bytes| *bytes > 0),
-            rx_bytes_total: traffic.map(|(rx, _)| rx),
-            tx_bytes_total: traffic.map(|(_, tx)| tx),
-        })
+/// `pid` is the container's first process, on the engine's host. `None` if that is not a local process of the container.
+pub(super) fn usage(pid: i64, container: &str, has_own_network: bool) -> Option<NodeUsage> {
+    let folder = format!("/proc/{pid}");
+    let read = |name: &str| std::fs::read_to_string(format!("{folder}/{name}")).ok();
+    let groups = read("cgroup")?;
+    if container.is_empty() || !groups.contains(container) {
+        return None;
     }
+    let traffic = if has_own_network { read("net/dev").and_then(|table| traffic(&table)) } else { None };
+    let usage = ProcessUsage::read(&folder)?;
+    Some(NodeUsage {
+        cpu_us_total: Some(usage.cpu_us),
+        // An exiting process reports 0.
+        memory_bytes: Some(usage.rss_bytes).filter(|bytes| *bytes > 0),
+        rx_bytes_total: traffic.map(|(rx, _)| rx),
+        tx_bytes_total: traffic.map(|(_, tx)| tx),
+    })
 }
 
 /// Bytes received and sent on all non-loopback interfaces in `net/dev`. `None` if there are none, as on a disconnected node.
@@ -58,15 +48,10 @@ mod tests {
     #[cfg(target_os = "linux")]
     fn a_process_outside_the_container_has_no_usage() {
         let pid = i64::from(std::process::id());
-        let mut process = InitProcess { pid, container: "0f3c", has_own_network: true };
-        assert_eq!(process.usage(), None);
-        process.container = "";
-        assert_eq!(process.usage(), None);
+        assert_eq!([usage(pid, "0f3c", true), usage(pid, "", true)], [None, None]);
         // Every process is in some cgroup, and each line of that file contains a colon.
-        process.container = ":";
-        let usage = process.usage().unwrap();
-        assert!(usage.cpu_us_total.is_some() && usage.memory_bytes.is_some_and(|bytes| bytes > 100_000), "{usage:?}");
-        process.has_own_network = false;
-        assert_eq!(process.usage().unwrap().rx_bytes_total, None);
+        let found = usage(pid, ":", true).unwrap();
+        assert!(found.cpu_us_total.is_some() && found.memory_bytes.is_some_and(|bytes| bytes > 100_000), "{found:?}");
+        assert_eq!(usage(pid, ":", false).unwrap().rx_bytes_total, None);
     }
 }

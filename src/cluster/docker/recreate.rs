@@ -3,9 +3,10 @@
 //! The new container takes over the volumes of the old one, and with them the data and the configuration files. The anchor stays.
 
 use bollard::models::{ContainerCreateBody, ContainerInspectResponse, HostConfig, ImageConfig, Mount, MountType};
-use bollard::query_parameters::{InspectContainerOptions, RenameContainerOptionsBuilder};
+use bollard::query_parameters::RenameContainerOptionsBuilder;
 
 use super::DockerCluster;
+use super::logs::{LogRange, SAVED_BYTES_MAX};
 use crate::cluster::daemon::engine_error;
 use crate::cluster::properties::{self, LOG_DIR};
 use crate::cluster::{Cluster, ClusterError, NodeState, Replacement, image, labels, remove};
@@ -16,23 +17,22 @@ const INTERNAL_PORT_STEP: u16 = 10;
 
 impl DockerCluster {
     pub(super) async fn recreate(&self, node: BrokerId, replacement: &Replacement) -> Result<(), ClusterError> {
-        let rejected = |because: &str| ClusterError::Refused { node, action: "replaced", because: because.to_owned() };
         if !matches!(self.state(node).await?, NodeState::Exited { .. }) {
-            return Err(rejected("it is not stopped"));
+            return Err(ClusterError::refused(node, "replaced", "it is not stopped"));
         }
         let name = self.container(node)?;
-        let old = self.inspect(&name).await?;
+        let old = self.daemon.inspect(&name).await?;
         let request = self.replacement_request(node, &old, replacement).await?;
         let (next, retired) = (format!("{name}-next"), format!("{name}-retired"));
-        self.create_container(&next, request).await?;
-        if (data_volume(&self.inspect(&next).await?) != data_volume(&old)) != replacement.has_empty_disk {
-            return Err(rejected("the container engine did not attach the requested data volume"));
+        self.daemon.create(&next, request).await?;
+        if (data_volume(&self.daemon.inspect(&next).await?) != data_volume(&old)) != replacement.has_empty_disk {
+            return Err(ClusterError::refused(node, "replaced", "the container engine did not attach the requested data volume"));
         }
         if let Some(release) = &replacement.release {
             let (file_name, content) = properties::logging(&self.spec, &release.kafka);
             self.upload(&next, file_name, &content).await?;
         }
-        let log = self.log_to_keep(node).await?;
+        let log = self.read_log(node, LogRange::Last { bytes: SAVED_BYTES_MAX }).await?;
         {
             let mut logs = self.recreated.write().await;
             self.rename(&name, &retired).await?;
@@ -49,7 +49,6 @@ impl DockerCluster {
         old: &ContainerInspectResponse,
         replacement: &Replacement,
     ) -> Result<ContainerCreateBody, ClusterError> {
-        let rejected = |action, because: String| ClusterError::Refused { node, action, because };
         let old_image = old.image.as_deref().unwrap_or_default();
         let inherited =
             self.daemon.client().inspect_image(old_image).await.map_err(engine_error(format!("look up the image {old_image}")))?;
@@ -57,22 +56,18 @@ impl DockerCluster {
         if let Some(release) = &replacement.release {
             let image = image::obtain(&self.daemon, release, image::PULL_TIMEOUT, &|_| {}).await?;
             if request.image.replace(image.clone()).as_ref() == Some(&image) {
-                return Err(rejected("upgraded", format!("it already runs {image}")));
+                return Err(ClusterError::refused(node, "upgraded", format!("it already runs {image}")));
             }
             let changed = [(labels::KAFKA.to_owned(), release.kafka.clone()), (labels::IMAGE.to_owned(), image)];
             request.labels.get_or_insert_default().extend(changed);
         }
         if replacement.has_new_address {
-            let proxy = self.relay().ok_or_else(|| rejected("moved", "the cluster was started without a client proxy".to_owned()))?;
+            let proxy =
+                self.relay().ok_or_else(|| ClusterError::refused(node, "moved", "the cluster was started without a client proxy"))?;
             let client = proxy.move_listener(node).map_err(|source| ClusterError::Relay { source })?;
             request.env.iter_mut().flatten().for_each(|variable| *variable = moved(variable, &client));
         }
         Ok(request)
-    }
-
-    async fn inspect(&self, name: &str) -> Result<ContainerInspectResponse, ClusterError> {
-        let response = self.daemon.client().inspect_container(name, None::<InspectContainerOptions>).await;
-        response.map_err(engine_error(format!("inspect the container {name}")))
     }
 
     async fn rename(&self, from: &str, to: &str) -> Result<(), ClusterError> {

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use memchr::memmem::find;
+
 /// The first message that Kafka logs at each start.
 const START: &[u8] = b"Registered signal handlers";
 const REQUEST: &[u8] = b"Completed request:";
@@ -59,10 +61,6 @@ fn value_of(line: &[u8], key: &str) -> Option<String> {
     let rest = &line[find(line, head.as_bytes())? + head.len()..];
     let end = find(rest, b"\"")?;
     Some(String::from_utf8_lossy(&rest[..end]).into_owned())
-}
-
-fn find(text: &[u8], part: &[u8]) -> Option<usize> {
-    text.windows(part.len()).position(|window| window == part)
 }
 
 #[cfg(test)]

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bollard::models::{ContainerCreateBody, VolumeCreateRequest};
-use bollard::query_parameters::{CreateContainerOptionsBuilder, StartContainerOptions};
 use futures_util::future::try_join_all;
 
 use super::DockerCluster;
@@ -124,10 +123,10 @@ impl DockerCluster {
                 network: RunNetwork::default(),
                 recreated: Default::default(),
                 proxy,
-                access: secrets.as_ref().map(|secrets| secrets.access().clone()).unwrap_or_default(),
+                access: secrets.as_ref().map(|secrets| secrets.access.clone()).unwrap_or_default(),
                 cleanup: CleanupGuard(LastResort::armed(daemon.address(), run)),
             };
-            match cluster.provision(spec, &mut wirings, secrets.as_ref(), options).await {
+            match cluster.provision(&mut wirings, secrets.as_ref(), options).await {
                 Ok(()) => return Ok(cluster),
                 Err(error) => last = cluster.clean_up_failed_start(error, options).await?,
             }
@@ -137,13 +136,8 @@ impl DockerCluster {
     }
 
     /// Creates the network and containers, starts them and waits until they are ready.
-    async fn provision(
-        &self,
-        spec: &ClusterConfig,
-        wirings: &mut [Wiring],
-        secrets: Option<&Secrets>,
-        options: &UpOptions,
-    ) -> Result<(), ClusterError> {
+    async fn provision(&self, wirings: &mut [Wiring], secrets: Option<&Secrets>, options: &UpOptions) -> Result<(), ClusterError> {
+        let spec = &self.spec;
         let began = options.clock.now();
         let ports = wirings.iter().flat_map(Wiring::ports).collect();
         (options.progress)(Progress::PortsChosen { ports });
@@ -164,7 +158,7 @@ impl DockerCluster {
         let mut warnings = BTreeSet::new();
         for (node, name) in wirings.iter().zip(&nodes) {
             let (request, properties, logging) = node_container(&common, wirings, node, options.request_log)?;
-            warnings.extend(self.create_container(name, request).await?);
+            warnings.extend(self.daemon.create(name, request).await?);
             // A ZooKeeper server would log the properties that it does not know.
             let secrets = secrets.filter(|_| node.client.is_some() || !spec.uses_zookeeper);
             let security = secrets.map(|secrets| secrets.server_properties(&self.run, node.id)).transpose()?;
@@ -176,7 +170,7 @@ impl DockerCluster {
         }
         warnings.into_iter().for_each(|message| (options.progress)(Progress::EngineWarning { message }));
         try_join_all(wirings.iter().zip(&nodes).filter(|(node, _)| !node.joins_later).map(async |(node, name)| {
-            self.start_container(name).await?;
+            self.daemon.start(name).await?;
             (options.progress)(Progress::Started { node: node.id });
             Ok::<_, ClusterError>(())
         }))
@@ -204,27 +198,15 @@ impl DockerCluster {
     async fn create_anchors(&self, common: &ContainerSettings<'_>, wirings: &[Wiring], subnet: Subnet) -> Result<(), ClusterError> {
         let names: Vec<String> = wirings.iter().map(|node| self.run.anchor_name(node.id)).collect();
         for (node, name) in wirings.iter().zip(&names) {
-            self.create_container(name, container::anchor(common, node, subnet)).await?;
+            self.daemon.create(name, container::anchor(common, node, subnet)).await?;
         }
-        try_join_all(names.iter().map(|name| self.start_container(name))).await.map(|_| ())
-    }
-
-    /// Returns the engine's warnings.
-    pub(super) async fn create_container(&self, name: &str, request: ContainerCreateBody) -> Result<Vec<String>, ClusterError> {
-        let named = CreateContainerOptionsBuilder::new().name(name).build();
-        let created = self.daemon.client().create_container(Some(named), request).await;
-        created.map(|response| response.warnings).map_err(engine_error(format!("create the container {name}")))
+        try_join_all(names.iter().map(|name| self.daemon.start(name))).await.map(|_| ())
     }
 
     /// Copies a configuration file into a container that has not run yet. Unlike the environment, files are hidden from `docker inspect`.
     pub(super) async fn upload(&self, name: &str, file_name: &str, content: &str) -> Result<(), ClusterError> {
         let archive = tarball(&format!("{}/{file_name}", CONFIG_DIR.trim_start_matches('/')), content.as_bytes()).map_err(Into::into);
         self.daemon.upload(name, archive.map_err(engine_error(format!("pack files for the container {name}")))?).await
-    }
-
-    pub(super) async fn start_container(&self, name: &str) -> Result<(), ClusterError> {
-        let started = self.daemon.client().start_container(name, None::<StartContainerOptions>).await;
-        started.map_err(engine_error(format!("start the container {name}")))
     }
 
     /// Waits until the cluster is ready: every node has caught up with the metadata log, every broker lists all brokers, and every ISR is

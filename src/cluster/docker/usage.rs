@@ -3,12 +3,11 @@
 //! On a bridge network a node's traffic is its anchor's. On the host network it cannot be separated from other traffic, so it is unknown.
 
 use bollard::models::{ContainerCpuStats, ContainerMemoryStats, ContainerStatsResponse};
-use bollard::query_parameters::{InspectContainerOptions, StatsOptionsBuilder};
+use bollard::query_parameters::StatsOptionsBuilder;
 use futures_util::TryStreamExt;
 
-use super::DockerCluster;
-use super::process::InitProcess;
-use crate::cluster::daemon::{engine_error, status_of};
+use super::{DockerCluster, process};
+use crate::cluster::daemon::{engine_error, if_exists};
 use crate::cluster::{ClusterError, NodeUsage};
 use crate::ids::BrokerId;
 
@@ -24,24 +23,18 @@ impl DockerCluster {
 
     /// Reads the usage from `/proc`; `None` if the container's process is not local.
     async fn process_usage(&self, container: &str) -> Result<Option<NodeUsage>, ClusterError> {
-        let response = self.daemon.client().inspect_container(container, None::<InspectContainerOptions>).await;
-        let response = response.map_err(engine_error(format!("inspect the container {container}")))?;
+        let response = self.daemon.inspect(container).await?;
         let pid = response.state.and_then(|state| state.pid).filter(|pid| *pid > 0);
         let network = response.host_config.and_then(|config| config.network_mode);
-        let container = response.id.unwrap_or_default();
-        let process = |pid| InitProcess { pid, container: &container, has_own_network: network.as_deref() != Some("host") };
-        Ok(pid.and_then(|pid| process(pid).usage()))
+        Ok(pid.and_then(|pid| process::usage(pid, &response.id.unwrap_or_default(), network.as_deref() != Some("host"))))
     }
 
     /// The engine's statistics of a container; `None` if it does not exist.
     async fn stats(&self, container: &str) -> Result<Option<ContainerStatsResponse>, ClusterError> {
         // Without `one_shot`, the engine would wait a second for a second sample.
         let options = StatsOptionsBuilder::new().stream(false).one_shot(true).build();
-        let response = self.daemon.client().stats(container, Some(options));
-        match std::pin::pin!(response).try_next().await {
-            Err(error) if status_of(&error) == Some(404) => Ok(None),
-            other => other.map_err(engine_error(format!("read the resource usage of {container}"))),
-        }
+        let response = std::pin::pin!(self.daemon.client().stats(container, Some(options))).try_next().await;
+        Ok(if_exists(response.map_err(engine_error(format!("read the resource usage of {container}"))))?.flatten())
     }
 }
 

@@ -104,19 +104,15 @@ impl ClusterEndpoint {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kafka::admin::Security;
+    use crate::cluster::fixtures::endpoint;
     use crate::kafka::admin::fake::one_broker;
-
-    fn endpoint(server: HostPort) -> ClusterEndpoint {
-        ClusterEndpoint { bootstrap: vec![server], controllers: Vec::new(), security: Security::default(), clock: Clock::real() }
-    }
 
     #[tokio::test(start_paused = true)]
     async fn a_bootstrap_server_must_list_the_topic_of_the_advertised_brokers() {
         let ((named_state, named), (advertised_state, advertised)) = (one_broker().await, one_broker().await);
         named_state.lock().unwrap().brokers.insert(1, advertised.host_port().port);
         advertised_state.lock().unwrap().topics.insert("new".into(), vec![vec![1]]);
-        let endpoint = endpoint(named.host_port());
+        let endpoint = endpoint(vec![named.host_port()]);
         let survey = endpoint.survey().await.unwrap();
         let error = endpoint.check_lists(&survey, Some(&"new".into())).await.unwrap_err();
         assert!(error.to_string().contains("two clusters with one ID") && !error.is_request_fault(), "{error}");
@@ -130,7 +126,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_cluster_is_lost_after_a_minute_of_silence_that_the_run_has_not_caused() {
         let (_, broker) = one_broker().await;
-        let contact = Contact::new(&endpoint(broker.host_port()));
+        let contact = Contact::new(&endpoint(vec![broker.host_port()]));
         let lost_within =
             async |seconds, is_planned| tokio::time::timeout(Duration::from_secs(seconds), contact.until_lost(|| is_planned)).await;
         assert!(lost_within(80, false).await.is_err());

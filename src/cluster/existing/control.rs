@@ -6,10 +6,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use bollard::models::{ContainerInspectResponse, MountType};
-use bollard::query_parameters::{InspectContainerOptions, ListContainersOptionsBuilder};
+use bollard::query_parameters::ListContainersOptionsBuilder;
 use tokio::process::Command;
 
-use crate::cluster::daemon::{Daemon, engine_error, status_of};
+use crate::cluster::daemon::{Daemon, engine_error, if_exists};
 use crate::cluster::docker::ContainerHandle;
 use crate::cluster::kubernetes::brokers::BrokerPods;
 use crate::cluster::{ClusterError, NodeState};
@@ -47,17 +47,10 @@ pub(super) async fn containers(map: &NodeMap, daemon: &Daemon) -> Result<BTreeMa
     let mut containers = BTreeMap::new();
     for (node, control) in controls {
         if let NodeControl::Container(name) = control {
-            containers.insert(node, usable(node, &name, inspect(daemon, &name).await?).map_err(ClusterError::misuse)?);
+            containers.insert(node, usable(node, &name, if_exists(daemon.inspect(&name).await)?).map_err(ClusterError::misuse)?);
         }
     }
     Ok(containers)
-}
-
-async fn inspect(daemon: &Daemon, container: &str) -> Result<Option<ContainerInspectResponse>, ClusterError> {
-    match daemon.client().inspect_container(container, None::<InspectContainerOptions>).await {
-        Err(error) if status_of(&error) == Some(404) => Ok(None),
-        response => response.map(Some).map_err(engine_error(format!("inspect the container {container}"))),
-    }
 }
 
 /// The running containers of a Compose project that have a node ID.
@@ -66,7 +59,7 @@ async fn of_project(daemon: &Daemon, project: &str) -> Result<BTreeMap<BrokerId,
     let listed = daemon.client().list_containers(Some(ListContainersOptionsBuilder::new().filters(&filters).build())).await;
     let mut nodes = BTreeMap::new();
     for id in listed.map_err(engine_error("list the containers"))?.into_iter().filter_map(|container| container.id) {
-        let Some(container) = inspect(daemon, &id).await? else { continue };
+        let Some(container) = if_exists(daemon.inspect(&id).await)? else { continue };
         let Some(node) = node_id(&container) else { continue };
         if nodes.insert(node, container.name.map_or(id, |name| name.trim_start_matches('/').to_owned())).is_some() {
             let reason = format!("the Compose project `{project}` has several containers with node ID {node}; map the nodes with [[node]]");

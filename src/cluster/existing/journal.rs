@@ -21,7 +21,7 @@ use crate::model::{NodeAction, NodeControl, secret};
 
 const FORMAT: u32 = 1;
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Journal {
     format: u32,
     pub(super) run: String,
@@ -109,14 +109,8 @@ impl Journal {
             owner: labels::of_run(run, &Owner::current()),
             directory: std::env::current_dir().map_err(failed(Path::new(".")))?,
             has_groups,
-            has_topics: false,
-            age: Duration::ZERO,
-            is_deleted: false,
-            faults: Vec::new(),
-            configs: Vec::new(),
-            configured_groups: BTreeSet::new(),
-            disturbed: BTreeSet::new(),
             path: folder.join(format!("{run}.json")),
+            ..Self::default()
         };
         journal.save().map(|()| journal)
     }

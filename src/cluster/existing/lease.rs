@@ -169,10 +169,8 @@ impl Claimant<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::clock::Clock;
-    use crate::cluster::RunId;
     use crate::cluster::existing::with_checksum;
-    use crate::kafka::admin::Security;
+    use crate::cluster::{RunId, fixtures};
     use crate::kafka::admin::fake::one_broker;
 
     fn lease(random: &str, cluster_id: &str) -> Lease {
@@ -195,12 +193,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn of_several_claims_exactly_one_gets_the_lease() {
         let ((state, broker), journals) = (one_broker().await, tempfile::tempdir().unwrap());
-        let endpoint = ClusterEndpoint {
-            bootstrap: vec![broker.host_port()],
-            controllers: Vec::new(),
-            security: Security::default(),
-            clock: Clock::real(),
-        };
+        let endpoint = fixtures::endpoint(vec![broker.host_port()]);
         let mirrored = lease("00000000", "other").topic().to_string();
         state.lock().unwrap().topics.insert(mirrored.clone(), vec![vec![1]]);
         let survey = endpoint.survey().await.unwrap();

@@ -3,6 +3,7 @@
 //!
 //! This module never takes a node down. If a fault was still in progress when its run was killed, it waits for the fault to complete.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -14,6 +15,7 @@ use crate::clock::Moment;
 use crate::cluster::ClusterError;
 use crate::ids::BrokerId;
 use crate::model::NodeControl;
+use crate::ordering::Tree;
 
 /// The time allowed for brokers to recover their logs and for killed group members to leave.
 pub(super) const RESTORE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -102,9 +104,7 @@ impl NodeRepair {
 /// Undoes all node faults of the journal, even if one fails. `endpoint` should have every broker as a bootstrap server.
 pub(super) async fn repair_nodes(endpoint: &ClusterEndpoint, journal: &mut Journal) -> Result<(), ClusterError> {
     let now = endpoint.clock.now();
-    let mut nodes = Vec::from_iter(journal.faults.iter().map(|fault| fault.node));
-    nodes.sort();
-    nodes.dedup();
+    let nodes = BTreeSet::of(journal.faults.iter().map(|fault| fault.node));
     let mut pending: Vec<NodeRepair> = nodes.into_iter().map(|node| NodeRepair::of(journal, node, now)).collect();
     let deadline = pending.iter().map(|repair| repair.settled_at).fold(now, Moment::max) + RESTORE_TIMEOUT;
     let mut outcome = Ok(());

@@ -255,31 +255,23 @@ impl Survey {
     }
 
     pub(super) fn nodes(&self) -> Vec<Node> {
-        let mut ids = [self.broker_ids(), self.voters.clone()].concat();
-        ids.sort();
-        ids.dedup();
-        let node = |id| {
-            let client_listener = self.brokers.iter().find(|broker| broker.id == id).map(|broker| broker.listener.clone());
-            let is_broker = client_listener.is_some();
-            let is_controller = self.voters.contains(&id);
-            Node { id, is_broker, is_controller, client_listener, relay_listener: None, controller_listener: None, joins_later: false }
-        };
-        ids.into_iter().map(node).collect()
+        let listener = |id| self.brokers.iter().find(|broker| broker.id == id).map(|broker| broker.listener.clone());
+        let ids: BTreeSet<BrokerId> = self.broker_ids().into_iter().chain(self.voters.iter().copied()).collect_tree();
+        ids.into_iter().map(|id| Node::of(id, listener(id), self.voters.contains(&id))).collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::fixtures::endpoint;
     use crate::kafka::admin::fake::{FakeBroker, one_broker, shared};
 
     #[tokio::test(start_paused = true)]
     async fn a_broker_or_bootstrap_server_of_another_cluster_is_refused() {
         let ((state, own), (other_state, other)) = (one_broker().await, one_broker().await);
         other_state.lock().unwrap().cluster_id = Some("other");
-        let survey = async |bootstrap| {
-            ClusterEndpoint { bootstrap, controllers: Vec::new(), security: Security::default(), clock: Clock::real() }.survey().await
-        };
+        let survey = async |bootstrap| endpoint(bootstrap).survey().await;
         survey(vec![own.host_port()]).await.unwrap();
         let mixed = survey(vec![own.host_port(), other.host_port()]).await.unwrap_err();
         assert!(mixed.to_string().ends_with("give --bootstrap the brokers of one cluster"), "{mixed}");
@@ -298,8 +290,6 @@ mod tests {
         let live = FakeBroker::start(2, 0, &state).await;
         let clock = Clock::real();
         silent.freeze(true);
-        let endpoint =
-            |bootstrap| ClusterEndpoint { bootstrap, controllers: Vec::new(), security: Security::default(), clock: clock.clone() };
         let began = clock.now();
         assert_eq!(*endpoint(vec![silent.host_port(), live.host_port()]).first_response().await.unwrap().0, live.host_port());
         let error = endpoint(vec![silent.host_port()]).survey().await.unwrap_err().to_string();

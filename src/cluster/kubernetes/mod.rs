@@ -19,6 +19,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::time::timeout;
 
 use super::ClusterError;
+use super::error::root_cause;
 use crate::bounded::{self, Failure, Task};
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -112,7 +113,7 @@ fn describe(error: &kube_client::Error) -> String {
         kube_client::Error::Api(status) => status.message.clone(),
         // The output of a credential plugin can hold a token.
         kube_client::Error::Auth(_) => "the kubeconfig's credentials cannot be obtained; check them with `kubectl auth whoami`".to_owned(),
-        other => std::iter::successors(Some(other as &dyn std::error::Error), |error| error.source()).last().unwrap_or(other).to_string(),
+        other => root_cause(other),
     }
 }
 

@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 
 use super::{KafkaProxy, Observer, ProxyConfig};
 use crate::clock::{Clock, Moment};
-use crate::cluster::security::server_certificate;
+use crate::cluster::security::certificates::Authority;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::net::security::{Credentials, HandshakeError, Mechanism, Secret, Security, ServerTls, Stream, TlsSettings};
 use crate::kafka::proxy::{ConnectionSource, LoginPolicy, ProxyEvent};
@@ -80,11 +80,12 @@ pub(super) async fn is_served(stream: &mut (impl AsyncRead + AsyncWrite + Unpin)
 #[tokio::test]
 async fn a_client_with_tls_and_any_mechanism_reaches_a_plaintext_broker() {
     let broker = plaintext_broker().await;
-    let (authorities, certificate) = server_certificate(&["127.0.0.1".to_owned()]).unwrap();
+    let authority = Authority::new().unwrap();
+    let certificate = authority.node(&["127.0.0.1".to_owned()], None).unwrap();
     let tls = ServerTls::of_pem(&(certificate.chain + certificate.key.expose())).unwrap();
     assert!(tls.is_valid_for([127, 0, 0, 1].into()) && !tls.is_valid_for([10, 0, 0, 1].into()));
     let (_proxy, address, _) = proxy_to(broker.address.into(), ProxyConfig { tls: Some(tls), ..with_login(None) });
-    let trust = TlsSettings { authorities, client: None, verifies_host: true };
+    let trust = TlsSettings { authorities: authority.pem(), client: None, verifies_host: true };
     for mechanism in Mechanism::ALL {
         assert!(is_served(&mut connect(&address, &user(Some(&trust), mechanism, "pencil")).await.unwrap()).await, "{mechanism:?}");
     }

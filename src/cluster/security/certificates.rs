@@ -59,13 +59,6 @@ impl Authority {
     }
 }
 
-/// A new CA as PEM, and a server certificate from it for these names and addresses.
-#[cfg(test)]
-pub(crate) fn server_certificate(names: &[String]) -> Result<(String, ClientCertificate), ClusterError> {
-    let authority = Authority::new()?;
-    Ok((authority.pem(), authority.node(names, None)?))
-}
-
 #[allow(clippy::needless_pass_by_value, reason = "what `map_err` takes")]
 fn failed(error: rcgen::Error) -> ClusterError {
     ClusterError::Secret { what: "certificates", reason: error.to_string() }

@@ -13,8 +13,6 @@ use std::time::Duration;
 pub(super) use tarball::tarball;
 
 use self::certificates::Authority;
-#[cfg(test)]
-pub(crate) use self::certificates::server_certificate;
 use super::{ClusterError, RunId};
 use crate::ids::BrokerId;
 use crate::kafka::net::security::{self, ClientCertificate, ClientFiles, Credentials, Mechanism, Secret, Security, TlsSettings};
@@ -121,7 +119,7 @@ pub(super) struct Secrets {
     node_password: Secret,
     /// Expiry of the nodes' certificates, as Unix time.
     valid_until: Option<Duration>,
-    access: Access,
+    pub(super) access: Access,
 }
 
 impl Secrets {
@@ -147,10 +145,6 @@ impl Secrets {
         let access = Access { clients: secured(credentials.clone())?, controllers: secured(by_password)?, parts: Some(parts) };
         let valid_until = spec.valid.map(|valid| now + valid);
         Ok(Self { spec: spec.clone(), authority, credentials, node_password: random_password()?, valid_until, access })
-    }
-
-    pub(super) fn access(&self) -> &Access {
-        &self.access
     }
 
     /// The SCRAM user to create once the cluster runs, because SCRAM credentials are stored in the metadata log.
@@ -185,10 +179,8 @@ fn password_of(source: &PasswordSource) -> Result<Secret, ClusterError> {
         }
         PasswordSource::File(path) => {
             let text = std::fs::read_to_string(path).map_err(|error| failed(format!("{}: {error}", path.display())))?;
-            (
-                text.strip_suffix('\n').map(|text| text.strip_suffix('\r').unwrap_or(text)).unwrap_or(&text).to_owned(),
-                path.display().to_string(),
-            )
+            let line = text.strip_suffix("\r\n").or_else(|| text.strip_suffix('\n')).unwrap_or(&text);
+            (line.to_owned(), path.display().to_string())
         }
     };
     if found.is_empty() { Err(failed(format!("{origin} is empty"))) } else { Ok(Secret::new(found)) }

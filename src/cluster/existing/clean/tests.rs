@@ -8,9 +8,8 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::clock::Clock;
-use crate::cluster::RunId;
 use crate::cluster::existing::with_checksum;
-use crate::kafka::admin::Security;
+use crate::cluster::{RunId, fixtures};
 use crate::kafka::admin::fake::{FakeBroker, Shared, one_broker};
 
 const RUN: &str = "1a2b3c4d";
@@ -62,10 +61,8 @@ impl Cluster {
 
 /// Returns the report.
 async fn clean_at(server: HostPort, journals: &TempDir, scope: CleanScope<'_>) -> Result<String, ClusterError> {
-    let endpoint =
-        ClusterEndpoint { bootstrap: vec![server], controllers: Vec::new(), security: Security::default(), clock: Clock::real() };
     let mut lines = String::new();
-    clean(&endpoint, journals.path(), scope, &mut |line| lines.extend([&line, "\n"])).await.map(|()| lines)
+    clean(&fixtures::endpoint(vec![server]), journals.path(), scope, &mut |line| lines.extend([&line, "\n"])).await.map(|()| lines)
 }
 
 fn exists(journals: &TempDir) -> bool {
