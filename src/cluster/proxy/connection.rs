@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 use super::decoder::Decoder;
 use super::flow::{Directive, Flow, Side};
 use super::handshakes::{self, BrokerSession, ClientStream, socket_of};
-use super::identify::{ClientIdentifier, Identification};
+use super::identify::ClientIdentifier;
 use super::pace::Lane;
 use super::pipe::{Due, StreamEnd};
 use crate::clock::{Clock, Moment};
@@ -57,12 +57,8 @@ pub(super) struct ThreadState {
 /// A link with its own bandwidth limit: to one broker, from all clients or from one group.
 type LinkKey = (BrokerId, Option<String>);
 
-/// A link's two directions.
-#[derive(Debug, Default)]
-struct Lanes {
-    from_client: Cell<Lane>,
-    from_broker: Cell<Lane>,
-}
+/// A link's two directions, indexed by the side that sends.
+type Lanes = [Cell<Lane>; 2];
 
 impl ThreadState {
     pub(super) fn new(clock: Clock, refused: Arc<AtomicU64>, consumers: watch::Receiver<BTreeSet<String>>) -> Self {
@@ -344,7 +340,7 @@ impl Session {
             return self.enqueue(side, bytes, now);
         }
         let identified = self.identifier.push(&bytes, &self.connection.thread.consumers.borrow());
-        if let Identification::Complete(bytes, group) = identified {
+        if let Some((bytes, group)) = identified {
             self.group = group;
             let fault = self.connection.links.borrow().fault(self.connection.broker, self.group.as_deref());
             let directive = self.flow.apply_initial(fault, now);
@@ -357,10 +353,7 @@ impl Session {
     }
 
     fn enqueue(&mut self, side: Side, bytes: Bytes, now: Moment) {
-        let lane = match side {
-            Side::Client => &self.lanes.from_client,
-            Side::Broker => &self.lanes.from_broker,
-        };
+        let lane = &self.lanes[side as usize];
         let mut passing = lane.get();
         self.flow.enqueue(side, bytes, now, &mut passing, &mut self.connection.rng);
         lane.set(passing);

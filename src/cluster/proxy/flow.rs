@@ -39,15 +39,15 @@ pub(super) enum Directive {
 #[derive(Debug)]
 pub(super) struct Flow {
     fault: ClientFault,
-    from_client: Pipe,
-    from_broker: Pipe,
+    /// Indexed by the side that sends.
+    pipes: [Pipe; 2],
     is_half_open: bool,
 }
 
 impl Flow {
     /// A new connection, opened while `fault` is active.
     pub(super) fn begin(fault: ClientFault, now: Moment) -> (Self, Directive) {
-        let mut flow = Self { fault: ClientFault::None, from_client: Pipe::default(), from_broker: Pipe::default(), is_half_open: false };
+        let mut flow = Self { fault: ClientFault::None, pipes: Default::default(), is_half_open: false };
         let directive = flow.apply_initial(fault, now);
         (flow, directive)
     }
@@ -74,9 +74,7 @@ impl Flow {
             // The broker's side is closed, so any change resets the client.
             return Directive::Reset;
         }
-        let is_held = fault == ClientFault::BlackHole;
-        self.from_client.hold(is_held, now);
-        self.from_broker.hold(is_held, now);
+        self.pipes.iter_mut().for_each(|pipe| pipe.hold(fault == ClientFault::BlackHole, now));
         match fault {
             ClientFault::Reset => Directive::Reset,
             ClientFault::HalfOpen => {
@@ -94,9 +92,9 @@ impl Flow {
 
     pub(super) fn read_capacity(&self, side: Side) -> usize {
         if self.is_half_open {
-            return if side == Side::Client && !self.from_client.is_finished() { DISCARD_BYTES } else { 0 };
+            return if side == Side::Client && !self.is_finished(side) { DISCARD_BYTES } else { 0 };
         }
-        let room = self.pipe(side).room();
+        let room = self.pipes[side as usize].room();
         self.pace().map_or(room, |pace| pace::chunk_bytes(pace, room))
     }
 
@@ -105,63 +103,49 @@ impl Flow {
             return;
         }
         let at = self.pace().map_or(now, |pace| lane.reserve(now, bytes.len(), pace) + pace::latency(pace, rng));
-        self.pipe_mut(side).push(at, bytes);
+        self.pipes[side as usize].push(at, bytes);
     }
 
     pub(super) fn finish(&mut self, side: Side, end: StreamEnd, now: Moment) {
         let at = now + self.pace().map_or(Duration::ZERO, |pace| pace.delay);
-        self.pipe_mut(side).finish(at, end);
+        self.pipes[side as usize].finish(at, end);
     }
 
     pub(super) fn is_finished(&self, side: Side) -> bool {
-        self.pipe(side).is_finished()
+        self.pipes[side as usize].is_finished()
     }
 
     /// The data that may be written to a side now.
     pub(super) fn due(&self, to: Side, now: Moment) -> Option<Due<'_>> {
-        self.pipe(to.other()).due(now)
+        self.pipes[to.other() as usize].due(now)
     }
 
     /// Removes the next chunk that is due to a side, with its original boundaries.
     pub(super) fn pop(&mut self, to: Side, now: Moment) -> Option<Bytes> {
-        self.pipe_mut(to.other()).pop(now)
+        self.pipes[to.other() as usize].pop(now)
     }
 
     pub(super) fn advance(&mut self, to: Side, written: usize) {
-        self.pipe_mut(to.other()).advance(written);
+        self.pipes[to.other() as usize].advance(written);
     }
 
     pub(super) fn ended(&mut self, to: Side) {
-        self.pipe_mut(to.other()).ended();
+        self.pipes[to.other() as usize].has_ended = true;
     }
 
     pub(super) fn is_over(&self) -> bool {
-        self.from_client.has_ended() && self.from_broker.has_ended()
+        self.pipes.iter().all(|pipe| pipe.has_ended)
     }
 
     /// The next time at which data becomes due.
     pub(super) fn next_at(&self, now: Moment) -> Option<Moment> {
-        [&self.from_client, &self.from_broker].into_iter().filter_map(|pipe| pipe.next_at(now)).min()
+        self.pipes.iter().filter_map(|pipe| pipe.next_at(now)).min()
     }
 
     fn pace(&self) -> Option<&Pace> {
         match &self.fault {
             ClientFault::Slow(pace) => Some(pace),
             _ => None,
-        }
-    }
-
-    fn pipe(&self, from: Side) -> &Pipe {
-        match from {
-            Side::Client => &self.from_client,
-            Side::Broker => &self.from_broker,
-        }
-    }
-
-    fn pipe_mut(&mut self, from: Side) -> &mut Pipe {
-        match from {
-            Side::Client => &mut self.from_client,
-            Side::Broker => &mut self.from_broker,
         }
     }
 }

@@ -20,29 +20,17 @@ pub(super) struct ClientIdentifier {
     is_finished: bool,
 }
 
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Identification {
-    /// The client ID is incomplete, and the bytes stay buffered.
-    Incomplete,
-    /// The buffered bytes, and the group if the ID names one.
-    Complete(Bytes, Option<String>),
-}
-
 impl ClientIdentifier {
     pub(super) fn is_finished(&self) -> bool {
         self.is_finished
     }
 
     /// Adds bytes from the client. Each of the `consumers` uses its name as its client ID and is a group by itself.
-    pub(super) fn push(&mut self, bytes: &[u8], consumers: &BTreeSet<String>) -> Identification {
+    /// Once the ID is complete, returns the buffered bytes, and the group if the ID names one.
+    pub(super) fn push(&mut self, bytes: &[u8], consumers: &BTreeSet<String>) -> Option<(Bytes, Option<String>)> {
         self.first.extend_from_slice(bytes);
-        match client_id(&self.first) {
-            None => Identification::Incomplete,
-            Some(id) => {
-                let group = id.and_then(|id| if consumers.contains(id) { Some(id) } else { group_of(id) }).map(str::to_owned);
-                Identification::Complete(self.finish(), group)
-            }
-        }
+        let group = client_id(&self.first)?.and_then(|id| if consumers.contains(id) { Some(id) } else { group_of(id) }).map(str::to_owned);
+        Some((self.finish(), group))
     }
 
     /// Ends identification and returns the buffered bytes.
@@ -76,19 +64,11 @@ mod tests {
 
     /// The start of an ApiVersions v3 request with this client ID.
     fn request(id: Option<&str>) -> Vec<u8> {
-        let mut bytes = vec![0, 0, 0, 40, 0, 18, 0, 3, 0, 0, 0, 1];
-        match id {
-            Some(id) => {
-                bytes.extend_from_slice(&i16::try_from(id.len()).unwrap().to_be_bytes());
-                bytes.extend_from_slice(id.as_bytes());
-            }
-            None => bytes.extend_from_slice(&(-1_i16).to_be_bytes()),
-        }
-        bytes.extend_from_slice(b"and the rest");
-        bytes
+        let length = id.map_or(-1, |id| i16::try_from(id.len()).unwrap()).to_be_bytes();
+        [&[0, 0, 0, 40, 0, 18, 0, 3, 0, 0, 0, 1][..], &length, id.unwrap_or_default().as_bytes(), b"and the rest"].concat()
     }
 
-    fn identify(bytes: &[u8]) -> Identification {
+    fn identify(bytes: &[u8]) -> Option<(Bytes, Option<String>)> {
         ClientIdentifier::default().push(bytes, &BTreeSet::new())
     }
 
@@ -105,7 +85,7 @@ mod tests {
             (None, None),
         ];
         for (id, group) in rows {
-            assert_eq!(identify(&request(id)), Identification::Complete(request(id).into(), group.map(str::to_owned)), "{id:?}");
+            assert_eq!(identify(&request(id)), Some((request(id).into(), group.map(str::to_owned))), "{id:?}");
         }
     }
 
@@ -117,13 +97,10 @@ mod tests {
             let mut identifier = ClientIdentifier::default();
             let first = identifier.push(&bytes[..cut], &BTreeSet::new());
             if cut < needed {
-                assert_eq!(first, Identification::Incomplete, "cut at {cut}");
-                assert_eq!(
-                    identifier.push(&bytes[cut..], &BTreeSet::new()),
-                    Identification::Complete(bytes.clone().into(), Some("steady".to_owned()))
-                );
+                assert_eq!(first, None, "cut at {cut}");
+                assert_eq!(identifier.push(&bytes[cut..], &BTreeSet::new()), Some((bytes.clone().into(), Some("steady".to_owned()))));
             } else {
-                assert_eq!(first, Identification::Complete(bytes[..cut].to_vec().into(), Some("steady".to_owned())));
+                assert_eq!(first, Some((bytes[..cut].to_vec().into(), Some("steady".to_owned()))));
             }
             assert!(identifier.is_finished());
         }
@@ -132,12 +109,12 @@ mod tests {
     #[test]
     fn an_unknown_request_is_forwarded_without_a_group() {
         let mut tls = vec![0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3, 9, 0x7f, 0xff];
-        assert_eq!(identify(&tls), Identification::Complete(tls.clone().into(), None));
+        assert_eq!(identify(&tls), Some((tls.clone().into(), None)));
         tls[12..].copy_from_slice(&[0, 2]);
         tls.extend_from_slice(&[0xff, 0xfe]);
-        assert_eq!(identify(&tls), Identification::Complete(tls.clone().into(), None), "no text");
+        assert_eq!(identify(&tls), Some((tls.clone().into(), None)), "no text");
         let mut identifier = ClientIdentifier::default();
-        assert_eq!(identifier.push(b"short", &BTreeSet::new()), Identification::Incomplete);
+        assert_eq!(identifier.push(b"short", &BTreeSet::new()), None);
         assert_eq!(identifier.finish(), Bytes::from_static(b"short"));
     }
 }

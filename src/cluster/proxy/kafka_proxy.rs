@@ -211,6 +211,7 @@ impl KafkaProxy {
     pub(crate) fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
         let faults = Arc::new(ProxyFaults { rules: Mutex::new(Rules::new(&config.rules)), ..ProxyFaults::default() });
+        let (refused, end) = (Arc::<AtomicU64>::default(), CancellationToken::new());
         let mut proxy = Self {
             // The receiver of the triggers ends with the proxy's thread.
             config: ProxyConfig { triggers: None, ..config.clone() },
@@ -218,15 +219,12 @@ impl KafkaProxy {
             clock: clock.clone(),
             bootstrap: Mutex::default(),
             commands,
-            faults,
-            refused: Arc::default(),
-            end: CancellationToken::new(),
+            faults: Arc::clone(&faults),
+            refused: Arc::clone(&refused),
+            end: end.clone(),
             thread: None,
         };
         let clock = clock.clone();
-        let faults = Arc::clone(&proxy.faults);
-        let refused = Arc::clone(&proxy.refused);
-        let end = proxy.end.clone();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let work = move || {
             // Connections end when the sender of their link faults does.

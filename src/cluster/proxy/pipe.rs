@@ -35,7 +35,8 @@ pub(super) struct Pipe {
     /// Due time of the last chunk. No later chunk may be due earlier.
     last_at: Moment,
     is_held: bool,
-    has_ended: bool,
+    /// Whether everything was forwarded, including the end.
+    pub(super) has_ended: bool,
 }
 
 impl Pipe {
@@ -87,15 +88,6 @@ impl Pipe {
         Some(bytes)
     }
 
-    pub(super) fn ended(&mut self) {
-        self.has_ended = true;
-    }
-
-    /// Whether everything was forwarded, including the end.
-    pub(super) fn has_ended(&self) -> bool {
-        self.has_ended
-    }
-
     pub(super) fn is_finished(&self) -> bool {
         self.end.is_some()
     }
@@ -144,8 +136,8 @@ mod tests {
         assert_eq!(pipe.due(Moment(20)), Some(Due::Bytes(b"early")));
         pipe.advance(5);
         assert_eq!(pipe.due(Moment(20)), Some(Due::StreamEnd(StreamEnd::Closed)));
-        pipe.ended();
-        assert_eq!((pipe.due(Moment(99)), pipe.has_ended(), pipe.room()), (None, true, 0));
+        pipe.has_ended = true;
+        assert_eq!((pipe.due(Moment(99)), pipe.has_ended, pipe.room()), (None, true, 0));
     }
 
     #[test]

@@ -112,20 +112,15 @@ async fn without_a_fault_all_bytes_are_forwarded_in_order() {
 #[tokio::test]
 async fn closes_and_resets_are_forwarded_in_both_directions() {
     let harness = Harness::new().await;
-    let (mut client, server) = harness.pair("steady-0").await;
-    drop(server);
-    assert_eq!(end(&mut client).await, Some(Ok(0)));
-    let (client, mut server) = harness.pair("steady-0").await;
-    drop(client);
-    assert_eq!(end(&mut server).await, Some(Ok(0)));
-    let (mut client, server) = harness.pair("steady-0").await;
-    socket2::SockRef::from(&server).set_linger(Some(Duration::ZERO)).unwrap();
-    drop(server);
-    assert_eq!(end(&mut client).await, Some(Err(ErrorKind::ConnectionReset)));
-    let (client, mut server) = harness.pair("steady-0").await;
-    socket2::SockRef::from(&client).set_linger(Some(Duration::ZERO)).unwrap();
-    drop(client);
-    assert_eq!(end(&mut server).await, Some(Err(ErrorKind::ConnectionReset)));
+    for expected in [Ok(0), Err(ErrorKind::ConnectionReset)] {
+        for client_ends in [false, true] {
+            let (client, server) = harness.pair("steady-0").await;
+            let (ending, mut other) = if client_ends { (client, server) } else { (server, client) };
+            socket2::SockRef::from(&ending).set_linger(expected.is_err().then_some(Duration::ZERO)).unwrap();
+            drop(ending);
+            assert_eq!(end(&mut other).await, Some(expected), "{client_ends}");
+        }
+    }
 }
 
 #[tokio::test]
