@@ -7,7 +7,6 @@
 //!
 //! No step fires after the first failure, because the cluster is then not in the state that the plan assumes.
 
-mod groups;
 #[cfg(test)]
 mod tests;
 
@@ -15,7 +14,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::time::Duration;
 
-use self::groups::Groups;
 use super::operation::{Call, Operation, Part, Timed, Work};
 use crate::clock::Moment;
 use crate::fault::event::{NumberedStep, Outcome, Scope};
@@ -79,6 +77,14 @@ struct Pending {
     nodes: Vec<ResolvedNode>,
 }
 
+/// A composite step. It is finished when its last part is acknowledged and all its parts are finished.
+#[derive(Default)]
+struct Group {
+    /// All parts have begun and are acknowledged.
+    is_acknowledged: bool,
+    failed: Option<StepNumber>,
+}
+
 fn item(due: Due, scope: Scope, line: usize, operation: Operation) -> QueueItem {
     QueueItem::Step(due, Box::new(Pending { scope, line, operation, nodes: Vec::new() }))
 }
@@ -103,7 +109,7 @@ pub struct Schedule {
     acting: BTreeSet<StepNumber>,
     /// Steps and groups that have begun and are not finished.
     unfinished: BTreeMap<StepNumber, Scope>,
-    groups: Groups,
+    groups: BTreeMap<StepNumber, Group>,
     acknowledged_at: Moment,
     dropped: usize,
 }
@@ -125,7 +131,7 @@ impl Schedule {
             last_number: 0,
             acting: BTreeSet::new(),
             unfinished: BTreeMap::new(),
-            groups: Groups::default(),
+            groups: BTreeMap::new(),
             acknowledged_at: zero,
             dropped: 0,
         }
@@ -162,9 +168,8 @@ impl Schedule {
                 Some(QueueItem::Round(scope, steps)) => items(&steps, now, scope).rev().for_each(|item| self.queue.push_front(item)),
                 Some(QueueItem::End(group)) => {
                     self.outbox.push_back(Instruction::GroupAcknowledged(group));
-                    if let Some(outcome) = self.groups.all_acknowledged(group) {
-                        self.finish_group(group, outcome);
-                    }
+                    self.groups.entry(group).and_modify(|group| group.is_acknowledged = true);
+                    self.finish_if_over(group);
                 }
             }
         }
@@ -261,9 +266,6 @@ impl Schedule {
         let Pending { scope, line, operation, .. } = pending.clone();
         let step = NumberedStep { number: StepNumber(self.last_number), scope, is_group, line, operation };
         self.unfinished.insert(step.number, step.scope);
-        if let Some(parent) = step.scope.parent {
-            self.groups.child_began(parent);
-        }
         step
     }
 
@@ -271,7 +273,7 @@ impl Schedule {
     fn begin(&mut self, pending: &Pending) -> StepNumber {
         let step = self.open(pending, true);
         let number = step.number;
-        self.groups.begin(number);
+        self.groups.insert(number, Group::default());
         self.queue.push_front(QueueItem::End(number));
         self.outbox.push_back(Instruction::Begin { step, nodes: pending.nodes.clone() });
         number
@@ -296,17 +298,21 @@ impl Schedule {
 
     /// Marks a step as finished, and also its group if it was the last part.
     fn close(&mut self, step: StepNumber, is_done: bool) {
-        let parent = self.unfinished.remove(&step).and_then(|scope| scope.parent);
-        if let Some(parent) = parent
-            && let Some(outcome) = self.groups.child_finished(parent, step, is_done)
-        {
-            self.finish_group(parent, outcome);
+        let Some(parent) = self.unfinished.remove(&step).and_then(|scope| scope.parent) else { return };
+        if let Some(group) = self.groups.get_mut(&parent).filter(|_| !is_done) {
+            group.failed.get_or_insert(step);
         }
+        self.finish_if_over(parent);
     }
 
-    fn finish_group(&mut self, group: StepNumber, outcome: Outcome) {
-        let is_done = outcome.is_done();
-        self.outbox.push_back(Instruction::GroupFinished(group, outcome));
-        self.close(group, is_done);
+    fn finish_if_over(&mut self, group: StepNumber) {
+        if let Some(&Group { is_acknowledged: true, failed }) = self.groups.get(&group)
+            && self.unfinished.values().all(|scope| scope.parent != Some(group))
+        {
+            self.groups.remove(&group);
+            let outcome = failed.map_or(Outcome::Done, |step| Outcome::Failed(format!("nested step {step} failed")));
+            self.outbox.push_back(Instruction::GroupFinished(group, outcome));
+            self.close(group, failed.is_none());
+        }
     }
 }

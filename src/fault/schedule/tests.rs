@@ -56,16 +56,13 @@ impl Driver {
             match next {
                 Next::Resolve { target, .. } => {
                     let ids = match target {
-                        Target::Node(BrokerId(9)) => {
-                            self.schedule.resolved(Err(TargetError::NoSuchNode(BrokerId(9))));
-                            continue;
-                        }
-                        Target::Node(node) => vec![node],
-                        Target::Controller => vec![BrokerId(2)],
-                        _ => BROKERS.to_vec(),
+                        Target::Node(node @ BrokerId(9)) => Err(TargetError::NoSuchNode(node)),
+                        Target::Node(node) => Ok(vec![node]),
+                        Target::Controller => Ok(vec![BrokerId(2)]),
+                        _ => Ok(BROKERS.to_vec()),
                     };
                     let node = |id| ResolvedNode { id, was_controller: None, led: None };
-                    self.schedule.resolved(Ok(ids.into_iter().map(node).collect()));
+                    self.schedule.resolved(ids.map(|ids| ids.into_iter().map(node).collect()));
                 }
                 Next::Begin { step, .. } => self.log.push(format!("{at}s begin {}", line_of(&step))),
                 Next::Unresolved { step, error } => self.log.push(format!("{at}s {}: {error}", line_of(&step))),
