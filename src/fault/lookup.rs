@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::timeout_at;
 
-use super::poll::{PollResult, Poller, first_response};
+use super::poll::{PollResult, Poller, first_response, states};
 use super::target::{Sight, TargetError};
 use crate::cluster::{Node, NodeState};
 use crate::ids::BrokerId;
@@ -42,7 +42,7 @@ impl Poller {
 
     /// Takes a snapshot with the data that `target` needs. For a fault it also includes the node's roles, if they arrive quickly.
     pub(super) async fn snapshot(&self, target: &Target, is_fault: bool) -> Sight {
-        let states = self.states().await.unwrap_or_default();
+        let states = states(&*self.cluster).await.unwrap_or_default();
         let (nodes, brokers) = members(self.cluster.nodes(), &states);
         let running = states.iter().filter(|(_, state)| *state == NodeState::Running).map(|(node, _)| *node);
         let up: Vec<_> = running.filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect();

@@ -35,5 +35,5 @@ pub use target::ResolvedNode;
 pub(crate) use event::{NumberedStep, StepObserver};
 pub(crate) use guard::Undo;
 pub(crate) use inject::Injector;
-pub(crate) use poll::{PollResult, Poller};
+pub(crate) use poll::{PollResult, Poller, running};
 pub(crate) use runner::{ADMIN_CLIENT_ID, Attempt, Confirmed, PROBE_CLIENT_ID};

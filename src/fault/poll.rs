@@ -1,6 +1,5 @@
 //! Polls a cluster until a condition holds or a timeout expires.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,8 +11,7 @@ use crate::cluster::{Cluster, ClusterError, Node, NodeState};
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, QuorumView};
 
-/// The pause after a poll is this multiple of its duration, so that polling does not load a slow cluster.
-const PAUSE_PER_POLL: u32 = 1;
+/// The pause after a poll is as long as the poll, up to this limit, so that polling does not load a slow cluster.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
@@ -33,6 +31,12 @@ impl<T> PollResult<T> {
             Ok(value) => poll(value).await,
             Err(why) => Self::NotYet(why),
         }
+    }
+}
+
+impl<T> From<Result<T, String>> for PollResult<T> {
+    fn from(checked: Result<T, String>) -> Self {
+        checked.map_or_else(Self::NotYet, Self::Met)
     }
 }
 
@@ -67,7 +71,7 @@ impl Poller {
             if now >= deadline {
                 return Err(why);
             }
-            let pause = (now.since(began) * PAUSE_PER_POLL).clamp(every, PAUSE_MAX.max(every));
+            let pause = now.since(began).clamp(every, PAUSE_MAX.max(every));
             sleep_until(self.clock.instant_of((now + pause).min(deadline))).await;
         }
     }
@@ -103,16 +107,6 @@ impl Poller {
         PollResult::Met(format!("seen by broker {}", crate::model::describe::join(&ids)))
     }
 
-    /// All nodes with their states according to the container engine.
-    pub(crate) async fn states(&self) -> Result<Vec<(&Node, NodeState)>, ClusterError> {
-        states(&*self.cluster).await
-    }
-
-    /// The nodes that the container engine reports as running.
-    pub(crate) async fn running(&self) -> Result<Vec<&Node>, ClusterError> {
-        running(&*self.cluster).await
-    }
-
     pub(crate) async fn running_brokers(&self) -> Result<Vec<(BrokerId, &HostPort)>, ClusterError> {
         running_brokers(&*self.cluster).await
     }
@@ -127,13 +121,15 @@ impl Poller {
     }
 }
 
-async fn states(cluster: &dyn Cluster) -> Result<Vec<(&Node, NodeState)>, ClusterError> {
+/// All nodes with their states according to the container engine.
+pub(super) async fn states(cluster: &dyn Cluster) -> Result<Vec<(&Node, NodeState)>, ClusterError> {
     let nodes = cluster.nodes();
     let states = join_all(nodes.iter().map(|node| cluster.state(node.id))).await;
     nodes.iter().zip(states).map(|(node, state)| Ok((node, state?))).collect()
 }
 
-async fn running(cluster: &dyn Cluster) -> Result<Vec<&Node>, ClusterError> {
+/// The nodes that the container engine reports as running.
+pub(crate) async fn running(cluster: &dyn Cluster) -> Result<Vec<&Node>, ClusterError> {
     let states = states(cluster).await?;
     Ok(states.into_iter().filter(|(_, state)| *state == NodeState::Running).map(|(node, _)| node).collect())
 }

@@ -51,7 +51,6 @@ pub struct StepRunner {
 struct StepContext {
     injector: Injector,
     poller: Poller,
-    clock: Clock,
     observer: Arc<dyn StepObserver>,
     observe_within: Duration,
 }
@@ -109,18 +108,10 @@ impl StepRunner {
             Arc::new(probe.with_call_timeout(probe_timeout).with_patience(Duration::ZERO))
         });
         let poller = Poller { cluster: Arc::clone(&cluster), probe, controller_probe, clock: clock.clone() };
-        let ledger = Arc::new(Ledger::new(0));
-        let injector = Injector {
-            cluster,
-            deployment,
-            admin: Arc::new(admin),
-            guards,
-            clock: clock.clone(),
-            members: Control::default(),
-            ledger,
-            deleted_ids: Arc::default(),
-        };
-        Self { seed, context: StepContext { injector, poller, clock, observer, observe_within: OBSERVE_TIMEOUT } }
+        let (admin, ledger) = (Arc::new(admin), Arc::new(Ledger::new(0)));
+        let injector =
+            Injector { cluster, deployment, admin, guards, clock, members: Control::default(), ledger, deleted_ids: Arc::default() };
+        Self { seed, context: StepContext { injector, poller, observer, observe_within: OBSERVE_TIMEOUT } }
     }
 
     /// Sets the timeout for observing a step's effect (default 60 s).
@@ -173,13 +164,14 @@ impl EventLoop {
 
     /// Executes the schedule's next instruction. Returns false when all steps are done.
     async fn advance(&mut self) -> bool {
-        match self.schedule.next_instruction_with(self.context.clock.now(), &|usage| self.context.injector.members.is_used(usage)) {
+        let Injector { clock, members, .. } = &self.context.injector;
+        match self.schedule.next_instruction_with(clock.now(), &|usage| members.is_used(usage)) {
             Instruction::Fire(step, call, nodes) => {
                 self.tasks.spawn(self.context.clone().perform(step, call, nodes, self.reporter.clone()));
             }
             Instruction::Resolve { target, is_fault } => {
                 let snapshot = self.context.poller.snapshot(&target, is_fault).await;
-                let target = self.context.poller.find_coordinator(target, &self.context.injector.members).await;
+                let target = self.context.poller.find_coordinator(target, members).await;
                 self.schedule.resolved(target.and_then(|target| target::nodes_of(&target, &snapshot, &mut self.rng)));
             }
             Instruction::Begin { step, nodes } => self.context.requested(&step, nodes),
@@ -189,10 +181,10 @@ impl EventLoop {
                 self.context.finished(step.number, outcome.clone());
                 self.summary.failed.push((step, outcome));
             }
-            Instruction::GroupAcknowledged(step) => self.context.observer.acknowledged(step, self.context.clock.now()),
+            Instruction::GroupAcknowledged(step) => self.context.observer.acknowledged(step, clock.now()),
             Instruction::GroupFinished(step, outcome) => self.context.finished(step, outcome),
             Instruction::Until(moment) => {
-                let due = self.context.clock.instant_of(moment);
+                let due = clock.instant_of(moment);
                 // A timeout means that the step is due.
                 let _ = tokio::time::timeout_at(due, self.receive_report()).await;
             }
@@ -234,17 +226,8 @@ impl EventLoop {
 
 impl StepContext {
     async fn perform(self, step: NumberedStep, call: Call, nodes: Vec<ResolvedNode>, reports: mpsc::Sender<StepReport>) {
-        let Self { injector, poller, observe_within: confirm_within, .. } = self.clone();
-        let attempt = Attempt {
-            injector,
-            poller,
-            confirm_within,
-            observer: Arc::clone(&self.observer),
-            step,
-            nodes,
-            reports,
-            requested: Arc::default(),
-        };
+        let Self { injector, poller, observer, observe_within: confirm_within } = self.clone();
+        let attempt = Attempt { injector, poller, confirm_within, observer, step, nodes, reports, requested: Arc::default() };
         let confirmed = (call.perform)(attempt.clone()).await;
         // A step that failed its precondition has not been reported yet.
         attempt.request();
@@ -256,11 +239,11 @@ impl StepContext {
     }
 
     fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>) {
-        self.observer.requested(step, nodes, self.clock.now());
+        self.observer.requested(step, nodes, self.injector.clock.now());
     }
 
     fn finished(&self, step: StepNumber, outcome: Outcome) {
-        self.observer.finished(step, self.clock.now(), outcome);
+        self.observer.finished(step, self.injector.clock.now(), outcome);
     }
 }
 

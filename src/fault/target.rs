@@ -188,24 +188,19 @@ mod tests {
 
     #[test]
     fn a_target_without_a_node_is_an_error() {
+        let (full, empty) = (snapshot(), Sight { nodes: ids(&[1]), ..Sight::default() });
         let rows = [
-            (Target::Node(BrokerId(9)), TargetError::NoSuchNode(BrokerId(9))),
-            (Target::LeaderOf(orders(7)), TargetError::NoSuchPartition(orders(7))),
-            (Target::LeaderOf(orders(1)), TargetError::NoLeader(orders(1))),
-            (Target::FollowerOf(orders(2)), TargetError::NoFollower(orders(2))),
+            (Target::Node(BrokerId(9)), &full, TargetError::NoSuchNode(BrokerId(9))),
+            (Target::LeaderOf(orders(7)), &full, TargetError::NoSuchPartition(orders(7))),
+            (Target::LeaderOf(orders(1)), &full, TargetError::NoLeader(orders(1))),
+            (Target::FollowerOf(orders(2)), &full, TargetError::NoFollower(orders(2))),
+            (Target::LeaderOf(orders(0)), &empty, TargetError::NobodyAnswered("orders/0".to_owned())),
+            (Target::Controller, &empty, TargetError::NoController),
+            (Target::Random, &empty, TargetError::NobodyRuns),
+            (Target::All, &empty, TargetError::NobodyRuns),
         ];
-        for (target, error) in rows {
-            assert_eq!(resolved(&target, &snapshot()), Err(error));
-        }
-        let empty = Sight { nodes: ids(&[1]), ..Sight::default() };
-        let rows = [
-            (Target::LeaderOf(orders(0)), TargetError::NobodyAnswered("orders/0".to_owned())),
-            (Target::Controller, TargetError::NoController),
-            (Target::Random, TargetError::NobodyRuns),
-            (Target::All, TargetError::NobodyRuns),
-        ];
-        for (target, error) in rows {
-            assert_eq!(resolved(&target, &empty), Err(error));
+        for (target, snapshot, error) in rows {
+            assert_eq!(resolved(&target, snapshot), Err(error));
         }
     }
 

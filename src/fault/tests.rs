@@ -64,6 +64,12 @@ async fn run(cluster: &Arc<FakeCluster>, actions: impl IntoIterator<Item = Actio
     run_observing(cluster, actions, Duration::from_secs(10)).await
 }
 
+async fn succeed(cluster: &Arc<FakeCluster>, actions: impl IntoIterator<Item = Action>) -> Run {
+    let run = run(cluster, actions).await;
+    assert_eq!(run.summary.failed, []);
+    run
+}
+
 async fn run_observing(cluster: &Arc<FakeCluster>, actions: impl IntoIterator<Item = Action>, within: Duration) -> Run {
     let steps: Vec<_> = actions.into_iter().map(|action| Step { at: Duration::ZERO, action, line: 1 }).collect();
     let clock = Clock::real();
@@ -83,6 +89,13 @@ impl Run {
     }
 }
 
+/// A cluster whose topic `orders` has these replicas.
+async fn with_orders(nodes: i32, partitions: &[&[i32]]) -> Arc<FakeCluster> {
+    let cluster = FakeCluster::start(nodes).await;
+    cluster.topic("orders", partitions);
+    Arc::new(cluster)
+}
+
 fn node(id: i32) -> Target {
     Target::Node(BrokerId(id))
 }
@@ -93,10 +106,8 @@ fn spec(name: &str, partitions: u32) -> TopicSpec {
 
 #[tokio::test(start_paused = true)]
 async fn a_kill_reports_its_node_and_is_confirmed_when_the_listener_stops_responding() {
-    let cluster = Arc::new(FakeCluster::start(3).await);
-    cluster.topic("orders", &[&[1, 2], &[2, 3], &[1, 3]]);
-    let run = run(&cluster, [Action::Kill { target: Target::LeaderOf(orders(0)) }]).await;
-    assert_eq!(run.summary.failed, []);
+    let cluster = with_orders(3, &[&[1, 2], &[2, 3], &[1, 3]]).await;
+    let run = succeed(&cluster, [Action::Kill { target: Target::LeaderOf(orders(0)) }]).await;
     assert_eq!(cluster.calls(), ["kill 1"]);
     assert_eq!(run.log.node(1), Some(ResolvedNode { id: BrokerId(1), was_controller: Some(true), led: Some(2) }));
     let [requested, acknowledged, observed] = run.log.times(1);
@@ -110,8 +121,7 @@ async fn a_start_is_observed_when_the_node_serves_and_meanwhile_the_next_step_fi
     let boot = Duration::from_millis(150);
     let cluster = Arc::new(FakeCluster::start_slow(2, boot).await);
     let actions = [Action::Kill { target: node(2) }, Action::Start { target: node(2) }, Action::Pause { target: node(1) }];
-    let run = run(&cluster, actions).await;
-    assert_eq!(run.summary.failed, []);
+    let run = succeed(&cluster, actions).await;
     let [_, acknowledged, observed] = run.log.times(2);
     assert!(observed.unwrap().since(acknowledged.unwrap()) >= boot, "it does not serve before");
     assert!(run.log.times(3)[0] < observed, "the pause did not wait for that");
@@ -120,8 +130,7 @@ async fn a_start_is_observed_when_the_node_serves_and_meanwhile_the_next_step_fi
 
 #[tokio::test(start_paused = true)]
 async fn a_rolling_restart_goes_through_every_node() {
-    let cluster = Arc::new(FakeCluster::start(3).await);
-    cluster.topic("orders", &[&[1, 2, 3]]);
+    let cluster = with_orders(3, &[&[1, 2, 3]]).await;
     let rolling = Action::Rolling {
         brokers: vec![],
         how: Down::Stop { grace: Duration::from_secs(1) },
@@ -129,8 +138,7 @@ async fn a_rolling_restart_goes_through_every_node() {
         then: Some(Condition::IsrFull),
         within: Duration::from_secs(5),
     };
-    let run = run(&cluster, [rolling]).await;
-    assert_eq!(run.summary.failed, []);
+    let run = succeed(&cluster, [rolling]).await;
     assert_eq!(cluster.calls(), ["stop 1", "start 1", "stop 2", "start 2", "stop 3", "start 3"]);
     for stop in [2, 5, 8] {
         let [[_, stopped, _], [started, ..]] = [run.log.times(stop), run.log.times(stop + 1)];
@@ -172,8 +180,7 @@ async fn a_step_that_would_change_nothing_is_a_no_op_and_stops_the_plan() {
         Action::DeleteTopic { topic: "nothing".into() },
     ];
     for action in rows {
-        let cluster = Arc::new(FakeCluster::start(1).await);
-        cluster.topic("orders", &[&[1], &[1]]);
+        let cluster = with_orders(1, &[&[1], &[1]]).await;
         let run = run(&cluster, [action.clone(), Action::Kill { target: node(1) }]).await;
         assert!(matches!(run.only_failure(), Outcome::NoOp(_)), "{action:?}: {:?}", run.summary.failed);
         assert_eq!(cluster.calls(), [""; 0], "{action:?}");
@@ -198,8 +205,7 @@ async fn a_target_that_does_not_exist_fails_under_a_number() {
 
 #[tokio::test(start_paused = true)]
 async fn a_wait_that_times_out_names_the_unmet_condition() {
-    let cluster = Arc::new(FakeCluster::start(2).await);
-    cluster.topic("orders", &[&[1, 2]]);
+    let cluster = with_orders(2, &[&[1, 2]]).await;
     cluster.state.lock().unwrap().out_of_sync.insert(2);
     let wait = |until| Action::Wait { until, within: Duration::from_millis(700) };
     let run = run(&cluster, [wait(Condition::CaughtUp), wait(Condition::IsrFull)]).await;
@@ -215,8 +221,7 @@ fn link(from: Target, to: Target, act: LinkAct, lasts: Option<Duration>) -> Acti
 #[tokio::test(start_paused = true)]
 async fn a_link_that_is_cut_stays_so_and_is_healed_by_its_guard() {
     let cluster = Arc::new(FakeCluster::start(3).await);
-    let run = run(&cluster, [link(node(2), Target::All, LinkAct::Cut, None), link(node(2), node(1), LinkAct::Mend, None)]).await;
-    assert_eq!(run.summary.failed, []);
+    let run = succeed(&cluster, [link(node(2), Target::All, LinkAct::Cut, None), link(node(2), node(1), LinkAct::Mend, None)]).await;
     assert_eq!(cluster.calls(), ["cut 2 -> 1, 3", "restore 2 -> 1"]);
     assert_eq!(run.guards.in_force(), [Heal::MendLink { from: BrokerId(2), to: BrokerId(3) }]);
     assert!(run.guards.heal_all(&*cluster, &Clock::real(), true).await.is_empty());
@@ -225,11 +230,9 @@ async fn a_link_that_is_cut_stays_so_and_is_healed_by_its_guard() {
 
 #[tokio::test(start_paused = true)]
 async fn a_temporary_link_fault_is_repaired_between_the_same_two_nodes() {
-    let cluster = Arc::new(FakeCluster::start(2).await);
-    cluster.topic("orders", &[&[2, 1]]);
+    let cluster = with_orders(2, &[&[2, 1]]).await;
     let lasts = Duration::from_millis(40);
-    let run = run(&cluster, [link(Target::LeaderOf(orders(0)), Target::Controller, LinkAct::Cut, Some(lasts))]).await;
-    assert_eq!(run.summary.failed, []);
+    let run = succeed(&cluster, [link(Target::LeaderOf(orders(0)), Target::Controller, LinkAct::Cut, Some(lasts))]).await;
     assert_eq!(cluster.calls(), ["cut 2 -> 1", "restore 2 -> 1"]);
     let [[_, cut, _], [restored, ..]] = [run.log.times(2), run.log.times(3)];
     assert!(restored.unwrap().since(cut.unwrap()) >= lasts);
@@ -291,8 +294,7 @@ async fn an_unchanged_client_link_is_a_no_op() {
 #[tokio::test(start_paused = true)]
 async fn all_nodes_are_hit_at_once_as_parts_of_a_group() {
     let cluster = Arc::new(FakeCluster::start(3).await);
-    let run = run(&cluster, [Action::Restart { target: Target::All, how: Down::Kill, down: Duration::ZERO }]).await;
-    assert_eq!(run.summary.failed, []);
+    succeed(&cluster, [Action::Restart { target: Target::All, how: Down::Kill, down: Duration::ZERO }]).await;
     let mut calls = cluster.calls();
     calls[..3].sort();
     calls[3..].sort();
@@ -301,12 +303,10 @@ async fn all_nodes_are_hit_at_once_as_parts_of_a_group() {
 
 #[tokio::test(start_paused = true)]
 async fn a_disconnected_node_is_not_queried_until_it_reconnects() {
-    let cluster = Arc::new(FakeCluster::start(3).await);
-    cluster.topic("orders", &[&[1, 2]]);
+    let cluster = with_orders(3, &[&[1, 2]]).await;
     let disconnect = || Action::Disconnect { target: Target::LeaderOf(orders(0)) };
     let grow = Action::AddPartitions { topic: "orders".into(), to: 2 };
-    let run = run(&cluster, [disconnect(), grow, Action::Connect { target: node(1) }, disconnect()]).await;
-    assert_eq!(run.summary.failed, []);
+    let run = succeed(&cluster, [disconnect(), grow, Action::Connect { target: node(1) }, disconnect()]).await;
     assert_eq!(cluster.calls(), ["disconnect 1", "connect 1", "disconnect 1"]);
     assert_eq!(run.log.node(1), Some(ResolvedNode { id: BrokerId(1), was_controller: Some(true), led: Some(1) }));
     assert!(run.log.times(2)[2].is_some(), "the others show what broker 1 cannot");
@@ -334,8 +334,7 @@ async fn a_broker_that_joins_is_expected_from_then_on() {
     cluster.topic("orders", &[&[1, 2]]);
     let wait = |until| Action::Wait { until, within: Duration::from_secs(5) };
     let until_observed = wait(Condition::Elapsed(Duration::from_secs(1)));
-    let run = run(&cluster, [wait(Condition::IsrFull), Action::AddBroker, until_observed, Action::Pause { target: Target::All }]).await;
-    assert_eq!(run.summary.failed, []);
+    let run = succeed(&cluster, [wait(Condition::IsrFull), Action::AddBroker, until_observed, Action::Pause { target: Target::All }]).await;
     let mut calls = cluster.calls();
     calls[1..].sort();
     assert_eq!(calls, ["start 3", "pause 1", "pause 2", "pause 3"]);
@@ -382,8 +381,7 @@ async fn a_run_that_is_cut_off_leaves_guards_that_heal_in_reverse_order() {
 
 #[tokio::test(start_paused = true)]
 async fn leaders_are_elected_where_it_is_needed_and_shown_by_every_broker() {
-    let cluster = Arc::new(FakeCluster::start(3).await);
-    cluster.topic("orders", &[&[1, 2], &[2, 3]]);
+    let cluster = with_orders(3, &[&[1, 2], &[2, 3]]).await;
     let elect = |partition: Option<i32>| Action::ElectLeaders {
         topic: "orders".into(),
         partition: partition.map(PartitionIndex),
@@ -403,8 +401,7 @@ async fn leaders_are_elected_where_it_is_needed_and_shown_by_every_broker() {
 
 #[tokio::test(start_paused = true)]
 async fn a_reassignment_is_confirmed_when_it_completes() {
-    let cluster = Arc::new(FakeCluster::start(3).await);
-    cluster.topic("orders", &[&[1, 2], &[2, 1]]);
+    let cluster = with_orders(3, &[&[1, 2], &[2, 1]]).await;
     cluster.state.lock().unwrap().reassignment_polls = 3;
     let reassign = |to| Action::Reassign { topic: "orders".into(), to, within: Duration::from_secs(5) };
     let to_three = Reassignment::One(PartitionIndex(1), vec![BrokerId(3), BrokerId(1)]);
@@ -425,8 +422,7 @@ async fn a_recreated_topic_has_a_new_id_and_keeps_its_settings() {
     let smaller = Reshape { partitions: Some(1), config: Some([].into()), ..Reshape::default() };
     // The first recreation gets TOPIC_ALREADY_EXISTS (36) once and must retry.
     cluster.state.lock().unwrap().errors.extend([0, 36, 0]);
-    let run = run(&cluster, [Action::CreateTopic { topic: spec }, recreate(Reshape::default()), recreate(smaller)]).await;
-    assert_eq!(run.summary.failed, []);
+    let run = succeed(&cluster, [Action::CreateTopic { topic: spec }, recreate(Reshape::default()), recreate(smaller)]).await;
     let id = |number: u128| uuid::Uuid::from_u128(number);
     assert_eq!(run.log.detail(2), format!("topic id {} -> {}, seen by broker 1, 2", id(1), id(2)));
     assert_eq!(run.log.detail(3), format!("topic id {} -> {}, seen by broker 1, 2", id(2), id(3)));
@@ -441,16 +437,14 @@ async fn a_broker_that_lags_does_not_take_a_topics_properties_away() {
     spec.config.insert("retention.ms".to_owned(), "5".to_owned());
     cluster.state.lock().unwrap().stale_configs.insert(1, 2);
     let recreate = Action::RecreateTopic { topic: "orders".into(), shape: Reshape::default() };
-    let run = run(&cluster, [Action::CreateTopic { topic: spec }, recreate]).await;
-    assert_eq!(run.summary.failed, []);
+    succeed(&cluster, [Action::CreateTopic { topic: spec }, recreate]).await;
     let state = cluster.state.lock().unwrap();
     assert_eq!((state.stale_configs[&1], state.configs[&(2, "orders".to_owned())].len()), (0, 1));
 }
 
 #[tokio::test(start_paused = true)]
 async fn topic_and_broker_properties_change_and_broker_properties_are_restored() {
-    let cluster = Arc::new(FakeCluster::start(2).await);
-    cluster.topic("orders", &[&[1, 2]]);
+    let cluster = with_orders(2, &[&[1, 2]]).await;
     let change = |name: &str, value: &str| PropertyChange { set: [(name.to_owned(), value.to_owned())].into(), unset: [].into() };
     let topic = Action::ConfigureTopic { topic: "orders".into(), change: change("retention.ms", "5") };
     let broker = |target, value| Action::ConfigureBroker { target, change: change("num.io.threads", value) };

@@ -68,16 +68,13 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 
 /// The clients' principal, if ACLs can restrict it.
 fn principal(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<String> {
-    let problem = |message| Problem::error(arguments.span.clone(), message);
+    let span = arguments.span.clone();
     let Some(principal) = scene.security.as_ref().map(SecuritySpec::client_principal) else {
         let hint = "add `security = { protocol = \"SASL_PLAINTEXT\", mechanism = \"PLAIN\" }` to [cluster], and omit --bootstrap";
-        scene
-            .report(problem("`acl` requires [cluster.security], because clients and brokers are otherwise one user".to_owned()).hint(hint));
-        return None;
+        return scene.reject(span, "`acl` requires [cluster.security], because clients and brokers are otherwise one user", hint);
     };
     if scene.super_users.iter().flat_map(|users| users.split(';')).any(|user| user.trim() == principal) {
-        scene.report(problem(format!("ACLs do not apply to the super user {principal}")).hint("remove it from `super.users`"));
-        return None;
+        return scene.reject(span, format!("ACLs do not apply to the super user {principal}"), "remove it from `super.users`");
     }
     Some(principal)
 }
@@ -95,7 +92,7 @@ async fn perform(step: Attempt, (mut deny, revokes): (Acl, bool)) -> Confirmed {
     if let Some(id) = members.groups.get(&deny.name).filter(|_| deny.resource == AclResource::Group).and_then(|group| group.id()) {
         deny.name = id;
     }
-    let query = || PollResult::after(states(&step.poller, &deny), async |states| PollResult::Met(states));
+    let query = || states(&step.poller, &deny).map(PollResult::from);
     let (_, before) = step.poller.until(RETRY_BACKOFF, RETRY_TIMEOUT, query).await.map_err(Outcome::Failed)?;
     if before.iter().all(|(_, state)| state.exists == revokes) {
         return Err(Outcome::NoOp(format!("the permission is {} revoked", if revokes { "already" } else { "not" })));

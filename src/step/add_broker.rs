@@ -23,8 +23,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 pub(super) fn join(count: usize, span: Range<usize>, scene: &mut Scene<'_>) -> Option<()> {
     if scene.nodes.count() + count > NODES_MAX {
         let message = format!("this step exceeds the limit of {NODES_MAX} nodes per cluster");
-        scene.report(Problem::error(span, message).hint(scene.describe_nodes()));
-        return None;
+        return scene.reject(span, message, scene.describe_nodes());
     }
     for _ in 0..count {
         scene.nodes.join();

@@ -22,9 +22,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let to = to?;
     if let Some(now) = now.filter(|now| to <= *now) {
         let message = format!("topic `{}` already has {now} partitions at this step, so `to` = {to} adds none", topic.value);
-        scene.report(
-            Problem::error(arguments.span_of("to"), message).hint("`to` is the new total and must exceed the current partition count"),
-        );
+        scene.error(arguments.span_of("to"), message, "`to` is the new total and must exceed the current partition count");
     }
     scene.topics.grow(topic.value, to);
     Some(operation(topic.value.into(), to))

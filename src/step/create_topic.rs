@@ -35,8 +35,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         return None;
     };
     if scene.topics.contains(name) {
-        let problem = Problem::error(arguments.span_of("name"), format!("topic `{name}` already exists"));
-        scene.report(problem.hint("choose another name, or delete the existing topic first"));
+        let message = format!("topic `{name}` already exists");
+        scene.error(arguments.span_of("name"), message, "choose another name, or delete the existing topic first");
     }
     scene.topics.create(name, shape.as_ref().map(|shape| shape.partitions));
     scene.topics.set_replicas(name, shape.as_ref().map(|shape| shape.replication.count()));

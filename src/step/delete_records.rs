@@ -37,7 +37,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 async fn perform(step: Attempt, (topic, partition, before): (TopicName, Option<PartitionIndex>, Option<i64>)) -> Confirmed {
     step.request();
     let list = |end| offsets(&step, &topic, partition, end);
-    let both = || PollResult::after(try_join(list(End::Start), list(End::HighWatermark)), async |both| PollResult::Met(both));
+    let both = || try_join(list(End::Start), list(End::HighWatermark)).map(PollResult::from);
     let (_, (starts, ends)) = step.poller.until(RETRY_BACKOFF, RETRY_TIMEOUT, both).await.map_err(Outcome::Failed)?;
     let wanted = new_starts(&starts, ends, before)?;
     let id =

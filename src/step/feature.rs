@@ -30,7 +30,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 
 async fn perform(step: Attempt, (name, level): (String, Option<i16>)) -> Confirmed {
     step.request();
-    let query = || PollResult::after(of_running_nodes(&step.poller), async |nodes| PollResult::Met(nodes));
+    let query = || of_running_nodes(&step.poller).map(PollResult::from);
     let (_, nodes) = step.poller.until(RETRY_BACKOFF, RETRY_TIMEOUT, query).await.map_err(Outcome::Failed)?;
     let (from, to) = change(&name, level, &nodes)?;
     step.inject(step.injector.admin.update_feature(&name, to, to < from).err_into()).await?;
@@ -44,7 +44,7 @@ async fn perform(step: Attempt, (name, level): (String, Option<i16>)) -> Confirm
 /// The features of every running node; never empty.
 async fn of_running_nodes(poller: &Poller) -> Result<Vec<(BrokerId, Features)>, String> {
     let mut nodes = Vec::new();
-    for node in poller.running().await.map_err(|error| error.to_string())? {
+    for node in crate::fault::running(&*poller.cluster).await.map_err(|error| error.to_string())? {
         nodes.push((node.id, poller.features_of(node.id).await?));
     }
     if nodes.is_empty() { Err("no node is running".to_owned()) } else { Ok(nodes) }

@@ -43,14 +43,12 @@ pub(super) fn read(arguments: &Fields<'_>, act: Act, scene: &mut Scene<'_>) -> O
 fn named(arguments: &Fields<'_>, acts: &[Act], scene: &mut Scene<'_>) -> Option<Member> {
     let At { value, span } = arguments.text("member")?;
     let Some((group, index)) = value.split_once('/').and_then(|(group, index)| Some((group, index.parse().ok()?))) else {
-        scene.report(Problem::error(span, format!("\"{value}\" is not a member")).hint("write GROUP/NUMBER, such as \"billing/0\""));
-        return None;
+        return scene.reject(span, format!("\"{value}\" is not a member"), "write GROUP/NUMBER, such as \"billing/0\"");
     };
     let count = scene.group(&At { value: group, span: span.clone() })?.len();
     if index as usize >= count {
         let hint = format!("the group's size is {count}, and members are numbered from 0; `scale` adds members");
-        scene.report(Problem::error(span, format!("member `{value}` does not exist at this step")).hint(hint));
-        return None;
+        return scene.reject(span, format!("member `{value}` does not exist at this step"), hint);
     }
     let member = Member { group: group.to_owned(), index };
     acts.iter().for_each(|act| apply(&member, *act, &span, scene));
@@ -69,7 +67,7 @@ pub(super) fn apply(Member { group, index }: &Member, act: Act, span: &Range<usi
         (_, NodeEffect::Paused) => ("paused", "unpause it in an earlier step"),
         _ => ("already running", "remove the step; a step that has no effect fails the run"),
     };
-    scene.report(Problem::error(span.clone(), format!("member `{group}/{index}` is {found} at this step")).hint(hint));
+    scene.error(span.clone(), format!("member `{group}/{index}` is {found} at this step"), hint);
 }
 
 fn operation(member: &Member, act: Act) -> Operation {
@@ -99,7 +97,7 @@ pub(super) fn read_rolling(
 ) -> Option<Operation> {
     let count = scene.group(name)?.len() as u32;
     if count == 0 {
-        scene.report(Problem::error(name.span.clone(), "the group has no members at this step").hint("add members with `scale`"));
+        scene.error(name.span.clone(), "the group has no members at this step", "add members with `scale`");
     }
     let mut parts = Vec::new();
     for member in (0..count).map(|index| Member { group: name.value.to_owned(), index }) {

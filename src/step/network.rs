@@ -26,7 +26,7 @@ fn read_connect(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operati
 fn read(arguments: &Fields<'_>, change: NodeChange, scene: &mut Scene<'_>) -> Option<Target> {
     if scene.network == NetworkMode::Host {
         let message = "nodes cannot be disconnected from the host network";
-        scene.report(Problem::error(arguments.span.clone(), message).hint("set `network = \"bridge\"` in [cluster]"));
+        scene.error(arguments.span.clone(), message, "set `network = \"bridge\"` in [cluster]");
     }
     node::read(arguments, change, scene)
 }

@@ -29,12 +29,11 @@ pub(super) fn read(arguments: &Fields<'_>, change: NodeChange, scene: &mut Scene
     if change.is_repair() && !target.is_fixed() {
         let message = "this step cannot target a role, because roles select only available nodes";
         let instead = if change == NodeChange::Connect { "" } else { "; use `restart` to stop and start a node by role" };
-        scene.report(Problem::error(span, message).hint(format!("use a node ID or \"all\"{instead}")));
-        return None;
+        return scene.reject(span, message, format!("use a node ID or \"all\"{instead}"));
     }
     let line = scene.line(&span);
     if let Some(no_effect) = scene.nodes.apply(change, &target, line) {
-        scene.report(Problem::error(span.clone(), no_effect.message).hint(no_effect.hint));
+        scene.error(span.clone(), no_effect.message, no_effect.hint);
     }
     if matches!(change, NodeChange::TakeDown | NodeChange::Pause | NodeChange::Restart | NodeChange::Disconnect) {
         warn_of_lost_quorum(&target, span, scene);
@@ -74,14 +73,13 @@ pub(super) fn listed<'p>(
     for id in ids {
         let Some(node) = find(scene, id) else { continue };
         if nodes.contains(&node) {
-            scene.report(Problem::error(id.span.clone(), format!("{noun} {node} is listed twice")).hint(format!("list each {noun} once")));
+            scene.error(id.span.clone(), format!("{noun} {node} is listed twice"), format!("list each {noun} once"));
         } else {
             nodes.push(node);
         }
     }
     if ids.is_empty() {
-        let problem = Problem::error(arguments.span_of(key), format!("`{key}` must not be empty"));
-        scene.report(problem.hint(format!("list {noun} IDs, or use \"all\"")));
+        scene.error(arguments.span_of(key), format!("`{key}` must not be empty"), format!("list {noun} IDs, or use \"all\""));
     }
     nodes
 }
@@ -121,11 +119,8 @@ impl Attempt {
             PollResult::Met(detail) => PollResult::after(deployment.confirm_repair(node), async |()| PollResult::Met(detail)).await,
             PollResult::NotYet(why) => PollResult::after(deployment.repeat_repair(node), async |_| PollResult::NotYet(why)).await,
             PollResult::Never(why) => {
-                PollResult::after(
-                    deployment.repeat_repair(node),
-                    async |repeats| if repeats { PollResult::NotYet(why) } else { PollResult::Never(why) },
-                )
-                .await
+                let verdict = async |repeats| if repeats { PollResult::NotYet(why) } else { PollResult::Never(why) };
+                PollResult::after(deployment.repeat_repair(node), verdict).await
             }
         }
     }
@@ -190,20 +185,16 @@ impl Poller {
     pub(super) async fn serves(&self, node: BrokerId, state: NodeState) -> PollResult<String> {
         match (state, self.listener_of(node)) {
             (NodeState::Running, Some((listener, probe))) => {
-                PollResult::after(self.responds(&listener, probe), |()| async { PollResult::Met(format!("{listener} responds")) }).await
+                let responded = match self.cluster.zookeeper().contains(&listener) {
+                    true => zookeeper::status(&listener).await.map(drop),
+                    false => probe.api_versions(&listener).await.map(drop).map_err(|error| error.to_string()),
+                };
+                responded.map(|()| format!("{listener} responds")).into()
             }
             (NodeState::Running, None) => PollResult::Met("the container is running".to_owned()),
             (NodeState::Disconnected, _) => PollResult::Met("the container is running but disconnected".to_owned()),
             _ => not_yet(state),
         }
-    }
-
-    /// Whether a Kafka listener or a ZooKeeper server responds, and otherwise why not.
-    async fn responds(&self, listener: &HostPort, probe: &Admin) -> Result<(), String> {
-        if self.cluster.zookeeper().contains(listener) {
-            return zookeeper::status(listener).await.map(drop);
-        }
-        probe.api_versions(listener).await.map(drop).map_err(|error| error.to_string())
     }
 
     pub(super) async fn features_of(&self, node: BrokerId) -> Result<Features, String> {

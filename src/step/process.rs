@@ -64,9 +64,8 @@ fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation
         return member::read(arguments, Act::Start, scene);
     }
     if scene.has_pods {
-        let problem = Problem::error(arguments.span.clone(), "Kubernetes restarts a pod by itself, so it cannot be started later");
-        scene.report(problem.hint("remove this step; `kill` and `stop` wait for the pod's return"));
-        return None;
+        let message = "Kubernetes restarts a pod by itself, so it cannot be started later";
+        return scene.reject(arguments.span.clone(), message, "remove this step; `kill` and `stop` wait for the pod's return");
     }
     node::read(arguments, NodeChange::Start, scene).as_ref().map(start)
 }

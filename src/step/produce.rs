@@ -59,7 +59,7 @@ fn read_poison(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operatio
     let size = arguments.size("size");
     let value = arguments.text("value");
     if arguments.has("size") && kind != Some("oversized") {
-        scene.report(Problem::error(arguments.key_span("size"), "`size` requires `kind = \"oversized\"`").hint("remove it"));
+        scene.error(arguments.key_span("size"), "`size` requires `kind = \"oversized\"`", "remove it");
     }
     let (topic, partition) = targets::partitions(arguments, scene)?;
     let (records, what) = match (value, kind?) {

@@ -57,22 +57,17 @@ fn to_replicas(arguments: &Fields<'_>, topic: &At<&str>, partitions: Option<u32>
             Some(Reassignment::One(partition?, replicas?))
         }
         (OneOrEach::One(row), None) => {
-            let problem = Problem::error(row.span, "a single replica list requires `partition`");
-            scene.report(problem.hint("add `partition = 0`, or give one list per partition, as in `to = [[2, 1], [1, 2]]`"));
-            None
+            let message = "a single replica list requires `partition`";
+            scene.reject(row.span, message, "add `partition = 0`, or give one list per partition, as in `to = [[2, 1], [1, 2]]`")
         }
         (OneOrEach::Each(_), Some(_)) => {
-            let problem = Problem::error(arguments.span_of("to"), "`to` must be a single replica list when `partition` is set");
-            scene.report(problem.hint("use `to = [2, 1]`, or remove `partition`"));
-            None
+            let message = "`to` must be a single replica list when `partition` is set";
+            scene.reject(arguments.span_of("to"), message, "use `to = [2, 1]`, or remove `partition`")
         }
         (OneOrEach::Each(rows), None) => {
             if let Some(partitions) = partitions.filter(|partitions| rows.len() != *partitions as usize) {
                 let message = format!("topic `{}` has {partitions} partitions at this step, but `to` lists {}", topic.value, rows.len());
-                scene.report(
-                    Problem::error(arguments.span_of("to"), message)
-                        .hint("give one list per partition, or select a single partition with `partition`"),
-                );
+                scene.error(arguments.span_of("to"), message, "give one list per partition, or select a single partition with `partition`");
             }
             let rows: Vec<Option<Vec<BrokerId>>> = rows.iter().map(|row| topics::replicas(row, scene)).collect();
             rows.into_iter().collect::<Option<Vec<_>>>().map(Reassignment::Each)
@@ -85,9 +80,7 @@ fn over_brokers(arguments: &Fields<'_>, topic: &At<&str>, scene: &Scene<'_>) -> 
     let brokers = listed.map(|ids| node::listed_brokers(&ids, arguments, scene)).unwrap_or_default();
     if let Some(replicas) = scene.topics.replicas_of(topic.value).filter(|replicas| !brokers.is_empty() && *replicas > brokers.len()) {
         let message = format!("topic `{}` has replication factor {replicas}, but `brokers` lists only {}", topic.value, brokers.len());
-        scene.report(
-            Problem::error(arguments.span_of("brokers"), message).hint("list more brokers, or change the replication factor with `to`"),
-        );
+        scene.error(arguments.span_of("brokers"), message, "list more brokers, or change the replication factor with `to`");
     }
     Some(Reassignment::Over(brokers))
 }

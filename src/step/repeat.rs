@@ -33,16 +33,12 @@ const REPEAT_DEPTH_MAX: usize = 3;
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if scene.depth > REPEAT_DEPTH_MAX {
         let message = format!("`repeat` can be nested at most {REPEAT_DEPTH_MAX} levels deep");
-        scene.report(Problem::error(arguments.span.clone(), message).hint("multiply the outer `times` instead"));
-        return None;
+        return scene.reject(arguments.span.clone(), message, "multiply the outer `times` instead");
     }
     let times = arguments.integer("times").and_then(|times| u32::try_from(times).ok());
     let body = arguments.tables("steps");
     if body.is_empty() && arguments.has("steps") {
-        scene.report(
-            Problem::error(arguments.span_of("steps"), "`steps` must not be empty")
-                .hint("for example `{ at = \"0s\", kill = { broker = 2 } }`"),
-        );
+        scene.error(arguments.span_of("steps"), "`steps` must not be empty", "for example `{ at = \"0s\", kill = { broker = 2 } }`");
     }
     let steps = sequence::read(&body, scene);
     if times.is_some_and(|times| times > 1) {

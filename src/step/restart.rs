@@ -34,8 +34,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let how = shutdown_method("how", arguments, scene);
     let loses_power = arguments.choice("how") == Some(POWER_LOSS);
     if loses_power && !arguments.has("broker") {
-        scene.report(Problem::error(arguments.span_of("how"), "only a broker can lose power").hint("use `how = \"kill\"`"));
-        return None;
+        return scene.reject(arguments.span_of("how"), "only a broker can lose power", "use `how = \"kill\"`");
     }
     if arguments.has("member") {
         return member::read_restart(arguments, how?, arguments.duration("down")?, scene);
@@ -52,8 +51,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 pub(super) fn downtime(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Duration> {
     let down = arguments.duration("down")?;
     if scene.has_pods && arguments.has("down") && !down.is_zero() {
-        let problem = Problem::error(arguments.span_of("down"), "Kubernetes restarts a pod by itself, so its downtime cannot be chosen");
-        scene.report(problem.hint("remove `down`, or set it to \"0s\", for example with --set 'step.*.rolling.down=0s'"));
+        let hint = "remove `down`, or set it to \"0s\", for example with --set 'step.*.rolling.down=0s'";
+        scene.error(arguments.span_of("down"), "Kubernetes restarts a pod by itself, so its downtime cannot be chosen", hint);
     }
     Some(if scene.has_pods { Duration::ZERO } else { down })
 }
@@ -62,8 +61,8 @@ pub(super) fn downtime(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Dura
 pub(super) fn shutdown_method(key: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Down> {
     let (how, grace) = (arguments.choice(key), arguments.duration("grace"));
     if let Some(how) = how.filter(|how| *how != "stop" && arguments.has("grace")) {
-        let problem = Problem::error(arguments.key_span("grace"), format!("`grace` applies to \"stop\", not to \"{how}\""));
-        scene.report(problem.hint(format!("set `{key} = \"stop\"`, or remove `grace`")));
+        let message = format!("`grace` applies to \"stop\", not to \"{how}\"");
+        scene.error(arguments.key_span("grace"), message, format!("set `{key} = \"stop\"`, or remove `grace`"));
     }
     match how? {
         "stop" => Some(Down::Stop { grace: grace? }),
@@ -81,11 +80,8 @@ fn warn_if_all_restart(span: Range<usize>, scene: &Scene<'_>) {
 }
 
 pub(crate) fn operation(target: &Target, how: Down, down: Duration) -> Operation {
-    by_fault(target, move |target| take_down(target, how), how, down).public(target.released().map(|target| Action::Restart {
-        target,
-        how,
-        down,
-    }))
+    let public = target.released().map(|target| Action::Restart { target, how, down });
+    by_fault(target, move |target| take_down(target, how), how, down).public(public)
 }
 
 fn by_fault(target: &Target, fault: impl Fn(&Target) -> Operation + ThreadSafe, how: impl Display, down: Duration) -> Operation {

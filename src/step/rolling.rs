@@ -37,8 +37,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let listed = arguments.ids_or_all("brokers");
     let brokers = listed.as_ref().map(|ids| listed_brokers(ids, arguments, scene));
     if arguments.has("within") && (!arguments.has("then") || then.as_ref().and_then(Condition::time).is_some()) {
-        let problem = Problem::error(arguments.key_span("within"), "`within` requires a condition in `then`");
-        scene.report(problem.hint("add `then = \"isr-full\"`, or remove `within`"));
+        let message = "`within` requires a condition in `then`";
+        scene.error(arguments.key_span("within"), message, "add `then = \"isr-full\"`, or remove `within`");
     }
     if arguments.has("group") {
         return super::member::read_rolling(&arguments.text("group")?, (how?, down?), then.as_ref().zip(within), scene);
@@ -55,7 +55,7 @@ pub(super) fn roll(brokers: &[BrokerId], span: Range<usize>, scene: &mut Scene<'
     for broker in brokers {
         risky = risky.or_else(|| scene.nodes.lost_quorum(&[*broker]).map(|_| *broker));
         if let Some(no_effect) = scene.nodes.apply(NodeChange::Restart, &Target::Node(*broker), line) {
-            scene.report(Problem::error(span, no_effect.message).hint(no_effect.hint));
+            scene.error(span, no_effect.message, no_effect.hint);
             return;
         }
     }

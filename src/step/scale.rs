@@ -20,13 +20,13 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let grace = grace?;
     let group = name.value.to_owned();
     if to > 1 && scene.members.listening.contains(&group) {
-        let problem = Problem::error(arguments.span_of("to"), format!("`{group}` has `listen`, which serves one instance"));
-        scene.report(problem.hint("make it read KAFKA_BOOTSTRAP_SERVERS, and remove `listen`"));
+        let message = format!("`{group}` has `listen`, which serves one instance");
+        scene.error(arguments.span_of("to"), message, "make it read KAFKA_BOOTSTRAP_SERVERS, and remove `listen`");
     }
     let stopped: Vec<u32> = (to..states.len() as u32).filter(|index| states[*index as usize] != NodeEffect::Exited).collect();
     if stopped.is_empty() && to as usize <= states.len() {
-        let problem = Problem::error(arguments.span_of("to"), format!("scaling `{group}` to {to} starts or stops no member at this step"));
-        scene.report(problem.hint("choose another size; `start` brings back a member that is down"));
+        let message = format!("scaling `{group}` to {to} starts or stops no member at this step");
+        scene.error(arguments.span_of("to"), message, "choose another size; `start` brings back a member that is down");
     }
     stopped.into_iter().for_each(|index| member::apply(&Member { group: group.clone(), index }, Act::Stop(grace), &name.span, scene));
     scene.members.groups.get_mut(&group)?.resize(to as usize, NodeEffect::Running);

@@ -12,12 +12,12 @@ const PROBE_TIME_MIN: Duration = Duration::from_millis(350);
 
 pub(super) fn read(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Operation> {
     for key in ["cpus", "memory"].into_iter().filter(|key| arguments.has(key)) {
-        scene.report(Problem::error(arguments.key_span(key), format!("`{key}` cannot be combined with `disk`")).hint("use two steps"));
+        scene.error(arguments.key_span(key), format!("`{key}` cannot be combined with `disk`"), "use two steps");
     }
     let (target, rate) = targets::read(arguments, scene).zip(arguments.byte_rate_or_none("disk"))?;
     if rate.is_some_and(|rate| !RATES.contains(&rate)) {
-        let problem = Problem::error(arguments.span_of("disk"), "`disk` must be between \"100 kB/s\" and \"200 MB/s\"");
-        scene.report(problem.hint("for a disk that does not respond at all, use `pause`"));
+        let message = "`disk` must be between \"100 kB/s\" and \"200 MB/s\"";
+        scene.error(arguments.span_of("disk"), message, "for a disk that does not respond at all, use `pause`");
     }
     let what = rate.map_or_else(|| "no disk limit".to_owned(), |rate| format!("disk {}/s", bytes(rate)));
     let operation = node::each(super::limit::KIND.kind(), &target, &format!(": {what}"), move |node| Call::new(perform, (node, rate)));

@@ -62,8 +62,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if let Some(which) =
         unchanged.or((nodes.is_empty() && scene.layout.is_some() && !arguments.is_list("nodes")).then(|| "every node".into()))
     {
-        let problem = Problem::error(arguments.span_of("kafka"), format!("{which} already runs {release} at this step"));
-        scene.report(problem.hint("set the initial version in [cluster], such as `kafka = \"3.9\"`"));
+        let message = format!("{which} already runs {release} at this step");
+        scene.error(arguments.span_of("kafka"), message, "set the initial version in [cluster], such as `kafka = \"3.9\"`");
     }
     if release.image.is_none() && scene.releases.initial.image.is_some() {
         let problem = Problem::warning(arguments.span.clone(), "the upgrade replaces the plan's own image with the default one");

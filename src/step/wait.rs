@@ -44,8 +44,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let mut within = arguments.duration("within");
     let leader = arguments.integer("is").map(|id| scene.broker(&At { value: id, span: arguments.span_of("is") }));
     let mut until = condition("for", arguments, scene)?;
-    let reject =
-        |key, message| arguments.has(key).then(|| scene.report(Problem::error(arguments.key_span(key), message).hint("remove this key")));
+    let reject = |key, message| arguments.has(key).then(|| scene.error(arguments.key_span(key), message, "remove this key"));
     if let Condition::LeaderOf { is, .. } = &mut until {
         *is = if let Some(leader) = leader { Some(leader?) } else { None };
     } else {
@@ -61,6 +60,11 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 /// A condition or a duration under `key`.
 pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Condition> {
     let text = fields.text(key)?;
+    let require = |is_present: bool, what: &str, hint: &str| {
+        if !is_present {
+            scene.error(text.span.clone(), format!("`{}` requires {what}, but the plan has none", text.value), hint);
+        }
+    };
     match text.value {
         "isr-full" => return Some(Condition::IsrFull),
         "caught-up" => {
@@ -68,24 +72,15 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
             return Some(Condition::CaughtUp);
         }
         GROUPS_STABLE => {
-            if scene.members.groups.is_empty() {
-                let problem = Problem::error(text.span, "`groups-stable` requires a consumer group, but the plan has none");
-                scene.report(problem.hint("add `[[consumer-groups]]`, or wait for \"clients-recovered\""));
-            }
+            require(!scene.members.groups.is_empty(), "a consumer group", "add `[[consumer-groups]]`, or wait for \"clients-recovered\"");
             return Some(Condition::GroupsStable);
         }
         APPS_RECOVERED => {
-            if scene.members.apps.is_empty() {
-                let problem = Problem::error(text.span, "`apps-recovered` requires an application, but the plan has none");
-                scene.report(problem.hint("add `[[apps]]`, or wait for \"clients-recovered\""));
-            }
+            require(!scene.members.apps.is_empty(), "an application", "add `[[apps]]`, or wait for \"clients-recovered\"");
             return Some(Condition::AppsRecovered(scene.members.apps.iter().cloned().collect()));
         }
         CLIENTS_RECOVERED => {
-            if !scene.has_producers {
-                let problem = Problem::error(text.span, "`clients-recovered` requires producers, but the plan has none");
-                scene.report(problem.hint("add `[[producers]]`, or wait for \"isr-full\""));
-            }
+            require(scene.has_producers, "producers", "add `[[producers]]`, or wait for \"isr-full\"");
             return Some(Condition::ClientsRecovered);
         }
         _ => {}
@@ -151,7 +146,7 @@ async fn wait_for(Attempt { poller, injector, .. }: &Attempt, condition: &Condit
                     _ => injector.ledger.service.served_since(since),
                 }
             };
-            poller.until(POLL_INTERVAL, within, || async { check().map_or_else(PollResult::NotYet, PollResult::Met) }).await
+            poller.until(POLL_INTERVAL, within, || async { check().into() }).await
         }
     }
 }
@@ -161,26 +156,18 @@ impl Poller {
     /// the log grows continuously, and the nodes would never all reach a moving one.
     async fn caught_up(&self, within: Duration) -> Result<(Moment, String), String> {
         let deadline = self.clock.now() + within;
-        let (polled_at, goal) = self
-            .until(POLL_INTERVAL, within, || async {
-                match self.poll_quorum().await {
-                    Ok((_, quorum)) => PollResult::Met(quorum.high_watermark),
-                    Err(why) => PollResult::NotYet(why),
-                }
-            })
-            .await?;
-        self.until(POLL_INTERVAL, deadline.since(polled_at), || async {
-            match self.poll_quorum().await.and_then(|(running, quorum)| check_fetched(goal, &running, &quorum)) {
-                Ok(()) => PollResult::Met(format!("all running nodes have fetched the metadata log up to offset {goal}")),
-                Err(why) => PollResult::NotYet(why),
-            }
-        })
-        .await
+        let (polled_at, (_, quorum)) = self.until(POLL_INTERVAL, within, || self.poll_quorum().map(PollResult::from)).await?;
+        let goal = quorum.high_watermark;
+        let check = || async {
+            let fetched = self.poll_quorum().await.and_then(|(running, quorum)| check_fetched(goal, &running, &quorum));
+            fetched.map(|()| format!("all running nodes have fetched the metadata log up to offset {goal}")).into()
+        };
+        self.until(POLL_INTERVAL, deadline.since(polled_at), check).await
     }
 
     /// Ids of all running nodes, and the quorum.
     async fn poll_quorum(&self) -> Result<(Vec<BrokerId>, QuorumView), String> {
-        let running = self.running().await.map_err(|error| error.to_string())?;
+        let running = crate::fault::running(&*self.cluster).await.map_err(|error| error.to_string())?;
         let brokers: Vec<_> = running.iter().filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect();
         let quorum = self.any_quorum(&brokers).await.ok_or("no running broker can reach the active controller")?;
         Ok((running.iter().map(|node| node.id).collect(), quorum))
@@ -269,7 +256,6 @@ mod tests {
 
     #[test]
     fn leader_of_accepts_any_leader_or_the_named_one() {
-        let orders = |partition| TopicPartition { topic: "orders".into(), partition: PartitionIndex(partition) };
         let rows = [
             (orders(0), None, view(&[], &[2], false), ""),
             (orders(0), Some(BrokerId(2)), view(&[], &[2], false), ""),

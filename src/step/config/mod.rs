@@ -58,9 +58,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let span = arguments.span_of("broker");
     let is_dedicated = !scene.nodes.uses_zookeeper && scene.layout.is_some_and(|layout| layout.brokers() != layout.controllers());
     if target == Target::Controller && is_dedicated {
-        let problem = Problem::error(span, "the active controller is not a broker in this cluster");
-        scene.report(problem.hint("this step can only reconfigure brokers; use `config` of [cluster] to configure all nodes"));
-        return None;
+        let message = "the active controller is not a broker in this cluster";
+        return scene.reject(span, message, "this step can only reconfigure brokers; use `config` of [cluster] to configure all nodes");
     }
     let change = change?;
     dynamic::warn_of_static(arguments, scene);
@@ -71,35 +70,28 @@ fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
     let properties = properties::inline(arguments, "set", if arguments.has("topic") { Scope::Topic } else { Scope::Broker });
     let names = arguments.texts("unset").unwrap_or_default();
     let mut is_valid = true;
-    let mut reject = |span: Range<usize>, message: String, hint: &str| {
-        scene.report(Problem::error(span, message).hint(hint.to_owned()));
+    let mut reject = |span: Range<usize>, message: &str, hint: &str| {
+        scene.error(span, message, hint);
         is_valid = false;
     };
     if properties.is_empty() && names.is_empty() {
         let span = if arguments.has("set") { arguments.span_of("set") } else { arguments.span.clone() };
-        reject(
-            span,
-            "`config` requires at least one property in `set` or `unset`".to_owned(),
-            "for example `set = { \"retention.ms\" = 60000 }`",
-        );
+        reject(span, "`config` requires at least one property in `set` or `unset`", "for example `set = { \"retention.ms\" = 60000 }`");
     }
     let keys = properties.iter().map(|property| (property.key.as_str(), &property.key_span));
     for (key, span) in keys.chain(names.iter().map(|name| (name.value, &name.span))) {
         if RESERVED_PROPERTIES.contains(&key) {
-            reject(
-                span.clone(),
-                format!("`{key}` cannot be changed here"),
-                "remove it; chaos derives this property from the nodes and ports of each run",
-            );
+            let hint = "remove it; chaos derives this property from the nodes and ports of each run";
+            reject(span.clone(), &format!("`{key}` cannot be changed here"), hint);
         }
         if holds_secret(key) {
             let message = format!("`{key}` is a secret and cannot be set in a plan");
-            reject(span.clone(), message, "configure TLS and SASL with `[cluster.security]`");
+            reject(span.clone(), &message, "configure TLS and SASL with `[cluster.security]`");
         }
     }
     for name in &names {
         if properties.iter().any(|property| property.key == name.value) {
-            reject(name.span.clone(), format!("`{}` is in both `set` and `unset`", name.value), "remove one of them");
+            reject(name.span.clone(), &format!("`{}` is in both `set` and `unset`", name.value), "remove one of them");
         }
     }
     let set = properties::values(&properties);

@@ -58,17 +58,12 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
         return None;
     };
     if fault == ClientFault::None && !to.is_fixed() {
-        let problem =
-            Problem::error(arguments.span_of("to"), "cannot restore a link by role, because the role may have moved to another node");
-        scene.report(problem.hint("use a broker ID or \"all\", or give the fault a duration: `for = \"12s\"`"));
+        let message = "cannot restore a link by role, because the role may have moved to another node";
+        scene.error(arguments.span_of("to"), message, "use a broker ID or \"all\", or give the fault a duration: `for = \"12s\"`");
         scene.client_links.forget_all();
         return None;
     }
-    let all = scene.layout.map(Layout::brokers);
-    let brokers = match &to {
-        Target::All => all,
-        _ => to.is_fixed().then(|| scene.nodes.named(&to)),
-    };
+    let brokers = if to == Target::All { scene.layout.map(Layout::brokers) } else { to.is_fixed().then(|| scene.nodes.named(&to)) };
     let group = group.map(|group| group.value.to_owned());
     if scene.client_links.apply(brokers.as_deref(), group.as_deref(), fault, lasts.is_some()) {
         let problem = Problem::error(arguments.span.clone(), "the link is already in this state");
@@ -83,16 +78,14 @@ pub(super) fn client_fault(fault: Option<&str>, arguments: &Fields<'_>, scene: &
     let jitter = arguments.duration("jitter");
     let rate = arguments.byte_rate("rate");
     if arguments.has("jitter") && !arguments.has("delay") {
-        let problem = Problem::error(arguments.key_span("jitter"), "`jitter` requires `delay`");
-        scene.report(problem.hint("for example `delay = \"50ms\", jitter = \"10ms\"`"));
-        return None;
+        let hint = "for example `delay = \"50ms\", jitter = \"10ms\"`";
+        return scene.reject(arguments.key_span("jitter"), "`jitter` requires `delay`", hint);
     }
     if let (Some(delay), Some(jitter)) = (delay, jitter)
         && jitter > delay
     {
-        let problem = Problem::error(arguments.span_of("jitter"), "`jitter` must not exceed `delay`");
-        scene.report(problem.hint("jitter is added or subtracted, so `delay = \"50ms\"` allows at most \"50ms\""));
-        return None;
+        let hint = "jitter is added or subtracted, so `delay = \"50ms\"` allows at most \"50ms\"";
+        return scene.reject(arguments.span_of("jitter"), "`jitter` must not exceed `delay`", hint);
     }
     if let Some(word) = fault {
         return ClientFault::NAMED.iter().find(|(_, name)| *name == word).map(|(fault, _)| *fault);
@@ -103,9 +96,7 @@ pub(super) fn client_fault(fault: Option<&str>, arguments: &Fields<'_>, scene: &
         return None;
     }
     if delay == Some(Duration::ZERO) && rate.is_none() {
-        let problem = Problem::error(arguments.span_of("delay"), "`delay` must be greater than 0");
-        scene.report(problem.hint("to restore the link, use `fault = \"none\"`"));
-        return None;
+        return scene.reject(arguments.span_of("delay"), "`delay` must be greater than 0", "to restore the link, use `fault = \"none\"`");
     }
     if arguments.has("fault") || arguments.has("delay") && delay.is_none() || arguments.has("rate") && rate.is_none() {
         // The problem was reported when the key was parsed.
@@ -220,6 +211,7 @@ impl Poller {
 
 /// Whether the result of a request through the proxy matches the fault.
 fn classify_response(broker: BrokerId, fault: ClientFault, response: Result<Duration, AdminError>) -> PollResult<String> {
+    let responds = |took: Duration| format!("broker {broker} responds through the proxy after {} ms", took.as_millis());
     match (fault, response) {
         (ClientFault::BlackHole, Err(AdminError::Rpc(RpcError::TimedOut { .. }))) => {
             PollResult::Met(format!("broker {broker} does not respond through the proxy within {DROP_TIMEOUT:?}"))
@@ -231,16 +223,12 @@ fn classify_response(broker: BrokerId, fault: ClientFault, response: Result<Dura
             // The request and response are too small to reveal a rate limit.
             PollResult::Met(format!("broker {broker} responds through the proxy, which reports a limit of {rate} bytes per second"))
         }
-        (ClientFault::Slow(pace), Ok(took)) if took >= pace.delay.saturating_sub(pace.jitter) * 2 => {
-            PollResult::Met(format!("broker {broker} responds through the proxy after {} ms", took.as_millis()))
-        }
+        (ClientFault::Slow(pace), Ok(took)) if took >= pace.delay.saturating_sub(pace.jitter) * 2 => PollResult::Met(responds(took)),
         (ClientFault::Slow(pace), Err(AdminError::Rpc(RpcError::TimedOut { waited, .. }))) if pace.bytes_per_second.is_some() => {
             PollResult::Met(format!("broker {broker} does not respond through the proxy within {waited:?}: the link is saturated"))
         }
-        (ClientFault::None, Ok(took)) => {
-            PollResult::Met(format!("broker {broker} responds through the proxy after {} ms", took.as_millis()))
-        }
-        (_, Ok(took)) => PollResult::NotYet(format!("broker {broker} responds through the proxy after {} ms", took.as_millis())),
+        (ClientFault::None, Ok(took)) => PollResult::Met(responds(took)),
+        (_, Ok(took)) => PollResult::NotYet(responds(took)),
         (_, Err(error)) => PollResult::NotYet(error.to_string()),
     }
 }

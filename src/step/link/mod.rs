@@ -5,6 +5,8 @@ pub(crate) mod nodes;
 pub(crate) mod replication;
 
 use super::prelude::*;
+use crate::fault::operation::ThreadSafe;
+use crate::fault::target::TargetError;
 use crate::grammar::raw::IdOrText;
 
 static LINK: Table = Table {
@@ -58,12 +60,10 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let fault = arguments.choice("fault");
     let lasts = duration(arguments, scene);
     if scene.network == NetworkMode::Host {
-        let problem = Problem::error(arguments.span.clone(), "link faults are not supported on the host network");
-        scene.report(problem.hint("set `network = \"bridge\"` in [cluster]"));
+        scene.error(arguments.span.clone(), "link faults are not supported on the host network", "set `network = \"bridge\"` in [cluster]");
     }
     if fault == Some("none") && arguments.has("for") {
-        let problem = Problem::error(arguments.key_span("for"), "`for` cannot be combined with `fault = \"none\"`");
-        scene.report(problem.hint("remove this key"));
+        scene.error(arguments.key_span("for"), "`for` cannot be combined with `fault = \"none\"`", "remove this key");
     }
     if arguments.target("from").is_some_and(|from| from.value == IdOrText::Text("clients")) {
         return clients::read(fault, lasts, arguments, scene);
@@ -78,8 +78,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 pub(super) fn duration(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Duration> {
     let lasts = arguments.has("for").then(|| arguments.duration("for")).flatten();
     if lasts == Some(Duration::ZERO) {
-        let problem = Problem::error(arguments.span_of("for"), "`for` must be greater than 0");
-        scene.report(problem.hint("for example `for = \"12s\"`"));
+        scene.error(arguments.span_of("for"), "`for` must be greater than 0", "for example `for = \"12s\"`");
     }
     lasts
 }
@@ -90,4 +89,14 @@ fn operation(ends: &str, fault: &str, lasts: Option<Duration>, needs: Capability
     Operation { needs: Some(needs), ..Operation::new(KIND.kind(), format!("from {ends}: {fault}{time}"), work) }
         .details(lasts.map_or_else(|| fault.to_owned(), |lasts| format!("{fault} (for {})", text::duration(lasts))))
         .takes(StepDuration::both(Estimate::exactly(lasts.unwrap_or_default())))
+}
+
+/// Resolves both ends of a link between nodes. `work` gets the sender and the receivers, which are empty for "all".
+fn between(from: &Target, to: &Target, is_fault: bool, work: impl Fn(BrokerId, &[BrokerId]) -> Work + ThreadSafe) -> Work {
+    let then = Arc::new(move |nodes: Vec<BrokerId>| {
+        let (&from, to) = nodes.split_first().ok_or(TargetError::NobodyRuns)?;
+        if to.contains(&from) { Err(TargetError::NoLinkToItself(from)) } else { Ok(work(from, to)) }
+    });
+    let targets = if *to == Target::All { vec![from.clone()] } else { vec![from.clone(), to.clone()] };
+    Work::Resolve { targets, is_fault, then }
 }

@@ -1,6 +1,5 @@
 //! `link` between nodes: packets from one node to others are dropped.
 
-use crate::fault::target::TargetError;
 use crate::step::prelude::*;
 
 /// The links between nodes that are known to be cut, each with the line of the step that cut it.
@@ -60,21 +59,18 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
     let act = node_act(fault, arguments, scene);
     let from = targets::node_or_role("from", arguments, scene);
     let to = targets::node_or_role("to", arguments, scene);
-    let (Some(from), Some(to), Some(act)) = (from, to, act) else {
+    let valid = from.zip(to).zip(act).filter(|((from, to), act)| ends_are_valid(from, to, *act, arguments, scene));
+    let Some(((from, to), act)) = valid else {
         scene.links.forget_all();
         return None;
     };
-    if !ends_are_valid(&from, &to, act, arguments, scene) {
-        scene.links.forget_all();
-        return None;
-    }
     let line = scene.line(&arguments.span);
     if let Some(message) = scene.links.apply(act, &from, &to, arguments.has("for"), line) {
         let hint = match act {
             LinkAct::Cut => "restore the link first with fault = \"none\"; a step that has no effect fails the run",
             LinkAct::Mend => "cut the link first with fault = \"black-hole\"; a step that has no effect fails the run",
         };
-        scene.report(Problem::error(arguments.span.clone(), message).hint(hint));
+        scene.error(arguments.span.clone(), message, hint);
     }
     Some(operation(&from, &to, act, lasts.filter(|_| act == LinkAct::Cut)))
 }
@@ -83,17 +79,16 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
 fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<LinkAct> {
     let mut is_valid = true;
     for key in ["group", "jitter"].into_iter().filter(|key| arguments.has(key)) {
-        let problem = Problem::error(arguments.key_span(key), format!("`{key}` requires `from = \"clients\"`"));
-        scene.report(problem.hint("between nodes, use \"black-hole\", `delay` or `rate`"));
+        let message = format!("`{key}` requires `from = \"clients\"`");
+        scene.error(arguments.key_span(key), message, "between nodes, use \"black-hole\", `delay` or `rate`");
         is_valid = false;
     }
     match fault {
         Some("black-hole") => Some(LinkAct::Cut),
         Some("none") => Some(LinkAct::Mend),
         Some(word) => {
-            let problem = Problem::error(arguments.span_of("fault"), format!("\"{word}\" requires `from = \"clients\"`"));
-            scene.report(problem.hint("between nodes, use \"black-hole\", `delay` or `rate`"));
-            None
+            let message = format!("\"{word}\" requires `from = \"clients\"`");
+            scene.reject(arguments.span_of("fault"), message, "between nodes, use \"black-hole\", `delay` or `rate`")
         }
         None => {
             if is_valid && !arguments.has("fault") {
@@ -107,48 +102,38 @@ fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> O
 
 /// Whether `from` and `to` are valid ends of a link.
 pub(super) fn ends_are_valid(from: &Target, to: &Target, act: LinkAct, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
-    let reject = |key: &str, message: String, hint: &str| {
-        scene.report(Problem::error(arguments.span_of(key), message).hint(hint));
+    let reject = |key: &str, message: &str, hint: &str| {
+        scene.error(arguments.span_of(key), message, hint);
         false
     };
     if let Some((key, _)) = [("from", from), ("to", to)].iter().find(|(_, end)| matches!(end, Target::Rack(_))) {
-        return reject(key, "a link between nodes cannot name a rack".to_owned(), "use `disconnect` to isolate a rack");
+        return reject(key, "a link between nodes cannot name a rack", "use `disconnect` to isolate a rack");
     }
     if *from == Target::All {
-        return reject(
-            "from",
-            "`from` must be a single node".to_owned(),
-            "use one step per source node; `to = \"all\"` selects every other node",
-        );
+        return reject("from", "`from` must be a single node", "use one step per source node; `to = \"all\"` selects every other node");
     }
     if let (Target::Node(one), Target::Node(other)) = (from, to)
         && one == other
     {
-        return reject("to", format!("node {one} has no link to itself"), "use another node ID, or \"all\" for every other node");
+        return reject("to", &format!("node {one} has no link to itself"), "use another node ID, or \"all\" for every other node");
     }
     if *to == Target::All && scene.layout.is_some_and(|layout| layout.nodes().len() == 1) {
-        return reject("to", "a single-node cluster has no links between nodes".to_owned(), "add nodes, for example with `nodes = 3`");
+        return reject("to", "a single-node cluster has no links between nodes", "add nodes, for example with `nodes = 3`");
     }
     let is_role = |target: &Target| !matches!(target, Target::Node(_) | Target::All);
     if let (LinkAct::Mend, Some(key)) = (act, [("from", from), ("to", to)].iter().find(|(_, end)| is_role(end)).map(|(key, _)| *key)) {
-        let message = "cannot restore a link by role, because the role may have moved to another node".to_owned();
+        let message = "cannot restore a link by role, because the role may have moved to another node";
         return reject(key, message, "use a node ID, or give the fault a duration: `for = \"12s\"`");
     }
     true
 }
 
 pub(crate) fn operation(from: &Target, to: &Target, act: LinkAct, lasts: Option<Duration>) -> Operation {
-    let then = Arc::new(move |nodes: Vec<BrokerId>| {
-        let (&from, to) = nodes.split_first().ok_or(TargetError::NobodyRuns)?;
-        if to.contains(&from) {
-            return Err(TargetError::NoLinkToItself(from));
-        }
+    let work = super::between(from, to, act == LinkAct::Cut && lasts.is_none(), move |from, to| {
         let part = |act| operation(&Target::Node(from), &to.first().copied().map_or(Target::All, Target::Node), act, None);
         let call = Call::new(perform, (act, from, to.to_vec())).public(Primitive::NodeLink { act, from, to: to.to_vec() });
-        Ok(lasts.map_or(Work::Call(call), |lasts| Work::temporary(part(act), lasts, part(LinkAct::Mend))))
+        lasts.map_or(Work::Call(call), |lasts| Work::temporary(part(act), lasts, part(LinkAct::Mend)))
     });
-    let targets = if *to == Target::All { vec![from.clone()] } else { vec![from.clone(), to.clone()] };
-    let work = Work::Resolve { targets, is_fault: act == LinkAct::Cut && lasts.is_none(), then };
     let ends = format!("{from} to {to}{}", if *to == Target::All { " others" } else { "" });
     super::operation(&ends, act.name(), lasts, Capability::NodeLinks, work)
         .on(format!("{} -> {}", text::target(from), text::target(to)))

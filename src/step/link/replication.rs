@@ -5,13 +5,12 @@
 use super::{clients, nodes};
 use crate::cluster::{LinkProxy, PROBE_CLIENT_SUFFIX};
 use crate::fault::operation::flatten;
-use crate::fault::target::TargetError;
 use crate::step::prelude::*;
 
 pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     scene.links.has_been_slow = true;
     if arguments.has("group") {
-        scene.report(Problem::error(arguments.key_span("group"), "`group` requires `from = \"clients\"`").hint("remove this key"));
+        scene.error(arguments.key_span("group"), "`group` requires `from = \"clients\"`", "remove this key");
     }
     let fault = clients::client_fault(fault, arguments, scene);
     let [from, to] = ["from", "to"].map(|key| targets::broker_or_role(key, arguments, scene));
@@ -26,23 +25,17 @@ pub(crate) fn check_steps(steps: &[Timed], span: Range<usize>, scene: &Scene<'_>
         flatten(steps).into_iter().find(|step| step.operation.needs.is_some_and(|need| needs.contains(&need))).map(|step| step.line)
     };
     if let Some((slow, other)) = line_of(&[Capability::SlowLinks]).zip(line_of(&[Capability::NodeLinks, Capability::NewAddress])) {
-        let problem = Problem::error(span, format!("the slow link on line {slow} cannot be combined with the step on line {other}"));
-        scene.report(problem.hint("put black holes between nodes, and new addresses, into another plan"));
+        let message = format!("the slow link on line {slow} cannot be combined with the step on line {other}");
+        scene.error(span, message, "put black holes between nodes, and new addresses, into another plan");
     }
 }
 
 fn operation(from: &Target, to: &Target, fault: ClientFault, lasts: Option<Duration>) -> Operation {
-    let then = Arc::new(move |nodes: Vec<BrokerId>| {
-        let (&from, to) = nodes.split_first().ok_or(TargetError::NobodyRuns)?;
-        if to.contains(&from) {
-            return Err(TargetError::NoLinkToItself(from));
-        }
+    let work = super::between(from, to, fault != ClientFault::None && lasts.is_none(), move |from, to| {
         let part = |fault| operation(&Target::Node(from), &to.first().copied().map_or(Target::All, Target::Node), fault, None);
         let call = Work::Call(Call::new(perform, (from, to.to_vec(), fault)));
-        Ok(lasts.map_or(call, |lasts| Work::temporary(part(fault), lasts, part(ClientFault::None))))
+        lasts.map_or(call, |lasts| Work::temporary(part(fault), lasts, part(ClientFault::None)))
     });
-    let targets = if *to == Target::All { vec![from.clone()] } else { vec![from.clone(), to.clone()] };
-    let work = Work::Resolve { targets, is_fault: fault != ClientFault::None && lasts.is_none(), then };
     super::operation(&format!("{from} to {to}"), &fault.to_string(), lasts, Capability::SlowLinks, work)
         .on(format!("{} <-> {}", text::target(from), text::target(to)))
         .about(Subject::NodeLinks)

@@ -79,10 +79,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     for (key, is_zero) in [("share", share == Some(0.0)), ("for", lasts == Some(Duration::ZERO)), ("delay", delay == Some(Duration::ZERO))]
     {
         if is_zero {
-            scene.report(
-                Problem::error(arguments.span_of(key), format!("`{key}` must be greater than 0"))
-                    .hint("to remove a fault, use fault = \"none\""),
-            );
+            scene.error(arguments.span_of(key), format!("`{key}` must be greater than 0"), "to remove a fault, use fault = \"none\"");
         }
     }
     (is_known && has_keys).then_some(())?;
@@ -168,7 +165,7 @@ fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
             );
             is_valid = false;
         } else if arguments.has(key) && !required.contains(&key) && !optional.contains(&key) {
-            scene.report(Problem::error(arguments.key_span(key), format!("`{key}` does not apply to `{fault}`")).hint("remove this key"));
+            scene.error(arguments.key_span(key), format!("`{key}` does not apply to `{fault}`"), "remove this key");
             is_valid = false;
         }
     }
@@ -185,8 +182,7 @@ pub(crate) fn api(arguments: &Fields<'_>, for_errors: bool, scene: &Scene<'_>) -
     };
     if for_errors && !error_apis().any(|api| api == names::api_name(key)) {
         let hint = format!("use one of {}", crate::digits::joined(error_apis(), ", "));
-        scene.report(Problem::error(span, format!("`error` is not available for {value}")).hint(hint));
-        return None;
+        return scene.reject(span, format!("`error` is not available for {value}"), hint);
     }
     Some(key)
 }

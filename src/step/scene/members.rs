@@ -68,8 +68,8 @@ impl Scene<'_> {
         };
         let count = self.members.transactional.get(group).map(|count| self.members.groups.get(group).map_or(*count, Vec::len));
         if count <= Some(index) {
-            let problem = Problem::error(text.span.clone(), format!("`{group}/{index}` is not a transactional client"));
-            self.report(problem.hint("name a group that has `transaction`; its clients are numbered from 0"));
+            let message = format!("`{group}/{index}` is not a transactional client");
+            self.error(text.span.clone(), message, "name a group that has `transaction`; its clients are numbered from 0");
         }
         count > Some(index)
     }

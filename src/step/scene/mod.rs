@@ -79,10 +79,6 @@ pub(crate) struct TopicStates {
 
 impl<'p> Scene<'p> {
     pub(crate) fn new(problems: &'p Collector, text: &str, layout: Option<Layout>, cluster: &ClusterConfig) -> Self {
-        let topics = TopicStates { complete: true, ..TopicStates::default() };
-        let nodes = NodeStates::new(layout).with_zookeeper(cluster.uses_zookeeper);
-        let links = NodeLinkState::new(layout);
-        let client_links = ClientLinkState::default();
         Self {
             problems,
             line_ends: text.match_indices('\n').map(|(offset, _)| offset).collect(),
@@ -96,12 +92,12 @@ impl<'p> Scene<'p> {
             super_users: cluster.config.get("super.users").cloned(),
             revoked: BTreeSet::new(),
             releases: Releases::new(cluster.release()),
-            topics,
-            nodes,
+            topics: TopicStates { complete: true, ..TopicStates::default() },
+            nodes: NodeStates::new(layout).with_zookeeper(cluster.uses_zookeeper),
             has_pods: false,
             members: MemberStates::default(),
-            links,
-            client_links,
+            links: NodeLinkState::new(layout),
+            client_links: ClientLinkState::default(),
             depth: 0,
             has_producers: false,
             proxied: Vec::new(),
@@ -113,10 +109,20 @@ impl<'p> Scene<'p> {
         self.problems.push(problem);
     }
 
+    pub(super) fn error(&self, span: Range<usize>, message: impl Into<String>, hint: impl Into<String>) {
+        self.report(Problem::error(span, message).hint(hint));
+    }
+
+    /// Reports an error that leaves its reader without a value. Always `None`.
+    pub(super) fn reject<T>(&self, span: Range<usize>, message: impl Into<String>, hint: impl Into<String>) -> Option<T> {
+        self.error(span, message, hint);
+        None
+    }
+
     /// Rejects something that needs KRaft, if the cluster runs in ZooKeeper mode. `what` is the subject of the message.
     pub(crate) fn require_kraft(&self, span: Range<usize>, what: &str, hint: &str) {
         if self.nodes.uses_zookeeper {
-            self.report(Problem::error(span, format!("{what} requires KRaft, but the cluster uses ZooKeeper")).hint(hint));
+            self.error(span, format!("{what} requires KRaft, but the cluster uses ZooKeeper"), hint);
         }
     }
 
@@ -142,9 +148,7 @@ impl<'p> Scene<'p> {
         if self.is_broker(node) {
             return Some(node);
         }
-        let problem = Problem::error(id.span.clone(), format!("node {node} is a {}, not a broker", self.nodes.dedicated_role()));
-        self.report(problem.hint(self.describe_nodes()));
-        None
+        self.reject(id.span.clone(), format!("node {node} is a {}, not a broker", self.nodes.dedicated_role()), self.describe_nodes())
     }
 
     /// Whether an existing node is a broker. Always true if the layout is unknown.
@@ -187,7 +191,7 @@ impl<'p> Scene<'p> {
             let before = self.topics.expanded.replace(self.topics.expanded.get() + members.len());
             if (before..before + members.len()).contains(&EXPANDED_MAX) {
                 let message = format!("the groups of a plan can list at most {EXPANDED_MAX} topics in all");
-                self.report(Problem::error(name.span.clone(), message).hint("use fewer groups with a higher `count`"));
+                self.error(name.span.clone(), message, "use fewer groups with a higher `count`");
             }
             return if before < EXPANDED_MAX { members.clone() } else { Vec::new() };
         }

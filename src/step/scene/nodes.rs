@@ -141,12 +141,8 @@ impl NodeStates {
             _ if target.is_fixed() => {
                 self.named(target).into_iter().fold(None, |first, node| first.or(self.apply_to_node(change, node, line)))
             }
-            Target::Controller if !self.uses_zookeeper => {
-                self.forget(&self.controllers.clone(), change);
-                None
-            }
             _ => {
-                self.forget(&self.brokers.clone(), change);
+                self.forget(target, change);
                 None
             }
         }
@@ -163,13 +159,16 @@ impl NodeStates {
 
     /// The nodes of a target. For a role, one of those that can have it: if possible, one that is no controller.
     pub(crate) fn example_of(&self, target: &Target) -> Vec<BrokerId> {
-        let candidates = match target {
-            _ if target.is_fixed() => return self.named(target),
-            Target::Controller if !self.uses_zookeeper => &self.controllers,
-            _ => &self.brokers,
-        };
-        let available = candidates.iter().filter(|node| self.states.get(node).is_none_or(|known| !known.is_unavailable()));
+        if target.is_fixed() {
+            return self.named(target);
+        }
+        let available = self.candidates(target).iter().filter(|node| self.states.get(node).is_none_or(|known| !known.is_unavailable()));
         Vec::from_iter(available.min_by_key(|node| self.controllers.contains(node)).copied())
+    }
+
+    /// The nodes that can have a role.
+    fn candidates(&self, role: &Target) -> &[BrokerId] {
+        if *role == Target::Controller && !self.uses_zookeeper { &self.controllers } else { &self.brokers }
     }
 
     fn apply_to_node(&mut self, change: NodeChange, node: BrokerId, line: usize) -> Option<NoEffect> {
@@ -201,8 +200,8 @@ impl NodeStates {
     }
 
     /// A role may select any candidate, so each state that the change could affect becomes unknown.
-    fn forget(&mut self, candidates: &[BrokerId], change: NodeChange) {
-        for node in candidates {
+    fn forget(&mut self, role: &Target, change: NodeChange) {
+        for node in &self.candidates(role).to_vec() {
             let Some(known) = self.states.get_mut(node) else { continue };
             match change {
                 NodeChange::TakeDown | NodeChange::Pause if known.process == ProcessState::Up => known.process = ProcessState::Unknown,

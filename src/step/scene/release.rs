@@ -20,13 +20,9 @@ pub(crate) fn image<'p>(fields: &Fields<'p>) -> Option<&'p str> {
 pub(crate) fn kafka(fields: &Fields<'_>) -> Option<String> {
     let text = fields.text("kafka")?;
     let version = release_of(text.value);
-    match kafka_version(&version) {
-        Ok(()) => Some(version),
-        Err((wrong, hint)) => {
-            fields.problems.push(Problem::error(text.span, wrong).hint(hint));
-            None
-        }
-    }
+    let Err((wrong, hint)) = kafka_version(&version) else { return Some(version) };
+    fields.problems.push(Problem::error(text.span, wrong).hint(hint));
+    None
 }
 
 /// `MAJOR.MINOR` means the tested release of that series, or else its first. Any other text is unchanged.

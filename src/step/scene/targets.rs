@@ -58,10 +58,9 @@ fn id_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>, by_id: impl FnO
 fn broker(id: &At<u64>, scene: &Scene<'_>) -> Option<Target> {
     let node = scene.node(id)?;
     if !scene.is_broker(node) {
-        let problem = Problem::error(id.span.clone(), format!("node {node} is a {}, not a broker", scene.nodes.dedicated_role()));
+        let message = format!("node {node} is a {}, not a broker", scene.nodes.dedicated_role());
         let it = if scene.nodes.uses_zookeeper { "server" } else { "controller" };
-        scene.report(problem.hint(format!("to target the {it}, use `node = {node}`")));
-        return None;
+        return scene.reject(id.span.clone(), message, format!("to target the {it}, use `node = {node}`"));
     }
     Some(Target::Node(node))
 }
@@ -91,19 +90,17 @@ fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
 }
 
 fn rack(name: &str, source: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
-    let problem = |message| Problem::error(source.span.clone(), message);
+    let span = source.span.clone();
     if scene.racks.is_empty() {
-        scene.report(problem("the cluster has no racks".to_owned()).hint("add `racks = [\"a\", \"b\", \"c\"]` to [cluster]"));
-        return None;
+        return scene.reject(span, "the cluster has no racks", "add `racks = [\"a\", \"b\", \"c\"]` to [cluster]");
     }
     let rack = Rack { name: name.to_owned(), all: scene.racks.clone() };
     if !rack.all.contains(&rack.name) {
-        scene.report(problem(format!("unknown rack `{name}`")).did_you_mean(name, rack.all.iter().map(String::as_str)));
+        scene.report(Problem::error(span, format!("unknown rack `{name}`")).did_you_mean(name, rack.all.iter().map(String::as_str)));
         return None;
     }
     if scene.layout.is_some() && rack.select(scene.nodes.brokers()).is_empty() {
-        scene.report(problem(format!("rack `{name}` has no broker at this step")).hint("racks are assigned in turn; add more brokers"));
-        return None;
+        return scene.reject(span, format!("rack `{name}` has no broker at this step"), "racks are assigned in turn; add more brokers");
     }
     Some(Target::Rack(rack))
 }
@@ -127,10 +124,7 @@ pub(crate) fn partitions(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<(T
 pub(crate) fn existing(partition: &At<u64>, topic: &At<&str>, partitions: Option<u32>, scene: &Scene<'_>) -> Option<PartitionIndex> {
     if let Some(partitions) = partitions.filter(|partitions| partition.value >= u64::from(*partitions)) {
         let message = format!("topic `{}` has no partition {} at this step", topic.value, partition.value);
-        scene.report(
-            Problem::error(partition.span.clone(), message).hint(format!("it has partitions 0 to {}", partitions.saturating_sub(1))),
-        );
-        return None;
+        return scene.reject(partition.span.clone(), message, format!("it has partitions 0 to {}", partitions.saturating_sub(1)));
     }
     i32::try_from(partition.value).ok().map(PartitionIndex)
 }

@@ -57,7 +57,7 @@ pub(crate) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicS
             None
         };
         if let Some(message) = exceeded {
-            scene.report(Problem::error(fields.span_of("count"), message).hint("lower `count`"));
+            scene.error(fields.span_of("count"), message, "lower `count`");
             scene.topics.complete = false;
             break;
         }
@@ -129,8 +129,7 @@ fn factor(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
     let brokers = scene.nodes.brokers().len();
     if brokers > 0 && usize::from(factor) > brokers {
         let message = format!("replication factor {factor} is too high for {}", counted(brokers, "broker"));
-        scene.report(Problem::error(fields.span_of("replication"), message).hint(scene.describe_nodes()));
-        return None;
+        return scene.reject(fields.span_of("replication"), message, scene.describe_nodes());
     }
     Some(Replication::Factor(factor))
 }
@@ -140,19 +139,16 @@ fn assignment(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
     let mut partitions: Vec<Vec<BrokerId>> = Vec::new();
     let mut is_valid = !rows.is_empty();
     if rows.is_empty() {
-        scene.report(
-            Problem::error(fields.span_of("assignment"), "`assignment` must not be empty")
-                .hint("for example `assignment = [[1, 2], [2, 1]]`"),
-        );
+        scene.error(fields.span_of("assignment"), "`assignment` must not be empty", "for example `assignment = [[1, 2], [2, 1]]`");
     }
+    let first = rows.first().map_or(0, |first| first.value.len());
     for row in &rows {
-        let first = rows.first().map_or(0, |first| first.value.len());
         if row.value.len() != first && !row.value.is_empty() {
             let message = format!(
                 "all partitions must have the same number of replicas: the first has {first}, but this one has {}",
                 row.value.len()
             );
-            scene.report(Problem::error(row.span.clone(), message).hint(ROWS));
+            scene.error(row.span.clone(), message, ROWS);
             is_valid = false;
         }
         match replicas(row, scene) {
@@ -167,16 +163,11 @@ fn assignment(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
 pub(crate) fn replicas(row: &At<Vec<At<u64>>>, scene: &Scene<'_>) -> Option<Vec<BrokerId>> {
     let brokers: Vec<BrokerId> = row.value.iter().filter_map(|id| scene.broker(id)).collect();
     let distinct: BTreeSet<u64> = row.value.iter().map(|id| id.value).collect_tree();
-    let problem = if row.value.is_empty() {
-        Some("a partition requires at least one replica")
-    } else if distinct.len() < row.value.len() {
-        Some("a partition cannot have two replicas on the same broker")
-    } else {
-        None
-    };
-    if let Some(message) = problem {
-        scene.report(Problem::error(row.span.clone(), message).hint(ROWS));
-        return None;
+    if row.value.is_empty() {
+        return scene.reject(row.span.clone(), "a partition requires at least one replica", ROWS);
+    }
+    if distinct.len() < row.value.len() {
+        return scene.reject(row.span.clone(), "a partition cannot have two replicas on the same broker", ROWS);
     }
     (brokers.len() == row.value.len()).then_some(brokers)
 }
@@ -193,9 +184,7 @@ fn partitions(fields: &Fields<'_>, placed: Option<&Replication>, scene: &Scene<'
     let assigned = u32::try_from(rows.len()).ok()?;
     if let Some(given) = given.filter(|given| *given != assigned) {
         let message = format!("`partitions` = {given}, but `assignment` has {assigned}");
-        scene.report(
-            Problem::error(fields.span_of("partitions"), message).hint("remove `partitions`; `assignment` determines the partition count"),
-        );
+        scene.error(fields.span_of("partitions"), message, "remove `partitions`; `assignment` determines the partition count");
     }
     Some(assigned)
 }
@@ -209,7 +198,7 @@ fn check_min_in_sync(fields: &Fields<'_>, config: &[Property], replication: &Rep
             Ok(min_isr) if min_isr > 0 => (Some(min_isr), property.value_span),
             _ => {
                 let message = "`min.insync.replicas` must be an integer of at least 1";
-                scene.report(Problem::error(property.value_span, message).hint("for example `\"min.insync.replicas\" = 2`"));
+                scene.error(property.value_span, message, "for example `\"min.insync.replicas\" = 2`");
                 return;
             }
         },
