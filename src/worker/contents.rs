@@ -14,7 +14,7 @@ use crate::model::ContentSpec;
 use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Delivery {
     directory: PathBuf,
     /// File contents in Base64, keyed by their path in the plan. Only for a worker on another machine.

@@ -56,16 +56,10 @@ impl Fleet {
             None => Arc::new(Processes::new(workers.count)),
         };
         let loaded = contents.clone();
-        let contents = Delivery::of(plan, contents, workers.job.is_some())
-            .map_err(|reason| ClusterError::Existing { reason, is_request_fault: true })?;
-        Ok(Self { contents, loaded, ..Self::on(platform, workers.divide(plan)?, clock) })
-    }
-
-    pub(super) fn on(platform: Arc<dyn Platform>, Division { coordinator, workers, undivided }: Division, clock: &Clock) -> Self {
-        let links = WorkerLinks(
-            workers.into_iter().zip(1..).map(|(share, worker)| Arc::new(WorkerLink::new(worker, share, clock.clone()))).collect(),
-        );
-        Self { links, coordinator, undivided, platform, contents: Delivery::default(), loaded: Contents::new(), tasks: Mutex::default() }
+        let contents = Delivery::of(plan, contents, workers.job.is_some()).map_err(ClusterError::misuse)?;
+        let Division { coordinator, workers: shares, undivided } = workers.divide(plan)?;
+        let links = shares.into_iter().zip(1..).map(|(share, worker)| Arc::new(WorkerLink::new(worker, share, clock.clone())));
+        Ok(Self { links: WorkerLinks(links.collect()), coordinator, undivided, platform, contents, loaded, tasks: Mutex::default() })
     }
 
     pub(crate) fn len(&self) -> usize {

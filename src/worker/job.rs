@@ -104,12 +104,8 @@ impl Job {
     /// A quota or an admission policy can reject the pods of a valid Job.
     async fn check_events(&self, kube: &Kube) -> Result<(), ClusterError> {
         let selector = format!("involvedObject.name={},reason=FailedCreate", manifests::name(&self.run));
-        match kube.list("events", ("fieldSelector", &selector)).await?.first() {
-            Some(event) => {
-                Err(ClusterError::unusable(format!("the worker Job cannot create its pods: {}", last_line(text(&event["message"])))))
-            }
-            None => Ok(()),
-        }
+        let Some(event) = kube.list("events", ("fieldSelector", &selector)).await?.into_iter().next() else { return Ok(()) };
+        Err(ClusterError::unusable(format!("the worker Job cannot create its pods: {}", last_line(text(&event["message"])))))
     }
 
     /// The process may not be listening yet.

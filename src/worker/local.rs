@@ -52,13 +52,7 @@ impl Processes {
 impl Platform for Processes {
     fn start<'a>(&'a self, _: &'a ClientFiles, connected: Connected<'a>) -> Operation<'a, ()> {
         let start = move |worker| async move {
-            let error = match self.start_one(worker).await {
-                Ok(connection) => {
-                    connected(worker, connection);
-                    return Ok(());
-                }
-                Err(error) => error,
-            };
+            let Err(error) = self.start_one(worker).await.map(|connection| connected(worker, connection)) else { return Ok(()) };
             let detail = self.explain(worker).await.map_or_else(String::new, |detail| format!("; {detail}"));
             Err(ClusterError::unusable(format!("cannot start worker {worker}: {error}{detail}")))
         };

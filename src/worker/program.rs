@@ -118,7 +118,7 @@ async fn write(
         let mut next = tokio::select! { biased; report = urgent.recv() => report, report = results.recv() => report };
         while let Some(report) = next.take() {
             protocol::encode(&report, &mut buffer)?;
-            if !protocol::is_full(&buffer) {
+            if buffer.len() < protocol::BUFFER_BYTES {
                 next = urgent.try_recv().or_else(|_| results.try_recv()).ok();
             }
         }

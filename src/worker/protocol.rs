@@ -25,7 +25,8 @@ pub(super) const GREETING: &str = concat!("chaos ", env!("CARGO_PKG_VERSION"), "
 /// least once a second.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(15);
 
-const BUFFER_BYTES: usize = 64 << 10;
+/// A buffer of this size is sent before more is appended.
+pub(super) const BUFFER_BYTES: usize = 64 << 10;
 
 pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
@@ -202,9 +203,4 @@ pub(super) async fn send(writer: &mut (dyn AsyncWrite + Send + Unpin), buffer: &
     writer.write_all(buffer).await?;
     buffer.clear();
     writer.flush().await
-}
-
-/// Whether a buffer should be sent before more is appended.
-pub(super) fn is_full(buffer: &[u8]) -> bool {
-    buffer.len() >= BUFFER_BYTES
 }
