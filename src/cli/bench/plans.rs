@@ -147,6 +147,24 @@ mod tests {
     }
 
     #[test]
+    fn the_librdkafka_alias_of_acks_counts_as_acks_and_the_trial_replaces_it() {
+        for (engine, name) in crate::model::EngineKind::ALL {
+            for (value, expected) in [("all", "acks=1"), ("1", "")] {
+                let mut workload = Workload::default();
+                workload.engine = engine;
+                workload.set_property("request.required.acks", value).unwrap();
+                let plans = plans(&workload, &[]);
+                let changes = plans.leader_acks(&plans.parsed(&Variation::PLAN, None).unwrap().plan);
+                assert_eq!(describe_changes(&changes), expected, "{name}");
+                let trial = Variation { changes, measurement: Some(Measurement::Hold(4)), ..Variation::PLAN };
+                let Parsed { plan, warnings } = plans.parsed(&trial, None).unwrap();
+                assert_eq!(plan.producers[0].config, [("acks".to_owned(), "1".to_owned())].into(), "{name}");
+                assert!(!warnings.to_string().contains("acks"), "{warnings}");
+            }
+        }
+    }
+
+    #[test]
     fn a_searched_rate_is_the_total_of_any_number_of_producers() {
         for rate in [9_000, 9_000_000] {
             let variation = Variation { rate: Some(rate), measurement: Some(Measurement::Hold(4)), ..Variation::PLAN };
