@@ -2,7 +2,6 @@
 //!
 //! This is the only module that uses annotate-snippets.
 
-use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -19,7 +18,8 @@ const LINE_BYTES_MAX: usize = 10_000;
 const MESSAGE_BYTES_MAX: usize = 1_000;
 
 /// The problems of one plan, in source order, with the source text.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{}", self.render(false))]
 pub struct Problems {
     path: Arc<str>,
     text: Arc<str>,
@@ -119,14 +119,6 @@ impl Problems {
         group.elements(help)
     }
 }
-
-impl fmt::Display for Problems {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.render(false))
-    }
-}
-
-impl std::error::Error for Problems {}
 
 fn shorten(message: &mut String) {
     if message.len() > MESSAGE_BYTES_MAX {

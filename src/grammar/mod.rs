@@ -145,6 +145,11 @@ pub(crate) const fn key(name: &'static str, kind: Kind, presence: Presence, exam
     Key { name, kind, presence, example, about }
 }
 
+/// A key that takes one of these words, of which the first is the default.
+pub(crate) const fn choice(name: &'static str, words: &'static [&'static str], example: &'static str, about: &'static str) -> Key {
+    key(name, Kind::Choice { words }, Presence::Default(words[0]), example, about)
+}
+
 pub(crate) const fn arguments(
     name: &'static str,
     id: &'static str,
@@ -169,8 +174,11 @@ pub(crate) const BYTE_RATE_OR_NONE: Kind =
     Kind::Text { what: "bytes per second in quotes, or \"none\"", pattern: r"^(none|[0-9]+ *([kKMG]|[KMG]i)?B */ *s)$" };
 /// The range of CPU limits that a step can set, in thousandths of a core.
 pub(crate) const CPU_THOUSANDTHS: std::ops::RangeInclusive<u64> = 10..=1_000_000;
+/// Its ends, in cores.
+pub(crate) const CPU_CORES: [f64; 2] = [*CPU_THOUSANDTHS.start() as f64 / 1000.0, *CPU_THOUSANDTHS.end() as f64 / 1000.0];
 pub(crate) const SIZE_PATTERN: &str = r"^[0-9]+ *([kKMG]|[KMG]i)?B$";
 
+pub(crate) const TEXT: Kind = Kind::Text { what: "a string", pattern: "" };
 pub(crate) const NAME: Kind = Kind::Text { what: "a name in quotes", pattern: NAME_PATTERN };
 pub(crate) const TOPIC_NAME: Kind = Kind::Text { what: "a topic name in quotes", pattern: NAME_PATTERN };
 pub(crate) const PARTITIONS: Kind = Kind::Integer { min: 1, max: 10_000 };

@@ -128,10 +128,15 @@ pub(crate) struct ProducerSpec {
 impl ProducerSpec {
     /// Java enables idempotence unless `acks` or `retries` rule it out. librdkafka enables it only on request.
     pub(crate) fn is_idempotent(&self) -> bool {
-        let has =
-            |name: &str, values: &[&str]| self.config.get(name).is_some_and(|set| values.contains(&&*set.trim().to_ascii_lowercase()));
-        let is_ruled_out = has("enable.idempotence", &["false"]) || has("acks", &["0", "1"]) || has("retries", &["0"]);
-        has("enable.idempotence", &["true"]) || (self.engine != EngineKind::Librdkafka && !is_ruled_out)
+        self.is_set_to("enable.idempotence", "true") || (self.engine != EngineKind::Librdkafka && !self.rules_out_idempotence())
+    }
+
+    pub(crate) fn rules_out_idempotence(&self) -> bool {
+        self.is_set_to("enable.idempotence", "false") || !self.waits_for_followers() || self.is_set_to("retries", "0")
+    }
+
+    fn is_set_to(&self, name: &str, value: &str) -> bool {
+        self.config.get(name).is_some_and(|set| set.trim().eq_ignore_ascii_case(value))
     }
 
     pub(crate) fn waits_for_followers(&self) -> bool {

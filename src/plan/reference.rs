@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use super::sections::PLAN;
 use crate::digits::listed;
 use crate::grammar::problem::list;
-use crate::grammar::{CPU_THOUSANDTHS, Key, Kind, OneOf, Presence, Table};
+use crate::grammar::{CPU_CORES, Key, Kind, OneOf, Presence, Table};
 use crate::model::units::show_size;
 use crate::model::{EngineKind, MetricId, Unit};
 use crate::properties::Scope;
@@ -234,10 +234,7 @@ fn accepted_values(kind: &Kind) -> String {
         Kind::Size { min, max } => format!("`\"{}\"` to `\"{}\"`", show_size(*min), show_size(*max)),
         Kind::SizeOrNone { min, max } => format!("`\"{}\"` to `\"{}\"`, or `\"none\"`", show_size(*min), show_size(*max)),
         Kind::Ratio => "0 to 1".to_owned(),
-        Kind::CpusOrNone => {
-            let cores = |thousandths: &u64| *thousandths as f64 / 1000.0;
-            format!("{} to {} cores, or `\"none\"`", cores(CPU_THOUSANDTHS.start()), cores(CPU_THOUSANDTHS.end()))
-        }
+        Kind::CpusOrNone => format!("{} to {} cores, or `\"none\"`", CPU_CORES[0], CPU_CORES[1]),
         Kind::Choice { words } => words.iter().map(|word| format!("`\"{word}\"`")).collect::<Vec<_>>().join(", "),
         Kind::List(item) => match **item {
             Kind::List(_) => "list of broker ID lists".to_owned(),

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::sections::PLAN;
-use crate::grammar::{CPU_THOUSANDTHS, DURATION_PATTERN, Key, Kind, NAME_PATTERN, PARTITION_MAX, Presence, SIZE_PATTERN, Table};
+use crate::grammar::{CPU_CORES, DURATION_PATTERN, Key, Kind, NAME_PATTERN, PARTITION_MAX, Presence, SIZE_PATTERN, Table};
 use crate::model::{MetricId, Window};
 use crate::ordering::CollectTree;
 use crate::properties::SET_FOR_CLIENTS;
@@ -82,9 +82,7 @@ fn value(kind: &Kind, definitions: &mut Map<String, Value>) -> Value {
         Kind::SizeOrNone { .. } => json!({ "anyOf": [{ "const": "none" }, { "type": "string", "pattern": SIZE_PATTERN }] }),
         Kind::Ratio => json!({ "type": "number", "minimum": 0, "maximum": 1 }),
         Kind::CpusOrNone => {
-            let cores = |thousandths: &u64| *thousandths as f64 / 1000.0;
-            let (min, max) = (cores(CPU_THOUSANDTHS.start()), cores(CPU_THOUSANDTHS.end()));
-            json!({ "anyOf": [{ "const": "none" }, { "type": "number", "minimum": min, "maximum": max }] })
+            json!({ "anyOf": [{ "const": "none" }, { "type": "number", "minimum": CPU_CORES[0], "maximum": CPU_CORES[1] }] })
         }
         Kind::Choice { words } => json!({ "enum": words }),
         Kind::Metric => json!({ "enum": MetricId::all().iter().map(|info| info.name).collect::<Vec<_>>() }),

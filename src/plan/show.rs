@@ -35,24 +35,24 @@ pub(crate) fn to_text(plan: &Scenario) -> String {
         let lines = [group(spec, plan.contents.get(&spec.name)), show_load::profile_text(&plan.profile(&spec.name))].concat();
         lines.into_iter().chain(transactions.get(&spec.name).map(show_groups::transaction))
     };
-    section(&mut lines, "producers", plan.producers.iter().flat_map(producers).collect());
-    section(&mut lines, "requesters", plan.requesters.iter().flat_map(requesters).collect());
+    section(&mut lines, "producers", plan.producers.iter().flat_map(producers));
+    section(&mut lines, "requesters", plan.requesters.iter().flat_map(requesters));
     let consumers = plan.consumers.iter().map(|group| consumer(group) + &show_load::options_text(&plan.options_of(&group.name)));
-    section(&mut lines, "consumers", consumers.collect());
-    section(&mut lines, "groups", groups.iter().flat_map(show_groups::text).collect());
-    section(&mut lines, "apps", apps.iter().flat_map(show_groups::app_text).collect());
-    section(&mut lines, "rules", plan.rules.iter().map(show_groups::rule_text).collect());
+    section(&mut lines, "consumers", consumers);
+    section(&mut lines, "groups", groups.iter().flat_map(show_groups::text));
+    section(&mut lines, "apps", apps.iter().flat_map(show_groups::app_text));
+    section(&mut lines, "rules", plan.rules.iter().map(show_groups::rule_text));
     section(&mut lines, "verify", super::show_effects::text(&plan.effects));
-    section(&mut lines, "audit", audit(plan));
+    section(&mut lines, "audit", (!plan.audit.is_on).then(|| "disabled: lost and duplicated records are not detected".to_owned()));
     section(&mut lines, "time", time(plan));
-    section(&mut lines, "expect", plan.expectations.iter().map(ToString::to_string).collect());
+    section(&mut lines, "expect", plan.expectations.iter().map(ToString::to_string));
     lines.join("\n") + "\n"
 }
 
 const NAMES_SHOWN_MAX: usize = 4;
 
 /// Appends a section's lines, with its name in the left column.
-fn section(lines: &mut Vec<String>, name: &str, body: Vec<String>) {
+fn section(lines: &mut Vec<String>, name: &str, body: impl IntoIterator<Item = String>) {
     for (index, line) in body.into_iter().enumerate() {
         lines.push(format!("{:<10} {line}", if index == 0 { name } else { "" }));
     }
@@ -163,11 +163,6 @@ fn consumer(group: &ConsumerGroup) -> String {
     format!("{}: reads {topics}", group.name)
 }
 
-/// Empty unless the audit is disabled.
-fn audit(plan: &Scenario) -> Vec<String> {
-    if plan.audit.is_on { Vec::new() } else { vec!["disabled: lost and duplicated records are not detected".to_owned()] }
-}
-
 /// Describes when a group is active. `None` if it always is.
 fn active(active: &Active) -> Option<String> {
     let until = active.until.map_or_else(|| "the end".to_owned(), show_duration);
@@ -213,7 +208,7 @@ fn event(at: &str, what: &str) -> String {
 }
 
 /// Formats a time. An estimate is truncated to seconds and marked with `~`.
-fn time_text(at: Estimate) -> String {
+pub(crate) fn time_text(at: Estimate) -> String {
     if at.least == at.most { show_duration(at.expected) } else { format!("~{}", show_duration(Duration::from_secs(at.expected.as_secs()))) }
 }
 

@@ -22,10 +22,7 @@ impl Fields<'_> {
     /// The properties in source order; empty if the key is absent.
     pub(crate) fn config(&self, key: &str) -> Vec<Property> {
         let Some((rule, Some(value))) = self.lookup(key) else { return Vec::new() };
-        let DeValue::Table(entries) = value.get_ref() else {
-            self.wrong_type(rule.name, &rule.kind, value);
-            return Vec::new();
-        };
+        let DeValue::Table(entries) = value.get_ref() else { return self.wrong_type(rule.name, &rule.kind, value).unwrap_or_default() };
         let mut properties = Vec::new();
         self.flatten("", entries, &mut properties);
         properties.order_by_key(|property| property.key_span.start);

@@ -4,9 +4,9 @@
 
 use toml::de::DeValue;
 
-use super::Fields;
+use super::{At, Fields};
 use crate::grammar::problem::Problem;
-use crate::grammar::{CPU_THOUSANDTHS, Key, Kind};
+use crate::grammar::{CPU_CORES, CPU_THOUSANDTHS, Key, Kind};
 use crate::model::{Ceiling, units};
 
 const NONE: &str = "none";
@@ -20,17 +20,13 @@ impl Fields<'_> {
             return Some(Ceiling::Usual);
         }
         match units::size(text.value) {
-            Ok(size) if (*min..=*max).contains(&size) => return Some(Ceiling::AtMost(size)),
-            Ok(_) => {
-                let message = format!("`{key}` must be between \"{}\" and \"{}\"", units::show_size(*min), units::show_size(*max));
-                self.problems.push(Problem::error(value.span(), message).hint(self.example_hint(key)));
-            }
+            Ok(size) => self.bounded_size(key, At { value: size, span: value.span() }, *min, *max).map(Ceiling::AtMost),
             Err(error) => {
                 let message = format!("`{key}` = \"{}\": {error}", text.value);
                 self.problems.push(Problem::error(text.span, message).hint(format!("{}, or \"{NONE}\"", error.hint())));
+                None
             }
         }
-        None
     }
 
     /// A number of cores in thousandths, or "none".
@@ -41,21 +37,11 @@ impl Fields<'_> {
             DeValue::String(text) if text == NONE => return Some(Ceiling::Usual),
             DeValue::Integer(number) => number.to_string().parse::<f64>().ok(),
             DeValue::Float(number) => number.as_str().parse::<f64>().ok(),
-            _ => {
-                self.wrong_type(rule.name, &rule.kind, value);
-                return None;
-            }
+            _ => return self.wrong_type(rule.name, &rule.kind, value),
         };
         // The cast saturates and turns NaN into 0; both results are out of bounds.
         let thousandths = number.map(|cores| (cores * 1000.0).round() as u64).filter(|cores| CPU_THOUSANDTHS.contains(cores));
-        if thousandths.is_none() {
-            let message = format!("`{key}` must be between {} and {}", cores(*CPU_THOUSANDTHS.start()), cores(*CPU_THOUSANDTHS.end()));
-            self.problems.push(Problem::error(value.span(), message).hint(self.example_hint(key)));
-        }
-        thousandths.map(Ceiling::AtMost)
+        let [min, max] = CPU_CORES;
+        thousandths.map(Ceiling::AtMost).or_else(|| self.out_of_bounds(key, value.span(), &format!("between {min} and {max}")))
     }
-}
-
-fn cores(thousandths: u64) -> f64 {
-    thousandths as f64 / 1000.0
 }

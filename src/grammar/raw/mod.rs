@@ -50,7 +50,7 @@ impl<'p> Fields<'p> {
                 problems.push(fields.unknown_key(key.get_ref(), key.span()));
             }
         }
-        fields.report_absent_keys();
+        grammar.keys.iter().filter(|key| matches!(key.presence, Presence::Required)).for_each(|key| fields.require(key.name));
         fields.report_choices();
         fields
     }
@@ -78,10 +78,6 @@ impl<'p> Fields<'p> {
         }
     }
 
-    fn report_absent_keys(&self) {
-        self.grammar.keys.iter().filter(|key| matches!(key.presence, Presence::Required)).for_each(|key| self.require(key.name));
-    }
-
     pub(crate) fn require(&self, key: &'static str) {
         if !self.has(key) && !self.misspelt.contains(&key) {
             let message = format!("{} requires `{key}`", self.grammar.name);
@@ -101,8 +97,7 @@ impl<'p> Fields<'p> {
                 }
             } else if choice.required && !choice.keys.iter().any(|key| self.misspelt.contains(key)) {
                 let message = format!("{} requires one of {}", self.grammar.name, list(choice.keys));
-                let example = choice.keys.first().and_then(|key| self.grammar.key(key)).map_or("", |key| key.example);
-                self.problems.push(Problem::error(self.span.clone(), message).hint(format!("for example `{example}`")).absent());
+                self.problems.push(Problem::error(self.span.clone(), message).hint(self.example_hint(choice.keys[0])).absent());
             }
         }
     }
@@ -126,6 +121,16 @@ impl<'p> Fields<'p> {
         self.entries.get_key_value(key).map_or_else(|| self.span.clone(), |(key, _)| key.span())
     }
 
+    /// Reports an error at the key's value.
+    pub(crate) fn reject(&self, key: &str, message: impl Into<String>, hint: impl Into<String>) {
+        self.problems.push(Problem::error(self.span_of(key), message).hint(hint));
+    }
+
+    /// Reports an error at the key itself.
+    pub(crate) fn reject_key(&self, key: &str, message: impl Into<String>, hint: impl Into<String>) {
+        self.problems.push(Problem::error(self.key_span(key), message).hint(hint));
+    }
+
     /// The key's rule, and its value if present. Looking up a key that the grammar lacks is a bug.
     fn lookup(&self, key: &str) -> Option<(&'static Key, Option<&'p Value<'p>>)> {
         let rule = self.grammar.key(key);
@@ -137,10 +142,18 @@ impl<'p> Fields<'p> {
         format!("for example `{}`", self.grammar.key(key).map_or("", |rule| rule.example))
     }
 
-    fn wrong_type(&self, key: &str, kind: &Kind, value: &Value<'p>) {
+    /// Reports the value, and returns `None` in its place.
+    fn wrong_type<T>(&self, key: &str, kind: &Kind, value: &Value<'p>) -> Option<T> {
         let found = found(value);
         let problem = Problem::error(value.span(), format!("`{key}` must be {}, not {found}", kind.what())).label(format!("found {found}"));
         self.problems.push(problem.hint(self.example_hint(key)));
+        None
+    }
+
+    /// The same for a value that is not within `bounds`, such as "at least 1".
+    fn out_of_bounds<T>(&self, key: &str, span: Range<usize>, bounds: &str) -> Option<T> {
+        self.problems.push(Problem::error(span, format!("`{key}` must be {bounds}")).hint(self.example_hint(key)));
+        None
     }
 }
 

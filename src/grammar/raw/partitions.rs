@@ -4,8 +4,9 @@
 
 use toml::de::DeValue;
 
+use super::values::ID;
 use super::{At, Fields};
-use crate::grammar::{Kind, PARTITION_MAX};
+use crate::grammar::PARTITION;
 
 /// Replicas of one partition, or of each.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,14 +22,8 @@ impl Fields<'_> {
         let Some(value) = value else { return Some(None) };
         match value.get_ref() {
             DeValue::String(text) if text == "all" => Some(None),
-            DeValue::Integer(_) => {
-                let number = self.bounded_integer(key, &Kind::Integer { min: 0, max: PARTITION_MAX }, value)?;
-                Some(Some(At { value: number, span: value.span() }))
-            }
-            _ => {
-                self.wrong_type(rule.name, &rule.kind, value);
-                None
-            }
+            DeValue::Integer(_) => self.integer_at(key, &PARTITION, value).map(Some),
+            _ => self.wrong_type(rule.name, &rule.kind, value),
         }
     }
 
@@ -36,13 +31,8 @@ impl Fields<'_> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         let items = self.items(rule, value)?;
-        let id = Kind::Integer { min: 0, max: u64::from(u32::MAX) };
         let is_each = items.iter().any(|item| item.get_ref().is_array());
-        let row = |row: &super::Value<'_>| {
-            let ids = self.items(rule, row)?;
-            let ids = ids.iter().map(|item| Some(At { value: self.bounded_integer(key, &id, item)?, span: item.span() }));
-            Some(At { value: ids.collect::<Option<Vec<_>>>()?, span: row.span() })
-        };
+        let row = |row| self.integers(rule, &ID, row);
         if is_each { items.iter().map(row).collect::<Option<Vec<_>>>().map(OneOrEach::Each) } else { row(value).map(OneOrEach::One) }
     }
 }

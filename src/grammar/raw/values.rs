@@ -12,6 +12,8 @@ use crate::grammar::problem::Problem;
 use crate::grammar::{Key, Kind, Presence, Table};
 use crate::model::units::{self, UnitError};
 
+pub(super) const ID: Kind = Kind::Integer { min: 0, max: u32::MAX as u64 };
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum IdOrText<'p> {
     Id(u64),
@@ -68,18 +70,20 @@ impl<'p> Fields<'p> {
 
     /// A size within the grammar's bounds, or its default.
     pub(crate) fn size(&self, key: &str) -> Option<u64> {
-        let At { value, span } = self.unit(key, units::size)?;
-        let Some(Key { kind: Kind::Size { min, max }, .. }) = self.grammar.key(key) else { return Some(value) };
-        if (*min..=*max).contains(&value) {
+        let size = self.unit(key, units::size)?;
+        let Some(Key { kind: Kind::Size { min, max }, .. }) = self.grammar.key(key) else { return Some(size.value) };
+        self.bounded_size(key, size, *min, *max)
+    }
+
+    pub(super) fn bounded_size(&self, key: &str, At { value, span }: At<u64>, min: u64, max: u64) -> Option<u64> {
+        if (min..=max).contains(&value) {
             return Some(value);
         }
-        let message = format!("`{key}` must be between \"{}\" and \"{}\"", units::show_size(*min), units::show_size(*max));
-        self.problems.push(Problem::error(span, message).hint(self.example_hint(key)));
-        None
+        self.out_of_bounds(key, span, &format!("between \"{}\" and \"{}\"", units::show_size(min), units::show_size(max)))
     }
 
     /// One of the grammar's keywords, ignoring case, or the default.
-    pub(crate) fn choice(&self, key: &str) -> Option<&'p str> {
+    pub(crate) fn choice(&self, key: &str) -> Option<&'static str> {
         let At { value, span } = self.text(key)?;
         let Some(Key { kind: Kind::Choice { words }, .. }) = self.grammar.key(key) else { return None };
         if let Some(word) = words.iter().find(|word| word.eq_ignore_ascii_case(value)) {
@@ -102,7 +106,7 @@ impl<'p> Fields<'p> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         let found = match value.get_ref() {
-            DeValue::Integer(_) => IdOrText::Id(self.bounded_integer(key, &Kind::Integer { min: 0, max: u64::from(u32::MAX) }, value)?),
+            DeValue::Integer(_) => IdOrText::Id(self.bounded_integer(key, &ID, value)?),
             _ => IdOrText::Text(self.string(rule, value)?.value),
         };
         Some(At { value: found, span: value.span() })
@@ -113,15 +117,9 @@ impl<'p> Fields<'p> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         match value.get_ref() {
-            DeValue::Array(items) => {
-                let id = Kind::Integer { min: 0, max: u64::from(u32::MAX) };
-                Some(items.iter().filter_map(|item| Some(At { value: self.bounded_integer(key, &id, item)?, span: item.span() })).collect())
-            }
+            DeValue::Array(items) => Some(items.iter().filter_map(|item| self.integer_at(key, &ID, item)).collect()),
             DeValue::String(text) if text == "all" => None,
-            _ => {
-                self.wrong_type(rule.name, &rule.kind, value);
-                None
-            }
+            _ => self.wrong_type(rule.name, &rule.kind, value),
         }
     }
 
@@ -129,10 +127,7 @@ impl<'p> Fields<'p> {
     pub(crate) fn items(&self, rule: &Key, value: &'p Value<'p>) -> Option<&'p [Value<'p>]> {
         match value.get_ref() {
             DeValue::Array(items) => Some(items),
-            _ => {
-                self.wrong_type(rule.name, &rule.kind, value);
-                None
-            }
+            _ => self.wrong_type(rule.name, &rule.kind, value),
         }
     }
 
@@ -156,13 +151,17 @@ impl<'p> Fields<'p> {
     pub(crate) fn integer_lists(&self, key: &str) -> Option<Vec<At<Vec<At<u64>>>>> {
         let (rule, value) = self.lookup(key)?;
         let Kind::List(Kind::List(number)) = &rule.kind else { return None };
-        let items = self.items(rule, value?)?;
-        let row = |row: &'p Value<'p>| {
-            let numbers = self.items(rule, row)?;
-            let read = |item: &'p Value<'p>| Some(At { value: self.bounded_integer(key, number, item)?, span: item.span() });
-            Some(At { value: numbers.iter().map(read).collect::<Option<Vec<_>>>()?, span: row.span() })
-        };
-        items.iter().map(row).collect()
+        self.items(rule, value?)?.iter().map(|row| self.integers(rule, number, row)).collect()
+    }
+
+    /// A list whose items must all be integers of this kind.
+    pub(super) fn integers(&self, rule: &Key, kind: &Kind, list: &'p Value<'p>) -> Option<At<Vec<At<u64>>>> {
+        let numbers = self.items(rule, list)?.iter().map(|item| self.integer_at(rule.name, kind, item));
+        Some(At { value: numbers.collect::<Option<_>>()?, span: list.span() })
+    }
+
+    pub(super) fn integer_at(&self, key: &str, kind: &Kind, value: &'p Value<'p>) -> Option<At<u64>> {
+        Some(At { value: self.bounded_integer(key, kind, value)?, span: value.span() })
     }
 
     pub(crate) fn table(&self, key: &str) -> Option<Self> {
@@ -182,7 +181,7 @@ impl<'p> Fields<'p> {
                 let hint = if rule.example.starts_with("[[") {
                     format!("use double brackets in the header: `[[{key}]]`")
                 } else {
-                    format!("for example `{}`", rule.example)
+                    self.example_hint(key)
                 };
                 self.problems.push(Problem::error(value.span(), message).hint(hint));
                 Vec::new()
@@ -195,10 +194,7 @@ impl<'p> Fields<'p> {
         let value = self.lookup(key)?.1?;
         let number = value.get_ref().as_float().map(ToString::to_string).or_else(|| value.get_ref().as_integer().map(ToString::to_string));
         let ratio = number.and_then(|number| number.parse().ok()).filter(|ratio| (0.0..=1.0).contains(ratio));
-        if ratio.is_none() {
-            self.problems.push(Problem::error(value.span(), format!("`{key}` must be a number from 0 to 1")).hint(self.example_hint(key)));
-        }
-        ratio
+        ratio.or_else(|| self.out_of_bounds(key, value.span(), "a number from 0 to 1"))
     }
 
     fn table_of(&self, rule: &Key, grammar: &'static Table, value: &'p Value<'p>) -> Option<Self> {
@@ -219,32 +215,17 @@ impl<'p> Fields<'p> {
     fn string_of(&self, key: &str, kind: &Kind, value: &'p Value<'p>) -> Option<At<&'p str>> {
         match value.get_ref() {
             DeValue::String(text) => Some(At { value: text.as_ref(), span: value.span() }),
-            _ => {
-                self.wrong_type(key, kind, value);
-                None
-            }
+            _ => self.wrong_type(key, kind, value),
         }
     }
 
     pub(crate) fn bounded_integer(&self, key: &str, kind: &Kind, value: &'p Value<'p>) -> Option<u64> {
-        let DeValue::Integer(number) = value.get_ref() else {
-            self.wrong_type(key, kind, value);
-            return None;
-        };
+        let DeValue::Integer(number) = value.get_ref() else { return self.wrong_type(key, kind, value) };
         let Kind::Integer { min, max } = kind else { return None };
         let read = i128::from_str_radix(number.as_str(), number.radix()).ok().and_then(|number| u64::try_from(number).ok());
-        match read.filter(|number| (*min..=*max).contains(number)) {
-            Some(number) => Some(number),
-            None => {
-                let message = if *max == i64::MAX as u64 || *max == u64::from(u32::MAX) {
-                    format!("`{key}` must be at least {min}")
-                } else {
-                    format!("`{key}` must be between {min} and {max}")
-                };
-                self.problems.push(Problem::error(value.span(), message).hint(self.example_hint(key)));
-                None
-            }
-        }
+        let is_open = *max == i64::MAX as u64 || *max == u64::from(u32::MAX);
+        let bounds = || if is_open { format!("at least {min}") } else { format!("between {min} and {max}") };
+        read.filter(|number| (*min..=*max).contains(number)).or_else(|| self.out_of_bounds(key, value.span(), &bounds()))
     }
 }
 

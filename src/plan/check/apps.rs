@@ -15,8 +15,7 @@ use crate::step::scene::Scene;
 pub(super) fn program(fields: &Fields<'_>, key: &str) -> Program {
     let (words, variables) = (fields.texts(key), fields.config("env"));
     if words.as_ref().is_some_and(|words| words.first().is_none_or(|program| program.value.is_empty())) {
-        let problem = Problem::error(fields.span_of(key), format!("`{key}` must begin with a program"));
-        fields.problems.push(problem.hint("for example `[\"./service\"]`"));
+        fields.reject(key, format!("`{key}` must begin with a program"), "for example `[\"./service\"]`");
     }
     for variable in variables.iter().filter(|one| one.key.is_empty() || one.key.contains(['=', '\0']) || one.value.contains('\0')) {
         let problem = Problem::error(variable.key_span.clone(), "this is not a valid environment variable");
@@ -46,8 +45,7 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
     let count = fields.integer("count").map_or(1, |count| count as u32);
     let listen = fields.integer("listen").map(|port| port as u16);
     if listen.is_some() && count > 1 {
-        let problem = Problem::error(fields.span_of("listen"), "`listen` serves one instance");
-        scene.report(problem.hint("remove `count`, or make the application read KAFKA_BOOTSTRAP_SERVERS"));
+        fields.reject("listen", "`listen` serves one instance", "remove `count`, or make the application read KAFKA_BOOTSTRAP_SERVERS");
     }
     let ignored_topics = fields.texts("ignore-topics").unwrap_or_default();
     let ignored_topics = ignored_topics.iter();
@@ -78,8 +76,7 @@ fn app_security(fields: &Fields<'_>) -> Option<AppSecurity> {
     reject_unless(fields, has_sasl, &["session"], &format!("{protocol} does not use SASL"));
     let session = fields.duration("session");
     if session.is_some_and(|session| session.as_secs() == 0) {
-        let problem = Problem::error(fields.span_of("session"), "`session` must be at least 1s");
-        fields.problems.push(problem.hint("a broker allows one authentication per second on a connection"));
+        fields.reject("session", "`session` must be at least 1s", "a broker allows one authentication per second on a connection");
     }
     let certificate = fields.texts("certificate").iter().flatten().map(|path| path.value.to_owned()).collect();
     Some(AppSecurity { has_tls, has_sasl, certificate, session })
@@ -106,8 +103,7 @@ pub(super) fn check_ports(apps: &[AppSpec], sections: &[Fields<'_>]) {
     let port = |app: &AppSpec| app.listen.filter(|_| app.compose.is_none());
     for (at, fields) in sections.iter().enumerate().filter(|(at, _)| port(&apps[*at]).is_some()) {
         if let Some(other) = apps[..at].iter().find(|other| port(other) == port(&apps[at])) {
-            let problem = Problem::error(fields.span_of("listen"), format!("`{}` already listens on this port", other.name));
-            fields.problems.push(problem.hint("choose another port"));
+            fields.reject("listen", format!("`{}` already listens on this port", other.name), "choose another port");
         }
     }
 }
@@ -119,8 +115,7 @@ pub(super) fn observed(producers: &[Fields<'_>], groups: &[Fields<'_>]) -> Vec<S
     for (fields, key) in
         observed.iter().flat_map(|fields| ["share", "bootstrap"].map(|key| (fields, key))).filter(|(fields, key)| fields.has(key))
     {
-        let problem = Problem::error(fields.key_span(key), format!("`{key}` cannot be combined with `observe = \"wire\"`"));
-        fields.problems.push(problem.hint("remove one of them"));
+        fields.reject_key(key, format!("`{key}` cannot be combined with `observe = \"wire\"`"), "remove one of them");
     }
     observed.into_iter().filter_map(|fields| Some(fields.text("name")?.value.to_owned())).collect()
 }

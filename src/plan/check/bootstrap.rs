@@ -12,8 +12,7 @@ use crate::step::scene::Scene;
 pub(super) fn read(fields: &Fields<'_>, allows_remote: bool, scene: &Scene<'_>) -> Option<Vec<BootstrapServer>> {
     let texts = fields.texts("bootstrap")?;
     if texts.is_empty() {
-        let problem = Problem::error(fields.span_of("bootstrap"), "`bootstrap` must not be empty");
-        scene.report(problem.hint("omit it to use the cluster's bootstrap servers"));
+        fields.reject("bootstrap", "`bootstrap` must not be empty", "omit it to use the cluster's bootstrap servers");
     }
     let allows_remote = allows_remote && texts.iter().all(|text| BootstrapServer::broker_in(text.value).is_none());
     Some(texts.into_iter().filter_map(|text| entry(text, allows_remote, scene)).collect())

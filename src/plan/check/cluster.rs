@@ -29,8 +29,7 @@ pub(super) fn read(fields: &Fields<'_>, files: &Files) -> Cluster {
     crate::compat::cluster::decode(config(fields, Context { files, kafka: &spec.kafka, security: spec.security.as_ref() }), &mut spec);
     if let Some(racks) = fields.texts("racks").filter(|racks| !racks.is_empty()) {
         if spec.config.contains_key("broker.rack") {
-            let problem = Problem::error(fields.key_span("racks"), "`racks` and `broker.rack` are mutually exclusive");
-            fields.problems.push(problem.hint("remove `broker.rack` from `config`"));
+            fields.reject_key("racks", "`racks` and `broker.rack` are mutually exclusive", "remove `broker.rack` from `config`");
         }
         spec.racks = racks.iter().filter_map(|rack| words::name(rack, "racks", fields.problems)).map(str::to_owned).collect();
     }
@@ -115,8 +114,7 @@ fn disk(fields: &Fields<'_>, layout: Layout) -> Option<SmallDisk> {
     let broker = brokers.iter().copied().find(|known| u64::try_from(known.0) == Ok(broker));
     if broker.is_none() {
         let known: Vec<String> = brokers.iter().map(ToString::to_string).collect();
-        let problem = Problem::error(disk.span_of("broker"), "the cluster has no broker with this ID".to_owned());
-        fields.problems.push(problem.hint(format!("the broker IDs are {}", known.join(", "))));
+        disk.reject("broker", "the cluster has no broker with this ID", format!("the broker IDs are {}", known.join(", ")));
     }
     Some(SmallDisk { broker: broker?, size_bytes })
 }
@@ -129,7 +127,7 @@ fn memory(fields: &Fields<'_>) -> (u64, u64) {
         let blamed_key = if fields.has("heap") { "heap" } else { "memory" };
         let message = format!("a heap of {} does not fit in the node's memory limit of {}", show_size(heap), show_size(memory));
         let hint = "set `memory` to about twice `heap`";
-        fields.problems.push(Problem::error(fields.span_of(blamed_key), message).hint(hint));
+        fields.reject(blamed_key, message, hint);
     }
     (memory.unwrap_or_default(), heap.unwrap_or_default())
 }

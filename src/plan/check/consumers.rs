@@ -29,8 +29,7 @@ pub(super) fn read(sections: &[Fields<'_>], names: &mut GroupNames, scene: &Scen
 pub(super) fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
     let names = fields.texts("topics").unwrap_or_default();
     if names.is_empty() && fields.is_list("topics") {
-        let problem = Problem::error(fields.span_of("topics"), "`topics` must not be empty");
-        scene.report(problem.hint("list at least one topic, such as `topics = [\"orders\"]`"));
+        fields.reject("topics", "`topics` must not be empty", "list at least one topic, such as `topics = [\"orders\"]`");
     }
     names.iter().flat_map(|name| scene.topics_named(name)).map(|name| TopicName::from(name.as_str())).collect()
 }
@@ -52,15 +51,13 @@ pub(super) fn complete(plan: &mut Scenario, producers: &[Fields<'_>], consumers:
     let existing = written.chain(read).filter(|(_, fields)| fields.has("existing-topics"));
     plan.existing_topics = existing.flat_map(|(topics, _)| topics).cloned().collect_tree();
     for fields in producers.iter().filter(|fields| fields.has("existing-topics") && plan.audit.is_on) {
-        let problem = Problem::error(fields.key_span("existing-topics"), "records in existing topics cannot be audited");
-        fields.problems.push(problem.hint("add `read = \"none\"` to [audit]"));
+        fields.reject_key("existing-topics", "records in existing topics cannot be audited", "add `read = \"none\"` to [audit]");
     }
     let options = plan.consumers.iter().zip(consumers).map(|(consumer, fields)| (consumer.name.clone(), options(plan, consumer, fields)));
     plan.consumer_options = options.collect_tree();
 }
 
 fn options(plan: &Scenario, consumer: &ConsumerGroup, fields: &Fields<'_>) -> ConsumerOptions {
-    let reject = |key: &str, message: String, hint: &str| fields.problems.push(Problem::error(fields.span_of(key), message).hint(hint));
     let name = fields.choice("engine");
     let engine = ConsumerEngine::ALL.into_iter().find(|engine| Some(engine.name()) == name).unwrap_or(ConsumerEngine::Native);
     let [count, fan_out] = ["count", "fan-out"].map(|key| fields.integer(key).map_or(1, |count| count as u32));
@@ -72,16 +69,16 @@ fn options(plan: &Scenario, consumer: &ConsumerGroup, fields: &Fields<'_>) -> Co
     if options.clients() > max {
         let message =
             format!("`count` and `fan-out` make {} clients, and the {} engine has at most {max}", options.clients(), engine.name());
-        reject("count", message, "lower one of them");
+        fields.reject("count", message, "lower one of them");
     }
     if engine == ConsumerEngine::JavaShare {
         let version: Vec<u32> = plan.cluster.kafka.split('.').filter_map(|part| part.parse().ok()).collect();
         if plan.needs_existing_cluster() {
-            reject("engine", "share groups cannot run on an existing cluster".to_owned(), "they would leave their settings behind");
+            fields.reject("engine", "share groups cannot run on an existing cluster", "they would leave their settings behind");
         } else if !version.is_empty() && version[..] < [4, 2][..] {
-            reject("engine", format!("share groups require Kafka 4.2 or later, not {}", plan.cluster.kafka), "use \"java\"");
+            fields.reject("engine", format!("share groups require Kafka 4.2 or later, not {}", plan.cluster.kafka), "use \"java\"");
         } else if fields.has("backlog") {
-            reject("backlog", "a share group cannot wait for a backlog".to_owned(), "remove `backlog`, or use `engine = \"java\"`");
+            fields.reject("backlog", "a share group cannot wait for a backlog", "remove `backlog`, or use `engine = \"java\"`");
         }
     }
     options

@@ -47,7 +47,7 @@ pub(super) fn node_map(root: &Fields<'_>, existing: Option<&ExistingSpec>) -> No
         let control = control(&fields);
         let Some(id) = fields.integer("id").and_then(|id| id.try_into().ok()).map(BrokerId) else { continue };
         if nodes.insert(id, control).is_some() {
-            fields.problems.push(Problem::error(fields.span_of("id"), format!("node {id} is mapped twice")).hint("map each node once"));
+            fields.reject("id", format!("node {id} is mapped twice"), "map each node once");
         }
         if existing.is_some_and(|cluster| !cluster.brokers.contains(&id) && !cluster.controllers.contains(&id)) {
             let problem = Problem::error(fields.span_of("id"), format!("the cluster does not list node {id}"));
@@ -116,8 +116,7 @@ fn control(fields: &Fields<'_>) -> NodeControl {
 pub(super) fn watch(root: &Fields<'_>) -> Option<WatchSpec> {
     let fields = root.table("watch")?;
     if root.has("step") {
-        let problem = Problem::error(root.key_span("watch"), "[watch] and [[step]] are mutually exclusive");
-        root.problems.push(problem.hint("remove one of them; a watch only observes what others do"));
+        root.reject_key("watch", "[watch] and [[step]] are mutually exclusive", "remove one of them; a watch only observes what others do");
     }
     Some(WatchSpec { lasts: fields.duration("for") })
 }

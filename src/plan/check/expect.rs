@@ -145,8 +145,7 @@ fn check_subject(fields: &Fields<'_>, metric: MetricId, lists: GroupLists<'_>, s
     // Only the wire shows whether an application has a group or transactions.
     known.extend(lists.apps.iter().filter(|_| !needs_output).map(|app| app.name.as_str()));
     if known.is_empty() {
-        let problem = Problem::error(fields.span_of("metric"), format!("`{}` requires a {noun}", metric.name()));
-        scene.report(problem.hint("add one, or remove the expectation"));
+        fields.reject("metric", format!("`{}` requires a {noun}", metric.name()), "add one, or remove the expectation");
     } else if let Some(group) = fields.text("group").filter(|group| !known.contains(&group.value)) {
         scene.report(Problem::error(group.span, format!("`{}` is not a {noun}", group.value)).did_you_mean(group.value, known));
     }

@@ -27,7 +27,7 @@ impl<'a> PlanWindows<'a> {
     /// The window of an expectation, or the metric's default window if none is given.
     pub(super) fn read(&self, fields: &Fields<'_>, metric: Option<MetricId>, scene: &Scene<'_>) -> Option<Window> {
         let Some(text) = fields.text("window") else {
-            return metric.filter(|_| !fields.has("window")).and_then(|metric| self.default_window(fields, metric, scene));
+            return metric.filter(|_| !fields.has("window")).and_then(|metric| self.default_window(fields, metric));
         };
         let window = self.known(&text, scene)?;
         let Some(metric) = metric.filter(|metric| !metric.info().windows.know(&window)) else { return Some(window) };
@@ -37,14 +37,14 @@ impl<'a> PlanWindows<'a> {
     }
 
     /// The metric's default window, if the plan has it.
-    fn default_window(&self, fields: &Fields<'_>, metric: MetricId, scene: &Scene<'_>) -> Option<Window> {
+    fn default_window(&self, fields: &Fields<'_>, metric: MetricId) -> Option<Window> {
         let info = metric.info();
         if info.window != Window::Steps || self.steps.is_none() || !self.parts.is_empty() {
             return Some(info.window.clone());
         }
         let message = format!("`{}` is measured over steps, but the plan has no step that changes the cluster", info.name);
         let hint = if info.windows.know(&Window::Run) { "add a `[[step]]`, or set `window = \"run\"`" } else { "add a `[[step]]`" };
-        scene.report(Problem::error(fields.span_of("metric"), message).hint(hint));
+        fields.reject("metric", message, hint);
         None
     }
 
@@ -87,7 +87,7 @@ impl<'a> PlanWindows<'a> {
                     Problem::error(text.span.clone(), format!("`{window}` is not part of `{from}`, so excluding it has no effect"));
                 scene.report(problem.hint("remove it from `except`, or choose another `window`"));
             }
-            excluded.add(extent);
+            excluded.extend(extent);
         }
         if let Some(last) = texts.last().filter(|_| outer.is_subset(&excluded)) {
             let names: Vec<String> = windows.iter().map(|window| format!("`{window}`")).collect();

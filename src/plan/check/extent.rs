@@ -10,7 +10,7 @@ use crate::ordering::CollectTree;
 use crate::record::course::Effect;
 
 /// A step that changes the cluster, or one part of it if it has parts. The parts cover the step's whole duration.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug)]
 struct StepPart {
     /// The step's number in the plan, from 1.
     step: usize,
@@ -23,10 +23,13 @@ struct StepPart {
 pub(super) struct StepParts(Vec<StepPart>);
 
 /// The phases and step parts that a window covers.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Extent {
-    phases: BTreeSet<&'static str>,
-    step_parts: BTreeSet<StepPart>,
+pub(super) type Extent = BTreeSet<Period>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Period {
+    Phase(&'static str),
+    /// Its index among the step parts.
+    StepPart(usize),
 }
 
 impl StepParts {
@@ -64,27 +67,13 @@ impl StepParts {
             Window::Run => &["warm-up", "baseline", "after"],
             Window::Steps | Window::Step(_) | Window::Action(_) => &[],
         };
-        let covers = |step_part: &&StepPart| match window {
+        let covers = |step_part: &StepPart| match window {
             Window::WarmUp | Window::Baseline => false,
             Window::After | Window::Run | Window::Steps => true,
             Window::Step(number) => usize::try_from(*number) == Ok(step_part.step),
             Window::Action(action) => step_part.actions.contains(&action.as_str()),
         };
-        Extent { phases: phases.iter().copied().collect_tree(), step_parts: self.0.iter().filter(covers).cloned().collect_tree() }
-    }
-}
-
-impl Extent {
-    pub(super) fn add(&mut self, other: Self) {
-        self.phases.extend(other.phases);
-        self.step_parts.extend(other.step_parts);
-    }
-
-    pub(super) fn is_disjoint(&self, other: &Self) -> bool {
-        self.phases.is_disjoint(&other.phases) && self.step_parts.is_disjoint(&other.step_parts)
-    }
-
-    pub(super) fn is_subset(&self, other: &Self) -> bool {
-        self.phases.is_subset(&other.phases) && self.step_parts.is_subset(&other.step_parts)
+        let step_parts = (0..self.0.len()).filter(|index| covers(&self.0[*index])).map(Period::StepPart);
+        phases.iter().copied().map(Period::Phase).chain(step_parts).collect_tree()
     }
 }

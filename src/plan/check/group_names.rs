@@ -8,23 +8,19 @@ use crate::grammar::raw::Fields;
 use crate::grammar::words;
 use crate::step::scene::Scene;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct GroupNames {
     known: Vec<String>,
     distinct: BTreeSet<String>,
-    is_complete: bool,
+    has_invalid: bool,
 }
 
 impl GroupNames {
-    pub(super) fn new() -> Self {
-        Self { known: Vec::new(), distinct: BTreeSet::new(), is_complete: true }
-    }
-
     /// Reads a group's name and reports a duplicate. Returns an empty string if the name is missing or invalid.
     pub(super) fn read(&mut self, fields: &Fields<'_>, scene: &Scene<'_>) -> String {
         let name = fields.text("name").and_then(|name| words::name(&name, "name", scene.problems));
         let Some(name) = name else {
-            self.is_complete = false;
+            self.has_invalid = true;
             return String::new();
         };
         if !self.distinct.insert(name.to_owned()) {
@@ -37,6 +33,6 @@ impl GroupNames {
 
     /// All names, or `None` if one is invalid, which suppresses "unknown group" errors.
     pub(super) fn all(&self) -> Option<&[String]> {
-        self.is_complete.then_some(&self.known)
+        (!self.has_invalid).then_some(&self.known)
     }
 }

@@ -109,8 +109,7 @@ fn transaction(owner: &Fields<'_>, cluster: &ClusterConfig) -> TransactionSpec {
 /// The transactional producer groups, by name.
 pub(super) fn of_producers(groups: &[ProducerSpec], sections: &[Fields<'_>], cluster: &ClusterConfig) -> BTreeMap<String, TransactionSpec> {
     let read = |(group, fields): (&ProducerSpec, &Fields<'_>)| {
-        let has = |key, values: &[&str]| group.config.get(key).is_some_and(|value| values.contains(&value.trim().to_lowercase().as_str()));
-        let is_not_idempotent = has("acks", &["0", "1"]) || has("enable.idempotence", &["false"]) || has("retries", &["0"]);
+        let is_not_idempotent = group.rules_out_idempotence();
         let limit = format!("a transactional group has at most {TRANSACTIONAL_PRODUCERS_MAX} producers");
         let rules = [
             (group.engine == EngineKind::Native, "the native engine has no transactions", "set `engine` to \"librdkafka\" or \"java\""),
@@ -125,7 +124,7 @@ pub(super) fn of_producers(groups: &[ProducerSpec], sections: &[Fields<'_>], clu
             ),
         ];
         for (_, message, hint) in rules.into_iter().filter(|(is_broken, ..)| *is_broken) {
-            fields.problems.push(Problem::error(fields.key_span("transaction"), message).hint(hint));
+            fields.reject_key("transaction", message, hint);
         }
         (group.name.clone(), transaction(fields, cluster))
     };

@@ -191,7 +191,7 @@ fn outage_threshold(root: &Fields<'_>) -> Option<Duration> {
     if threshold.is_some_and(|threshold| threshold < OUTAGE_THRESHOLD_MIN) {
         let message = format!("`outage-threshold` must be at least {OUTAGE_THRESHOLD_MIN:?}");
         let hint = "shorter outages are not recorded; raise the threshold, or check `latency.max` in an [[expect]]";
-        root.problems.push(Problem::error(root.span_of("outage-threshold"), message).hint(hint));
+        root.reject("outage-threshold", message, hint);
     }
     threshold
 }

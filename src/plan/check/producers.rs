@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use crate::grammar::problem::{Problem, Severity};
+use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields, Property};
 use crate::ids::TopicName;
 use crate::model::units::{self, Rate};
@@ -23,7 +23,7 @@ pub(super) fn read(
     context: Context<'_>,
     scene: &Scene<'_>,
 ) -> (Vec<ProducerSpec>, BTreeMap<String, LoadProfile>, GroupNames) {
-    let mut names = GroupNames::new();
+    let mut names = GroupNames::default();
     let (groups, profiles) = sections.iter().map(|fields| group(&names.read(fields, scene), fields, context, scene)).unzip();
     (groups, profiles, names)
 }
@@ -35,7 +35,7 @@ fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_
     let count = per_topic.map_or_else(|| fields.integer("count").unwrap_or(1), |each| u64::from(each.get()) * topics.len().max(1) as u64);
     if count > PRODUCERS_MAX {
         let message = format!("`per-topic` makes {count} producers, and a group has at most {PRODUCERS_MAX}");
-        scene.report(Problem::error(fields.span_of("per-topic"), message).hint("lower it, or list fewer topics"));
+        fields.reject("per-topic", message, "lower it, or list fewer topics");
     }
     let count = count.min(PRODUCERS_MAX) as u32;
     let record_fields = fields.table("record");
@@ -45,12 +45,12 @@ fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_
         name: name.to_owned(),
         count,
         engine,
-        share: share(count, fields, scene),
+        share: share(count, fields),
         topics,
         load: load(fields, scene),
         record: record(record_fields.as_ref()),
         active,
-        ramp: ramp(active, fields, scene),
+        ramp: ramp(active, fields),
         config: config(&properties::merged(fields, Scope::Producer(engine), context), engine, scene),
         bootstrap: None,
     };
@@ -58,11 +58,11 @@ fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_
     (ProducerSpec { group, bootstrap: bootstrap::read(fields, true, scene) }, (name.to_owned(), profile))
 }
 
-fn share(count: u32, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<NonZeroU32> {
+fn share(count: u32, fields: &Fields<'_>) -> Option<NonZeroU32> {
     let share = fields.integer("share").and_then(|share| u32::try_from(share).ok()).and_then(NonZeroU32::new)?;
     if share.get() > count {
         let message = format!("`share` = {share} exceeds the group's `count` of {count}");
-        scene.report(Problem::error(fields.span_of("share"), message).hint("raise `count`, or lower `share`"));
+        fields.reject("share", message, "raise `count`, or lower `share`");
     }
     Some(share)
 }
@@ -72,8 +72,7 @@ fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
     let Some(names) = fields.texts("topics") else { return topics };
     let missing = missing(fields, &names, scene);
     if names.is_empty() {
-        let problem = Problem::error(fields.span_of("topics"), "`topics` must not be empty");
-        scene.report(problem.hint("for example `topics = [\"orders\"]`"));
+        fields.reject("topics", "`topics` must not be empty", "for example `topics = [\"orders\"]`");
     }
     let mut seen = BTreeSet::new();
     for name in names {
@@ -92,7 +91,7 @@ fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
 
 /// The entries of `topics` that are intentionally never created.
 fn missing<'p>(fields: &Fields<'p>, topics: &[At<&str>], scene: &Scene<'_>) -> Vec<&'p str> {
-    let listed = if fields.has("missing") { fields.texts("missing").unwrap_or_default() } else { Vec::new() };
+    let listed = fields.texts("missing").unwrap_or_default();
     for name in &listed {
         if !topics.iter().any(|topic| topic.value == name.value) {
             let problem = Problem::error(name.span.clone(), format!("`{}` is not among the group's `topics`", name.value));
@@ -108,10 +107,7 @@ fn missing<'p>(fields: &Fields<'p>, topics: &[At<&str>], scene: &Scene<'_>) -> V
 }
 
 fn load(fields: &Fields<'_>, scene: &Scene<'_>) -> Load {
-    let arrivals = match fields.choice("arrivals") {
-        Some("poisson") => Arrivals::Poisson,
-        _ => Arrivals::Constant,
-    };
+    let arrivals = if fields.choice("arrivals") == Some("poisson") { Arrivals::Poisson } else { Arrivals::Constant };
     let rate = fields.rate("rate").map(|rate| rate.value);
     let closed = fields.table("closed").map(|closed| Load::Closed {
         wait: closed.duration("wait").unwrap_or_default(),
@@ -160,11 +156,11 @@ pub(super) fn active(fields: &Fields<'_>, scene: &Scene<'_>) -> Active {
 }
 
 /// The last producer has to start before the group ends.
-fn ramp(active: Active, fields: &Fields<'_>, scene: &Scene<'_>) -> Duration {
+fn ramp(active: Active, fields: &Fields<'_>) -> Duration {
     let ramp = fields.duration("ramp").unwrap_or_default();
     if active.until.is_some_and(|until| until > active.from && ramp >= until - active.from) {
         let message = "`ramp` must be shorter than the group's `active` period, or its last producer never sends";
-        scene.report(Problem::error(fields.span_of("ramp"), message).hint("shorten `ramp` or extend `active`"));
+        fields.reject("ramp", message, "shorten `ramp` or extend `active`");
     }
     ramp
 }
@@ -174,11 +170,7 @@ fn config(properties: &[Property], engine: EngineKind, scene: &Scene<'_>) -> BTr
     for finding in producer_config::examine(&config, engine) {
         let Some(property) = properties.iter().find(|property| property.key == finding.key) else { continue };
         let span = if finding.about_value { property.value_span.clone() } else { property.key_span.clone() };
-        let problem = match finding.severity {
-            Severity::Error => Problem::error(span, finding.message),
-            Severity::Warning => Problem::warning(span, finding.message),
-        };
-        scene.report(problem.hint(finding.hint));
+        scene.report(Problem { severity: finding.severity, ..Problem::error(span, finding.message) }.hint(finding.hint));
     }
     config
 }

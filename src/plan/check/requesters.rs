@@ -44,8 +44,7 @@ fn list(fields: &Fields<'_>, scene: &Scene<'_>) -> TopicList {
         }
         Some(TextsOrText::Texts(names)) => {
             if names.is_empty() {
-                let problem = Problem::error(fields.span_of("list"), "`list` must not be empty");
-                scene.report(problem.hint("use \"none\" to send an empty topic list"));
+                fields.reject("list", "`list` must not be empty", "use \"none\" to send an empty topic list");
             }
             let named = names.iter().flat_map(|name| scene.topics_named(name));
             TopicList::Named(named.map(|name| TopicName::from(name.as_str())).collect())

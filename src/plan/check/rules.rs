@@ -29,7 +29,7 @@ pub(super) fn read(sections: &[Fields<'_>], apps: &[AppSpec], scene: &Scene<'_>)
         let name = fields.text("name").and_then(|name| words::name(&name, "name", fields.problems));
         let name = name.map_or_else(|| format!("rule-{number}"), str::to_owned);
         if names.iter().any(|(known, _)| *known == name) {
-            scene.report(Problem::error(fields.span_of("name"), format!("there is already a rule `{name}`")).hint("choose another name"));
+            fields.reject("name", format!("there is already a rule `{name}`"), "choose another name");
         }
         let app = application(fields, apps, scene);
         let app_name = app.map(|app| app.name.as_str());
@@ -83,8 +83,7 @@ fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Optio
             let problem = Problem::error(fields.span.clone(), format!("`{}` requires `{key}`", action.name()));
             scene.report(problem.hint(format!("for example `{key} = \"{example}\"`")).absent());
         } else if !is_allowed && fields.has(key) {
-            let problem = Problem::error(fields.key_span(key), format!("`{key}` does not apply to `{}`", action.name()));
-            scene.report(problem.hint("remove this key"));
+            fields.reject_key(key, format!("`{key}` does not apply to `{}`", action.name()), "remove this key");
         }
     }
     if let Some(app) = app.filter(|app| app.listen.is_some() && action == RuleAction::AddInstance) {
@@ -107,7 +106,7 @@ fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Optio
         wait_ms: fields.duration("wait").map(|time| time.as_millis() as u64),
     };
     if fields.has("wait") && !fields.has("after") {
-        scene.report(Problem::error(fields.key_span("wait"), "`wait` requires `after`").hint("name the rule from whose firing it counts"));
+        fields.reject_key("wait", "`wait` requires `after`", "name the rule from whose firing it counts");
     }
     if fault.phase == Some(ClientPhase::Retry) && (fault.api != "Produce" || !fields.has("after")) {
         let problem = Problem::error(fields.span_of("phase"), "the phase `retry` requires `api = \"Produce\"` and `after`");

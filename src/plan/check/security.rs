@@ -29,16 +29,12 @@ pub(super) fn read(cluster: &Fields<'_>) -> Option<SecuritySpec> {
 
 pub(super) fn reject_unless(fields: &Fields<'_>, applies: bool, keys: &[&str], reason: &str) {
     for key in keys.iter().filter(|key| !applies && fields.has(key)) {
-        fields.problems.push(Problem::error(fields.key_span(key), format!("`{key}` does not apply: {reason}")).hint("remove this key"));
+        fields.reject_key(key, format!("`{key}` does not apply: {reason}"), "remove this key");
     }
 }
 
 fn login(fields: &Fields<'_>) -> Option<Login> {
-    let mechanism = match fields.choice("mechanism")? {
-        "PLAIN" => "PLAIN",
-        "SCRAM-SHA-256" => "SCRAM-SHA-256",
-        _ => "SCRAM-SHA-512",
-    };
+    let mechanism = fields.choice("mechanism")?;
     let user = fields.text("user")?;
     if user.value == NODE_USER {
         let problem = Problem::error(user.span, format!("the user name `{NODE_USER}` is reserved for the cluster's nodes"));

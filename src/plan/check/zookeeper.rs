@@ -25,18 +25,17 @@ pub(super) fn apply(fields: &Fields<'_>, cluster: &mut Cluster) {
 }
 
 fn reject_unsupported(fields: &Fields<'_>, spec: &ClusterConfig) {
-    let reject = |key, message: String, hint: &str| fields.problems.push(Problem::error(fields.span_of(key), message).hint(hint));
     // An invalid version is empty, and has been reported.
     if !spec.kafka.is_empty() && !supports_zookeeper(&spec.kafka) {
-        reject("metadata", format!("Kafka {} has no ZooKeeper mode", spec.kafka), "set `kafka = \"3.9\"`, or remove `metadata`");
+        fields.reject("metadata", format!("Kafka {} has no ZooKeeper mode", spec.kafka), "set `kafka = \"3.9\"`, or remove `metadata`");
     }
     if spec.network == NetworkMode::Host && spec.layout.controllers().len() > 1 {
         let message = "several ZooKeeper servers cannot run on the host network".to_owned();
-        reject("controllers", message, "set `controllers = 1`, or remove `network`");
+        fields.reject("controllers", message, "set `controllers = 1`, or remove `network`");
     }
     if spec.security.as_ref().and_then(|security| security.login.as_ref()).is_some_and(|login| login.mechanism != "PLAIN") {
         let message = "SCRAM users cannot be created in ZooKeeper mode".to_owned();
-        reject("metadata", message, "set `mechanism = \"PLAIN\"` in [cluster.security], or remove `metadata`");
+        fields.reject("metadata", message, "set `mechanism = \"PLAIN\"` in [cluster.security], or remove `metadata`");
     }
 }
 

@@ -1,11 +1,10 @@
 //! The keys of `[[apps]]`, and `observe`.
 
 use crate::grammar::Presence::{Default, Optional, Required};
-use crate::grammar::{Key, Kind, NAME, OneOf, PATH, Table, arguments, key};
+use crate::grammar::{Key, Kind, NAME, OneOf, PATH, TEXT, Table, arguments, choice, key};
 use crate::ids::SECURITY_PROTOCOLS;
 use crate::model::MEMBERS_MAX;
 
-pub(super) const TEXT: Kind = Kind::Text { what: "a string", pattern: "" };
 pub(super) const PORT: Kind = Kind::Integer { min: 1, max: u16::MAX as u64 };
 pub(super) const ENV: Key =
     key("env", Kind::Config { producer: false }, Optional, "env = { BROKERS = \"{bootstrap}\" }", "Additional environment variables.");
@@ -51,24 +50,16 @@ pub(super) static APPS: Table = arguments(
             "start-within = \"2m\"",
             "How long the warm-up waits for the first connection.",
         ),
-        key(
-            "kind",
-            Kind::Choice { words: &["service", "job"] },
-            Default("service"),
-            "kind = \"job\"",
-            "A `job` may exit with 0 while input waits.",
-        ),
-        key(
+        choice("kind", &["service", "job"], "kind = \"job\"", "A `job` may exit with 0 while input waits."),
+        choice(
             "restart",
-            Kind::Choice { words: &["never", "always"] },
-            Default("never"),
+            &["never", "always"],
             "restart = \"always\"",
             "`always` starts a process again 1 s after it has exited by itself. Only a crash loop then fails the run.",
         ),
-        key(
+        choice(
             "writes",
-            Kind::Choice { words: &["regular", "irregular"] },
-            Default("regular"),
+            &["regular", "irregular"],
             "writes = \"irregular\"",
             "An `irregular` writer may fall silent after it has written regularly.",
         ),
@@ -148,10 +139,9 @@ static COMPOSE: Table = arguments(
     &[],
 );
 
-pub(super) const OBSERVE: Key = key(
+pub(super) const OBSERVE: Key = choice(
     "observe",
-    Kind::Choice { words: &["client", "wire"] },
-    Default("client"),
+    &["client", "wire"],
     "observe = \"wire\"",
     "`wire` also measures the group through the protocol-aware proxy, and allows `protocol` steps.",
 );

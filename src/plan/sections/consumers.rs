@@ -2,7 +2,7 @@
 
 use super::load_profile::{EXISTING_TOPICS, TOPICS_CHOICE};
 use crate::grammar::Presence::{Default, Optional, Required};
-use crate::grammar::{Kind, NAME, TOPIC_NAME, Table, key};
+use crate::grammar::{Kind, NAME, TOPIC_NAME, Table, choice, key};
 
 pub(super) static CONSUMERS: Table = Table {
     name: "[[consumers]]",
@@ -21,10 +21,9 @@ pub(super) static CONSUMERS: Table = Table {
             "fan-out = 3",
             "Number of independent sets of `count` clients. Each set reads every record, as a consumer group does.",
         ),
-        key(
+        choice(
             "engine",
-            Kind::Choice { words: &["native", "java", "java-share"] },
-            Default("native"),
+            &["native", "java", "java-share"],
             "engine = \"java\"",
             "Client implementation. `java-share` reads in share groups, which require Kafka 4.2. The others commit nothing.",
         ),

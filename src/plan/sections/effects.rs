@@ -1,8 +1,8 @@
 //! The keys of `[[flow]]`, `[[check]]` and `[[helper]]`.
 
-use super::apps::{DIRECTORY, ENV, PORT, TEXT};
+use super::apps::{DIRECTORY, ENV, PORT};
 use crate::grammar::Presence::{Default, Optional, Required};
-use crate::grammar::{Kind, NAME, OneOf, TOPIC_NAME, Table, arguments, key};
+use crate::grammar::{Kind, NAME, OneOf, TEXT, TOPIC_NAME, Table, arguments, choice, key};
 
 const COMMAND: Kind = Kind::List(&TEXT);
 const ID: Kind = Kind::Text { what: "the place of an ID in quotes", pattern: "^(generated|key|value|offset|header:.+|/.*)$" };
@@ -37,17 +37,15 @@ pub(super) static FLOW: Table = arguments(
             "Prints one line with an ID for each output. Requires `--allow-exec`.",
         ),
         key("dead-letter", TOPIC_NAME, Optional, "dead-letter = \"orders-dlt\"", "Topic of rejected inputs, which are not missing."),
-        key(
+        choice(
             "guarantee",
-            Kind::Choice { words: &["at-least-once", "exactly-once"] },
-            Default("at-least-once"),
+            &["at-least-once", "exactly-once"],
             "guarantee = \"exactly-once\"",
             "Missing inputs fail the run. With `exactly-once`, duplicated ones do too.",
         ),
-        key(
+        choice(
             "order",
-            Kind::Choice { words: &["any", "per-key"] },
-            Default("any"),
+            &["any", "per-key"],
             "order = \"per-key\"",
             "With `per-key`, outputs that are out of order for their input's key fail the run.",
         ),

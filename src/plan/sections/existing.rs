@@ -1,9 +1,7 @@
 //! The tables for existing clusters, and `[[abort-if]]`.
 
 use crate::grammar::Presence::{Optional, Required};
-use crate::grammar::{Key, Kind, NAME, NODE_ID, Table, arguments, key};
-
-const TEXT: Kind = Kind::Text { what: "a string", pattern: "" };
+use crate::grammar::{Key, Kind, NAME, NODE_ID, TEXT, Table, arguments, key};
 
 const fn command(name: &'static str, example: &'static str, about: &'static str) -> Key {
     key(name, Kind::List(&TEXT), Optional, example, about)

@@ -1,7 +1,7 @@
 //! The keys of `[[consumer-groups]]` and `transaction`.
 
 use crate::grammar::Presence::{Default, Optional, Required};
-use crate::grammar::{Key, Kind, NAME, TOPIC_NAME, Table, arguments, config_file, key};
+use crate::grammar::{Key, Kind, NAME, TOPIC_NAME, Table, arguments, choice, config_file, key};
 use crate::model::{Commit, MEMBERS_MAX};
 
 pub(super) static GROUPS: Table = arguments(
@@ -12,7 +12,7 @@ pub(super) static GROUPS: Table = arguments(
         key("name", NAME, Required, "name = \"billing\"", "Group ID. Members are NAME/0, NAME/1 and so on."),
         key("count", Kind::Integer { min: 0, max: MEMBERS_MAX }, Default("1"), "count = 3", "Initial number of members."),
         key("topics", Kind::List(&TOPIC_NAME), Required, "topics = [\"orders\"]", "Topics to subscribe to."),
-        key("engine", Kind::Choice { words: &["librdkafka", "java"] }, Default("librdkafka"), "engine = \"java\"", "Client."),
+        choice("engine", &["librdkafka", "java"], "engine = \"java\"", "Client."),
         key("config", Kind::Config { producer: false }, Optional, "config = { \"session.timeout.ms\" = 10000 }", "Consumer properties."),
         config_file("config-file = \"consumer.properties\""),
         key("process", Kind::Duration, Default("0s"), "process = \"2ms\"", "Processing time per record."),

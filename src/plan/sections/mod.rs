@@ -25,8 +25,8 @@ use self::requesters::REQUESTERS;
 use self::security::SECURITY;
 use crate::grammar::Presence::{Default, Optional, Required};
 use crate::grammar::{
-    ASSIGNMENT, KAFKA_IMAGE, KAFKA_VERSION, Key, Kind, NAME, OneOf, PARTITIONS, PATH, REPLICATION, TOPIC_NAME, Table, arguments,
-    config_file, key,
+    ASSIGNMENT, KAFKA_IMAGE, KAFKA_VERSION, Key, Kind, NAME, OneOf, PARTITIONS, PATH, REPLICATION, TEXT, TOPIC_NAME, Table, arguments,
+    choice, config_file, key,
 };
 use crate::plan::scaling::PRODUCERS_MAX;
 use crate::step::STEP;
@@ -44,13 +44,7 @@ pub(in super::super) static PLAN: Table = Table {
             "name = \"rolling-restart\"",
             "Plan name, used in the name of the results directory.",
         ),
-        key(
-            "about",
-            Kind::Text { what: "a string", pattern: "" },
-            Default(""),
-            "about = \"Measures the outage after a broker is killed.\"",
-            "Short description of the plan.",
-        ),
+        key("about", TEXT, Default(""), "about = \"Measures the outage after a broker is killed.\"", "Short description of the plan."),
         key("seed", Kind::Integer { min: 0, max: i64::MAX as u64 }, Default("1"), "seed = 7", "Seed for all random choices in the run."),
         key(
             "outage-threshold",
@@ -60,17 +54,15 @@ pub(in super::super) static PLAN: Table = Table {
             "A producer-partition pair that waits longer than this for an acknowledgement has an outage. Minimum: 100ms. \
              Default: 500ms above the group's usual latency, which is normally its baseline p99.",
         ),
-        key(
+        choice(
             "checks",
-            Kind::Choice { words: &["default", "strict"] },
-            Default("default"),
+            &["default", "strict"],
             "checks = \"strict\"",
             "`strict` also fails the run on lost or skipped records and on client bugs, as `--strict` does.",
         ),
-        key(
+        choice(
             "event-compression",
-            Kind::Choice { words: &["none", "gzip"] },
-            Default("none"),
+            &["none", "gzip"],
             "event-compression = \"gzip\"",
             "`gzip` writes `facts.jsonl.gz` instead of `facts.jsonl`. Use it with thousands of clients.",
         ),
@@ -144,10 +136,9 @@ pub(in super::super) static CLUSTER: Table = Table {
              and any other MAJOR.MINOR its first release.",
         ),
         KAFKA_IMAGE,
-        key(
+        choice(
             "metadata",
-            Kind::Choice { words: &["kraft", "zookeeper"] },
-            Default("kraft"),
+            &["kraft", "zookeeper"],
             "metadata = \"kraft\"",
             "Where Kafka stores its metadata. `zookeeper` requires Kafka 3.9: `nodes` then counts brokers and adds one ZooKeeper server, \
              and `controllers` counts ZooKeeper servers.",
@@ -189,10 +180,9 @@ pub(in super::super) static CLUSTER: Table = Table {
             "Memory limit of each node.",
         ),
         key("heap", Kind::Size { min: 64 << 20, max: 32 << 30 }, Default("384 MiB"), "heap = \"384 MiB\"", "JVM heap of each node."),
-        key(
+        choice(
             "network",
-            Kind::Choice { words: &["bridge", "host"] },
-            Default("bridge"),
+            &["bridge", "host"],
             "network = \"bridge\"",
             "`bridge` creates a network for the run and publishes listeners on 127.0.0.1. `host` uses the host network (Linux only).",
         ),
@@ -269,10 +259,9 @@ const PRODUCER_KEYS: &[Key] = &[
     key("name", NAME, Required, "name = \"steady\"", "Group name. Client IDs are NAME-0, NAME-1 and so on."),
     key("count", Kind::Integer { min: 1, max: PRODUCERS_MAX }, Default("1"), "count = 50", "Number of producers."),
     PER_TOPIC,
-    key(
+    choice(
         "engine",
-        Kind::Choice { words: &["native", "librdkafka", "java"] },
-        Default("native"),
+        &["native", "librdkafka", "java"],
         "engine = \"native\"",
         "Client implementation. `native` is the built-in producer; `librdkafka` requires a build that includes it; \
          `java` is the Apache Kafka client.",
@@ -301,13 +290,7 @@ const PRODUCER_KEYS: &[Key] = &[
         "Record rate of each producer, or \"max\". The load is open-loop: earlier outcomes do not change the schedule.",
     ),
     key("closed", Kind::Table(&CLOSED), Optional, "closed = { wait = \"4s\" }", "Closed-loop load, instead of `rate`."),
-    key(
-        "arrivals",
-        Kind::Choice { words: &["constant", "poisson"] },
-        Default("constant"),
-        "arrivals = \"poisson\"",
-        "Distribution of scheduled send times for `rate`.",
-    ),
+    choice("arrivals", &["constant", "poisson"], "arrivals = \"poisson\"", "Distribution of scheduled send times for `rate`."),
     SCHEDULE,
     RECORDS,
     key("record", Kind::Table(&RECORD), Optional, "record = { size = \"100 B\", keys = 1000 }", "Size, template or file of the records."),
@@ -390,10 +373,9 @@ pub(in super::super) static AUDIT: Table = Table {
     id: "audit",
     about: "After the load, the audit reads every topic and compares its records with the outcomes that the producers reported.",
     keys: &[
-        key(
+        choice(
             "read",
-            Kind::Choice { words: &["all", "none"] },
-            Default("all"),
+            &["all", "none"],
             "read = \"all\"",
             "`all` checks every record. `none` disables the audit, so loss and duplication are unknown.",
         ),

@@ -1,10 +1,9 @@
 //! The keys of a producer group's `record`.
 
 use crate::grammar::Presence::{Default, Optional, Required};
-use crate::grammar::{Key, Kind, OneOf, PATH, Table, arguments, key};
+use crate::grammar::{Key, Kind, OneOf, PATH, TEXT, Table, arguments, choice, key};
 
 const TEMPLATE: Kind = Kind::Text { what: "a template in quotes", pattern: "" };
-const TEXT: Kind = Kind::Text { what: "a string", pattern: "" };
 
 pub(super) static RECORD: Table = arguments(
     "`record`",
@@ -49,10 +48,9 @@ pub(super) static RECORD: Table = arguments(
         key("template", TEMPLATE, Optional, "template = '{\"id\":\"{id}\",\"amount\":{int:1..500}}'", "Template of the value."),
         key("template-file", PATH, Optional, "template-file = \"order.json\"", "File with the template of the value."),
         key("file", PATH, Optional, "file = \"orders.jsonl\"", "File of records, replayed in a loop."),
-        key(
+        choice(
             "format",
-            Kind::Choice { words: &["auto", "lines", "json", "kcat", "base64", "console", "csv"] },
-            Default("auto"),
+            &["auto", "lines", "json", "kcat", "base64", "console", "csv"],
             "format = \"base64\"",
             "Format of `file`. `auto` detects all but `base64`, which has one binary value on each line.",
         ),
@@ -73,10 +71,9 @@ pub(super) static RECORD: Table = arguments(
             "json-schema = { schema = \"order.schema.json\", id = 1 }",
             "Checks the JSON values against a JSON Schema, and adds its ID.",
         ),
-        key(
+        choice(
             "id-header",
-            Kind::Choice { words: &["on", "off"] },
-            Default("on"),
+            &["on", "off"],
             "id-header = \"off\"",
             "`off` omits the header `chaos-id` from a template or file. Losses and end-to-end latency are then unknown.",
         ),
@@ -88,7 +85,14 @@ pub(super) static RECORD: Table = arguments(
     ],
 );
 
-const SCHEMA: Key = key("schema", PATH, Required, "schema = \"order.avsc\"", "File with the schema.");
+const fn schema(example: &'static str) -> Key {
+    key("schema", PATH, Required, example, "File with the schema.")
+}
+
+const fn imports(example: &'static str, about: &'static str) -> Key {
+    key("imports", Kind::List(&PATH), Optional, example, about)
+}
+
 const ID: Key = key("id", Kind::Integer { min: 0, max: i32::MAX as u64 }, Optional, "id = 1", "Schema ID.");
 const REGISTRY: Key = key(
     "registry",
@@ -99,10 +103,9 @@ const REGISTRY: Key = key(
 );
 const SUBJECT: Key =
     key("subject", TEXT, Optional, "subject = \"orders-value\"", "Subject in the registry. Default: the first topic, with `-value`.");
-const REGISTER: Key = key(
+const REGISTER: Key = choice(
     "register",
-    Kind::Choice { words: &["never", "if-missing"] },
-    Default("never"),
+    &["never", "if-missing"],
     "register = \"if-missing\"",
     "`if-missing` adds the schema to the subject, where it stays. It requires `--allow-exec`.",
 );
@@ -113,8 +116,8 @@ static AVRO: Table = arguments(
     "avro",
     "Avro in Confluent's framing, with a fixed schema ID or one from a schema registry.",
     &[
-        SCHEMA,
-        key("imports", Kind::List(&PATH), Optional, "imports = [\"address.avsc\"]", "Files that define the other types that it names."),
+        schema("schema = \"order.avsc\""),
+        imports("imports = [\"address.avsc\"]", "Files that define the other types that it names."),
         ID,
         REGISTRY,
         SUBJECT,
@@ -128,15 +131,9 @@ static PROTOBUF: Table = arguments(
     "protobuf",
     "Protobuf in Confluent's framing, with a fixed schema ID or one from a schema registry.",
     &[
-        key("schema", PATH, Required, "schema = \"order.proto\"", "File with the schema."),
+        schema("schema = \"order.proto\""),
         key("message", TEXT, Optional, "message = \"shop.Order\"", "The message of the records. Default: the first of the file."),
-        key(
-            "imports",
-            Kind::List(&PATH),
-            Optional,
-            "imports = [\"lib/money.proto\"]",
-            "Imported files that are not found from the schema's path.",
-        ),
+        imports("imports = [\"lib/money.proto\"]", "Imported files that are not found from the schema's path."),
         ID,
         REGISTRY,
         SUBJECT,
@@ -150,14 +147,8 @@ static JSON_SCHEMA: Table = arguments(
     "json-schema",
     "JSON in Confluent's framing, with a fixed schema ID or one from a schema registry.",
     &[
-        key("schema", PATH, Required, "schema = \"order.schema.json\"", "File with the schema."),
-        key(
-            "imports",
-            Kind::List(&PATH),
-            Optional,
-            "imports = [\"lib/money.json\"]",
-            "Files of `$ref` that are not found from the schema's path.",
-        ),
+        schema("schema = \"order.schema.json\""),
+        imports("imports = [\"lib/money.json\"]", "Files of `$ref` that are not found from the schema's path."),
         ID,
         REGISTRY,
         SUBJECT,

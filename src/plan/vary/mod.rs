@@ -263,18 +263,11 @@ fn split(text: &str) -> Option<(&str, &str)> {
 
 /// The index of each axis's value in a combination.
 fn chosen(axes: &[Axis], combination: usize) -> Vec<usize> {
-    let mut left = combination;
-    let mut chosen: Vec<usize> = axes
-        .iter()
-        .rev()
-        .map(|axis| {
-            let count = axis.0[0].values.len();
-            let index = left % count;
-            left /= count;
-            index
-        })
-        .collect();
-    chosen.reverse();
+    let (mut left, mut chosen) = (combination, vec![0; axes.len()]);
+    for (index, axis) in chosen.iter_mut().zip(axes).rev() {
+        let count = axis.0[0].values.len();
+        (*index, left) = (left % count, left / count);
+    }
     chosen
 }
 
@@ -287,7 +280,7 @@ fn settings<'a>(axes: &'a [Axis], chosen: &'a [usize]) -> impl Iterator<Item = (
 fn patched(text: &str, axes: &[Axis], chosen: &[usize], aliases: Aliases) -> Result<String, Vec<String>> {
     let mut document = text.parse::<DocumentMut>().map_err(|error| vec![format!("cannot edit the plan: {}", error.message())])?;
     let set = |(path, value): (&KeyPath, &KeyValue)| {
-        patch::set(&mut document, path, value, aliases).err().map(|miss| format!("cannot vary `{path}`: {}", miss.message()))
+        patch::set(&mut document, path, value, aliases).err().map(|miss| format!("cannot vary `{path}`: {miss}"))
     };
     let misses: Vec<String> = settings(axes, chosen).filter_map(set).collect();
     if misses.is_empty() { Ok(document.to_string()) } else { Err(misses) }

@@ -4,29 +4,13 @@ use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, RawString,
 
 use super::path::{KeyPath, PathSegment};
 use super::value::KeyValue;
-use crate::grammar::problem::nearest;
+use crate::grammar::problem::{list, nearest};
 use crate::grammar::{Kind, Table};
 use crate::model::{EngineKind, units};
 use crate::plan::sections::PLAN;
 use crate::properties::Scope;
 
 const NAMES_SHOWN_MAX: usize = 12;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum PathError {
-    /// The path does not exist. The message lists the alternatives.
-    NotFound(String),
-    /// The path ends at a table or a list instead of a key.
-    NotAKey(String),
-}
-
-impl PathError {
-    pub(super) fn message(&self) -> &str {
-        match self {
-            Self::NotFound(message) | Self::NotAKey(message) => message,
-        }
-    }
-}
 
 /// What happens to other spellings of a property that is set, such as `KAFKA_LINGER_MS` for `linger.ms`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,26 +20,21 @@ pub(super) enum Aliases {
     Keep,
 }
 
-pub(super) fn set(document: &mut DocumentMut, path: &KeyPath, value: &KeyValue, aliases: Aliases) -> Result<(), PathError> {
+/// The error says why the path does not lead to a key, and lists the alternatives.
+pub(super) fn set(document: &mut DocumentMut, path: &KeyPath, value: &KeyValue, aliases: Aliases) -> Result<(), String> {
     set_in(&PLAN, document.as_table_mut(), &path.0, value, aliases)
 }
 
-fn set_in(
-    rules: &'static Table,
-    table: &mut dyn TableLike,
-    path: &[PathSegment],
-    value: &KeyValue,
-    aliases: Aliases,
-) -> Result<(), PathError> {
+fn set_in(rules: &Table, table: &mut dyn TableLike, path: &[PathSegment], value: &KeyValue, aliases: Aliases) -> Result<(), String> {
     let Some((first, rest)) = path.split_first() else {
-        return Err(PathError::NotAKey(format!("the path ends at {}; append one of its keys: {}", rules.name, names(&rules.names()))));
+        return Err(format!("the path ends at {}; append one of its keys: {}", rules.name, names(&rules.names())));
     };
     let Some(key) = rules.key(first.text()) else {
         return Err(unknown(&format!("{} has no key", rules.name), first.text(), &rules.names()));
     };
     match &key.kind {
         Kind::Config { .. } if rest.is_empty() && !value.is_table() => {
-            Err(PathError::NotAKey(format!("the path ends at a table of properties; append `.\"PROPERTY\"` after `{}`", key.name)))
+            Err(format!("the path ends at a table of properties; append `.\"PROPERTY\"` after `{}`", key.name))
         }
         Kind::Config { .. } if !rest.is_empty() => {
             // Property names contain dots, and may be quoted or not.
@@ -83,7 +62,7 @@ fn set_in(
             put(table, key.name, if matches!(key.kind, Kind::Text { .. }) { value.string() } else { value.plain() });
             Ok(())
         }
-        _ => Err(PathError::NotFound(format!("`{}` is a value and has no nested keys", key.name))),
+        _ => Err(format!("`{}` is a value and has no nested keys", key.name)),
     }
 }
 
@@ -117,9 +96,9 @@ fn remove(table: &mut dyn TableLike, prefix: &str, is_replaced: &dyn Fn(&str, bo
 }
 
 /// The table under a key, which is created if it is absent.
-fn nested_table<'t>(table: &'t mut dyn TableLike, key: &str) -> Result<&'t mut dyn TableLike, PathError> {
+fn nested_table<'t>(table: &'t mut dyn TableLike, key: &str) -> Result<&'t mut dyn TableLike, String> {
     let item = table.entry(key).or_insert_with(|| Item::Value(Value::InlineTable(InlineTable::new())));
-    item.as_table_like_mut().ok_or_else(|| PathError::NotFound(format!("`{key}` is not a table in this plan")))
+    item.as_table_like_mut().ok_or_else(|| format!("`{key}` is not a table in this plan"))
 }
 
 /// Sets a key, keeping the whitespace and comment of the previous value.
@@ -144,21 +123,21 @@ fn put(table: &mut dyn TableLike, key: &str, mut value: Value) {
 }
 
 fn set_in_list(
-    rules: &'static Table,
+    rules: &Table,
     key: &str,
     list: Option<&mut Item>,
     path: &[PathSegment],
     value: &KeyValue,
     aliases: Aliases,
-) -> Result<(), PathError> {
+) -> Result<(), String> {
     let mut entries = list.map(entries).unwrap_or_default();
     let known: Vec<String> = entries.iter().enumerate().map(|(index, entry)| name_of(*entry, index)).collect();
     let known: Vec<&str> = known.iter().map(String::as_str).collect();
     let Some((which, rest)) = path.split_first() else {
-        return Err(PathError::NotAKey(format!("the path ends at a list; append `.*` or one of {} after `{key}`", names(&known))));
+        return Err(format!("the path ends at a list; append `.*` or one of {} after `{key}`", names(&known)));
     };
     if entries.is_empty() {
-        return Err(PathError::NotFound(format!("the plan has no `{key}`")));
+        return Err(format!("the plan has no `{key}`"));
     }
     let chosen: Vec<usize> = match which {
         PathSegment::Wildcard => (0..entries.len()).collect(),
@@ -191,16 +170,16 @@ fn name_of(entry: &dyn TableLike, index: usize) -> String {
     entry.get("name").and_then(Item::as_str).map_or_else(|| index.to_string(), str::to_owned)
 }
 
-fn unknown(what: &str, word: &str, known: &[&str]) -> PathError {
+fn unknown(what: &str, word: &str, known: &[&str]) -> String {
     let hint = match nearest(word, known) {
         Some(near) => format!("did you mean `{near}`? Expected one of {}", names(known)),
         None => format!("expected one of {}", names(known)),
     };
-    PathError::NotFound(format!("{what} `{word}`: {hint}"))
+    format!("{what} `{word}`: {hint}")
 }
 
 fn names(names: &[&str]) -> String {
-    let shown = names.iter().take(NAMES_SHOWN_MAX).map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
+    let shown = list(&names[..names.len().min(NAMES_SHOWN_MAX)]);
     if names.len() > NAMES_SHOWN_MAX { format!("{shown} and {} more", names.len() - NAMES_SHOWN_MAX) } else { shown }
 }
 
@@ -240,7 +219,7 @@ at = "4s"
 repeat = { times = 2, steps = [{ at = "0s", start = { broker = 2 } }] }
 "#;
 
-    fn set_to(path: &str, value: &str) -> Result<String, PathError> {
+    fn set_to(path: &str, value: &str) -> Result<String, String> {
         let mut document: DocumentMut = PLAN.parse().unwrap();
         set(&mut document, &path::read(path).unwrap(), &value::list(value).unwrap()[0], Aliases::Remove)?;
         Ok(document.to_string())
@@ -256,35 +235,20 @@ repeat = { times = 2, steps = [{ at = "0s", start = { broker = 2 } }] }
 
     #[test]
     fn a_key_is_set_and_all_else_stays() {
+        const REPLACED: &str = "-config = { acks = \"all\", \"metadata.max.age.ms\" = 2000 }";
+        let raised = ["config = { acks = \"all\", \"metadata.max.age.ms\" = 10000 }", REPLACED];
         let rows: [(&str, &str, &[&str]); 11] = [
             ("cluster.nodes", "5", &["nodes = 5   # small", "-nodes = 3   # small"]),
             ("cluster.kafka", "4.0.2", &["kafka = \"4.0.2\""]),
             ("topic.orders.partitions", "12", &["partitions = 12", "-partitions = 6"]),
-            (
-                "producers.steady.config.\"metadata.max.age.ms\"",
-                "10s",
-                &[
-                    "config = { acks = \"all\", \"metadata.max.age.ms\" = 10000 }",
-                    "-config = { acks = \"all\", \"metadata.max.age.ms\" = 2000 }",
-                ],
-            ),
-            (
-                "producers.0.config.metadata.max.age.ms",
-                "10s",
-                &[
-                    "config = { acks = \"all\", \"metadata.max.age.ms\" = 10000 }",
-                    "-config = { acks = \"all\", \"metadata.max.age.ms\" = 2000 }",
-                ],
-            ),
+            ("producers.steady.config.\"metadata.max.age.ms\"", "10s", &raised),
+            ("producers.0.config.metadata.max.age.ms", "10s", &raised),
             ("producers.other.config.\"linger.ms\"", "5", &["config = { \"linger.ms\" = 5 }"]),
             ("phases.recovery", "12s", &["phases = { recovery = \"12s\" }"]),
             (
                 "producers.steady.config.\"linger.ms\"",
                 "5ms",
-                &[
-                    "config = { acks = \"all\", \"metadata.max.age.ms\" = 2000, \"linger.ms\" = 5 }",
-                    "-config = { acks = \"all\", \"metadata.max.age.ms\" = 2000 }",
-                ],
+                &["config = { acks = \"all\", \"metadata.max.age.ms\" = 2000, \"linger.ms\" = 5 }", REPLACED],
             ),
             ("step.0.kill", "{ broker = 3 }", &["kill = { broker = 3 }", "-kill = { broker = 2 }"]),
             ("step.0.kill.broker", "1", &["kill = { broker = 1 }", "-kill = { broker = 2 }"]),
@@ -337,7 +301,7 @@ repeat = { times = 2, steps = [{ at = "0s", start = { broker = 2 } }] }
         ];
         for (path, expected) in rows {
             let error = set_to(path, "5").unwrap_err();
-            assert!(error.message().starts_with(expected), "{path}: {}", error.message());
+            assert!(error.starts_with(expected), "{path}: {error}");
         }
     }
 }

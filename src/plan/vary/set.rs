@@ -30,7 +30,7 @@ pub(crate) fn set(text: &str, assignments: &[String]) -> Result<(String, Vec<Str
         // Unlike in `--vary`, a comma is part of the value, and the value may be empty.
         let is_single = value::list(value).is_some_and(|values| values.len() == 1);
         let value = if is_single { value.to_owned() } else { toml::Value::from(value).to_string() };
-        patch::set(&mut document, &path, &KeyValue::read(&value), patch::Aliases::Remove).map_err(|error| rejected(error.message()))?;
+        patch::set(&mut document, &path, &KeyValue::read(&value), patch::Aliases::Remove).map_err(|error| rejected(&error))?;
         applied.retain(|(earlier, _)| *earlier != path.to_string());
         applied.push((path.to_string(), value));
     }

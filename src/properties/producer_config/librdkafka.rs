@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Finding, about_key, librdkafka_names};
+use super::{Finding, about_key, about_value, librdkafka_names};
 use crate::grammar::problem::Severity;
 
 /// Properties that the engine always sets, with the reason. All others are librdkafka's defaults unless the plan sets them.
@@ -183,7 +183,7 @@ pub(super) fn validate(key: &str, value: &str) -> Option<Finding> {
     let Err(accepted) = convert(row, value) else { return None };
     let hint = if row.note.is_empty() { "docs/reference/clients.md lists the supported values".to_owned() } else { row.note.to_owned() };
     let message = format!("librdkafka does not support `{key}` = \"{}\"; it accepts {accepted}", value.trim());
-    Some(Finding { key: key.to_owned(), about_value: true, severity: Severity::Error, message, hint })
+    Some(about_value(key, Severity::Error, message, hint))
 }
 
 /// The finding for a Java property without a counterpart.

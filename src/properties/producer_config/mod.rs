@@ -127,15 +127,9 @@ pub fn examine(config: &BTreeMap<String, String>, engine: EngineKind) -> Vec<Fin
     }
     findings.extend(idempotence_conflicts(config, engine));
     findings.extend(zstd_not_built_in(config, engine));
-    findings.extend(
-        [
-            initial_above_max(config, "retry.backoff.ms", "retry.backoff.max.ms"),
-            initial_above_max(config, "reconnect.backoff.ms", "reconnect.backoff.max.ms"),
-            initial_above_max(config, "socket.connection.setup.timeout.ms", "socket.connection.setup.timeout.max.ms"),
-        ]
-        .into_iter()
-        .flatten(),
-    );
+    for delay in ["retry.backoff", "reconnect.backoff", "socket.connection.setup.timeout"] {
+        findings.extend(initial_above_max(config, &format!("{delay}.ms"), &format!("{delay}.max.ms")));
+    }
     findings
 }
 
@@ -247,9 +241,8 @@ fn delivery_timeout_too_short(config: &BTreeMap<String, String>) -> Option<Findi
 fn idempotence_conflicts(config: &BTreeMap<String, String>, engine: EngineKind) -> Vec<Finding> {
     let explicit = config.get("enable.idempotence").map(|explicit| explicit.trim().to_ascii_lowercase());
     let is_requested = explicit.as_deref() == Some("true");
-    let off = explicit.as_deref() == Some("false");
     // librdkafka has it off by default.
-    let off = off || engine == EngineKind::Librdkafka && !is_requested;
+    let off = explicit.as_deref() == Some("false") || engine == EngineKind::Librdkafka && !is_requested;
     let error = |key: &str, message, hint: &str| about_value(key, Severity::Error, message, hint.to_owned());
     let mut findings = Vec::new();
     if let Some(acks) = config.get("acks").map(|acks| acks.trim()).filter(|acks| is_requested && matches!(*acks, "0" | "1")) {
