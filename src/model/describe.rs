@@ -4,7 +4,9 @@ use std::fmt;
 
 use super::secret::mask_properties;
 use super::units::{show_duration, show_size};
-use super::{Ceiling, ClientFault, Condition, Down, Layout, LimitChange, PropertyChange, Reassignment, Replication, Reshape};
+use super::{Ceiling, ClientFault, Condition, Layout, LimitChange, PropertyChange, Reassignment, Replication, Reshape};
+use crate::digits::joined;
+use crate::ids::BrokerId;
 
 impl fmt::Display for Condition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -21,15 +23,6 @@ impl fmt::Display for Condition {
     }
 }
 
-impl fmt::Display for Down {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Kill => f.write_str("kill"),
-            Self::Stop { grace } => write!(f, "stop with a grace of {}", show_duration(*grace)),
-        }
-    }
-}
-
 impl fmt::Display for LimitChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let cores = |ceiling| match ceiling {
@@ -40,8 +33,7 @@ impl fmt::Display for LimitChange {
             Ceiling::AtMost(bytes) => format!("memory {}", show_size(bytes)),
             Ceiling::Usual => "memory none".to_owned(),
         };
-        let parts: Vec<String> = self.cpu_thousandths.map(cores).into_iter().chain(self.memory_bytes.map(memory)).collect();
-        f.write_str(&parts.join(", "))
+        f.write_str(&joined(self.cpu_thousandths.map(cores).into_iter().chain(self.memory_bytes.map(memory)), ", "))
     }
 }
 
@@ -63,8 +55,7 @@ impl fmt::Display for Layout {
             Self::Combined { nodes: 1 } => f.write_str("node 1 (broker and controller)"),
             Self::Combined { nodes } => write!(f, "nodes 1 to {nodes} (combined brokers and controllers)"),
             Self::Dedicated { brokers, controllers } => {
-                let last = brokers + controllers;
-                write!(f, "{} and {}", range("broker", 1, *brokers), range("controller", brokers + 1, last))
+                write!(f, "{} and {}", range("broker", 1, *brokers), range("controller", brokers + 1, brokers + controllers))
             }
         }
     }
@@ -79,10 +70,7 @@ impl fmt::Display for Replication {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Factor(factor) => write!(f, "replication {factor}"),
-            Self::Assignment(rows) => {
-                let row = |brokers: &Vec<_>| format!("[{}]", join(brokers));
-                write!(f, "assignment [{}]", rows.iter().map(row).collect::<Vec<_>>().join(", "))
-            }
+            Self::Assignment(rows) => write!(f, "assignment [{}]", bracketed(rows)),
         }
     }
 }
@@ -115,10 +103,7 @@ impl fmt::Display for Reassignment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::One(_, replicas) => write!(f, "to [{}]", join(replicas)),
-            Self::Each(rows) => {
-                let rows: Vec<String> = rows.iter().map(|row| format!("[{}]", join(row))).collect();
-                write!(f, "to {}", rows.join(", "))
-            }
+            Self::Each(rows) => write!(f, "to {}", bracketed(rows)),
             Self::Over(brokers) if brokers.is_empty() => f.write_str("over all brokers"),
             Self::Over(brokers) => write!(f, "over brokers {}", join(brokers)),
         }
@@ -133,6 +118,10 @@ impl fmt::Display for PropertyChange {
     }
 }
 
+fn bracketed(rows: &[Vec<BrokerId>]) -> String {
+    joined(rows.iter().map(|row| format!("[{}]", join(row))), ", ")
+}
+
 pub(crate) fn join<T: fmt::Display>(items: &[T]) -> String {
-    items.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    joined(items, ", ")
 }

@@ -2,17 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::IdSource;
-
-/// Each with the orderings for which it holds. One that begins another comes after it.
-const OPERATORS: [(&str, &[Ordering]); 6] = [
-    ("==", &[Ordering::Equal]),
-    ("!=", &[Ordering::Less, Ordering::Greater]),
-    ("<=", &[Ordering::Less, Ordering::Equal]),
-    (">=", &[Ordering::Greater, Ordering::Equal]),
-    ("<", &[Ordering::Less]),
-    (">", &[Ordering::Greater]),
-];
+use super::{Comparison, IdSource};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Constant {
@@ -26,7 +16,7 @@ enum Constant {
 pub(crate) struct InputCondition {
     text: String,
     pub(crate) place: IdSource,
-    operator: (&'static str, &'static [Ordering]),
+    operator: Comparison,
     constant: Constant,
 }
 
@@ -48,8 +38,8 @@ impl InputCondition {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (place, rest) = text.split_at(text.find(['=', '!', '<', '>'])?);
         let place = IdSource::parse(place.trim()).filter(|place| ![IdSource::Generated, IdSource::Offset].contains(place))?;
-        let operator = OPERATORS.into_iter().find(|(sign, _)| rest.starts_with(sign))?;
-        let constant = rest[operator.0.len()..].trim();
+        let (operator, constant) =
+            Comparison::ALL.into_iter().find_map(|(operator, sign)| Some((operator, rest.strip_prefix(sign)?.trim())))?;
         let quoted = ['"', '\'']
             .into_iter()
             .find_map(|quote| constant.strip_prefix(quote)?.strip_suffix(quote).filter(|inner| !inner.contains(quote)));
@@ -77,7 +67,8 @@ impl InputCondition {
             (Constant::Number(constant), Some(value)) => compare_numbers(String::from_utf8_lossy(value).trim(), constant),
             (Constant::Text(constant), Some(value)) => Some(value.cmp(constant.as_bytes())),
         };
-        ordering.map_or(self.operator.0 == "!=", |ordering| self.operator.1.contains(&ordering))
+        // An ordering is -1, 0 or 1.
+        ordering.map_or(self.operator == Comparison::NotEqual, |ordering| self.operator.holds(f64::from(ordering as i8), 0.0))
     }
 }
 

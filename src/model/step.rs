@@ -5,11 +5,13 @@ use std::time::Duration;
 use crate::ids::{BrokerId, TopicPartition};
 
 /// How a node goes down.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum Down {
     /// SIGKILL.
+    #[display("kill")]
     Kill,
     /// SIGTERM, with a grace period.
+    #[display("stop with a grace of {}", super::units::show_duration(*grace))]
     Stop {
         /// Time for a controlled shutdown.
         grace: Duration,

@@ -67,29 +67,14 @@ fn times<P: Copy>(
 
 /// All metrics, in the order of the documentation.
 pub(super) fn metrics() -> Vec<MetricRow> {
+    let flow = |metric, name, about| row(Flow(metric), name, Count, Lower, WHOLE_RUN, about);
     [
         records(),
         times(|at| Latency(Since::Due, at), "latency", UP_TO_P9999, BASELINE, "time from scheduled send to acknowledgement"),
         times(|at| Latency(Since::Sent, at), "service", UP_TO_P9999, BASELINE, "time from actual send to acknowledgement"),
-        vec![row(
-            Requests(Producers, RequestMeasure::Total),
-            "metadata-requests.total",
-            Count,
-            Lower,
-            RUN,
-            "Metadata requests sent by producers",
-        )],
         request_rates(Producers, "metadata-requests", Lower, RUN, BASELINE),
         producer_requests(),
         request_costs(Producers, "metadata-requests", RUN, BASELINE),
-        vec![row(
-            Requests(Requesters, RequestMeasure::Total),
-            "requesters.sent",
-            Count,
-            AsPlanned,
-            REQ_RUN,
-            "Metadata requests sent by requesters",
-        )],
         request_rates(Requesters, "requesters", AsPlanned, REQ_RUN, REQ_BASELINE),
         times(EndToEnd, "end-to-end", UP_TO_P999, CONSUMERS, "time from scheduled send to receipt by a consumer"),
         vec![
@@ -104,16 +89,9 @@ pub(super) fn metrics() -> Vec<MetricRow> {
         resources(),
         times(GeneratorLateness, "generator.lateness", P50_P99_MAX, GENERATOR, "delay of the load generator behind its schedule"),
         vec![
-            row(Flow(FlowMetric::Missing), "flow.missing", Count, Lower, WHOLE_RUN, "inputs of flows that had no output"),
-            row(Flow(FlowMetric::Duplicated), "flow.duplicated", Count, Lower, WHOLE_RUN, "inputs of flows that had more than one output"),
-            row(
-                Flow(FlowMetric::OutOfOrder),
-                "flow.out-of-order",
-                Count,
-                Lower,
-                WHOLE_RUN,
-                "inputs of flows whose output was out of order",
-            ),
+            flow(FlowMetric::Missing, "flow.missing", "inputs of flows that had no output"),
+            flow(FlowMetric::Duplicated, "flow.duplicated", "inputs of flows that had more than one output"),
+            flow(FlowMetric::OutOfOrder, "flow.out-of-order", "inputs of flows whose output was out of order"),
         ],
         consumer_throughput(),
     ]
@@ -138,32 +116,20 @@ fn consumer_throughput() -> Vec<MetricRow> {
 }
 
 fn records() -> Vec<MetricRow> {
+    let fate = |fate, name, direction, about| row(Records(fate), name, Count, direction, RUN, about);
+    let audited = |class, name, about| row(Audited(class), name, Count, Lower, WHOLE, about);
     vec![
-        row(Records(Fate::Due), "records.due", Count, AsPlanned, RUN, "records scheduled for sending"),
-        row(Records(Fate::Sent), "records.sent", Count, AsPlanned, RUN, "records passed to the client"),
-        row(Records(Fate::Ok), "records.ok", Count, AsPlanned, RUN, "acknowledged records"),
-        row(Records(Fate::Failed), "records.failed", Count, Lower, RUN, "failed records that are known not to be in the log"),
-        row(
-            Records(Fate::Indeterminate),
-            "records.indeterminate",
-            Count,
-            Lower,
-            RUN,
-            "records with an unknown outcome, which may be in the log",
-        ),
+        fate(Fate::Due, "records.due", AsPlanned, "records scheduled for sending"),
+        fate(Fate::Sent, "records.sent", AsPlanned, "records passed to the client"),
+        fate(Fate::Ok, "records.ok", AsPlanned, "acknowledged records"),
+        fate(Fate::Failed, "records.failed", Lower, "failed records that are known not to be in the log"),
+        fate(Fate::Indeterminate, "records.indeterminate", Lower, "records with an unknown outcome, which may be in the log"),
         row(Audited(A::Found), "records.found", Count, AsPlanned, WHOLE, "distinct records found by the audit"),
-        row(Audited(A::Lost), "records.lost", Count, Lower, WHOLE, "acknowledged records missing from the log"),
-        row(Audited(A::Duplicated), "records.duplicated", Count, Lower, WHOLE, "extra copies of records in the log"),
-        row(
-            Audited(A::OutOfOrder),
-            "records.out-of-order",
-            Count,
-            Lower,
-            WHOLE,
-            "records stored after a later record of the same producer and partition",
-        ),
-        row(Audited(A::FailedFound), "records.failed-found", Count, Lower, WHOLE, "records reported as failed but found in the log"),
-        row(Audited(A::IndeterminateFound), "records.indeterminate-found", Count, Lower, WHOLE, "indeterminate records found in the log"),
+        audited(A::Lost, "records.lost", "acknowledged records missing from the log"),
+        audited(A::Duplicated, "records.duplicated", "extra copies of records in the log"),
+        audited(A::OutOfOrder, "records.out-of-order", "records stored after a later record of the same producer and partition"),
+        audited(A::FailedFound, "records.failed-found", "records reported as failed but found in the log"),
+        audited(A::IndeterminateFound, "records.indeterminate-found", "indeterminate records found in the log"),
         row(Audited(A::Corrupt), "records.corrupt", Count, Lower, WHOLE_RUN, "records with an invalid checksum"),
         row(Audited(A::Foreign), "records.foreign", Count, Lower, WHOLE_RUN, "records not produced by this run"),
         row(
@@ -211,7 +177,12 @@ fn request_rates(
     baseline: MetricScope,
 ) -> Vec<MetricRow> {
     let of = |measure, member, unit, scope, about| row(Requests(client_kind, measure), name(family, member), unit, direction, scope, about);
+    let (total, about) = match client_kind {
+        Producers => ("total", "Metadata requests sent by producers"),
+        Requesters => ("sent", "Metadata requests sent by requesters"),
+    };
     vec![
+        of(RequestMeasure::Total, total, Count, run, about),
         of(RequestMeasure::PerSecond, "per-second", PerSecond, baseline, "Metadata request rate"),
         of(RequestMeasure::PerSecondMax, "per-second.max", Count, run, "peak Metadata requests of any group in one second"),
         of(
@@ -225,20 +196,11 @@ fn request_rates(
 }
 
 fn request_costs(client_kind: RequestSource, family: &str, run: MetricScope, baseline: MetricScope) -> Vec<MetricRow> {
-    let of = |measure, member, unit, direction, scope, about| {
-        row(Requests(client_kind, measure), name(family, member), unit, direction, scope, about)
-    };
+    let of = |measure, member, unit, scope, about| row(Requests(client_kind, measure), name(family, member), unit, Lower, scope, about);
     let mut rows = vec![
-        of(RequestMeasure::RequestBytes, "request-bytes", Bytes, Lower, run, "total size of Metadata requests"),
-        of(RequestMeasure::ResponseBytes, "response-bytes", Bytes, Lower, run, "total size of Metadata responses"),
-        of(
-            RequestMeasure::ResponseBytesPerSecond,
-            "response-bytes-per-second",
-            BytesPerSecond,
-            Lower,
-            baseline,
-            "Metadata response throughput",
-        ),
+        of(RequestMeasure::RequestBytes, "request-bytes", Bytes, run, "total size of Metadata requests"),
+        of(RequestMeasure::ResponseBytes, "response-bytes", Bytes, run, "total size of Metadata responses"),
+        of(RequestMeasure::ResponseBytesPerSecond, "response-bytes-per-second", BytesPerSecond, baseline, "Metadata response throughput"),
     ];
     let round_trip = |at| Requests(client_kind, RequestMeasure::RoundTrip(at));
     rows.extend(times(round_trip, &format!("{family}.round-trip"), P50_P99_MAX, baseline, "Metadata request round-trip time"));
@@ -285,23 +247,10 @@ fn first_acks() -> Vec<MetricRow> {
 }
 
 fn resources() -> Vec<MetricRow> {
+    let cached = |metric, name, about| row(metric, name, Count, AsPlanned, WHOLE, about);
     vec![
-        row(
-            PartitionsCachedMin,
-            "partitions.cached.min",
-            Count,
-            AsPlanned,
-            WHOLE,
-            "lowest cached partition count of a topic at the end of the run",
-        ),
-        row(
-            PartitionsCachedMax,
-            "partitions.cached.max",
-            Count,
-            AsPlanned,
-            WHOLE,
-            "highest cached partition count of a topic at the end of the run",
-        ),
+        cached(PartitionsCachedMin, "partitions.cached.min", "lowest cached partition count of a topic at the end of the run"),
+        cached(PartitionsCachedMax, "partitions.cached.max", "highest cached partition count of a topic at the end of the run"),
         row(BlockedMetadata, "blocked.metadata", Ms, Lower, WHOLE, "time blocked waiting for metadata, over all producers"),
         row(BlockedMemory, "blocked.memory", Ms, Lower, WHOLE, "time blocked waiting for buffer memory, over all producers"),
         row(BrokerCpuPercent, "broker.cpu-percent", Percent, Lower, CLUSTER, "mean CPU usage per node, as a percentage of one core"),
