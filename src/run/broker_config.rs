@@ -13,8 +13,7 @@ use crate::properties::server_config;
 /// A warning for each unknown property that `earlier` warnings do not name.
 pub(super) async fn warnings(admin: &Admin, nodes: &[Node], spec: &ClusterConfig, earlier: &[String]) -> Vec<String> {
     let names = unverified(spec, earlier);
-    let broker = nodes.iter().filter(|node| !node.joins_later).find_map(|node| Some((node.id, node.client_listener.as_ref()?)));
-    let Some((id, listener)) = broker.filter(|_| !names.is_empty()) else { return Vec::new() };
+    let Some((id, listener)) = super::topics::listeners(nodes).first().copied().filter(|_| !names.is_empty()) else { return Vec::new() };
     match admin.configs_of(listener, &ConfigResource::Broker(id), Some(&names)).await {
         Ok(reported) => {
             let warning =

@@ -8,6 +8,7 @@
 
 mod guarding;
 mod loading;
+mod logs;
 #[cfg(test)]
 pub(super) mod tests;
 
@@ -19,8 +20,9 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::try_join_all;
 
+pub(super) use self::logs::LOGS;
+use self::logs::REUSED_CLUSTER_NOTE;
 use super::intake::{Intake, RunResults};
-use super::logs::{LOGS, LogCollector, REUSED_CLUSTER_NOTE};
 use super::metrics::MetricsEndpoint;
 use super::phases::PhaseMachine;
 use super::requests::REQUESTS;
@@ -125,7 +127,7 @@ pub(super) async fn run_on(
     // Bind the port first, so that a conflict is reported before anything starts.
     let metrics = options.metrics.map(MetricsEndpoint::start).transpose()?;
     if let Some(endpoint) = &metrics {
-        let address = endpoint.address();
+        let address = endpoint.address;
         screen.note(Tone::Plain, &format!("metrics are at http://{address}/metrics"));
         if !address.ip().is_loopback() {
             screen.note(Tone::Warning, &format!("the metrics endpoint has no authentication; anyone who can reach {address} can read it"));
@@ -204,10 +206,7 @@ struct Run<'a> {
 
 impl Run<'_> {
     async fn execute(&self) -> Result<Ended, RunError> {
-        let Some(cluster) = self.unless_stopped(self.cluster()).await else {
-            let measured = self.empty_results(None).await;
-            return self.ended(measured, None);
-        };
+        let Some(cluster) = self.unless_stopped(self.cluster()).await else { return self.ended(self.empty_results(None).await, None) };
         let cluster = cluster?;
         let _notice = cluster.needs_lease().then(|| stop::ignore_ctrl_z(self.screen));
         let measured = AssertUnwindSafe(self.measure_guarded(&cluster)).catch_unwind().await;
@@ -217,9 +216,7 @@ impl Run<'_> {
         let is_panic = matches!(self.stop.cause(), Some(StopCause::Panic(_)));
         let is_failure = is_panic || measured.as_ref().map_or(true, RunResults::is_failure);
         if (is_failure || self.options.request_log) && !self.stop.is_hurried() && !self.is_existing && !self.is_shared() {
-            LogCollector { options: self.options, screen: self.screen, clock: self.clock, stop: self.stop, folder: &self.folder }
-                .save(&*cluster)
-                .await;
+            self.save_logs(&*cluster).await;
         }
         if matches!(self.source, ClusterSource::Lent(_)) {
             return self.ended(measured, left_workers);
@@ -248,19 +245,12 @@ impl Run<'_> {
             Some(StopCause::Panic(text)) => Err(RunError::Panicked(text.clone())),
             _ => measured,
         };
-        match measured {
-            Ok(results) => {
-                let interrupted = self.stop.cause().and_then(StopCause::signal);
-                Ok(Ended { taken: results, interrupted, left_behind, is_healed: self.is_healed.load(Ordering::Relaxed) })
-            }
-            Err(error) => {
-                // Only one error can be returned, so the other is printed.
-                if let Some(left_behind) = left_behind {
-                    self.screen.error(&left_behind.to_string());
-                }
-                Err(error)
-            }
+        if let (Err(_), Some(left_behind)) = (&measured, &left_behind) {
+            // Only one error can be returned, so the other is printed.
+            self.screen.error(&left_behind.to_string());
         }
+        let interrupted = self.stop.cause().and_then(StopCause::signal);
+        Ok(Ended { taken: measured?, interrupted, left_behind, is_healed: self.is_healed.load(Ordering::Relaxed) })
     }
 
     /// A ready cluster: the lent one, a matching kept one, or a new one.
@@ -306,7 +296,7 @@ impl Run<'_> {
         let load_start = self.clock.now() + if self.fleet.is_some() { Fleet::LEAD } else { LOAD_LEAD };
         let plan = &self.options.plan;
         let phases = PhaseMachine::start(plan.phases, !plan.steps.is_empty() || plan.watch.is_some(), load_start);
-        let (events, intake) = self.open(phases.steady_at(), Some(&**cluster), &warnings)?;
+        let (events, intake) = self.open(phases.steady_at, Some(&**cluster), &warnings)?;
         let ledger = Arc::new(Ledger::new(if plan.audit.is_on { RECORDS_MAX } else { 0 }));
         let loaded = self.load(cluster, load_start, phases, &ledger, events.clone(), &intake).await;
         if loaded.is_ok() {
@@ -421,10 +411,10 @@ impl Run<'_> {
     /// Opens the event channel, starts its reader and emits the first events.
     fn open(&self, steady: Moment, cluster: Option<&dyn Deployment>, warnings: &[String]) -> Result<(EventSink, Intake), RunError> {
         let (events, source) = channel::channel(steady, 0, channel::CAPACITY);
-        let page = self.metrics.as_ref().map(MetricsEndpoint::page);
+        let page = self.metrics.as_ref().map(|endpoint| endpoint.page.clone());
         let scenario = &self.options.plan;
         let results = Results::with_compression(self.folder.clone(), scenario.gzip_events)?;
-        let supervisor = Supervisor::new(scenario, self.clock.clone()).with_handover(self.options.handover.clone());
+        let supervisor = Supervisor::new(scenario, self.clock.clone(), self.options.handover.clone());
         let intake = Intake::start(results, source, self.screen.clone(), self.stop.clone(), page, supervisor)?;
         let now = self.clock.now();
         let run = started::event(&self.options.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));

@@ -37,7 +37,6 @@ mod intake;
 mod layers;
 mod load;
 mod load_test;
-mod logs;
 mod machine;
 mod metrics;
 mod narrate;

@@ -141,16 +141,13 @@ mod tests {
         narrator.line(&TimedEvent { time_us: time_ms * 1_000, worker: 0, fact: event }).map(|(_, line)| line.trim_start().to_owned())
     }
 
+    fn request(step: u32, action: &str, target: &str, node: i32, was_controller: Option<bool>) -> Event {
+        let (step, nodes) = (StepNumber(step), vec![BrokerId(node)]);
+        Event::StepRequested { step, parent: None, round: None, action: action.into(), target: target.into(), nodes, was_controller }
+    }
+
     fn kill(step: u32, target: &str, node: i32, was_controller: bool) -> Event {
-        Event::StepRequested {
-            step: StepNumber(step),
-            parent: None,
-            round: None,
-            action: "kill".into(),
-            target: target.into(),
-            nodes: vec![BrokerId(node)],
-            was_controller: Some(was_controller),
-        }
+        request(step, "kill", target, node, Some(was_controller))
     }
 
     #[test]
@@ -194,18 +191,8 @@ mod tests {
     #[test]
     fn a_recovery_in_a_watch_blames_no_broker() {
         let narrator = &mut Narrator::default();
-        let (step, action) = (StepNumber(1), Detected::Down.name().to_owned());
-        let down = Event::StepRequested {
-            step,
-            parent: None,
-            round: None,
-            action,
-            target: "1".into(),
-            nodes: vec![BrokerId(1)],
-            was_controller: None,
-        };
-        line_of(narrator, 10_000, down).unwrap();
-        let step = Some((step, "down 1".into()));
+        line_of(narrator, 10_000, request(1, Detected::Down.name(), "1", 1, None)).unwrap();
+        let step = Some((StepNumber(1), "down 1".into()));
         let recovered = Recovered { group: "canary".into(), step, since_request_us: Some(19_000_000), stretches: 1, longest_us: 1_200_000 };
         assert_eq!(narrator.recovered(30_000_000, &recovered).unwrap().1, " 30.0 s  canary: recovered (longest stall 1.2 s)");
     }

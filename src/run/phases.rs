@@ -33,8 +33,10 @@ pub(super) enum PhaseInput {
 
 #[derive(Clone, Debug)]
 pub(super) struct PhaseMachine {
-    steady_at: Moment,
-    steps_at: Moment,
+    /// The origin of all times: the start of `steady`.
+    pub(super) steady_at: Moment,
+    /// The origin of the steps' `at` times.
+    pub(super) steps_at: Moment,
     recovery: Duration,
     /// Extra drain time that the workloads need.
     pub(super) longer_drain: Duration,
@@ -104,16 +106,6 @@ impl PhaseMachine {
     /// When the phase times out; `None` if it has no deadline.
     pub(super) fn until(&self) -> Option<Moment> {
         self.until
-    }
-
-    /// The origin of all times: the start of `steady`.
-    pub(super) fn steady_at(&self) -> Moment {
-        self.steady_at
-    }
-
-    /// The origin of the steps' `at` times.
-    pub(super) fn steps_at(&self) -> Moment {
-        self.steps_at
     }
 
     /// When the load ends, once that is known. Without steps it is known from the start.
@@ -238,8 +230,8 @@ mod tests {
     fn without_a_warm_up_the_load_begins_with_steady() {
         let (clock, phases) = phases(0, 4, 4, false);
         assert_eq!(phases.phase(), Phase::Steady);
-        assert_eq!(phases.steady_at(), clock.now());
-        assert_eq!(phases.steps_at(), clock.now() + seconds(4));
+        assert_eq!(phases.steady_at, clock.now());
+        assert_eq!(phases.steps_at, clock.now() + seconds(4));
     }
 
     #[test]

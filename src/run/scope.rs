@@ -68,38 +68,22 @@ pub(super) fn topics(plan: &Scenario) -> BTreeSet<TopicName> {
 
 /// Every topic that the plan names, with its highest partition count.
 pub(super) fn sizes(plan: &Scenario) -> Vec<(TopicName, u32)> {
-    let mut sizes = Sizes::default();
-    for topic in &plan.topics {
-        sizes.add(&topic.name, topic.partitions);
-    }
-    for step in operation::flatten(&plan.steps) {
-        if let Some((topic, partitions)) = step.operation.subject.topic().zip(step.operation.partitions) {
-            sizes.add(topic, partitions);
+    let of_topics = plan.topics.iter().map(|topic| (&topic.name, topic.partitions));
+    let of_steps =
+        operation::flatten(&plan.steps).into_iter().filter_map(|step| step.operation.subject.topic().zip(step.operation.partitions));
+    let (mut sizes, mut indices) = (Vec::<(TopicName, u32)>::new(), BTreeMap::new());
+    for (topic, partitions) in of_topics.chain(of_steps) {
+        let index = *indices.entry(topic).or_insert(sizes.len());
+        match sizes.get_mut(index) {
+            Some((_, highest)) => *highest = partitions.max(*highest),
+            None => sizes.push((topic.clone(), partitions)),
         }
     }
-    for topic in plan.producers.iter().flat_map(|group| &group.topics) {
-        // The plan does not create this topic, but a broker may auto-create it.
-        if !sizes.index.contains_key(topic) && !plan.existing_topics.contains(topic) {
-            sizes.add(topic, 1);
-        }
-    }
-    sizes.topics
-}
-
-#[derive(Default)]
-struct Sizes {
-    topics: Vec<(TopicName, u32)>,
-    index: BTreeMap<TopicName, usize>,
-}
-
-impl Sizes {
-    fn add(&mut self, topic: &TopicName, partitions: u32) {
-        let index = *self.index.entry(topic.clone()).or_insert_with(|| {
-            self.topics.push((topic.clone(), 0));
-            self.topics.len() - 1
-        });
-        self.topics[index].1 = self.topics[index].1.max(partitions);
-    }
+    // A broker may auto-create a topic that the plan does not create.
+    let written = plan.producers.iter().flat_map(|group| &group.topics).filter(|topic| !plan.existing_topics.contains(*topic));
+    let mut known: BTreeSet<&TopicName> = indices.into_keys().collect_tree();
+    sizes.extend(written.filter(|topic| known.insert(topic)).map(|topic| (topic.clone(), 1)));
+    sizes
 }
 
 #[cfg(test)]

@@ -8,9 +8,8 @@ mod tests;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::conductor::up_options;
+use super::conductor::{LOGS, up_options};
 use super::existing::run_with;
-use super::logs::LOGS;
 use super::{Ended, RunError, RunOptions, Stop, topics};
 use crate::clock::Clock;
 use crate::cluster::runtime::{self, Deployment, Runtime};

@@ -33,19 +33,15 @@ pub(super) struct Supervisor {
 }
 
 impl Supervisor {
-    pub(super) fn new(scenario: &Scenario, clock: Clock) -> Self {
+    pub(super) fn new(scenario: &Scenario, clock: Clock, handover: Option<Arc<Handover>>) -> Self {
         Self {
             clock,
             abort_if: scenario.abort_if.clone(),
             next_check: None,
             detector: scenario.watch.map(|_| Detector::default()),
             failed_start: None,
-            bench: None,
+            bench: handover.and_then(|handover| Some((WindowChoice::new(handover.measurement?), handover))),
         }
-    }
-
-    pub(super) fn with_handover(self, handover: Option<Arc<Handover>>) -> Self {
-        Self { bench: handover.and_then(|handover| Some((WindowChoice::new(handover.measurement?), handover))), ..self }
     }
 
     /// The token that ends the load early.

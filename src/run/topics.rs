@@ -107,13 +107,8 @@ pub(super) async fn delete_leftovers(admin: &Admin, nodes: &[Node], plan: &Scena
 /// As [`delete_leftovers`].
 pub(super) async fn delete_all(admin: &Admin, nodes: &[Node], prefix: &str) -> Result<(), RunError> {
     let view = admin.metadata(None).await.map_err(RunError::Topics)?;
-    let names: Vec<TopicName> = view
-        .topics
-        .into_iter()
-        .filter(|topic| !topic.is_internal && topic.name.as_str().starts_with(prefix))
-        .map(|topic| topic.name)
-        .collect();
-    delete(admin, nodes, &names).await
+    let own = view.topics.into_iter().filter(|topic| !topic.is_internal && topic.name.as_str().starts_with(prefix));
+    delete(admin, nodes, &Vec::from_iter(own.map(|topic| topic.name))).await
 }
 
 async fn delete(admin: &Admin, nodes: &[Node], names: &[TopicName]) -> Result<(), RunError> {
@@ -137,12 +132,9 @@ fn created_by(steps: &[Timed]) -> Vec<TopicName> {
     operation::flatten(steps).into_iter().filter_map(created).collect()
 }
 
-fn listeners(nodes: &[Node]) -> Vec<(BrokerId, &HostPort)> {
-    nodes
-        .iter()
-        .filter(|node| !node.joins_later)
-        .filter_map(|node| node.client_listener.as_ref().map(|listener| (node.id, listener)))
-        .collect()
+/// The client listeners of the brokers that the cluster starts with.
+pub(super) fn listeners(nodes: &[Node]) -> Vec<(BrokerId, &HostPort)> {
+    nodes.iter().filter(|node| !node.joins_later).filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect()
 }
 
 /// Polls until `problem` returns `None`.
@@ -155,10 +147,7 @@ async fn until_none(partitions: u32, problem: impl AsyncFn() -> Option<String>) 
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    match tokio::time::timeout(within, polls).await {
-        Ok(()) => Ok(()),
-        Err(_) => Err(RunError::TopicsNotAgreed { within, problem: last }),
-    }
+    tokio::time::timeout(within, polls).await.map_err(|_| RunError::TopicsNotAgreed { within, problem: last })
 }
 
 /// Requests metadata from each broker separately, and returns the first problem.

@@ -70,12 +70,8 @@ impl BrokerPoller {
         let observed = state.filter(|_| self.cluster.observes_process(node.id));
         let mut sample = BrokerSecond { state: observed.map(|state| name_of(state).to_owned()), ..empty_sample(node.id, second) };
         let usage = async {
-            let is_up = matches!(observed, Some(NodeState::Running | NodeState::Paused | NodeState::Disconnected));
-            if is_up {
-                timeout_at(deadline, self.cluster.usage(node.id)).await.ok()?.ok().map(|usage| self.recorded(usage, origin))
-            } else {
-                None
-            }
+            observed.filter(|state| matches!(state, NodeState::Running | NodeState::Paused | NodeState::Disconnected))?;
+            timeout_at(deadline, self.cluster.usage(node.id)).await.ok()?.ok().map(|usage| self.recorded(usage, origin))
         };
         let led = async {
             // Skips a paused broker: a new connection every second would fill the accept queue that its clients also wait in.

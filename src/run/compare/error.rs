@@ -150,6 +150,11 @@ fn resume_hint(finished: usize, folder: &Path) -> String {
 }
 
 impl CompareError {
+    /// Adds the path to an I/O error.
+    pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> Self {
+        move |source| Self::File { path: path.to_owned(), source }
+    }
+
     /// Whether an argument or the plan is at fault, as opposed to the environment (exit codes 2 and 3).
     #[must_use]
     pub fn is_request_fault(&self) -> bool {

@@ -9,7 +9,7 @@ use super::lock::Lock;
 use super::manifest::{MANIFEST, Manifest, RUNS};
 use super::state::{State, states};
 use crate::record::folder::RunFolder;
-use crate::run::logs::LOGS;
+use crate::run::conductor::LOGS;
 
 /// A comparison's directory, locked until this value is dropped.
 #[derive(Debug)]
@@ -103,14 +103,9 @@ mod tests {
     use std::time::UNIX_EPOCH;
 
     use super::*;
-    use crate::plan::{self, vary};
-
-    const PLAN: &str = "name = \"p\"\n[[topic]]\nname = \"a\"\npartitions = 1\nreplication = 1\n[[producers]]\nname = \"g\"\ntopics = [\"a\"]\nrate = \"1/s\"\n";
 
     fn manifest(repeats: u32) -> Manifest {
-        let plan = plan::read("p.toml", PLAN).unwrap().plan;
-        let variants = vary::variants("p.toml", PLAN, &[]).unwrap();
-        Manifest::of(&plan, &[], repeats, None, &variants)
+        crate::run::compare::manifest::tests::manifest(&[], repeats, "")
     }
 
     #[test]

@@ -7,13 +7,11 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-use jiff::Timestamp;
-
 use super::CompareError;
-use super::load::{complete, run_metrics};
+use super::load::{complete, renumber_by_start, run_metrics};
 use super::manifest::Manifest;
 use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
-use crate::ordering::{CollectTree, Order};
+use crate::ordering::CollectTree;
 
 /// The run directories of one variant: `NAME=DIR,DIR`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,7 +51,7 @@ pub fn of_folders(folders: &[PathBuf]) -> Result<Vec<VariantRuns>, CompareError>
     let settings: Vec<&str> = found.iter().map(|run| run.setting.as_str()).collect();
     let groups = group(&settings);
     let variants = groups.iter().map(|members| CellOfFolders {
-        name: name_of(members, &found),
+        name: name_of(&found[members[0]], &found),
         folders: members.iter().map(|index| found[*index].folder.clone()).collect(),
     });
     to_variants(variants.collect(), found)
@@ -90,7 +88,7 @@ fn read(folders: &[PathBuf]) -> Result<Vec<LoadedRun>, CompareError> {
         let setting = format!("{} {seed} {kafka}", metrics.plan_sha256);
         found.push(LoadedRun { folder: folder.clone(), metrics, setting });
     }
-    number(&mut found);
+    renumber_by_start(found.iter_mut().map(|run| &mut run.metrics));
     Ok(found)
 }
 
@@ -98,32 +96,20 @@ fn is_same(a: &Path, b: &Path) -> bool {
     a == b || a.canonicalize().ok().zip(b.canonicalize().ok()).is_some_and(|(a, b)| a == b)
 }
 
-/// Numbers runs by the time of their baseline.
-fn number(found: &mut [LoadedRun]) {
-    let mut order: Vec<usize> = (0..found.len()).collect();
-    order.order_by_key(|index| found[*index].metrics.started_at.parse::<Timestamp>().ok());
-    for (position, index) in (1..).zip(order) {
-        found[index].metrics.order = position;
-    }
-}
-
 /// Groups indices by equal key, in order of first appearance. If there are only two, they stay apart.
 fn group(settings: &[&str]) -> Vec<Vec<usize>> {
     let mut groups: Vec<Vec<usize>> = Vec::new();
-    let mut known: BTreeMap<&str, usize> = BTreeMap::new();
     for (index, setting) in settings.iter().enumerate() {
-        let position = *known.entry(setting).or_insert(groups.len());
-        if position == groups.len() {
-            groups.push(Vec::new());
+        match groups.iter_mut().find(|members| settings[members[0]] == *setting) {
+            Some(members) => members.push(index),
+            None => groups.push(vec![index]),
         }
-        groups[position].push(index);
     }
     if groups.len() == 1 && settings.len() == 2 { vec![vec![0], vec![1]] } else { groups }
 }
 
-/// The name of the first member's directory, or its whole path if that name is ambiguous.
-fn name_of(members: &[usize], found: &[LoadedRun]) -> String {
-    let Some(first) = members.first().map(|index| &found[*index]) else { return String::new() };
+/// The name of the directory of a variant's first run, or its whole path if that name is ambiguous.
+fn name_of(first: &LoadedRun, found: &[LoadedRun]) -> String {
     let is_unique = found.iter().filter(|run| run.metrics.name == first.metrics.name).count() == 1;
     if is_unique { first.metrics.name.clone() } else { first.folder.display().to_string() }
 }

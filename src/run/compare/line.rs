@@ -14,15 +14,11 @@ pub(super) fn run_line(findings: &Findings) -> (Tone, String) {
     parts.extend(findings.reasons.first().cloned());
     let outages = findings.steps.iter().filter(|step| !step.has_parts).flat_map(|step| &step.outages);
     let longest_ms = outages.filter_map(|outages| Some(outages.outage_ms?.max)).max();
-    parts.extend(longest_ms.map(|ms| format!("longest outage {}", seconds(ms))));
+    parts.extend(longest_ms.map(|ms| format!("longest outage {}.{} s", ms / 1000, ms % 1000 / 100)));
     let totals = &findings.totals;
     let not_ok = totals.failed + totals.indeterminate;
     parts.push(format!("{} of {} records failed or indeterminate", grouped(not_ok), grouped(totals.due)));
     (tone, parts.join("; "))
-}
-
-fn seconds(ms: i64) -> String {
-    format!("{}.{} s", ms / 1000, ms % 1000 / 100)
 }
 
 #[cfg(test)]

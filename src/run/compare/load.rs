@@ -29,7 +29,7 @@ pub struct Loaded {
 /// If a run cannot be read.
 pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> {
     let mut variants: Vec<VariantRuns> = manifest.cells.iter().map(|variant| empty(variant, false)).collect();
-    let mut controls = manifest.cells.first().map(|variant| empty(variant, true)).into_iter().collect::<Vec<_>>();
+    let mut control = manifest.cells.first().map(|variant| empty(variant, true));
     let mut finished = 0;
     for (run, state) in manifest.runs.iter().zip(states(folder, manifest)?) {
         if !state.is_finished() {
@@ -37,13 +37,13 @@ pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> 
         }
         let (metrics, _) = run_metrics(&folder.join(RUNS).join(&run.folder), run.number, Some(manifest.plan_sha256.clone()))?;
         finished += 1;
-        let variant = if run.role == Role::Control { controls.first_mut() } else { variants.get_mut(run.cell) };
+        let variant = if run.role == Role::Control { control.as_mut() } else { variants.get_mut(run.cell) };
         if let Some(variant) = variant {
             variant.runs.push(metrics);
         }
     }
-    variants.extend(controls.into_iter().filter(|variant| !variant.runs.is_empty()));
-    renumber_by_start(&mut variants);
+    variants.extend(control.filter(|variant| !variant.runs.is_empty()));
+    renumber_by_start(variants.iter_mut().flat_map(|variant| &mut variant.runs));
     let runs = variants.iter().flat_map(|variant| &variant.runs);
     let folders = runs.map(|run| (run.order, folder.join(RUNS).join(&run.name))).collect_tree();
     complete(&mut variants, &folders)?;
@@ -51,8 +51,8 @@ pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> 
 }
 
 /// Renumbers runs by the start of their baseline. Drift depends on time, and a repeated run happens later than its place in the schedule.
-fn renumber_by_start(variants: &mut [VariantRuns]) {
-    let mut runs: Vec<&mut RunMetrics> = variants.iter_mut().flat_map(|variant| &mut variant.runs).collect();
+pub(super) fn renumber_by_start<'r>(runs: impl Iterator<Item = &'r mut RunMetrics>) {
+    let mut runs = Vec::from_iter(runs);
     runs.order_by_key(|run| (run.started_at.parse::<Timestamp>().ok(), run.order));
     for (position, run) in (1..).zip(runs) {
         run.order = position;
@@ -96,11 +96,9 @@ fn unconfirmed(checks: &[CheckFinding]) -> Option<String> {
 pub(super) fn complete(variants: &mut [VariantRuns], folders: &BTreeMap<u32, PathBuf>) -> Result<(), CompareError> {
     metrics::drop_unknown(variants);
     let has_single_runs = variants.iter().filter(|variant| !variant.is_control).all(|variant| variant.runs.len() <= 1);
-    for variant in variants.iter_mut().filter(|variant| has_single_runs && !variant.is_control) {
-        for run in &mut variant.runs {
-            if let Some(folder) = folders.get(&run.order) {
-                run.series = seconds::of_folder(folder)?;
-            }
+    for run in variants.iter_mut().filter(|variant| has_single_runs && !variant.is_control).flat_map(|variant| &mut variant.runs) {
+        if let Some(folder) = folders.get(&run.order) {
+            run.series = seconds::of_folder(folder)?;
         }
     }
     Ok(())
@@ -125,7 +123,7 @@ mod tests {
         let variant = |runs: Vec<RunMetrics>| VariantRuns { name: "c".to_owned(), settings: Vec::new(), is_control: false, runs };
         // The second of four runs was repeated at the end.
         let mut variants = [variant(vec![at(1, 1), at(3, 7)]), variant(vec![at(2, 50), at(4, 10)])];
-        renumber_by_start(&mut variants);
+        renumber_by_start(variants.iter_mut().flat_map(|variant| &mut variant.runs));
         let orders: Vec<u32> = variants.iter().flat_map(|variant| &variant.runs).map(|run| run.order).collect();
         assert_eq!(orders, [1, 2, 4, 3]);
     }

@@ -35,23 +35,25 @@ impl Lock {
         let Owner { pid, start_ticks, place } = Owner::current();
         let text = format!("{pid} {start_ticks} {}\n", place.to_label());
         for _ in 0..ATTEMPTS {
-            let mut file = fs::File::options().read(true).write(true).create(true).truncate(false).open(&path).map_err(at(&path))?;
+            let opened = fs::File::options().read(true).write(true).create(true).truncate(false).open(&path);
+            let mut file = opened.map_err(CompareError::at(&path))?;
             // Makes checking and replacing the owner atomic. The content decides, because a file lock may not reach other machines.
-            flock(&file, FlockOperation::LockExclusive).map_err(io::Error::from).map_err(at(&path))?;
-            if let Some(owner) = read(&io::read_to_string(&file).map_err(at(&path))?) {
+            flock(&file, FlockOperation::LockExclusive).map_err(io::Error::from).map_err(CompareError::at(&path))?;
+            if let Some(owner) = read(&io::read_to_string(&file).map_err(CompareError::at(&path))?) {
                 match owner.liveness() {
                     Liveness::Alive => return Err(CompareError::InUse { folder: folder.to_owned(), pid: owner.pid }),
                     Liveness::Unknown => return Err(CompareError::PerhapsInUse { file: path, pid: owner.pid, host: owner.place.host }),
                     Liveness::Dead => {}
                 }
             }
-            file.set_len(0).and_then(|()| file.rewind()).and_then(|()| file.write_all(text.as_bytes())).map_err(at(&path))?;
+            let written = file.set_len(0).and_then(|()| file.rewind()).and_then(|()| file.write_all(text.as_bytes()));
+            written.map_err(CompareError::at(&path))?;
             // The previous owner may have removed the file since it was opened.
             if fs::read_to_string(&path).is_ok_and(|found| found == text) {
                 return Ok(Self { path, text });
             }
         }
-        Err(at(&path)(io::Error::other("other processes keep acquiring this lock; try again")))
+        Err(CompareError::at(&path)(io::Error::other("other processes keep acquiring this lock; try again")))
     }
 }
 
@@ -62,10 +64,6 @@ impl Drop for Lock {
             let _ = fs::remove_file(&self.path);
         }
     }
-}
-
-fn at(path: &Path) -> impl Fn(io::Error) -> CompareError {
-    move |source| CompareError::File { path: path.to_owned(), source }
 }
 
 /// The owner named in the file; `None` means that the directory is unlocked.

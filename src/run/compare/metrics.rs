@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::analyze::compare::runs::{LatencyPoints, MetricName, RunMetric, VariantRuns};
-use crate::analyze::metrics::{MetricKey, MetricValue};
+use crate::analyze::metrics::MetricValue;
 use crate::model::{Groups, Window};
 use crate::ordering::{CollectTree, Order};
 
@@ -23,8 +23,7 @@ pub(super) fn of_run(metrics: &[MetricValue]) -> (Vec<RunMetric>, Vec<LatencyPoi
         let of_kind = metrics.iter().filter(move |entry| entry.key.metric.info().groups == kind);
         of_kind.filter_map(|entry| entry.key.group.as_deref()).collect_tree::<BTreeSet<&str>>()
     };
-    let is_alone = |kind: Groups| names(kind).len() == 1;
-    let alone = [Groups::Producers, Groups::Requesters].into_iter().filter(|kind| is_alone(*kind)).collect::<Vec<_>>();
+    let alone = Vec::from_iter([Groups::Producers, Groups::Requesters].into_iter().filter(|kind| names(*kind).len() == 1));
     let metrics: Vec<&MetricValue> =
         metrics.iter().filter(|entry| entry.key.group.is_none() || !alone.contains(&entry.key.metric.info().groups)).collect();
     let mut all: Vec<RunMetric> = metrics.iter().map(|entry| of_metric(entry)).collect();
@@ -33,18 +32,15 @@ pub(super) fn of_run(metrics: &[MetricValue]) -> (Vec<RunMetric>, Vec<LatencyPoi
 }
 
 fn of_metric(entry: &MetricValue) -> RunMetric {
-    let name = name_of(&entry.key);
+    let key = &entry.key;
+    let name = MetricName { metric: key.metric.name().to_owned(), group: key.group.clone(), window: key.window.to_string() };
     RunMetric {
-        unit: entry.key.metric.info().unit,
+        unit: key.metric.info().unit,
         value: entry.value.clone().ok().filter(|value| value.is_finite()),
         is_main: name.is_main(),
-        about: entry.key.metric.info().about.to_owned(),
+        about: key.metric.info().about.to_owned(),
         name,
     }
-}
-
-fn name_of(key: &MetricKey) -> MetricName {
-    MetricName { metric: key.metric.name().to_owned(), group: key.group.clone(), window: key.window.to_string() }
 }
 
 /// A group and a window.

@@ -72,18 +72,18 @@ impl BaselineSeconds {
         if let Some((_, before)) = before.filter(|_| self.is_in(sample.second))
             && let Some((used_us, passed_us)) = usage.cpu_since(&before)
         {
-            let percent = 100.0 * number(used_us) / number(passed_us);
-            self.cpu.entry(sample.second).or_default().push(percent);
+            self.cpu.entry(sample.second).or_default().push(100.0 * used_us as f64 / passed_us as f64);
         }
     }
 
+    /// The conversions are exact, because per-second values are far below 2^53.
     fn series(&self) -> Vec<RunSeries> {
-        let quantile_ms = |second: &i64, quantile| Some(number(self.latencies.get(second)?.quantile_us(quantile)?) / 1_000.0);
-        let mean_cpu = |second: &i64| self.cpu.get(second).map(|nodes| nodes.iter().sum::<f64>() / number(nodes.len() as u64));
+        let quantile_ms = |second: &i64, quantile| Some(self.latencies.get(second)?.quantile_us(quantile)? as f64 / 1_000.0);
+        let mean_cpu = |second: &i64| self.cpu.get(second).map(|nodes| nodes.iter().sum::<f64>() / nodes.len() as f64);
         let all = [
             self.of_each("latency.p50", Unit::Ms, |second| quantile_ms(second, 0.5)),
             self.of_each("latency.p99", Unit::Ms, |second| quantile_ms(second, 0.99)),
-            self.of_each("metadata-requests.per-second", Unit::PerSecond, |second| self.requests.get(second)?.map(number)),
+            self.of_each("metadata-requests.per-second", Unit::PerSecond, |second| self.requests.get(second)?.map(|count| count as f64)),
             // The first second of a baseline without a warm-up has no reading before it.
             self.of_each("broker.cpu-percent", Unit::Percent, mean_cpu),
         ];
@@ -96,11 +96,6 @@ impl BaselineSeconds {
         let name = MetricName { metric: metric.to_owned(), group: None, window: "baseline".to_owned() };
         seconds.filter(|seconds| !seconds.is_empty()).map(|seconds| RunSeries { name, unit, seconds })
     }
-}
-
-/// Exact, because per-second values are far below 2^53.
-fn number(count: u64) -> f64 {
-    count as f64
 }
 
 #[cfg(test)]

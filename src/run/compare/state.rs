@@ -68,11 +68,10 @@ impl StoredRun {
 /// # Errors
 /// If the directory cannot be read or has a newer format. Such a run must not be set aside as broken.
 pub(super) fn state_of(folder: &Path) -> Result<State, CompareError> {
-    let file = |path: PathBuf| move |source| CompareError::File { path, source };
     let is_empty = match fs::read_dir(folder) {
         Ok(mut entries) => entries.next().is_none(),
         Err(error) if error.kind() == io::ErrorKind::NotFound => true,
-        Err(error) => return Err(file(folder.to_owned())(error)),
+        Err(error) => return Err(CompareError::at(folder)(error)),
     };
     if is_empty {
         return Ok(State::Missing);
@@ -82,7 +81,7 @@ pub(super) fn state_of(folder: &Path) -> Result<State, CompareError> {
     let text = match fs::read_to_string(&path) {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(State::Broken),
-        Err(error) => return Err(file(path)(error)),
+        Err(error) => return Err(CompareError::at(&path)(error)),
     };
     Ok(match serde_json::from_str::<StoredRun>(&text) {
         Ok(StoredRun { verdict: Verdict::Interrupted, .. }) | Err(_) => State::Broken,
@@ -102,15 +101,11 @@ pub fn states(folder: &Path, manifest: &Manifest) -> Result<Vec<State>, CompareE
 /// Moves a run's directory to `set-aside/`, with the first free number as a suffix.
 pub(super) fn set_aside(folder: &Path, run: &str) -> Result<PathBuf, CompareError> {
     let aside = folder.join(SET_ASIDE);
-    let file = |path: &Path| {
-        let path = path.to_owned();
-        move |source| CompareError::File { path, source }
-    };
-    fs::create_dir_all(&aside).map_err(file(&aside))?;
+    fs::create_dir_all(&aside).map_err(CompareError::at(&aside))?;
     let free = (1_u32..).map(|number| aside.join(format!("{run}-{number}"))).find(|path| !path.exists());
-    let Some(free) = free else { return Err(file(&aside)(io::Error::other("no unused directory name is available"))) };
+    let Some(free) = free else { return Err(CompareError::at(&aside)(io::Error::other("no unused directory name is available"))) };
     let from = folder.join(RUNS).join(run);
-    fs::rename(&from, &free).map_err(file(&from))?;
+    fs::rename(&from, &free).map_err(CompareError::at(&from))?;
     Ok(free)
 }
 

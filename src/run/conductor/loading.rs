@@ -51,7 +51,7 @@ impl Run<'_> {
             bootstrap: cluster::load_bootstrap(cluster.nodes()),
             security: security.clone(),
             load_start,
-            steady: phases.steady_at(),
+            steady: phases.steady_at,
             seed: plan.seed,
             facts: events.clone(),
             ledger: Arc::clone(ledger),
@@ -60,7 +60,7 @@ impl Run<'_> {
         };
         let prober = layers::start_prober(&**cluster, plan, self.clock, events.clone())?;
         let step_events = Arc::new(StepRecorder::new(events.clone(), Some(prober.nudge())));
-        let steps_at = phases.steps_at();
+        let steps_at = phases.steps_at;
         // A lent cluster's proxy has counts from earlier runs.
         let refused_before = cluster.relay().map_or(0, LinkProxy::refused);
         let runner = StepRunner::on(cluster, self.clock.clone(), plan.seed, Arc::clone(&self.guards), Arc::clone(&step_events) as _);

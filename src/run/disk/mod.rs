@@ -286,8 +286,7 @@ pub(super) async fn watch(
     if let Some(existing) = site.existing {
         return admitted.watch(&admin, &existing.disk_budget, clock).await;
     }
-    let brokers: Vec<_> =
-        cluster.nodes().iter().filter(|node| !node.joins_later).filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect();
+    let brokers = Vec::from_iter(super::topics::listeners(cluster.nodes()).into_iter().map(|(id, listener)| (id, listener.clone())));
     let (budget, layout) = (DiskBudget::default(), layout(&admin, &brokers, plan).await);
     DiskUse::on(&admin, brokers, &layout, estimate(plan, contents, &layout, site), &budget).await.watch(&admin, &budget, clock).await
 }

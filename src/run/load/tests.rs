@@ -71,18 +71,11 @@ fn seconds(at: Moment, start: Moment) -> u64 {
     at.since(start).as_secs_f64().round() as u64
 }
 
-/// Runs a load of 2 s warm-up, 3 s steady, optional steps and 4 s recovery, and stops it after `stop_after_s` if given. Returns the group's
-/// calls and the phases that began, each with its second.
-async fn run(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<f64>) -> (Vec<(u64, String)>, Vec<(u64, Phase)>) {
-    let (outcome, calls, phases) = outcome(steps_s, outstanding_s, stop_after_s, None).await;
-    outcome.unwrap();
-    (calls, phases)
-}
-
 type Outcome = (Result<(), RunError>, Vec<(u64, String)>, Vec<(u64, Phase)>);
 
-/// Like `run`, with a group that fails after `fails_after_s`.
-async fn outcome(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<f64>, fails_after_s: Option<u64>) -> Outcome {
+/// Runs a load of 2 s warm-up, 3 s steady, optional steps and 4 s recovery. It is stopped after `stop_after_s`, and its group fails after
+/// `fails_after_s`. Also returns the group's calls and the phases that began, each with its second.
+async fn run(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<f64>, fails_after_s: Option<u64>) -> Outcome {
     let clock = Clock::real();
     let stop = Stop::default();
     let load_start = clock.now();
@@ -125,7 +118,7 @@ fn as_strs(calls: &[(u64, String)]) -> Vec<(u64, &str)> {
 
 #[tokio::test(start_paused = true)]
 async fn sending_stops_where_recovery_ends_and_the_drain_ends_when_all_is_known() {
-    let (calls, phases) = run(Some(6), 1, None).await;
+    let (Ok(()), calls, phases) = run(Some(6), 1, None, None).await else { panic!("the load failed") };
     let expected = [(0, Phase::Warmup), (2, Phase::Steady), (5, Phase::Steps), (11, Phase::Recovery), (15, Phase::Drain), (16, Phase::End)];
     assert_eq!(phases, expected);
     assert_eq!(as_strs(&calls), [(11, "stop at 15"), (15, "finish within 10"), (16, "closed")]);
@@ -133,21 +126,21 @@ async fn sending_stops_where_recovery_ends_and_the_drain_ends_when_all_is_known(
 
 #[tokio::test(start_paused = true)]
 async fn without_steps_the_end_is_known_from_the_start() {
-    let (calls, phases) = run(None, 0, None).await;
+    let (Ok(()), calls, phases) = run(None, 0, None, None).await else { panic!("the load failed") };
     assert_eq!(phases, [(0, Phase::Warmup), (2, Phase::Steady), (5, Phase::Recovery), (9, Phase::Drain), (9, Phase::End)]);
     assert_eq!(as_strs(&calls), [(0, "stop at 9"), (9, "finish within 10"), (9, "closed")]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_closes_the_groups_at_once() {
-    let (calls, phases) = run(Some(60), 5, Some(7.0)).await;
+    let (Ok(()), calls, phases) = run(Some(60), 5, Some(7.0), None).await else { panic!("the load failed") };
     assert_eq!(phases.last(), Some(&(7, Phase::End)));
     assert_eq!(as_strs(&calls), [(7, "finish within 0"), (7, "closed")]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_during_the_drain_waits_a_bounded_time() {
-    let (calls, phases) = run(None, 10, Some(10.0)).await;
+    let (Ok(()), calls, phases) = run(None, 10, Some(10.0), None).await else { panic!("the load failed") };
     assert_eq!(phases.last(), Some(&(10, Phase::End)));
     assert_eq!(as_strs(&calls), [(0, "stop at 9"), (9, "finish within 10")]);
 }
@@ -158,7 +151,7 @@ async fn a_group_that_fails_ends_the_run_with_its_error_also_while_it_drains() {
         [(7, vec![(7, "finish within 0"), (7, "closed")]), (10, vec![(0, "stop at 9"), (9, "finish within 10")])]
     {
         let steps_s = (fails_after_s == 7).then_some(60);
-        let (outcome, calls, phases) = outcome(steps_s, 5, None, Some(fails_after_s)).await;
+        let (outcome, calls, phases) = run(steps_s, 5, None, Some(fails_after_s)).await;
         let error = outcome.unwrap_err();
         assert!(matches!(error, RunError::Engine(_)) && !error.is_request_fault(), "{error}");
         assert_eq!(phases.last(), Some(&(fails_after_s, Phase::End)));

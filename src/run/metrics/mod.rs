@@ -41,8 +41,9 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// The running endpoint. Dropping it stops the server.
 #[derive(Debug)]
 pub(super) struct MetricsEndpoint {
-    address: SocketAddr,
-    page: Page,
+    /// The bound address, with the actual port if port 0 was requested.
+    pub(super) address: SocketAddr,
+    pub(super) page: Page,
     rejected: Arc<AtomicU64>,
     ended: CancellationToken,
 }
@@ -80,15 +81,6 @@ impl MetricsEndpoint {
         };
         thread::Builder::new().name("chaos-metrics".to_owned()).spawn(serve).map_err(RunError::Thread)?;
         Ok(Self { address, page: Page(page), rejected, ended })
-    }
-
-    /// The bound address, with the actual port if port 0 was requested.
-    pub(super) fn address(&self) -> SocketAddr {
-        self.address
-    }
-
-    pub(super) fn page(&self) -> Page {
-        self.page.clone()
     }
 
     pub(super) fn rejected(&self) -> u64 {

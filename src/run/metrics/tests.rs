@@ -19,7 +19,7 @@ fn endpoint(limits: ClientLimits) -> MetricsEndpoint {
 }
 
 fn connect(endpoint: &MetricsEndpoint) -> TcpStream {
-    let stream = TcpStream::connect(endpoint.address()).unwrap();
+    let stream = TcpStream::connect(endpoint.address).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
     stream
 }
@@ -46,22 +46,15 @@ fn get(endpoint: &MetricsEndpoint) -> String {
 
 /// Retries until a connection slot is free. A slot is released slightly after its client sees the connection close.
 fn get_with_retries(endpoint: &MetricsEndpoint) -> String {
-    (0..2_000)
-        .inspect(|attempt| {
-            if *attempt > 0 {
-                std::thread::sleep(Duration::from_millis(10));
-            }
-        })
-        .map(|_| get(endpoint))
-        .find(|page| !page.is_empty())
-        .unwrap()
+    let pause = |_: &String| std::thread::sleep(Duration::from_millis(10));
+    (0..2_000).map(|_| get(endpoint)).inspect(pause).find(|page| !page.is_empty()).unwrap()
 }
 
 #[test]
 fn the_latest_page_is_served_with_its_type_and_length() {
     let endpoint = endpoint(LIMITS);
     assert!(get(&endpoint).contains("chaos_phase{phase=\"before\"} 1\n"), "before anything is known");
-    endpoint.page().set("# HELP a x\n".to_owned());
+    endpoint.page.set("# HELP a x\n".to_owned());
     let response = get(&endpoint);
     let (head, body) = response.split_once("\r\n\r\n").unwrap();
     assert!(head.starts_with("HTTP/1.1 200 OK\r\nContent-Type: text/plain; version=0.0.4"), "{head}");
@@ -143,12 +136,12 @@ async fn an_idle_client_times_out_while_others_are_served() {
 async fn a_client_that_does_not_read_times_out() {
     let before = |endpoint: &MetricsEndpoint| {
         // Larger than both socket buffers.
-        endpoint.page().set("x".repeat(64 << 20));
+        endpoint.page.set("x".repeat(64 << 20));
         let mut stalled = connect(endpoint);
         stalled.write_all(b"GET /metrics HTTP/1.1\r\n\r\n").unwrap();
         // The response has started.
         stalled.read_exact(&mut [0]).unwrap();
-        endpoint.page().set("# HELP small x\n".to_owned());
+        endpoint.page.set("# HELP small x\n".to_owned());
         stalled
     };
     // The stalled client holds the only slot until it times out.
@@ -173,9 +166,9 @@ fn connections_over_the_limit_are_closed_and_counted() {
 #[test]
 fn a_port_in_use_is_reported_with_a_hint() {
     let first = endpoint(LIMITS);
-    let error = MetricsEndpoint::start(first.address()).unwrap_err();
+    let error = MetricsEndpoint::start(first.address).unwrap_err();
     let message = error.to_string();
-    let port = first.address().port();
+    let port = first.address.port();
     assert!(message.starts_with(&format!("cannot serve metrics at 127.0.0.1:{port}: ")) && message.contains("--metrics="), "{message}");
     assert!(!error.is_request_fault(), "it is the environment's fault");
 }
@@ -183,7 +176,7 @@ fn a_port_in_use_is_reported_with_a_hint() {
 #[test]
 fn dropping_the_endpoint_closes_its_listener() {
     let endpoint = endpoint(LIMITS);
-    let address = endpoint.address();
+    let address = endpoint.address;
     drop(endpoint);
     // The thread ends on its own; the listener goes with it.
     let is_gone = |attempt| {
@@ -202,9 +195,9 @@ async fn the_event_reader_sets_the_page() {
     let (events, source) = channel::channel(Moment(0), 0, channel::CAPACITY);
     let screen = Screen::new(Style::Quiet, false, Clock::real());
     let plan = crate::plan::read("p.toml", "name = 'p'\nproducers = []").unwrap().plan;
-    let supervisor = crate::run::supervisor::Supervisor::new(&plan, Clock::real());
+    let supervisor = crate::run::supervisor::Supervisor::new(&plan, Clock::real(), None);
     let results = crate::report::results::Results::create(folder).unwrap();
-    let intake = Intake::start(results, source, screen, Stop::default(), Some(endpoint.page()), supervisor).unwrap();
+    let intake = Intake::start(results, source, screen, Stop::default(), Some(endpoint.page.clone()), supervisor).unwrap();
     for timed in Sample::new(&[("steady", 1)]).load("steady", 0, 3).events {
         events.emit_us(timed.time_us, timed.fact);
     }

@@ -45,17 +45,13 @@ fn is_plain(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{self, vary};
-
-    const PLAN: &str = "name = \"p\"\n[[topic]]\nname = \"a\"\npartitions = 1\nreplication = 1\n[[producers]]\nname = \"g\"\ntopics = [\"a\"]\nrate = \"1/s\"\n";
+    use crate::run::compare::manifest::tests::manifest;
 
     type Row = (fn(&mut Manifest), &'static str);
 
     #[test]
     fn an_inconsistent_manifest_is_rejected() {
-        let plan = plan::read("p.toml", PLAN).unwrap().plan;
-        let variants = vary::variants("p.toml", PLAN, &[]).unwrap();
-        let valid = Manifest::of(&plan, &[], 3, None, &variants);
+        let valid = manifest(&[], 3, "");
         assert_eq!(flaw(&valid), None);
         let rows: [Row; 8] = [
             (|manifest| manifest.cells.clear(), "it has no variants"),

@@ -217,4 +217,4 @@ fn folder_name(number: u32, cell: &str, is_control: bool) -> String {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

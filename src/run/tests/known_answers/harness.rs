@@ -47,7 +47,7 @@ impl Experiment {
         let (clock, stop) = (Clock::real(), Stop::without_panic_hook());
         let load_start = clock.now() + Duration::from_millis(100);
         let phases = PhaseMachine::start(plan.phases, !self.broker.stall_ms.is_empty(), load_start);
-        let steady = phases.steady_at();
+        let steady = phases.steady_at;
         let broker = Broker::start(self.broker.clone(), &clock, steady).await;
         let (sink, mut source) = channel::channel(steady, 0, channel::CAPACITY);
         let described = started::workloads(plan, &mut Vec::new()).unwrap();

@@ -1,30 +1,18 @@
 //! Saves the brokers' logs after a run, and counts the requests in them.
 
-use super::requests::{self, REQUESTS};
-use super::{RunOptions, Stop};
-use crate::clock::Clock;
+use super::Run;
 use crate::cluster::runtime::Deployment;
 use crate::cluster::{SavedLog, SavedLogs};
-use crate::record::folder::RunFolder;
-use crate::ui::Screen;
+use crate::run::requests::{self, REQUESTS};
 use crate::ui::colour::Tone;
 
 /// Why requests cannot be counted on a reused cluster.
 pub(super) const REUSED_CLUSTER_NOTE: &str = "the broker logs include requests from earlier runs; run without --reuse to count requests";
 
-pub(super) const LOGS: &str = "logs";
+pub(in crate::run) const LOGS: &str = "logs";
 
-#[derive(Debug)]
-pub(super) struct LogCollector<'a> {
-    pub(super) options: &'a RunOptions<'a>,
-    pub(super) screen: &'a Screen,
-    pub(super) clock: &'a Clock,
-    pub(super) stop: &'a Stop,
-    pub(super) folder: &'a RunFolder,
-}
-
-impl LogCollector<'_> {
-    pub(super) async fn save(&self, cluster: &dyn Deployment) {
+impl Run<'_> {
+    pub(super) async fn save_logs(&self, cluster: &dyn Deployment) {
         let folder = self.folder.file(LOGS);
         self.screen.stage("saving broker logs");
         let cancelled = async {
