@@ -16,6 +16,7 @@ use crate::cluster::daemon::Daemon;
 use crate::cluster::inventory::{self, Container, RunObjects};
 use crate::cluster::janitor::{self, Fate};
 use crate::cluster::{Cluster, DockerCluster, Progress, RunId, UpOptions, labels, remove};
+use crate::digits::joined;
 use crate::model::{ClusterConfig, Layout, NetworkMode};
 use crate::ordering::CollectTree;
 use crate::plan::{self, PlanError};
@@ -150,13 +151,11 @@ async fn up(args: &UpArgs, out: &mut dyn Write, painter: Painter) -> anyhow::Res
 }
 
 fn show_started(cluster: &DockerCluster, out: &mut dyn Write) -> anyhow::Result<Exit> {
-    let joined = |addresses: Vec<String>| addresses.join(",");
-    let bootstrap = joined(cluster.bootstrap().iter().map(ToString::to_string).collect());
     let controllers = cluster.nodes().iter().filter_map(|node| node.controller_listener);
     writeln!(out, "cluster      {} ({})", cluster.run_id(), cluster.image())?;
-    writeln!(out, "bootstrap    {bootstrap}")?;
+    writeln!(out, "bootstrap    {}", joined(cluster.bootstrap(), ","))?;
     let label = if cluster.zookeeper().is_empty() { "controllers" } else { "zookeeper" };
-    writeln!(out, "{label:<12} {}", joined(controllers.map(|address| address.to_string()).collect()))?;
+    writeln!(out, "{label:<12} {}", joined(controllers, ","))?;
     if cluster.relay().is_some() {
         writeln!(out, "the brokers advertise a proxy that is only available while `chaos run --reuse` is using the cluster")?;
     }
@@ -193,44 +192,31 @@ fn spec_of(args: &UpArgs) -> Result<ClusterConfig, PlanError> {
 async fn down(run: Option<&str>, out: &mut dyn Write) -> anyhow::Result<Exit> {
     let daemon = Daemon::connect().await?;
     let runs = inventory::all(&daemon).await?;
-    let run = match choose(run, &runs) {
-        Choice::Selected(run) => run,
-        Choice::Nothing => {
-            writeln!(out, "there is no cluster to remove")?;
-            return Ok(Exit::Success);
-        }
-        Choice::Rejected(reason) => {
+    match choose(run, &runs) {
+        Ok(Some(run)) => writeln!(out, "{run}: removed {}", remove::run(&daemon, run).await?.words())?,
+        Ok(None) => writeln!(out, "there is no cluster to remove")?,
+        Err(reason) => {
             writeln!(out, "{reason}")?;
             return Ok(Exit::Usage);
         }
-    };
-    let removed = remove::run(&daemon, &run).await?;
-    writeln!(out, "{run}: removed {}", removed.words())?;
+    }
     Ok(Exit::Success)
 }
 
-/// The cluster that `down` removes.
-#[derive(Debug, PartialEq, Eq)]
-enum Choice {
-    Selected(String),
-    Nothing,
-    Rejected(String),
-}
-
 /// Selects the named cluster even if it is in use. Without a name, selects the only cluster that is not in use.
-fn choose(named: Option<&str>, runs: &BTreeMap<String, RunObjects>) -> Choice {
+fn choose<'a>(named: Option<&'a str>, runs: &'a BTreeMap<String, RunObjects>) -> Result<Option<&'a str>, String> {
     if let Some(named) = named {
         return match runs.contains_key(named) {
-            true => Choice::Selected(named.to_owned()),
-            false => Choice::Rejected(format!("there is no cluster `{named}`; list clusters with `chaos cluster status`")),
+            true => Ok(Some(named)),
+            false => Err(format!("there is no cluster `{named}`; list clusters with `chaos cluster status`")),
         };
     }
     let free: Vec<&String> =
         runs.iter().filter(|(_, run)| !matches!(janitor::fate_of(run), Fate::InUse | Fate::Unknown)).map(|(id, _)| id).collect();
-    match free.as_slice() {
-        [] => Choice::Nothing,
-        [only] => Choice::Selected((*only).clone()),
-        [first, ..] => Choice::Rejected(format!("there are {} clusters; specify one, for example: chaos cluster down {first}", free.len())),
+    match free[..] {
+        [] => Ok(None),
+        [only] => Ok(Some(only)),
+        [first, ..] => Err(format!("there are {} clusters; specify one, for example: chaos cluster down {first}", free.len())),
     }
 }
 
@@ -315,22 +301,17 @@ mod tests {
         let dead = Owner { start_ticks: 1, ..Owner::current() };
         let in_use = |id: &str| (id.to_owned(), run(&alive));
         let kept = |id: &str| (id.to_owned(), run(&dead));
-        let this = |id: &str| Choice::Selected(id.to_owned());
         let cases = [
-            ("none", None, vec![], Some(Choice::Nothing)),
-            ("only one in use", None, vec![in_use("a")], Some(Choice::Nothing)),
-            ("one kept beside it", None, vec![in_use("a"), kept("b")], Some(this("b"))),
-            ("two kept", None, vec![kept("a"), kept("b")], None),
-            ("named", Some("b"), vec![kept("a"), kept("b")], Some(this("b"))),
-            ("named, in use", Some("a"), vec![in_use("a")], Some(this("a"))),
-            ("named, unknown", Some("c"), vec![kept("a")], None),
+            ("none", None, vec![], Ok(None)),
+            ("only one in use", None, vec![in_use("a")], Ok(None)),
+            ("one kept beside it", None, vec![in_use("a"), kept("b")], Ok(Some("b"))),
+            ("two kept", None, vec![kept("a"), kept("b")], Err(())),
+            ("named", Some("b"), vec![kept("a"), kept("b")], Ok(Some("b"))),
+            ("named, in use", Some("a"), vec![in_use("a")], Ok(Some("a"))),
+            ("named, unknown", Some("c"), vec![kept("a")], Err(())),
         ];
         for (name, named, runs, expected) in cases {
-            let choice = choose(named, &runs.into_iter().collect());
-            match expected {
-                Some(expected) => assert_eq!(choice, expected, "{name}"),
-                None => assert!(matches!(choice, Choice::Rejected(_)), "{name}: {choice:?}"),
-            }
+            assert_eq!(choose(named, &runs.into_iter().collect()).map_err(drop), expected, "{name}");
         }
     }
 

@@ -82,9 +82,7 @@ impl ObservedArgs {
         let Some(endpoint) = self.brokers.endpoint()? else { return Ok(None) };
         let endpoint = ClusterEndpoint { controllers: self.controller.clone(), ..endpoint };
         let survey = endpoint.survey().await?;
-        let list = |servers: &[HostPort]| {
-            Some(servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")).filter(|list| !list.is_empty())
-        };
+        let list = |servers: &[HostPort]| (!servers.is_empty()).then(|| crate::digits::joined(servers, ","));
         let options = to_arguments([
             ("--bootstrap", list(&endpoint.bootstrap)),
             ("--command-config", self.brokers.command_config.as_deref().map(path_text)),

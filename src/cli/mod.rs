@@ -46,14 +46,12 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use crate::bounded;
 use crate::clock::Clock;
 use crate::cluster::ClusterError;
-use crate::ids::HostPort;
-use crate::plan::PlanError;
 use crate::plan::vary::VaryError;
+use crate::plan::{PlanError, check_host_port as host_port};
 use crate::run::RunError;
 use crate::run::compare::CompareError;
 use crate::ui::colour::{ColourChoice, Painter, Tone};
 use crate::ui::{Screen, Style};
-use compare::ArgumentsError;
 pub use exit::Exit;
 use exit::UsageError;
 use output::Output;
@@ -291,10 +289,6 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
     exit
 }
 
-fn host_port(text: &str) -> Result<HostPort, String> {
-    crate::plan::check_host_port(text)
-}
-
 fn kafka_version(text: &str) -> Result<String, String> {
     let version = crate::step::scene::release::release_of(text);
     crate::plan::check_kafka_version(&version).map(|()| version)
@@ -303,7 +297,6 @@ fn kafka_version(text: &str) -> Result<String, String> {
 fn exit_of(error: &anyhow::Error) -> Exit {
     let is_usage = error.is::<PlanError>()
         || error.is::<VaryError>()
-        || error.is::<ArgumentsError>()
         || error.downcast_ref::<CompareError>().is_some_and(CompareError::is_request_fault)
         || error.is::<UsageError>()
         || error.downcast_ref::<RunError>().is_some_and(RunError::is_request_fault)
@@ -315,10 +308,7 @@ fn write_error(error: &anyhow::Error, painter: Painter, out: &mut impl Write) ->
     if let Some(problems) = error.downcast_ref::<PlanError>() {
         return writeln!(out, "{}", problems.render(painter.enabled));
     }
-    let of_comparison = error.downcast_ref::<CompareError>().and_then(|error| match error {
-        CompareError::Vary(problems) => Some(problems),
-        _ => None,
-    });
+    let of_comparison = if let Some(CompareError::Vary(problems)) = error.downcast_ref() { Some(problems) } else { None };
     if let Some(problems) = error.downcast_ref::<VaryError>().or(of_comparison) {
         return writeln!(out, "{}", problems.render(painter.enabled));
     }

@@ -126,11 +126,7 @@ pub(super) fn print_notes(problems: &Problems) {
 
 /// For example `, 2 warnings`. Empty if `count` is 0.
 fn counted(before: &str, count: usize, noun: &str) -> String {
-    match count {
-        0 => String::new(),
-        1 => format!("{before}1 {noun}"),
-        _ => format!("{before}{count} {noun}s"),
-    }
+    if count == 0 { String::new() } else { format!("{before}{}", crate::digits::counted(count, noun)) }
 }
 
 fn show_plan(file: &Path, json: bool, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {

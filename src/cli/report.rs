@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::view::ViewArgs;
 use super::{Exit, junit};
-use crate::analyze::findings::Verdict;
+use crate::digits::joined;
 use crate::report::html::REPORT;
 use crate::report::junit::document;
 use crate::report::problems;
@@ -40,10 +40,10 @@ pub(super) struct ReportArgs {
 /// # Errors
 /// If a directory has no readable events, or the output cannot be written.
 pub(super) fn run(args: &ReportArgs, out: &mut dyn Write, warnings: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
-    let (mut verdicts, mut suites, mut files) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut exits, mut suites, mut files) = (Vec::new(), Vec::new(), Vec::new());
     for (at, dir) in args.dirs.iter().enumerate() {
         let run = Replay::read(dir)?;
-        verdicts.push(run.findings().verdict);
+        exits.push(Exit::from(run.findings().verdict));
         suites.extend(args.junit.is_some().then(|| run.suite().with_problems(&problems::of(run.findings(), run.analysis().diagnosis()))));
         if args.json {
             files.push(run.json()?);
@@ -55,14 +55,12 @@ pub(super) fn run(args: &ReportArgs, out: &mut dyn Write, warnings: &mut dyn Wri
     if let Some(file) = &args.junit {
         junit::write(file, &document(suites))?;
     }
-    if args.json {
-        write_json(&files, out)?;
+    match &files[..] {
+        [] => {}
+        [file] => write!(out, "{file}")?,
+        _ => writeln!(out, "[\n{}\n]", joined(files.iter().map(|file| file.trim_end()), ",\n"))?,
     }
-    Ok(worst(verdicts))
-}
-
-fn worst(verdicts: Vec<Verdict>) -> Exit {
-    verdicts.into_iter().map(Exit::from).max_by_key(|exit| exit.code()).unwrap_or(Exit::Success)
+    Ok(exits.into_iter().max_by_key(|exit| exit.code()).unwrap_or(Exit::Success))
 }
 
 /// Writes the HTML report. Returns whether that succeeded.
@@ -75,14 +73,6 @@ fn write_page(run: &Replay, warnings: &mut dyn Write) -> bool {
     written.is_ok()
 }
 
-fn write_json(files: &[String], out: &mut dyn Write) -> anyhow::Result<()> {
-    match files {
-        [file] => write!(out, "{file}")?,
-        _ => writeln!(out, "[\n{}\n]", files.iter().map(|file| file.trim_end()).collect::<Vec<_>>().join(",\n"))?,
-    }
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use std::path::Path;
@@ -90,16 +80,21 @@ mod tests {
     use super::*;
     use crate::report::replay::sample_run;
 
-    fn args_for(dirs: Vec<PathBuf>) -> ReportArgs {
-        ReportArgs { view: ViewArgs::default(), dirs, json: false, junit: None, no_html: false }
+    fn args_for(dirs: &[&Path]) -> ReportArgs {
+        ReportArgs { view: ViewArgs::default(), dirs: dirs.iter().map(PathBuf::from).collect(), json: false, junit: None, no_html: false }
+    }
+
+    /// The outcome, the output and the warnings.
+    fn printed(args: &ReportArgs) -> (anyhow::Result<Exit>, String, String) {
+        let (mut out, mut warnings) = (Vec::new(), Vec::new());
+        let exit = run(args, &mut out, &mut warnings, false);
+        (exit, String::from_utf8(out).unwrap(), String::from_utf8(warnings).unwrap())
     }
 
     fn report(dirs: &[&Path], json: bool) -> (Exit, String) {
-        let args = ReportArgs { json, ..args_for(dirs.iter().map(|dir| dir.to_path_buf()).collect()) };
-        let (mut out, mut warnings) = (Vec::new(), Vec::new());
-        let code = run(&args, &mut out, &mut warnings, false).unwrap();
-        assert_eq!(String::from_utf8(warnings).unwrap(), "");
-        (code, String::from_utf8(out).unwrap())
+        let (exit, out, warnings) = printed(&ReportArgs { json, ..args_for(dirs) });
+        assert_eq!(warnings, "");
+        (exit.unwrap(), out)
     }
 
     #[test]
@@ -120,28 +115,24 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
         std::fs::remove_file(root.path().join(REPORT)).unwrap();
-        let dirs = vec![root.path().to_path_buf(), root.path().join("none")];
-        let args = args_for(dirs);
-        let mut out = Vec::new();
-        let error = run(&args, &mut out, &mut Vec::new(), false).unwrap_err().to_string();
+        let (exit, out, _) = printed(&args_for(&[root.path(), &root.path().join("none")]));
+        let error = exit.unwrap_err().to_string();
         assert!(error.contains("none is not the folder of a run"), "{error}");
-        assert!(String::from_utf8(out).unwrap().starts_with("sample  PASS") && root.path().join(REPORT).exists());
+        assert!(out.starts_with("sample  PASS") && root.path().join(REPORT).exists());
     }
 
     #[test]
     fn junit_holds_a_suite_for_each_run_beside_the_summary() {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
-        let dir = root.path().to_path_buf();
         let file = root.path().join("junit.xml");
-        let args = ReportArgs { junit: Some(file.clone()), no_html: true, ..args_for(vec![dir.clone(), dir.clone()]) };
-        let mut out = Vec::new();
-        assert_eq!(run(&args, &mut out, &mut Vec::new(), false).unwrap(), Exit::Success);
-        assert!(String::from_utf8(out).unwrap().contains("sample  PASS"));
+        let (exit, out, _) = printed(&ReportArgs { junit: Some(file.clone()), no_html: true, ..args_for(&[root.path(); 2]) });
+        assert_eq!(exit.unwrap(), Exit::Success);
+        assert!(out.contains("sample  PASS"));
         let text = std::fs::read_to_string(file).unwrap();
         assert_eq!(text.matches("<testsuite ").count(), 2, "{text}");
-        let args = ReportArgs { junit: Some(root.path().join("no/such/folder.xml")), no_html: true, ..args_for(vec![dir]) };
-        let error = run(&args, &mut Vec::new(), &mut Vec::new(), false).unwrap_err().to_string();
+        let args = ReportArgs { junit: Some(root.path().join("no/such/folder.xml")), no_html: true, ..args_for(&[root.path()]) };
+        let error = printed(&args).0.unwrap_err().to_string();
         assert!(error.contains("no/such/folder.xml") && error.contains("--junit"), "{error}");
     }
 
@@ -152,10 +143,8 @@ mod tests {
         let page = root.path().join(REPORT);
         let write = |json, no_html| {
             let _ = std::fs::remove_file(&page);
-            let (mut out, mut warnings) = (Vec::new(), Vec::new());
-            let args = ReportArgs { json, no_html, ..args_for(vec![root.path().to_path_buf()]) };
-            let code = run(&args, &mut out, &mut warnings, false).unwrap();
-            (code, String::from_utf8(out).unwrap().contains("report.html"), page.exists())
+            let (exit, out, _) = printed(&ReportArgs { json, no_html, ..args_for(&[root.path()]) });
+            (exit.unwrap(), out.contains("report.html"), page.exists())
         };
         assert_eq!(write(false, false), (Exit::Interrupted, true, true));
         assert_eq!(write(false, true), (Exit::Interrupted, false, false));
@@ -169,10 +158,8 @@ mod tests {
         // A directory with that name blocks the write, even for root.
         std::fs::remove_file(root.path().join(REPORT)).unwrap();
         std::fs::create_dir(root.path().join(REPORT)).unwrap();
-        let args = args_for(vec![root.path().to_path_buf()]);
-        let (mut out, mut warnings) = (Vec::new(), Vec::new());
-        assert_eq!(run(&args, &mut out, &mut warnings, false).unwrap(), Exit::Success);
-        let (out, warnings) = (String::from_utf8(out).unwrap(), String::from_utf8(warnings).unwrap());
+        let (exit, out, warnings) = printed(&args_for(&[root.path()]));
+        assert_eq!(exit.unwrap(), Exit::Success);
         assert!(out.starts_with("sample  PASS") && !out.contains("report.html"), "{out}");
         assert!(warnings.starts_with("warning: cannot update report.html in ") && warnings.contains("cannot replace"), "{warnings}");
     }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::analyze::compare::refresh::{self, Schedule};
 use crate::analyze::compare::{runs_min, runs_needed};
+use crate::digits::counted;
 use crate::plan::vary::Variant;
 use crate::run::compare::{Manifest, Pace, Role, RunEntry, State, time_words};
 
@@ -14,7 +15,7 @@ const MAIN_METRICS: f64 = 15.0;
 /// runs are repeated.
 pub(super) fn text(manifest: &Manifest, variants: &[Variant], states: &[State], rerun: bool) -> String {
     let loads: Vec<Duration> = variants.iter().map(|variant| variant.checked.plan.timeline().end_at.expected).collect();
-    let is_remaining = |run: &RunEntry| states.get(run_index(run)).is_none_or(|state| state.is_missing(rerun));
+    let is_remaining = |run: &RunEntry| states.get(run.number as usize - 1).is_none_or(|state| state.is_missing(rerun));
     let remaining: Vec<Duration> = manifest.runs.iter().filter(|run| is_remaining(run)).map(|run| loads[run.cell]).collect();
     let time = if remaining.is_empty() { Duration::ZERO } else { Pace::new(manifest.one_cluster).expects(remaining.iter().copied(), true) };
     let controls = match manifest.runs.iter().filter(|run| run.role == Role::Control).count() {
@@ -23,10 +24,9 @@ pub(super) fn text(manifest: &Manifest, variants: &[Variant], states: &[State], 
     };
     let mut lines = vec![
         format!(
-            "{}: {} {} x {} runs{controls} = {} runs{}, about {}",
+            "{}: {} x {} runs{controls} = {} runs{}, about {}",
             manifest.plan,
-            variants.len(),
-            if variants.len() == 1 { "variant" } else { "variants" },
+            counted(variants.len(), "variant"),
             manifest.repeats,
             manifest.runs.len(),
             progress(states, remaining.len(), rerun),
@@ -63,11 +63,6 @@ pub(super) fn text(manifest: &Manifest, variants: &[Variant], states: &[State], 
 /// Problems in the variants' plans that should be fixed before the runs start.
 pub(super) fn warnings(variants: &[Variant]) -> Vec<String> {
     refresh::warnings(&variants.iter().map(|variant| Schedule::of(&variant.checked.plan)).collect::<Vec<_>>())
-}
-
-/// The zero-based index of a run.
-fn run_index(run: &RunEntry) -> usize {
-    usize::try_from(run.number).map_or(usize::MAX, |number| number.saturating_sub(1))
 }
 
 /// Progress such as `; 4 finished, 2 remaining`. Empty if no run has started.
@@ -115,10 +110,6 @@ mod tests {
 
     const PLAN: &str = "name = \"p\"\n[[topic]]\nname = \"a\"\npartitions = 1\nreplication = 1\n[[producers]]\nname = \"g\"\ntopics = [\"a\"]\nrate = \"1/s\"\n";
 
-    fn text_of(changes: &[vary::Change]) -> String {
-        text_with(changes, &[], false)
-    }
-
     fn text_with(changes: &[vary::Change], states: &[State], rerun: bool) -> String {
         let plan = plan::read("p.toml", PLAN).unwrap().plan;
         let variants = vary::variants("p.toml", PLAN, changes).unwrap();
@@ -128,7 +119,7 @@ mod tests {
     #[test]
     fn variants_order_and_duration_are_shown() {
         let changes = [vary::Change::Vary("topic.a.partitions=1,2".into()), vary::Change::Along("phases.recovery=30s,90s".into())];
-        let text = text_of(&changes);
+        let text = text_with(&changes, &[], false);
         let lines: Vec<&str> = text.lines().collect();
         let head = [
             "p: 2 variants x 2 runs and 2 controls = 6 runs, about 7 min",
@@ -168,12 +159,12 @@ mod tests {
         );
         let text = text_with(&changes, &[done; 6], false);
         assert!(text.lines().next().unwrap().ends_with("; 6 finished, 0 remaining, about 0 s"), "{text}");
-        assert_eq!(text_with(&changes, &[State::Missing; 6], false), text_of(&changes));
+        assert_eq!(text_with(&changes, &[State::Missing; 6], false), text_with(&changes, &[], false));
     }
 
     #[test]
     fn a_plan_without_variants_is_repeated() {
-        let text = text_of(&[]);
+        let text = text_with(&[], &[], false);
         assert!(text.starts_with("p: 1 variant x 2 runs = 2 runs, about 2 min\n"), "{text}");
         assert!(
             text.ends_with(

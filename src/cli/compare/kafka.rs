@@ -5,7 +5,7 @@ use clap::error::Error;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 
-use super::error::ArgumentsError;
+use crate::cli::UsageError;
 use crate::plan::vary::Change;
 
 const KAFKA: &str = "kafka";
@@ -29,11 +29,13 @@ impl KafkaArg {
     ///
     /// # Errors
     /// Two options set the version.
-    pub(super) fn with(&self, changes: &[Change]) -> Result<Vec<Change>, ArgumentsError> {
+    pub(super) fn with(&self, changes: &[Change]) -> Result<Vec<Change>, UsageError> {
         let varied = changes.iter().find(|change| sets_version(change));
         let Some(version) = &self.version else { return Ok(changes.to_vec()) };
         match varied {
-            Some(other) if self.is_explicit => Err(ArgumentsError::TwoVersions { version: version.clone(), other: other.to_string() }),
+            Some(other) if self.is_explicit => {
+                Err(UsageError(format!("--kafka {version} and {other} both set the Kafka version; remove one of them")))
+            }
             Some(_) => Ok(changes.to_vec()),
             None => Ok(std::iter::once(Change::Vary(format!("{KEY}={version}"))).chain(changes.iter().cloned()).collect()),
         }

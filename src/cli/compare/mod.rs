@@ -4,15 +4,15 @@
 
 mod changes;
 mod dry_run;
-mod error;
 mod kafka;
 mod output;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use futures_util::TryFutureExt;
+
 use self::changes::Changes;
-pub(super) use self::error::ArgumentsError;
 use self::kafka::KafkaArg;
 use self::output::{Destination, Format, OutputOptions, print_report};
 use super::apps::AppArgs;
@@ -111,29 +111,19 @@ const REPEATS: u32 = 6;
 const REPEATS_MAX: u32 = 1_000;
 
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let first_variant_folder = || arguments.cells.first().and_then(|variant| variant.folders.first());
-    if arguments.kafka.is_explicit()
-        && let Some(folder) = arguments.resume.as_ref().or_else(first_variant_folder)
-    {
-        return Err(ArgumentsError::NeedsPlan { option: "--kafka", folder: folder.display().to_string() }.into());
-    }
-    let stored = arguments.resume.as_ref().or_else(first_variant_folder).or(arguments.targets.iter().find(|target| target.is_dir()));
-    if let Some((option, folder)) = arguments.apps.addition().zip(stored) {
-        return Err(ArgumentsError::NeedsPlan { option, folder: folder.display().to_string() }.into());
-    }
-    if let Some(folder) = stored.filter(|_| !arguments.set.is_empty()) {
-        return Err(ArgumentsError::NeedsPlan { option: "--set", folder: folder.display().to_string() }.into());
-    }
-    if let Some(folder) = stored.filter(|_| arguments.cluster.is_given() && arguments.resume.is_none()) {
-        return Err(ArgumentsError::NeedsPlan { option: "--bootstrap", folder: folder.display().to_string() }.into());
-    }
-    if let Some(folder) = stored.filter(|_| arguments.workers.is_given() && arguments.resume.is_none()) {
-        return Err(ArgumentsError::NeedsPlan { option: "--workers", folder: folder.display().to_string() }.into());
-    }
+    let named = arguments.resume.as_ref().or(arguments.cells.first().and_then(|variant| variant.folders.first()));
+    let options = [
+        (arguments.kafka.is_explicit() && named.is_some()).then_some("--kafka"),
+        arguments.apps.addition(),
+        (!arguments.set.is_empty()).then_some("--set"),
+        (arguments.cluster.is_given() && arguments.resume.is_none()).then_some("--bootstrap"),
+        (arguments.workers.is_given() && arguments.resume.is_none()).then_some("--workers"),
+    ];
+    reject_for_stored(named.or(arguments.targets.iter().find(|target| target.is_dir())), &options)?;
     arguments.workers()?;
     if arguments.again && arguments.resume.is_none() {
         // Clap's `requires` would be lifted by any argument that conflicts with `--resume`.
-        return Err(ArgumentsError::NeedsResume { option: "--again" }.into());
+        return Err(UsageError("--again requires --resume DIR".to_owned()).into());
     }
     let baseline = arguments.gate.read(stored_subjects)?;
     let (exit, folder) = match (&arguments.resume, &arguments.targets[..]) {
@@ -145,11 +135,17 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         _ if arguments.gate.is_given() => {
             return Err(UsageError("--baseline needs a plan or the directory of a comparison, not those of runs".to_owned()).into());
         }
-        (None, []) => (compare_variants(&arguments.cells, &arguments, globals)?, None),
+        (None, []) => (report_recorded(&compare::of_cells(&arguments.cells)?, &arguments, globals, None, Destination::None)?, None),
         (None, folders) => (compare_folders(folders, &arguments, globals)?, None),
     };
     let judge = |(baseline, folder): (Baseline, PathBuf)| baseline.judge(&stored_subjects(&folder)?, arguments.json, arguments.markdown);
     baseline.zip(folder).map_or(Ok(exit), judge)
+}
+
+/// Rejects the first of the given options for new runs, if there is a directory of recorded ones.
+fn reject_for_stored(folder: Option<&PathBuf>, options: &[Option<&str>]) -> Result<(), UsageError> {
+    let Some((option, folder)) = options.iter().flatten().next().zip(folder.map(|folder| folder.display())) else { return Ok(()) };
+    Err(UsageError(format!("{option} requires a plan, but {folder} is a directory of recorded results; remove the option or pass a plan")))
 }
 
 /// The exit code without a baseline, and the directory of a comparison that ran to its end.
@@ -266,7 +262,6 @@ async fn execute(
     arguments: &Arguments,
     globals: Globals,
 ) -> anyhow::Result<Finished> {
-    let stderr = std::io::stderr();
     let screen = globals.screen(arguments.quiet, clock);
     let series = Series::with_signals(screen.clone(), clock)?;
     announce(&opened, arguments.again, &screen)?;
@@ -277,12 +272,7 @@ async fn execute(
     let workers = arguments.workers()?;
     let site = Site { existing: existing.as_ref(), workers: workers.as_ref() };
     let runs = ComparisonRunner { folder: path, manifest, variants, repeat_unusable: arguments.again, site, permissions, series: &series };
-    if let Err(error) = async {
-        runs.admit().await?;
-        anyhow::Ok(runs.execute().await?)
-    }
-    .await
-    {
+    if let Err(error) = runs.admit().and_then(|()| runs.execute().err_into()).await {
         // The error message says whether any results remain.
         let _ = opened.remove_if_empty();
         return Err(error);
@@ -296,16 +286,14 @@ async fn execute(
         Exit::Unknown
     };
     if series.stop.cause().is_none() {
-        if let Some(text) = advice(&opened.path, &opened.manifest)? {
-            writeln!(std::io::stderr(), "{}", globals.painter_for(&stderr).paint(Tone::Warning, &text))?;
-        }
+        warn_of_unusable(&opened.path, &opened.manifest, globals)?;
         return Ok((exit, Some(opened.path.clone())));
     }
     let (all, path) = (opened.manifest.runs.len(), opened.path.clone());
     let next = if opened.remove_if_empty() { String::new() } else { format!("; resume with: chaos compare --resume {}", path.display()) };
     let text = format!("stopped after {} of {all} runs{next}", loaded.finished);
     // Ignore write errors: the exit code also reports the stop.
-    let _ = writeln!(std::io::stderr(), "{}", globals.painter_for(&stderr).paint(Tone::Warning, &text));
+    let _ = warn(&text, globals);
     // Without a signal, an `[[abort-if]]` has stopped it.
     Ok((if series.is_interrupted() { Exit::Interrupted } else { Exit::Failed }, None))
 }
@@ -345,53 +333,41 @@ fn announce(opened: &Opened, again: bool, screen: &Screen) -> anyhow::Result<()>
     Ok(())
 }
 
-/// How to repeat unusable runs; `None` if there are none.
-fn advice(folder: &Path, manifest: &Manifest) -> Result<Option<String>, CompareError> {
+fn warn(text: &str, globals: Globals) -> std::io::Result<()> {
+    writeln!(std::io::stderr(), "{}", globals.painter_for(&std::io::stderr()).paint(Tone::Warning, text))
+}
+
+fn warn_of_unusable(folder: &Path, manifest: &Manifest, globals: Globals) -> anyhow::Result<()> {
     let unusable = compare::states(folder, manifest)?.into_iter().filter(|state| matches!(state, State::Unusable(_))).count();
-    let text = format!(
-        "{unusable} of {} runs are unusable; repeat them with: chaos compare --resume {} --again",
-        manifest.runs.len(),
-        folder.display()
-    );
-    Ok((unusable > 0).then_some(text))
+    if unusable > 0 {
+        let (all, folder) = (manifest.runs.len(), folder.display());
+        warn(&format!("{unusable} of {all} runs are unusable; repeat them with: chaos compare --resume {folder} --again"), globals)?;
+    }
+    Ok(())
 }
 
 fn compare_folders(folders: &[PathBuf], arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let options = [
-        ("--vary", !arguments.changes.0.is_empty()),
-        ("--repeat", arguments.repeat.is_some()),
-        ("--seed", arguments.seed.is_some()),
-        ("--dry-run", arguments.dry_run),
-        ("--kafka", arguments.kafka.is_explicit()),
+        (!arguments.changes.0.is_empty()).then_some("--vary"),
+        arguments.repeat.map(|_| "--repeat"),
+        arguments.seed.map(|_| "--seed"),
+        arguments.dry_run.then_some("--dry-run"),
+        arguments.kafka.is_explicit().then_some("--kafka"),
     ];
-    if let (Some((option, _)), Some(folder)) = (options.iter().find(|(_, given)| *given), folders.first()) {
-        return Err(ArgumentsError::NeedsPlan { option, folder: folder.display().to_string() }.into());
-    }
+    reject_for_stored(folders.first(), &options)?;
     if let [folder] = folders
         && let Some(manifest) = Manifest::read(folder)?
     {
         let loaded = compare::load(folder, &manifest)?;
-        let missing = manifest.runs.len() - loaded.finished;
+        let (all, missing) = (manifest.runs.len(), manifest.runs.len() - loaded.finished);
         if missing > 0 {
-            let text = format!(
-                "{missing} of {} runs are missing; run them with: chaos compare --resume {}",
-                manifest.runs.len(),
-                folder.display()
-            );
-            writeln!(std::io::stderr(), "{}", globals.painter_for(&std::io::stderr()).paint(Tone::Warning, &text))?;
+            warn(&format!("{missing} of {all} runs are missing; run them with: chaos compare --resume {}", folder.display()), globals)?;
         }
-        if let Some(text) = advice(folder, &manifest)? {
-            writeln!(std::io::stderr(), "{}", globals.painter_for(&std::io::stderr()).paint(Tone::Warning, &text))?;
-        }
+        warn_of_unusable(folder, &manifest, globals)?;
         let again = if loaded.finished > 0 && !arguments.json { Destination::Rewrite(folder) } else { Destination::None };
         return report_recorded(&loaded.cells, arguments, globals, Some((folder, &manifest)), again);
     }
     report_recorded(&compare::of_folders(folders)?, arguments, globals, None, Destination::None)
-}
-
-/// Reports on recorded runs, grouped into variants by `--variant`.
-fn compare_variants(variants: &[CellOfFolders], arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    report_recorded(&compare::of_cells(variants)?, arguments, globals, None, Destination::None)
 }
 
 /// Writes the report to `--out` if given, otherwise as `files` specifies.

@@ -121,7 +121,7 @@ fn value(row: &PlanRow) -> Value {
         "ok": info.is_some(),
         "name": info.map(|info| &info.name),
         "about": info.map(|info| &info.about),
-        "expected_ms": info.map(|info| u64::try_from(info.length.as_millis()).unwrap_or(u64::MAX)),
+        "expected_ms": info.map(|info| crate::clock::millis(info.length)),
     })
 }
 

@@ -125,7 +125,7 @@ fn requirements(plan: &Scenario, forecast: &Forecast) -> String {
 fn timeline_table(plan: &Scenario) -> Table {
     let timeline = plan.timeline();
     let mut table = Table::new(&["expected", "<range", "<event"]);
-    let row = |at: Estimate, what: String| [expected_time(at), range(at), what];
+    let row = |at: Estimate, what: String| [show::time_text(at), range(at), what];
     table.row(row(Estimate::default(), format!("warm-up for {}", units::show_duration(plan.phases.warmup))));
     let steady = format!("steady state for {} (baseline)", units::show_duration(plan.phases.steady));
     table.row(row(Estimate::exactly(timeline.steady_at), steady));
@@ -146,11 +146,6 @@ fn rounds(table: &mut Table, step: &Timed, depth: usize) {
         table.row([format!("+{}", units::show_duration(inner.at)), "in each round".to_owned(), what]);
         rounds(table, inner, depth + 1);
     }
-}
-
-/// The expected time. An estimate is shown in whole seconds.
-fn expected_time(at: Estimate) -> String {
-    if at.least == at.most { units::show_duration(at.expected) } else { format!("~{}", whole_seconds(at.expected)) }
 }
 
 /// The range of an estimate; empty for an exact time.
@@ -219,7 +214,7 @@ fn group_value(group: &GroupForecast) -> Value {
         "records": group.records,
         "connections_max": group.connections_max,
         "metadata_requests": group.metadata_requests,
-        "sends_for_ms": u64::try_from(group.sends_for.as_millis()).unwrap_or(u64::MAX),
+        "sends_for_ms": crate::clock::millis(group.sends_for),
     })
 }
 

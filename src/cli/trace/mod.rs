@@ -14,11 +14,11 @@ use clap::Args;
 use serde::Serialize;
 use tokio::io::Interest;
 use tokio::net::unix::pipe;
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 
 use super::{Exit, Output, command_config};
-use crate::clock::{Clock, Moment};
+use crate::clock::{Clock, millis};
 use crate::ids::{HostPort, PartitionIndex, TopicName};
 use crate::kafka::zookeeper::Ensemble;
 use crate::model::units;
@@ -107,7 +107,12 @@ pub(super) async fn run(args: TraceArgs, out: &mut Output<Stdout>, colour: bool)
     let mut tracer = Tracer::new(args.bootstrap, args.controller, scope, security, clock.clone()).with_zookeeper(args.zookeeper);
     let view = Printer { as_json: args.json, painter: Painter { enabled: colour } };
     if args.watch {
-        return watch(&mut tracer, &clock, args.timeout * WATCH_PERCENT / 100, view).await;
+        let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        return tokio::select! {
+            exit = watch(&mut tracer, &clock, args.timeout * WATCH_PERCENT / 100, view) => exit,
+            _ = interrupt.recv() => Ok(Exit::Interrupted),
+            _ = terminate.recv() => Ok(Exit::Interrupted),
+        };
     }
     let (observation, diagnosis) = poll(&mut tracer, &clock, args.timeout * QUERY_PERCENT / 100).await;
     let report = observation.report(&diagnosis);
@@ -136,7 +141,7 @@ async fn poll(tracer: &mut Tracer, clock: &Clock, within: Duration) -> (TraceRou
     if !diagnosis.may_pass() || first.observation.took > FIRST_POLL_MAX || within < 2 * SECOND_POLL_AT {
         return (first, diagnosis);
     }
-    pause(clock, started + SECOND_POLL_AT).await;
+    clock.sleep_until(Some(started + SECOND_POLL_AT)).await;
     let left = within.saturating_sub(clock.now().since(started));
     let second = tracer.observe(left).await;
     let diagnosis = second.diagnose();
@@ -161,22 +166,15 @@ enum WatchLine<'a> {
     },
 }
 
-/// Polls until Ctrl-C, or until standard output is closed.
+/// Polls until standard output is closed.
 async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, printer: Printer) -> anyhow::Result<Exit> {
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let mut out = Output::stdout();
     let reader = reader();
     let mut before: Option<(TraceRound, Diagnosis)> = None;
     loop {
         let started = clock.now();
-        let round = async {
-            tracer.prefetch_token().await;
-            tracer.observe(within).await
-        };
-        let observation = tokio::select! {
-            observation = round => observation,
-            () = stop_signal(&mut interrupt, &mut terminate) => return Ok(Exit::Interrupted),
-        };
+        tracer.prefetch_token().await;
+        let observation = tracer.observe(within).await;
         let diagnosis = observation.diagnose();
         let mut text = Vec::new();
         match &before {
@@ -186,17 +184,13 @@ async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, printer: Pr
                 printer.changed(&changed, &observation, &diagnosis, &mut text)?;
             }
         }
-        out = tokio::select! {
-            written = write(out, text) => written?,
-            () = stop_signal(&mut interrupt, &mut terminate) => return Ok(Exit::Interrupted),
-        };
+        out = write(out, text).await?;
         if out.is_closed() {
             return Ok(Exit::Success);
         }
         before = Some((observation, diagnosis));
         tokio::select! {
-            () = pause(clock, started + WATCH_EVERY) => {}
-            () = stop_signal(&mut interrupt, &mut terminate) => return Ok(Exit::Interrupted),
+            () = clock.sleep_until(Some(started + WATCH_EVERY)) => {}
             () = pipe_closed(reader.as_ref()) => return Ok(Exit::Success),
         }
     }
@@ -218,10 +212,6 @@ async fn write(mut out: Output<Stdout>, text: Vec<u8>) -> anyhow::Result<Output<
     Ok(receiver.await??)
 }
 
-async fn pause(clock: &Clock, until: Moment) {
-    tokio::time::sleep_until(clock.instant_of(until)).await;
-}
-
 /// Standard output as a handle for detecting closure, if it is a pipe or socket. It is never written to.
 fn reader() -> Option<pipe::Sender> {
     let stdout = std::io::stdout().as_fd().try_clone_to_owned().ok()?;
@@ -233,13 +223,6 @@ async fn pipe_closed(reader: Option<&pipe::Sender>) {
     match reader {
         Some(reader) if reader.ready(Interest::ERROR).await.is_ok_and(tokio::io::Ready::is_error) => {}
         _ => std::future::pending().await,
-    }
-}
-
-async fn stop_signal(interrupt: &mut Signal, terminate: &mut Signal) {
-    tokio::select! {
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
     }
 }
 
@@ -259,8 +242,7 @@ impl Printer {
         let stamp = self.painter.paint(Tone::Faint, &wall_time.strftime("%H:%M:%S%.3f").to_string());
         for change in changed {
             if self.as_json {
-                let time_ms = u64::try_from(observed.ended_at.as_millis()).unwrap_or(u64::MAX);
-                writeln!(out, "{}", serde_json::to_string(&WatchLine::Change { time_ms, change })?)?;
+                writeln!(out, "{}", serde_json::to_string(&WatchLine::Change { time_ms: millis(observed.ended_at), change })?)?;
             } else {
                 let tone = match (change.about, diagnosis.outcome) {
                     (Subject::Diagnosis, Outcome::Healthy) => Tone::Good,

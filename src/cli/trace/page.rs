@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::analyze::layers::text::leader;
-use crate::digits::grouped;
+use crate::digits::{grouped, joined};
 use crate::ids::{BrokerId, TopicId};
 use crate::probe::trace::{
     AddressRow, ClusterSnapshot, ControllerRow, LoggedRow, NodeRow, Outcome, PartitionRow, Responder, Role, TraceReport, VersionRow,
@@ -33,6 +33,9 @@ pub(super) fn render(TraceReport { picture: snapshot, zookeeper }: &TraceReport,
     page.partitions(snapshot, if zookeeper.is_some() { "ZooKeeper" } else { "metadata log" });
     page.lines.join("\n") + "\n"
 }
+
+/// Whether a finding refers to it, and its cells.
+type Row = (bool, Vec<String>);
 
 struct TracePage {
     style: Style,
@@ -81,48 +84,28 @@ impl TracePage {
         let quorum = snapshot.quorum.as_ref().map_or_else(
             || "active controller unknown".to_owned(),
             |quorum| {
-                let committed = count(u64::try_from(quorum.high_watermark).ok());
+                let committed = count(quorum.high_watermark);
                 format!("active controller {} in epoch {}, metadata log committed to {committed}", quorum.leader, quorum.leader_epoch)
             },
         );
         self.lines.push(String::new());
-        let read = snapshot.controller_log_offset.map_or_else(String::new, |offset| format!(", read to {}", signed(Some(offset))));
+        let read = snapshot.controller_log_offset.map_or_else(String::new, |offset| format!(", read to {}", count(offset)));
         let took = span_ms(i64::try_from(snapshot.took_ms).unwrap_or(i64::MAX));
         self.lines.push(format!("Cluster {id}: {quorum}{read}; took {took}"));
     }
 
     fn nodes(&mut self, nodes: &[NodeRow]) {
-        let mut table = uncut(&[
-            "<",
-            "node",
-            "<address",
-            "<responds",
-            "<listed by",
-            "<fenced",
-            "<quorum",
-            "log offset",
-            "behind",
-            "fetched",
-            "partitions",
-            "leads",
-        ]);
-        for node in nodes {
-            table.row([
-                mark(node.is_marked),
-                node.node.to_string(),
-                node.address.clone().unwrap_or_else(|| "-".to_owned()),
-                of_broker(node, responds),
-                of_broker(node, listed_by),
-                of_broker(node, fenced),
-                role(node.role),
-                signed(node.log_end_offset),
-                signed(node.behind),
-                fetched(node),
-                of_broker(node, |node| count(node.partitions.and_then(|partitions| u64::try_from(partitions).ok()))),
-                of_broker(node, |node| count(u64::try_from(node.leads).ok())),
-            ]);
-        }
-        self.table("Nodes", &table, nodes.iter().map(|node| node.is_marked));
+        let row = |node: &NodeRow| {
+            let fenced = if node.is_broker { fenced(node) } else { "-" };
+            let [offset, behind] = [node.log_end_offset, node.behind].map(count_or_unknown);
+            node_row(node, node.is_broker, vec![fenced.to_owned(), role(node.role).to_owned(), offset, behind, fetched(node)])
+        };
+        self.node_table(&["<fenced", "<quorum", "log offset", "behind", "fetched"], nodes.iter().map(row));
+    }
+
+    /// `state` has the columns that depend on the cluster's mode.
+    fn node_table(&mut self, state: &[&'static str], rows: impl Iterator<Item = Row>) {
+        self.table("Nodes", &[&["node", "<address", "<responds", "<listed by"], state, &["partitions", "leads"]].concat(), rows);
     }
 
     /// The cluster and its brokers in ZooKeeper mode, which has no quorum to show.
@@ -135,76 +118,53 @@ impl TracePage {
             zookeeper.controller_state(),
             zookeeper.address
         ));
-        let mut table = uncut(&["<", "node", "<address", "<responds", "<listed by", "<registered", "partitions", "leads"]);
-        for node in &snapshot.nodes {
-            let registered = match (&zookeeper.why, node.broker_epoch) {
-                (Some(_), _) => "unknown",
-                (None, Some(_)) => "yes",
-                (None, None) => "no",
-            };
-            table.row([
-                mark(node.is_marked),
-                node.node.to_string(),
-                node.address.clone().unwrap_or_else(|| "-".to_owned()),
-                responds(node),
-                listed_by(node),
-                registered.to_owned(),
-                count(node.partitions.and_then(|partitions| u64::try_from(partitions).ok())),
-                count(u64::try_from(node.leads).ok()),
-            ]);
-        }
-        self.table("Nodes", &table, snapshot.nodes.iter().map(|node| node.is_marked));
+        let registered = |node: &NodeRow| match (&zookeeper.why, node.broker_epoch) {
+            (Some(_), _) => "unknown",
+            (None, Some(_)) => "yes",
+            (None, None) => "no",
+        };
+        self.node_table(&["<registered"], snapshot.nodes.iter().map(|node| node_row(node, true, vec![registered(node).to_owned()])));
     }
 
     fn addresses(&mut self, rows: &[AddressRow]) {
-        let mut table = uncut(&["<", "<address", "<"]);
-        for row in rows {
-            table.row([mark(!row.answers), row.address.clone(), row.why.clone().unwrap_or_else(|| "responds".to_owned())]);
-        }
-        self.table("Addresses not advertised by any broker", &table, rows.iter().map(|row| !row.answers));
+        let row = |row: &AddressRow| (!row.answers, vec![row.address.clone(), row.why.clone().unwrap_or_else(|| "responds".to_owned())]);
+        self.table("Addresses not advertised by any broker", &["<address", "<"], rows.iter().map(row));
     }
 
     fn controllers(&mut self, rows: &[ControllerRow]) {
-        let mut table = uncut(&["<", "<address", "<"]);
         let state = |row: &ControllerRow| match (row.active, &row.why) {
             (Some(true), _) => "active controller".to_owned(),
             (Some(false), _) => "responds, not active".to_owned(),
             (None, why) => why.clone().unwrap_or_else(|| "unknown".to_owned()),
         };
-        for row in rows {
-            table.row([mark(row.active.is_none()), row.address.clone(), state(row)]);
-        }
-        self.table("Controller listeners (--controller)", &table, rows.iter().map(|row| row.active.is_none()));
+        let rows = rows.iter().map(|row| (row.active.is_none(), vec![row.address.clone(), state(row)]));
+        self.table("Controller listeners (--controller)", &["<address", "<"], rows);
     }
 
     fn partitions(&mut self, snapshot: &ClusterSnapshot, store: &str) {
-        let mut table = uncut(&["<", "<partition", "<reported by", "leader", "epoch", "<replicas", "<ISR", "<ELR", "<offline", "<serves"]);
-        let mut marks = Vec::new();
+        let mut rows = Vec::new();
         let limit = if snapshot.topic.is_some() { usize::MAX } else { PARTITIONS_MAX };
         for partition in snapshot.partitions.iter().take(limit) {
-            if let Some(logged) = partition.logged.as_ref().filter(|logged| logged.is_newer) {
-                marks.push(true);
-                table.row(logged_cells(partition, logged, store));
-            }
+            let newer = partition.logged.as_ref().filter(|logged| logged.is_newer);
+            rows.extend(newer.map(|logged| (true, logged_cells(partition, logged, store))));
             for (at, version) in partition.versions.iter().enumerate() {
-                marks.push(partition.is_marked);
-                table.row(partition_cells(partition, version, at == 0));
+                rows.push((partition.is_marked, partition_cells(partition, version, at == 0)));
             }
         }
-        let seen = count(u64::try_from(snapshot.partitions_seen).ok());
-        let topics = count(u64::try_from(snapshot.topics).ok()) + if snapshot.topics == 1 { " topic" } else { " topics" };
-        let notable = count(u64::try_from(snapshot.partitions_notable).ok());
+        let seen = count(snapshot.partitions_seen);
+        let topics = count(snapshot.topics) + if snapshot.topics == 1 { " topic" } else { " topics" };
+        let notable = count(snapshot.partitions_notable);
         let title = format!("Partitions: {seen} in {topics}, {notable} unhealthy or inconsistent");
         if snapshot.partitions.is_empty() {
             self.lines.push(String::new());
             self.lines.push(title);
             return;
         }
-        self.table(&title, &table, marks);
+        self.table(&title, &["<partition", "<reported by", "leader", "epoch", "<replicas", "<ISR", "<ELR", "<offline", "<serves"], rows);
         self.topic_ids(snapshot);
         let omitted = snapshot.partitions_left_out + snapshot.partitions.len().saturating_sub(limit);
         if omitted > 0 {
-            self.lines.push(format!("  and {} more", count(u64::try_from(omitted).ok())));
+            self.lines.push(format!("  and {} more", count(omitted)));
         }
     }
 
@@ -219,30 +179,29 @@ impl TracePage {
             }
         }
         for (id, shown_by) in ids {
-            let shown_by: Vec<Responder> = shown_by.into_iter().cloned().collect();
-            self.lines.push(self.style.faint(&format!("  {topic}: topic id {}, reported by {}", id.0, sources(&shown_by))));
+            self.lines.push(self.style.faint(&format!("  {topic}: topic id {}, reported by {}", id.0, joined(shown_by, ","))));
         }
     }
 
-    fn table(&mut self, title: &str, table: &Table, marks: impl IntoIterator<Item = bool>) {
+    /// Its lines may exceed the page's width, because part of an address, a topic name or a list of replicas would mislead.
+    fn table(&mut self, title: &str, columns: &[&'static str], rows: impl IntoIterator<Item = Row>) {
+        let mut table = Table::new(&[&["<"], columns].concat()).within(usize::MAX);
+        let mut marks = Vec::new();
+        for (is_marked, cells) in rows {
+            table.row([if is_marked { "!" } else { "" }.to_owned()].into_iter().chain(cells));
+            marks.push(is_marked);
+        }
         let mut lines = table.lines(self.style).into_iter();
         let Some(header) = lines.next() else { return };
-        self.lines.push(String::new());
-        self.lines.push(self.style.heading(title));
-        self.lines.push(header);
+        self.lines.extend([String::new(), self.style.heading(title), header]);
         let painted = lines.zip(marks).map(|(line, marked)| if marked { self.painter.paint(Tone::Bad, &line) } else { line });
         self.lines.extend(painted);
     }
 }
 
-/// Its lines may exceed the page's width, because part of an address, a topic name or a list of replicas would mislead.
-fn uncut(titles: &[&'static str]) -> Table {
-    Table::new(titles).within(usize::MAX)
-}
-
 fn partition_cells(partition: &PartitionRow, version: &VersionRow, is_newest: bool) -> Vec<String> {
     let name = if is_newest { format!("{}/{}", partition.topic, partition.partition) } else { String::new() };
-    let mut cells = vec![mark(partition.is_marked), name, sources(&version.shown_by)];
+    let mut cells = vec![name, joined(&version.shown_by, ",")];
     if !version.known {
         cells.extend(["not".to_owned(), "found".to_owned()]);
         return cells;
@@ -264,7 +223,6 @@ fn partition_cells(partition: &PartitionRow, version: &VersionRow, is_newest: bo
 
 fn logged_cells(partition: &PartitionRow, logged: &LoggedRow, store: &str) -> Vec<String> {
     vec![
-        mark(true),
         format!("{}/{}", partition.topic, partition.partition),
         store.to_owned(),
         leader(logged.leader),
@@ -277,19 +235,18 @@ fn logged_cells(partition: &PartitionRow, logged: &LoggedRow, store: &str) -> Ve
 fn serves(partition: &PartitionRow, version: &VersionRow) -> String {
     match (version.leader, partition.high_watermark, &partition.refused_name) {
         (None, ..) => "no".to_owned(),
-        (_, Some(end), _) => format!("to offset {}", signed(Some(end))),
+        (_, Some(end), _) => format!("to offset {}", count(end)),
         (_, _, Some(code)) => format!("no: {code}"),
         _ => "unknown".to_owned(),
     }
 }
 
-fn mark(is_marked: bool) -> String {
-    if is_marked { "!".to_owned() } else { String::new() }
-}
-
-/// Shows `-` for a controller-only node.
-fn of_broker(node: &NodeRow, cell: impl Fn(&NodeRow) -> String) -> String {
-    if node.is_broker { cell(node) } else { "-".to_owned() }
+/// Shows `-` in a broker's columns for a controller-only node.
+fn node_row(node: &NodeRow, is_broker: bool, state: Vec<String>) -> Row {
+    let of_broker = |cell: String| if is_broker { cell } else { "-".to_owned() };
+    let address = node.address.clone().unwrap_or_else(|| "-".to_owned());
+    let first = vec![node.node.to_string(), address, of_broker(responds(node)), of_broker(listed_by(node))];
+    (node.is_marked, [first, state, vec![of_broker(count_or_unknown(node.partitions)), of_broker(count(node.leads))]].concat())
 }
 
 fn responds(node: &NodeRow) -> String {
@@ -305,7 +262,7 @@ fn listed_by(node: &NodeRow) -> String {
         (_, 0) => "unknown".to_owned(),
         (0, _) => "none".to_owned(),
         (all, of) if all == of => format!("all {of}"),
-        _ => format!("only {}", sources(&node.listed_by)),
+        _ => format!("only {}", joined(&node.listed_by, ",")),
     }
 }
 
@@ -317,40 +274,35 @@ fn fetched(node: &NodeRow) -> String {
     }
 }
 
-fn fenced(node: &NodeRow) -> String {
-    let word = match (node.fenced, node.stopping) {
+fn fenced(node: &NodeRow) -> &'static str {
+    match (node.fenced, node.stopping) {
         (Some(true), _) => "yes",
         (Some(false), Some(true)) => "stopping",
         (Some(false), _) => "no",
         (None, _) => "unknown",
-    };
-    word.to_owned()
+    }
 }
 
-fn role(role: Option<Role>) -> String {
-    let word = match role {
+fn role(role: Option<Role>) -> &'static str {
+    match role {
         Some(Role::Active) => "active",
         Some(Role::Voter) => "voter",
         Some(Role::Observer) => "observer",
         None => "unknown",
-    };
-    word.to_owned()
-}
-
-fn sources(sources: &[Responder]) -> String {
-    sources.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+    }
 }
 
 fn ids(nodes: &[BrokerId]) -> String {
-    if nodes.is_empty() { "-".to_owned() } else { nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(",") }
+    if nodes.is_empty() { "-".to_owned() } else { joined(nodes, ",") }
 }
 
-fn signed(value: Option<i64>) -> String {
-    count(value.and_then(|value| u64::try_from(value).ok()))
+fn count(value: impl TryInto<u64>) -> String {
+    count_or_unknown(Some(value))
 }
 
-fn count(value: Option<u64>) -> String {
-    value.map_or_else(|| "unknown".to_owned(), grouped)
+/// A negative value is unknown too.
+fn count_or_unknown(value: Option<impl TryInto<u64>>) -> String {
+    value.and_then(|value| value.try_into().ok()).map_or_else(|| "unknown".to_owned(), grouped)
 }
 
 #[cfg(test)]
