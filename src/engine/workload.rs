@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use tokio::sync::mpsc;
 
 use super::recorder::lock;
 use super::{EngineContext, EngineError, GroupHandle, apps, consumers, members, producers, requesters};
@@ -62,6 +63,30 @@ impl Warnings {
 
     pub(crate) fn take(&self) -> BTreeSet<String> {
         std::mem::take(&mut lock(&self.0))
+    }
+}
+
+/// The first failure that a workload's tasks send, for [`GroupHandle::failed`].
+#[derive(Debug)]
+pub(super) struct FirstFailure(Mutex<Option<mpsc::Receiver<EngineError>>>);
+
+impl FirstFailure {
+    pub(super) fn channel() -> (mpsc::Sender<EngineError>, Self) {
+        let (sender, receiver) = mpsc::channel(1);
+        (sender, Self(Mutex::new(Some(receiver))))
+    }
+
+    /// Never resolves if the tasks end without a failure.
+    pub(super) fn wait(&self) -> BoxFuture<'static, EngineError> {
+        let failures = lock(&self.0).take();
+        Box::pin(async move {
+            if let Some(mut failures) = failures
+                && let Some(error) = failures.recv().await
+            {
+                return error;
+            }
+            std::future::pending().await
+        })
     }
 }
 

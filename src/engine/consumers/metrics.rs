@@ -89,11 +89,7 @@ impl SharedMetrics {
         self.error("LOG_TRUNCATION");
     }
 
-    pub(super) fn malformed(&self) {
-        self.error("malformed");
-    }
-
-    fn error(&self, kind: &str) {
+    pub(super) fn error(&self, kind: &str) {
         *lock(&self.0).counts.errors.entry(kind.to_owned()).or_default() += 1;
     }
 

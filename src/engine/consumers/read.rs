@@ -172,7 +172,7 @@ impl Reader<'_> {
         }
         consumer.metrics.arrived(at, &received.arrival, fetched.records.len() as u64);
         if !is_read {
-            consumer.metrics.malformed();
+            consumer.metrics.error("malformed");
         }
     }
 }

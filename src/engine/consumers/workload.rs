@@ -5,7 +5,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, try_join_all};
-use tokio::sync::mpsc;
 
 use super::{ConsumerState, Offsets, THREAD, backlog, work};
 use crate::clock::Moment;
@@ -14,7 +13,7 @@ use crate::cluster::runtime::Capability;
 use crate::cluster::{load_bootstrap, load_listeners};
 use crate::engine::java::consumer::JavaConsumer;
 use crate::engine::recorder::lock;
-use crate::engine::workload::{SetupContext, Starting, Workload, Workloads};
+use crate::engine::workload::{FirstFailure, SetupContext, Starting, Workload, Workloads};
 use crate::engine::{EngineContext, EngineError, GroupHandle, Stage};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{Admin, End};
@@ -91,7 +90,7 @@ impl Workload for Consumers<'_> {
                 states.push(state);
             }
             let mut work = work(states);
-            let (report, failures) = mpsc::channel(1);
+            let (report, failure) = FirstFailure::channel();
             let containers = drivers.iter().map(|(java, _)| java.remover()).collect();
             for (java, state) in drivers {
                 let report = report.clone();
@@ -99,7 +98,7 @@ impl Workload for Consumers<'_> {
                 work.clients.push(Box::pin(async move { _ = report.try_send(java.run(&state).await) }));
             }
             let work = work.start(THREAD, self.plan.consumers.first().map_or("", |group| &group.name), context)?;
-            Ok(Box::new(Running { work, containers, failures: Mutex::new(Some(failures)) }) as _)
+            Ok(Box::new(Running { work, containers, failure }) as _)
         })
     }
 }
@@ -109,7 +108,7 @@ impl Workload for Consumers<'_> {
 struct Running {
     work: Box<dyn GroupHandle>,
     containers: Vec<GuestRemover>,
-    failures: Mutex<Option<mpsc::Receiver<EngineError>>>,
+    failure: FirstFailure,
 }
 
 impl GroupHandle for Running {
@@ -130,14 +129,6 @@ impl GroupHandle for Running {
     }
 
     fn failed(&self) -> BoxFuture<'static, EngineError> {
-        let failures = lock(&self.failures).take();
-        Box::pin(async move {
-            if let Some(mut failures) = failures
-                && let Some(error) = failures.recv().await
-            {
-                return error;
-            }
-            std::future::pending().await
-        })
+        self.failure.wait()
     }
 }

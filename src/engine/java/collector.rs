@@ -14,10 +14,13 @@ use crate::engine::java::driver::DriverError;
 use crate::engine::java::line::{ABANDONED, ErrorLine, ErrorOutcome, Line, MetadataKind, MetadataLine, OK, RecordLine, WaitLine};
 use crate::engine::recorder::client::ClientRecorder;
 use crate::engine::recorder::second::{ClientMetrics, ClientSnapshot, SecondReporter};
+use crate::engine::recorder::supported::SupportedMetrics;
 use crate::engine::recorder::{Blocked, GroupRecorder, SenderProgress, mark};
+use crate::engine::{EngineContext, schedule};
 use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, UpdateVersion};
 use crate::kafka::event::{BatchDelivery, BlockedOn, ClientEvent, ClientObserver, Failure, MetadataOutcome, Outcome, RecordTag};
 use crate::kafka::wire::error::ErrorCode;
+use crate::model::ProducerGroup;
 use crate::ordering::CollectTree;
 use crate::record::event::{ClientProcess, Event};
 use crate::record::second::{second_end, second_of};
@@ -25,9 +28,14 @@ use crate::record::second::{second_end, second_of};
 #[derive(Debug)]
 pub(super) struct LineCollector {
     recorder: Arc<GroupRecorder>,
-    senders: Arc<[Arc<SenderProgress>]>,
+    pub(super) senders: Arc<[Arc<SenderProgress>]>,
     generator: Arc<Generator>,
-    schedule: Schedule,
+    /// First moment at which a record may be due.
+    pub(super) active_from: Moment,
+    /// No record is due at or after it. If the stop command arrives late, the driver reports a later end, so that every sent record was
+    /// due.
+    end: Moment,
+    next_second: i64,
     clients: Vec<Option<KnownClient>>,
     errors: HashMap<i64, (ErrorOutcome, Failure)>,
     reporter: SecondReporter,
@@ -35,16 +43,6 @@ pub(super) struct LineCollector {
     throttle_ms: u64,
     /// Whether every client writes to all topics, so that it should have all of them in its cache.
     uses_all_topics: bool,
-}
-
-/// The group's active period and reporting position.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Schedule {
-    pub(super) active_from: Moment,
-    /// No record is due at or after it. If the stop command arrives late, the driver reports a later end, so that every sent record was
-    /// due.
-    pub(super) end: Moment,
-    pub(super) next_second: i64,
 }
 
 #[derive(Debug)]
@@ -61,24 +59,25 @@ fn unknown(what: &str, number: impl std::fmt::Display) -> DriverError {
 }
 
 impl LineCollector {
-    pub(super) fn new(
-        recorder: Arc<GroupRecorder>,
-        senders: Arc<[Arc<SenderProgress>]>,
-        generator: Arc<Generator>,
-        schedule: Schedule,
-        reporter: SecondReporter,
-    ) -> Self {
-        let clients = senders.last().map_or(0, |last| last.client + 1);
+    pub(super) fn new(group: &ProducerGroup, supported: SupportedMetrics, context: &EngineContext) -> Self {
+        let recorder = Arc::new(GroupRecorder::new(group, context.facts.clone(), Arc::clone(&context.ledger), supported));
+        let senders = schedule::senders(group, 0..group.count);
+        let active_from = context.load_start + group.active.from;
+        let profile = context.generator.profile(&group.name);
+        let due_counts = schedule::due_counts(group, &profile.planned, context.seed, &senders);
+        let reporter = SecondReporter::new(Arc::clone(&recorder), Arc::clone(&senders), due_counts, active_from);
         Self {
-            uses_all_topics: generator.profile(&recorder.name).planned.per_topic.is_none(),
+            uses_all_topics: profile.planned.per_topic.is_none(),
             throttle_ms: 0,
             recorder,
             senders,
-            generator,
-            schedule,
-            clients: (0..clients).map(|_| None).collect(),
+            generator: Arc::clone(&context.generator),
+            active_from,
+            end: group.active.until.map_or(Moment(u64::MAX), |until| context.load_start + until),
+            next_second: second_of(context.clock.now().max(context.load_start), context.facts.origin()),
+            clients: (0..schedule::clients(group)).map(|_| None).collect(),
             errors: HashMap::new(),
-            reporter,
+            reporter: reporter.for_load_test(context.generator.is_load_test),
             process: None,
         }
     }
@@ -116,7 +115,7 @@ impl LineCollector {
         self.recorder.observe(line.observations.into_iter().chain(of_warnings(line.warnings)).collect());
         self.process = line.process.or(self.process);
         self.throttle_ms = line.throttle.unwrap_or(self.throttle_ms);
-        self.schedule.end = line.end.map_or(self.schedule.end, |end| self.at(end));
+        self.end = line.end.map_or(self.end, |end| self.at(end));
         line.t.iter().for_each(|(until, present)| self.report_seconds(self.at(*until), self.at(*present)));
         Ok(())
     }
@@ -137,7 +136,7 @@ impl LineCollector {
     }
 
     fn at(&self, micros: i64) -> Moment {
-        moment(self.schedule.active_from, micros)
+        moment(self.active_from, micros)
     }
 
     fn client_created(&mut self, client: usize, at: Moment) -> Result<(), DriverError> {
@@ -263,13 +262,13 @@ impl LineCollector {
     /// Reports the seconds that ended by `until`, up to which the data is complete. No data is newer than `present`.
     fn report_seconds(&mut self, until: Moment, present: Moment) {
         let steady = self.recorder.events.origin();
-        while second_end(self.schedule.next_second, steady) <= until {
-            self.report_second(second_end(self.schedule.next_second, steady), present);
+        while second_end(self.next_second, steady) <= until {
+            self.report_second(second_end(self.next_second, steady), present);
         }
     }
 
     fn report_second(&mut self, at: Moment, present: Moment) {
-        let Schedule { end, next_second: second, .. } = self.schedule;
+        let Self { end, next_second: second, .. } = *self;
         let snapshots =
             self.clients.iter().enumerate().filter_map(|(index, state)| Some(self.snapshot(state.as_ref()?, index))).collect::<Vec<_>>();
         self.reporter.report_as_of(|| present, at, second, end, &snapshots);
@@ -277,12 +276,7 @@ impl LineCollector {
             let process = ClientProcess { group: self.recorder.name.clone(), second, cpu_us_total, rss_bytes, threads };
             self.recorder.events.emit(at, Event::ClientProcess(Box::new(process)));
         }
-        self.schedule.next_second += 1;
-    }
-
-    /// The first second that a new group reports.
-    pub(super) fn first_second(now: Moment, load_start: Moment, steady: Moment) -> i64 {
-        second_of(now.max(load_start), steady)
+        self.next_second += 1;
     }
 
     fn snapshot(&self, client: &KnownClient, index: usize) -> ClientSnapshot {

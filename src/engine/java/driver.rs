@@ -109,29 +109,20 @@ impl JavaDriver {
         let Some((version, java, heap_bytes, on_metadata, on_memory)) = first.ready else {
             return Err(DriverError::Unknown("the first message is not `ready`".to_owned()));
         };
-        let offset = estimate_offset(&mut reader, &mut writer, &mut end, clock).await?;
+        let mut rounds = Vec::new();
+        for number in 0..CLOCK_ROUNDS {
+            let requested_at = clock.now();
+            writer.send(&format!("clock {number}\n")).await?;
+            let response = reader.next(&mut end).await?;
+            let responded_at = clock.now();
+            match response.clock {
+                Some((of, nanos)) if of == number => rounds.push(RoundTrip { requested_at, responded_at, nanos }),
+                _ => return Err(DriverError::Unknown("the clock response does not match the request".to_owned())),
+            }
+        }
+        let offset = ClockOffset::of(&rounds).ok_or_else(|| DriverError::Unknown("no clock sample".to_owned()))?;
         Ok(Self { reader, writer, end, offset, version, java, heap_bytes, reports_waits: (on_metadata == 1, on_memory == 1) })
     }
-}
-
-async fn estimate_offset(
-    reader: &mut DriverOutput,
-    writer: &mut DriverInput,
-    end: &mut GuestEnd,
-    clock: &Clock,
-) -> Result<ClockOffset, DriverError> {
-    let mut rounds = Vec::new();
-    for number in 0..CLOCK_ROUNDS {
-        let requested_at = clock.now();
-        writer.send(&format!("clock {number}\n")).await?;
-        let response = reader.line(SILENCE_MAX, end).await?;
-        let responded_at = clock.now();
-        match response.clock {
-            Some((of, nanos)) if of == number => rounds.push(RoundTrip { requested_at, responded_at, nanos }),
-            _ => return Err(DriverError::Unknown("the clock response does not match the request".to_owned())),
-        }
-    }
-    ClockOffset::of(&rounds).ok_or_else(|| DriverError::Unknown("no clock sample".to_owned()))
 }
 
 impl DriverInput {

@@ -1,23 +1,24 @@
 //! The handle of a running Java group: reads the driver's output, sends it commands and shuts it down.
 
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::clock::{Clock, Moment};
+use crate::clock::Moment;
 use crate::cluster::guest::{GuestEnd, GuestRemover};
 use crate::engine::java::collector::LineCollector;
 use crate::engine::java::driver::{DriverError, DriverInput, DriverOutput, JavaDriver};
 use crate::engine::java::supply::Supply;
-use crate::engine::recorder::lock;
-use crate::engine::{EngineError, GroupHandle};
+use crate::engine::java::{settings, supported_metrics};
+use crate::engine::workload::FirstFailure;
+use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::member::heartbeat;
+use crate::model::ProducerGroup;
 use crate::record::bulk;
-use crate::record::channel::EventSink;
+use crate::record::event::Event;
 
 /// Capacity of the command queue. A group gets only a few commands.
 const COMMANDS_MAX: usize = 16;
@@ -26,71 +27,60 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(4);
 
 const SUPPLY_INTERVAL: Duration = Duration::from_millis(20);
 
-#[derive(Debug)]
-pub(super) struct StartParams {
-    pub(super) group: String,
-    pub(super) clock: Clock,
-    pub(super) events: EventSink,
-    /// First moment at which a record may be due.
-    pub(super) active_from: Moment,
-    pub(super) steady: Moment,
-    /// No record is due at or after it; `None`: until it is stopped.
-    pub(super) end: Option<Moment>,
-}
-
 #[derive(derive_more::Debug)]
-#[debug("JavaHandle({start:?})")]
+#[debug("JavaHandle")]
 pub(super) struct JavaHandle {
-    start: StartParams,
+    context: EngineContext,
+    active_from: Moment,
     commands: mpsc::Sender<String>,
     reader: AbortOnDropHandle<Option<LineCollector>>,
     remover: GuestRemover,
     _writer: AbortOnDropHandle<()>,
-    failure: Arc<FailureReporter>,
-    failed: Mutex<Option<oneshot::Receiver<EngineError>>>,
+    failure: FailureReporter,
+    failed: FirstFailure,
 }
 
-#[derive(Debug)]
+#[derive(Clone)]
 struct FailureReporter {
     group: String,
-    sender: Mutex<Option<oneshot::Sender<EngineError>>>,
+    sender: mpsc::Sender<EngineError>,
 }
 
 impl FailureReporter {
     fn report(&self, source: DriverError) {
-        if let Some(sender) = lock(&self.sender).take() {
-            // The receiver is gone if the run has ended.
-            let _ = sender.send(EngineError::Process { group: self.group.clone(), source: Box::new(source) });
-        }
+        // Only the first failure is needed, and the receiver is gone if the run has ended.
+        let _ = self.sender.try_send(EngineError::Process { group: self.group.clone(), source: Box::new(source) });
     }
 }
 
 impl JavaHandle {
-    /// Starts the group in the driver, with tasks on the current tokio runtime. The command `profile` is sent first.
-    pub(super) fn start(driver: JavaDriver, collector: LineCollector, supply: Option<Supply>, profile: &str, start: StartParams) -> Self {
-        let (sender, failed) = oneshot::channel();
-        let failure = Arc::new(FailureReporter { group: start.group.clone(), sender: Mutex::new(Some(sender)) });
+    /// Starts the group in the driver, with tasks on the current tokio runtime.
+    pub(super) fn start(driver: JavaDriver, group: &ProducerGroup, context: &EngineContext) -> Self {
+        let JavaDriver { reader, writer, end, offset, version, java, heap_bytes, reports_waits } = driver;
+        tracing::info!(group = group.name, client = version, jvm = java, heap_bytes, "the Java driver starts");
+        let warnings = Vec::from_iter(offset.warning());
+        context.facts.emit(context.clock.now(), Event::GroupStarted { group: group.name.clone(), warnings });
+        let collector = LineCollector::new(group, supported_metrics(group, reports_waits), context);
+        let active_from = collector.active_from;
+        let supply = context.generator.contents.get(&group.name).map(|content| Supply::new(content, group, &collector.senders, context));
+        let (sender, failed) = FirstFailure::channel();
+        let failure = FailureReporter { group: group.name.clone(), sender };
         let (commands, queued) = mpsc::channel(COMMANDS_MAX);
         let first = format!(
-            "{profile}{}start {} {} {}\n{}",
+            "{}{}start {} {} {}\n{}",
+            settings::profile_command(&context.generator.profile(&group.name)),
             if supply.is_some() { "supplied\n" } else { "" },
-            driver.offset.nanos_of(start.active_from),
-            start.active_from.micros_from(start.steady),
-            start.end.map_or(i64::MAX, |end| end.micros_from(start.active_from)),
+            offset.nanos_of(active_from),
+            context.facts.time_us(active_from),
+            group.active.until.map_or(i64::MAX, |until| (context.load_start + until).micros_from(active_from)),
             heartbeat_command()
         );
-        let remover = driver.end.remover();
-        let writer = tokio::spawn(write(driver.writer, first, queued, supply, Arc::clone(&failure)));
-        let reader = tokio::spawn(read(driver.reader, driver.end, collector, Arc::clone(&failure)));
-        Self {
-            start,
-            commands,
-            reader: AbortOnDropHandle::new(reader),
-            remover,
-            _writer: AbortOnDropHandle::new(writer),
-            failure,
-            failed: Mutex::new(Some(failed)),
-        }
+        let remover = end.remover();
+        let writer = AbortOnDropHandle::new(tokio::spawn(write(writer, first, queued, supply, failure.clone())));
+        let of_reader = failure.clone();
+        let reading = read(reader, end, collector).map(move |ended| ended.map_err(|error| of_reader.report(error)).ok());
+        let reader = AbortOnDropHandle::new(tokio::spawn(reading));
+        Self { context: context.clone(), active_from, commands, reader, remover, _writer: writer, failure, failed }
     }
 
     fn send_command(&self, command: String) {
@@ -103,8 +93,8 @@ impl JavaHandle {
         let within = drain + CLOSE_TIMEOUT;
         match tokio::time::timeout(within, &mut self.reader).await {
             Ok(Ok(Some(collector))) => {
-                let at = self.start.clock.now();
-                bulk::emit_all(&self.start.events, at, collector.close(at)).await;
+                let at = self.context.clock.now();
+                bulk::emit_all(&self.context.facts, at, collector.close(at)).await;
             }
             // The reader has reported the failure.
             Ok(_) => {}
@@ -117,7 +107,7 @@ impl JavaHandle {
 
 impl GroupHandle for JavaHandle {
     fn stop_sending(&self, end: Moment) {
-        self.send_command(format!("stop {}\n", end.micros_from(self.start.active_from)));
+        self.send_command(format!("stop {}\n", end.micros_from(self.active_from)));
     }
 
     fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
@@ -125,18 +115,7 @@ impl GroupHandle for JavaHandle {
     }
 
     fn failed(&self) -> BoxFuture<'static, EngineError> {
-        let failed = lock(&self.failed).take();
-        async move {
-            match failed {
-                Some(failed) => match failed.await {
-                    Ok(error) => error,
-                    // The group ended without a failure.
-                    Err(_) => std::future::pending().await,
-                },
-                None => std::future::pending().await,
-            }
-        }
-        .boxed()
+        self.failed.wait()
     }
 }
 
@@ -145,7 +124,7 @@ async fn write(
     first: String,
     mut commands: mpsc::Receiver<String>,
     mut supply: Option<Supply>,
-    failure: Arc<FailureReporter>,
+    failure: FailureReporter,
 ) {
     let mut command = Some(first);
     while let Some(text) = command {
@@ -181,29 +160,16 @@ async fn next_records(supply: Option<&mut Supply>) -> String {
     }
 }
 
-/// Processes the driver's lines up to the last one. `None`: it failed, and the failure was reported.
-async fn read(
-    mut reader: DriverOutput,
-    mut guest: GuestEnd,
-    mut collector: LineCollector,
-    failure: Arc<FailureReporter>,
-) -> Option<LineCollector> {
+/// Processes the driver's lines up to the last one.
+async fn read(mut reader: DriverOutput, mut guest: GuestEnd, mut collector: LineCollector) -> Result<LineCollector, DriverError> {
     loop {
-        let processed = match reader.next(&mut guest).await {
-            Ok(line) => {
-                let is_last = line.last.is_some();
-                collector.process_line(line).map(|()| is_last)
-            }
-            Err(error) => Err(error),
-        };
-        match processed {
-            Ok(true) => return Some(collector),
-            // Yield, so that a burst of lines does not starve the other tasks on this thread.
-            Ok(false) => tokio::task::yield_now().await,
-            Err(error) => {
-                failure.report(error);
-                return None;
-            }
+        let line = reader.next(&mut guest).await?;
+        let is_last = line.last.is_some();
+        collector.process_line(line)?;
+        if is_last {
+            return Ok(collector);
         }
+        // Yield, so that a burst of lines does not starve the other tasks on this thread.
+        tokio::task::yield_now().await;
     }
 }

@@ -14,28 +14,23 @@ mod supply;
 #[cfg(test)]
 pub(super) mod tests;
 
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Mutex, OnceLock};
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
 
-use crate::clock::Moment;
 use crate::cluster::guest::{GuestHost, GuestRequest};
 use crate::cluster::java_image::JavaImage;
-use crate::engine::java::collector::{LineCollector, Schedule};
 use crate::engine::java::driver::{DriverError, JavaDriver};
-use crate::engine::java::handle::{JavaHandle, StartParams};
-use crate::engine::java::supply::Supply;
+use crate::engine::java::handle::JavaHandle;
 use crate::engine::producers::TransactionConfig;
-use crate::engine::recorder::second::SecondReporter;
+use crate::engine::recorder::lock;
 use crate::engine::recorder::supported::SupportedMetrics;
-use crate::engine::recorder::{GroupRecorder, lock};
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, Stage, schedule};
 use crate::kafka::net::resolver::cache_ttl;
 use crate::kafka::net::security::Secret;
 use crate::model::ProducerGroup;
-use crate::record::event::Event;
 
 /// Maximum producers per group. Each has its own JVM thread, because `send` may block, and each client has another.
 pub const PRODUCERS_MAX: u32 = 2_000;
@@ -71,18 +66,12 @@ pub(super) async fn image(group: &str, host: &GuestHost, kafka: &str) -> Result<
     }
 }
 
-#[derive(Debug, thiserror::Error)]
-#[error("{0} producers exceed the java engine's limit of {PRODUCERS_MAX} per group (one thread each); split them into several groups")]
-struct TooManyProducers(u32);
-
-#[derive(Debug, thiserror::Error)]
-#[error("the Java driver was started before it was prepared")]
-struct NotPrepared;
-
 impl Engine for JavaEngine {
     fn check(&self, group: &ProducerGroup) -> Result<Vec<String>, EngineError> {
         if group.count > PRODUCERS_MAX {
-            return Err(EngineError::Config { group: group.name.clone(), source: Box::new(TooManyProducers(group.count)) });
+            let limit = format!("the java engine's limit of {PRODUCERS_MAX} per group (one thread each)");
+            let source = format!("{} producers exceed {limit}; split them into several groups", group.count).into();
+            return Err(EngineError::Config { group: group.name.clone(), source });
         }
         Ok(Vec::new())
     }
@@ -93,7 +82,9 @@ impl Engine for JavaEngine {
 
     fn prepare<'a>(&'a self, group: &'a ProducerGroup, stage: &'a Stage) -> BoxFuture<'a, Result<(), EngineError>> {
         async move {
-            let driver = prepare(group, self.transactions.as_ref(), stage).await?;
+            let bootstrap = group.bootstrap.as_ref().unwrap_or(&stage.bootstrap);
+            let settings = settings::text(group, self.transactions.as_ref(), bootstrap, &stage.access, stage.seed);
+            let driver = launch(&group.name, heap_bytes(group), cache_ttl(&group.config), &settings, stage).await?;
             // If it is already set, it is the same version.
             let _ = self.version.set(driver.version.clone());
             *lock(&self.prepared) = Some(driver);
@@ -104,17 +95,13 @@ impl Engine for JavaEngine {
 
     fn start<'a>(&'a self, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
         let started = match lock(&self.prepared).take() {
-            Some(driver) => Ok(Box::new(start(driver, group, context)) as Box<dyn GroupHandle>),
-            None => Err(EngineError::Process { group: group.name.clone(), source: Box::new(NotPrepared) }),
+            Some(driver) => Ok(Box::new(JavaHandle::start(driver, group, context)) as Box<dyn GroupHandle>),
+            None => {
+                Err(EngineError::Process { group: group.name.clone(), source: "the Java driver was started before it was prepared".into() })
+            }
         };
         ready(started).boxed()
     }
-}
-
-async fn prepare(group: &ProducerGroup, transactions: Option<&TransactionConfig>, stage: &Stage) -> Result<JavaDriver, EngineError> {
-    let bootstrap = group.bootstrap.as_ref().unwrap_or(&stage.bootstrap);
-    let settings = settings::text(group, transactions, bootstrap, &stage.access, stage.seed);
-    launch(&group.name, heap_bytes(group), cache_ttl(&group.config), &settings, stage).await
 }
 
 /// Starts a driver in its container, and waits until it has accepted its settings.
@@ -160,40 +147,4 @@ fn heap_bytes(group: &ProducerGroup) -> u64 {
     let buffer = group.config.get("buffer.memory").and_then(|bytes| bytes.parse().ok()).unwrap_or(BUFFER_BYTES_DEFAULT);
     let clients = u64::from(schedule::clients(group));
     (HEAP_BASE_BYTES + clients.saturating_mul(buffer.saturating_add(HEAP_PER_CLIENT_BYTES))).min(HEAP_BYTES_MAX)
-}
-
-fn start(driver: JavaDriver, group: &ProducerGroup, context: &EngineContext) -> JavaHandle {
-    tracing::info!(
-        group = group.name,
-        client = driver.version,
-        jvm = driver.java,
-        heap_bytes = driver.heap_bytes,
-        "the Java driver starts"
-    );
-    let warnings = Vec::from_iter(driver.offset.warning());
-    context.facts.emit(context.clock.now(), Event::GroupStarted { group: group.name.clone(), warnings });
-    let recorder = Arc::new(GroupRecorder::new(
-        group,
-        context.facts.clone(),
-        Arc::clone(&context.ledger),
-        supported_metrics(group, driver.reports_waits),
-    ));
-    let senders = schedule::senders(group, 0..group.count);
-    let active_from = context.load_start + group.active.from;
-    let profile = context.generator.profile(&group.name);
-    let due_counts = schedule::due_counts(group, &profile.planned, context.seed, &senders);
-    let reporter = SecondReporter::new(Arc::clone(&recorder), Arc::clone(&senders), due_counts, active_from);
-    let reporter = reporter.for_load_test(context.generator.is_load_test);
-    let steady = context.facts.origin();
-    let end = group.active.until.map(|until| context.load_start + until);
-    let schedule = Schedule {
-        active_from,
-        end: end.unwrap_or(Moment(u64::MAX)),
-        next_second: LineCollector::first_second(context.clock.now(), context.load_start, steady),
-    };
-    let supply = context.generator.contents.get(&group.name).map(|content| Supply::new(content, group, &senders, context));
-    let collector = LineCollector::new(recorder, senders, Arc::clone(&context.generator), schedule, reporter);
-    let start =
-        StartParams { group: group.name.clone(), clock: context.clock.clone(), events: context.facts.clone(), active_from, steady, end };
-    JavaHandle::start(driver, collector, supply, &settings::profile_command(&profile), start)
 }

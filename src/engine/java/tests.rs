@@ -2,42 +2,40 @@
 
 use std::time::Duration;
 
+use super::collector::LineCollector;
 use super::*;
-use crate::audit::Ledger;
-use crate::clock::Moment;
-use crate::engine::generator::Generator;
+use crate::clock::{Clock, Moment};
+use crate::engine::fixtures;
 use crate::model::{Arrivals, EngineKind, Load};
 use crate::record::channel::{self, EventSource};
-use crate::record::event::{GroupSecond, TimedEvent, Totals};
+use crate::record::event::{Event, GroupSecond, TimedEvent, Totals};
 
 pub(in crate::engine) fn group(load: Load) -> ProducerGroup {
-    ProducerGroup { name: "steady".into(), count: 2, engine: EngineKind::Java, load, ..crate::engine::fixtures::group() }
+    ProducerGroup { name: "steady".into(), count: 2, engine: EngineKind::Java, load, ..fixtures::group() }
 }
 
-/// When the group becomes active; second 0 begins then too.
-const START: Moment = Moment(5_000_000);
+/// When the group becomes active; second 0 begins then too. It is later than a manual clock's first reading.
+const START: Moment = Moment(100_000_000_000);
 
-fn collector(load: Load) -> (LineCollector, EventSource) {
-    collector_with(load, Arc::new(Ledger::new(0)))
-}
+const OPEN: Load = Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant };
 
-fn collector_with(load: Load, ledger: Arc<Ledger>) -> (LineCollector, EventSource) {
+fn collector(load: Load) -> (LineCollector, EngineContext, EventSource) {
     let group = group(load);
     let (events, source) = channel::channel(START, 0, 256);
-    let recorder = Arc::new(GroupRecorder::new(&group, events, ledger, supported_metrics(&group, (true, true))));
-    let senders = schedule::senders(&group, 0..group.count);
-    let due_counts = schedule::due_counts(&group, &Default::default(), 7, &senders);
-    let reporter = SecondReporter::new(Arc::clone(&recorder), Arc::clone(&senders), due_counts, START);
-    let schedule = Schedule { active_from: START, end: Moment(u64::MAX), next_second: 0 };
-    (LineCollector::new(recorder, senders, Arc::new(Generator::new()), schedule, reporter), source)
+    let context = fixtures::context(&Clock::manual(), START, events);
+    (LineCollector::new(&group, supported_metrics(&group, (true, true)), &context), context, source)
 }
 
 fn feed(collector: &mut LineCollector, lines: &[&str]) -> Result<(), DriverError> {
     lines.iter().try_for_each(|text| collector.process_line(line::parse(text.as_bytes()).unwrap()))
 }
 
-fn emitted(mut source: EventSource) -> Vec<TimedEvent> {
-    std::iter::from_fn(|| source.try_next()).collect()
+/// The events that these lines cause. If the collector is closed at that second, also the clients' final events.
+fn collect(load: Load, lines: &[&str], close_at: Option<u64>) -> (Vec<TimedEvent>, Vec<Event>) {
+    let (mut collector, _, mut source) = collector(load);
+    feed(&mut collector, lines).unwrap();
+    let last = close_at.map(|second| collector.close(START + Duration::from_secs(second)));
+    (std::iter::from_fn(|| source.try_next()).collect(), last.unwrap_or_default())
 }
 
 fn seconds(events: &[TimedEvent]) -> Vec<GroupSecond> {
@@ -52,7 +50,6 @@ fn totals(events: &[Event]) -> Vec<Totals> {
 
 #[test]
 fn driver_output_becomes_the_groups_metrics() {
-    let (mut collector, source) = collector(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
     let lines = [
         r#"{"made":[[0,0]],"sent":[[0,1]],"late":[[5,1]],"blocked":[[0,0,0]],"clients":[[0,null,100]],"process":[10000,900,5],"t":[1000,1000]}"#,
         r#"{"metadata":[["sent",0,2000,-1,[]],["updated",0,5000,2,[[0,3]]]],"waits":[[0,0,6000,5900,1]],"t":[7000,7000]}"#,
@@ -62,9 +59,7 @@ fn driver_output_becomes_the_groups_metrics() {
             [1,0,0,150000,150010,320000,0,0]],"metadata":[["sent",0,330000,2,[]],["cut_off",0,340000,0,[]]],"blocked":[],"end":250000,"t":[400000,400000]}"#,
         r#"{"t":[1000000,1000000]}"#,
     ];
-    feed(&mut collector, &lines).unwrap();
-    let last = collector.close(START + Duration::from_secs(1));
-    let events = emitted(source);
+    let (events, last) = collect(OPEN, &lines, Some(1));
     let second = &seconds(&events)[0];
     assert_eq!(second.counts, Totals { due: 5, sent: 5, ok: 3, failed: 1, indeterminate: 1 });
     assert_eq!(second.metadata_requests.as_ref().unwrap()["unknown"], 2);
@@ -94,18 +89,16 @@ fn driver_output_becomes_the_groups_metrics() {
 
 #[test]
 fn snapshots_report_only_changes() {
-    let (mut collector, source) = collector(Load::Max);
     let lines = [
         r#"{"made":[[0,0]],"metadata":[["updated",0,1000,1,[[0,3]]],["updated",0,2000,2,[]],["updated",0,3000,3,[[0,6]]]]}"#,
         r#"{"metadata":[["updated",0,4000,4,[[0,0]]],["updated",0,5000,5,[]],["updated",0,6000,6,[[0,2]]]]}"#,
     ];
-    feed(&mut collector, &lines).unwrap();
-    let last = collector.close(START + Duration::from_secs(1));
+    let (events, last) = collect(Load::Max, &lines, Some(1));
     let change = |event: &TimedEvent| match event.fact {
         Event::PartitionCount { from, to, .. } => Some((event.time_us, from, to)),
         _ => None,
     };
-    let changes: Vec<_> = emitted(source).iter().filter_map(change).collect();
+    let changes: Vec<_> = events.iter().filter_map(change).collect();
     assert_eq!(changes, [(1_000, 0, 3), (3_000, 3, 6), (4_000, 6, 0), (6_000, 0, 2)]);
     let cached = |event: &Event| if let Event::ProducerTotals { cached_partitions, .. } = event { cached_partitions.clone() } else { None };
     assert_eq!(last.iter().find_map(cached).unwrap()["orders"], 2);
@@ -113,24 +106,20 @@ fn snapshots_report_only_changes() {
 
 #[test]
 fn an_abandoned_record_counts_once() {
-    let (mut collector, source) = collector(Load::Closed { wait: Duration::from_secs(1), every: Duration::ZERO });
     let lines = [
         r#"{"made":[[0,0]],"sent":[[0,1]],"records":[[0,0,-1,0,0,1000000,-1,0]],"t":[1000001,1000001]}"#,
         r#"{"sent":[[0,2]],"records":[[0,0,2,0,0,1500000,0,0],[0,0,2,1000001,1000001,1500000,0,0]],"t":[1500001,1500001]}"#,
     ];
-    feed(&mut collector, &lines).unwrap();
-    let last = collector.close(START + Duration::from_secs(2));
+    let (events, last) = collect(Load::Closed { wait: Duration::from_secs(1), every: Duration::ZERO }, &lines, Some(2));
     assert_eq!(totals(&last), [Totals { due: 2, sent: 2, ok: 1, failed: 0, indeterminate: 1 }]);
-    let events = emitted(source);
     let late = |event: &TimedEvent| matches!(&event.fact, Event::RecordErrors { outcome, count: 1, .. } if outcome == "late_ok");
     assert!(events.iter().any(late), "{events:?}");
 }
 
 #[test]
 fn seconds_are_reported_when_complete_and_a_pause_skips_none() {
-    let (mut collector, source) = collector(Load::Max);
-    feed(&mut collector, &[r#"{"t":[-300,-300]}"#, r#"{"t":[999999,999999]}"#, r#"{"t":[3100000,3100000]}"#]).unwrap();
-    assert_eq!(seconds(&emitted(source)).iter().map(|second| second.second).collect::<Vec<_>>(), [0, 1, 2]);
+    let (events, _) = collect(Load::Max, &[r#"{"t":[-300,-300]}"#, r#"{"t":[999999,999999]}"#, r#"{"t":[3100000,3100000]}"#], None);
+    assert_eq!(seconds(&events).iter().map(|second| second.second).collect::<Vec<_>>(), [0, 1, 2]);
 }
 
 #[test]
@@ -145,12 +134,11 @@ fn unknown_ids_are_errors_and_dropped_events_are_counted() {
         r#"{"records":[[0,0,0,0,0,0,0,0]]}"#,
         r#"{"blocked":[[9,0,0]]}"#,
     ] {
-        let (mut collector, _source) = collector(Load::Max);
+        let (mut collector, _, _source) = collector(Load::Max);
         assert!(matches!(feed(&mut collector, &[text]), Err(DriverError::Unknown(_))), "{text}");
     }
-    let (mut collector, source) = collector(Load::Max);
-    feed(&mut collector, &[r#"{"untold":3,"metadata_lost":1,"t":[5,5]}"#]).unwrap();
-    assert!(emitted(source).iter().any(|event| matches!(event.fact, Event::FactsLost { count: 4 })));
+    let (events, _) = collect(Load::Max, &[r#"{"untold":3,"metadata_lost":1,"t":[5,5]}"#], None);
+    assert!(events.iter().any(|event| matches!(event.fact, Event::FactsLost { count: 4 })));
 }
 
 #[test]
@@ -167,48 +155,39 @@ fn the_heap_has_room_for_every_clients_buffer() {
 
 #[test]
 fn records_sent_while_a_second_is_reported_count_as_due() {
-    let (mut collector, source) = collector(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
     // Outcomes are complete until 1 s, but the producers have already sent the records due at 1 s and 1.05 s.
-    feed(&mut collector, &[r#"{"made":[[0,0],[1,0]],"sent":[[0,11],[1,11]],"t":[1000000,1060000]}"#]).unwrap();
-    let counts = seconds(&emitted(source))[0].counts;
+    let (events, _) = collect(OPEN, &[r#"{"made":[[0,0],[1,0]],"sent":[[0,11],[1,11]],"t":[1000000,1060000]}"#], None);
+    let counts = seconds(&events)[0].counts;
     assert_eq!((counts.due, counts.sent), (22, 22));
 }
 
 #[test]
 fn records_sent_before_a_late_stop_command_count_as_due() {
-    let (mut collector, source) = collector(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
     // The stop command for 1 s arrives at 1.04 s.
     let lines =
         [r#"{"made":[[0,0],[1,0]],"sent":[[0,11],[1,10]],"t":[1030000,1030000]}"#, r#"{"end":1050000,"t":[1100000,1100000],"last":1}"#];
-    feed(&mut collector, &lines).unwrap();
-    let last = collector.close(START + Duration::from_secs(2));
+    let (events, last) = collect(OPEN, &lines, Some(2));
     assert_eq!(totals(&last).iter().map(|totals| (totals.due, totals.sent)).collect::<Vec<_>>(), [(11, 11), (10, 10)]);
-    assert_eq!(seconds(&emitted(source)).iter().map(|second| second.counts.due).sum::<u64>(), 21);
+    assert_eq!(seconds(&events).iter().map(|second| second.counts.due).sum::<u64>(), 21);
 }
 
 #[test]
 fn records_fail_if_their_client_cannot_be_created() {
-    let (mut collector, source) = collector(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
     let lines = [
         r#"{"errors":[[1,"failed","ConfigException",null,"No resolvable bootstrap urls"]],"sent":[[0,1]],"made":[[0,7]],
             "records":[[0,0,-1,0,7,9,1,0]]}"#,
         r#"{"end":1,"t":[1000000,1000000]}"#,
     ];
-    feed(&mut collector, &lines).unwrap();
-    let last = collector.close(START + Duration::from_secs(1));
+    let (events, last) = collect(OPEN, &lines, Some(1));
     assert_eq!(totals(&last), [Totals { due: 1, sent: 1, ok: 0, failed: 1, indeterminate: 0 }]);
-    assert!(
-        emitted(source).iter().any(|event| matches!(&event.fact, Event::RecordErrors { outcome, count: 1, .. } if outcome == "failed"))
-    );
+    assert!(events.iter().any(|event| matches!(&event.fact, Event::RecordErrors { outcome, count: 1, .. } if outcome == "failed")));
 }
 
 #[test]
 fn an_outcome_dated_before_its_record_is_counted_as_early() {
-    let (mut collector, source) = collector(Load::Max);
     // Completed before its send time, before its due time, and exactly at both.
     let records = r#"{"made":[[0,0]],"sent":[[0,3]],"records":[[0,0,2,0,10,9,0,0],[0,0,2,12,10,11,0,0],[0,0,2,20,20,20,0,0]]}"#;
-    feed(&mut collector, &[records, r#"{"t":[1000000,1000000]}"#]).unwrap();
-    let events = emitted(source);
+    let (events, _) = collect(Load::Max, &[records, r#"{"t":[1000000,1000000]}"#], None);
     let early = |event: &TimedEvent| {
         if let Event::RecordErrors { outcome, count, .. } = &event.fact { Some((outcome.clone(), *count)) } else { None }
     };
@@ -231,8 +210,7 @@ fn waits_are_unknown_if_the_client_is_shared_or_does_not_report_them() {
 
 #[test]
 fn clients_have_recovered_only_when_new_records_are_served_and_none_is_left_behind() {
-    let ledger = Arc::new(Ledger::new(0));
-    let (mut collector, _source) = collector_with(Load::Max, Arc::clone(&ledger));
+    let (mut collector, EngineContext { ledger, .. }, _source) = collector(Load::Max);
     let seconds = [
         (r#""made":[[0,0]],"sent":[[0,1]],"records":[[0,0,0,0,0,9,0,0]]"#, Err("has not reported")),
         (r#""errors":[[1,"failed","TimeoutException",null,"x"]]"#, Err("has no result for a record sent during the wait")),
@@ -254,13 +232,11 @@ fn clients_have_recovered_only_when_new_records_are_served_and_none_is_left_behi
 
 #[test]
 fn the_drivers_observations_become_evidence_and_explain_timeouts() {
-    let (mut collector, source) = collector(Load::Max);
     let line = r#"{"errors":[[1,"indeterminate","TimeoutException",null,"Expiring 1 record(s)"]],"made":[[0,0]],"sent":[[0,1]],
         "records":[[0,0,1,0,10,300000,1,0]],"waits":[[0,1,6000,5900,1]],"warnings":[[3,"WARN Sender: batch 17 was split"]],"observations":[
         {"signal":"error","api":18,"code":35,"node":1,"count":1,"max_us":0,"text":""},
         {"signal":"failed","stage":"login","node":2,"count":4,"max_us":0,"text":"Invalid username or password"}],"t":[1000000,1000000]}"#;
-    feed(&mut collector, &[line]).unwrap();
-    let events = emitted(source);
+    let (events, _) = collect(Load::Max, &[line], None);
     let explained = "Expiring 1 record(s). Recent connection error (broker 2): Invalid username or password";
     assert!(events.iter().any(|event| matches!(&event.fact, Event::RecordErrors { text, .. } if text == explained)), "{events:?}");
     let expected = serde_json::json!([
