@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -42,24 +41,29 @@ enum Behaviour {
     NeverAcknowledges,
 }
 
+/// What the clients of a group have done.
+#[derive(Debug, Default)]
+struct Calls {
+    created: BTreeMap<String, Moment>,
+    values: Vec<Vec<u8>>,
+    closed: usize,
+}
+
 #[derive(Debug)]
 struct Fakes {
     clock: Clock,
     /// Per client id.
     behaviours: BTreeMap<String, watch::Receiver<Behaviour>>,
-    created: Arc<Mutex<BTreeMap<String, Moment>>>,
-    values: Arc<Mutex<Vec<Vec<u8>>>>,
-    closed: Arc<AtomicUsize>,
+    calls: Arc<Mutex<Calls>>,
 }
 
 #[derive(Clone, Debug)]
 struct Fake {
-    closed_count: Arc<AtomicUsize>,
     clock: Clock,
     behaviour: watch::Receiver<Behaviour>,
     closed: watch::Sender<bool>,
     observer: Arc<dyn ClientObserver>,
-    values: Arc<Mutex<Vec<Vec<u8>>>>,
+    calls: Arc<Mutex<Calls>>,
     in_flight: Arc<Mutex<Vec<(TopicName, RecordTag)>>>,
 }
 
@@ -69,18 +73,16 @@ impl ClientFactory for Fakes {
     const SUPPORTED: SupportedMetrics = SupportedMetrics::ALL;
 
     fn create(&self, client_id: &str, _seed: u64, recorder: Arc<ClientRecorder>) -> Fake {
-        self.created.lock().unwrap().insert(client_id.to_owned(), self.clock.now());
+        self.calls.lock().unwrap().created.insert(client_id.to_owned(), self.clock.now());
         let behaviour = self.behaviours.get(client_id).cloned().unwrap_or_else(|| watch::channel(Behaviour::Acknowledges).1);
-        let values = Arc::clone(&self.values);
-        let in_flight = Arc::default();
-        let closed_count = Arc::clone(&self.closed);
-        Fake { clock: self.clock.clone(), behaviour, closed: watch::channel(false).0, observer: recorder, values, in_flight, closed_count }
+        let calls = Arc::clone(&self.calls);
+        Fake { clock: self.clock.clone(), behaviour, closed: watch::channel(false).0, observer: recorder, calls, in_flight: Arc::default() }
     }
 }
 
 impl Fake {
     fn append(&self, sent_at: Moment, record: &Record<'_>) {
-        self.values.lock().unwrap().push(record.value.to_vec());
+        self.calls.lock().unwrap().values.push(record.value.to_vec());
         let tag = RecordTag { mark: record.mark, number: record.number, sent_at };
         self.in_flight.lock().unwrap().push((record.topic.clone(), tag));
         let (this, mut behaviour) = (self.clone(), self.behaviour.clone());
@@ -141,7 +143,7 @@ impl Client for Fake {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
         self.closed.send_replace(true);
-        self.closed_count.fetch_add(1, Ordering::Relaxed);
+        self.calls.lock().unwrap().closed += 1;
         let left: Vec<u64> = self.in_flight.lock().unwrap().iter().map(|(_, tag)| tag.mark).collect();
         for mark in left {
             self.complete(mark, &Outcome::Indeterminate(failure("TimeoutException")));
@@ -154,8 +156,6 @@ impl Client for Fake {
             metadata_age: Some(Duration::from_secs(1)),
             partition_counts: Some(vec![(TopicName::from("orders"), if *self.behaviour.borrow() == Behaviour::Blocks { 0 } else { 1 })]),
             buffer_free_bytes: Some(1_000),
-            throttle_ms: 0,
-            busy_us: None,
             unserved: in_flight.first().map(|(topic, tag)| (topic.clone(), PartitionIndex(0), tag.mark)).into_iter().collect(),
             ..ClientStatus::default()
         }
@@ -168,9 +168,7 @@ struct Harness {
     handle: RunningGroup<Fakes>,
     source: EventSource,
     behaviours: Vec<watch::Sender<Behaviour>>,
-    created: Arc<Mutex<BTreeMap<String, Moment>>>,
-    values: Arc<Mutex<Vec<Vec<u8>>>>,
-    closed: Arc<AtomicUsize>,
+    calls: Arc<Mutex<Calls>>,
     start: Moment,
 }
 
@@ -182,25 +180,21 @@ fn open(rate_per_second: f64) -> ProducerGroup {
     spec(Load::Open { rate_per_second, arrivals: Arrivals::Constant })
 }
 
+fn closed_loop() -> ProducerGroup {
+    ProducerGroup { count: 1, ..spec(Load::Closed { wait: Duration::from_secs(4), every: Duration::from_millis(100) }) }
+}
+
 impl Harness {
     fn start(spec: &ProducerGroup) -> Self {
         let clock = Clock::real();
         let start = clock.now();
         let (events, source) = channel::channel(start + Duration::from_secs(1), 0, 100_000);
         let (behaviours, receivers): (Vec<_>, Vec<_>) = (0..2).map(|_| watch::channel(Behaviour::Acknowledges)).unzip();
-        let created = Arc::default();
-        let values = Arc::default();
-        let closed = Arc::<AtomicUsize>::default();
-        let fakes = Fakes {
-            clock: clock.clone(),
-            behaviours: receivers.into_iter().enumerate().map(|(index, behaviour)| (format!("g-{index}"), behaviour)).collect(),
-            created: Arc::clone(&created),
-            values: Arc::clone(&values),
-            closed: Arc::clone(&closed),
-        };
-        let context = fixtures::context(&clock, start, events);
-        let handle = start_group(spec, &context, fakes);
-        Self { clock, handle, source, behaviours, created, values, closed, start }
+        let receivers = receivers.into_iter().enumerate().map(|(index, behaviour)| (format!("g-{index}"), behaviour));
+        let calls = Arc::default();
+        let fakes = Fakes { clock: clock.clone(), behaviours: receivers.collect(), calls: Arc::clone(&calls) };
+        let handle = start_group(spec, &fixtures::context(&clock, start, events), fakes);
+        Self { clock, handle, source, behaviours, calls, start }
     }
 
     /// Sleeps until `ms` milliseconds after the start.
@@ -208,10 +202,15 @@ impl Harness {
         tokio::time::sleep_until(self.clock.instant_of(self.start + Duration::from_millis(ms))).await;
     }
 
+    /// Changes a client's behaviour `ms` milliseconds after the start.
+    async fn set_at(&self, ms: u64, client: usize, behaviour: Behaviour) {
+        self.until(ms).await;
+        self.behaviours[client].send_replace(behaviour);
+    }
+
     async fn finish(mut self, drain: Duration) -> Reported {
         Box::new(self.handle).finish(drain).await;
-        let mut reported =
-            Reported { events: Vec::new(), seconds: Vec::new(), totals: Vec::new(), values: self.values.lock().unwrap().clone() };
+        let mut reported = Reported { calls: std::mem::take(&mut self.calls.lock().unwrap()), ..Reported::default() };
         while let Some(timed) = self.source.try_next() {
             match timed.fact {
                 Event::Second(second) => reported.seconds.push(*second),
@@ -224,22 +223,25 @@ impl Harness {
     }
 }
 
+#[derive(Default)]
 struct Reported {
     events: Vec<Event>,
     seconds: Vec<GroupSecond>,
     totals: Vec<Totals>,
-    values: Vec<Vec<u8>>,
+    calls: Calls,
 }
 
 impl Reported {
     fn check(&self) {
         let mut sum = Totals::default();
         for second in &self.seconds {
-            sum = add(sum, second.counts);
+            sum.add(&second.counts);
             assert!(sum.due >= sum.sent, "second {}: {sum:?}", second.second);
             assert_eq!(sum.sent, sum.ok + sum.failed + sum.indeterminate + second.in_flight, "second {}", second.second);
         }
-        assert_eq!(sum, self.totals.iter().copied().fold(Totals::default(), add), "seconds add up to the producers' totals");
+        let mut of_producers = Totals::default();
+        self.totals.iter().for_each(|totals| of_producers.add(totals));
+        assert_eq!(sum, of_producers, "seconds add up to the producers' totals");
         assert_eq!(self.seconds.last().unwrap().in_flight, 0);
     }
 
@@ -264,16 +266,6 @@ impl Reported {
     }
 }
 
-fn add(left: Totals, right: Totals) -> Totals {
-    Totals {
-        due: left.due + right.due,
-        sent: left.sent + right.sent,
-        ok: left.ok + right.ok,
-        failed: left.failed + right.failed,
-        indeterminate: left.indeterminate + right.indeterminate,
-    }
-}
-
 fn all_ok(count: u64) -> Totals {
     Totals { due: count, sent: count, ok: count, failed: 0, indeterminate: 0 }
 }
@@ -292,11 +284,8 @@ async fn a_steady_group_sends_all_due_records_without_gaps() {
     assert!(reported.seconds[..3].iter().all(|second| second.counts.due.abs_diff(40) <= 1));
     let responses = reported.seconds[1].histogram("response_ok").unwrap().unwrap();
     assert!(responses.max_us() <= 5_000, "{} us", responses.max_us());
-    let mut sequences: Vec<(u32, u64)> = reported
-        .values
-        .iter()
-        .map(|value| payload::parse(value).map(|identity| (identity.producer.0, identity.sequence.unwrap())).unwrap())
-        .collect();
+    let identities = reported.calls.values.iter().map(|value| payload::parse(value).unwrap());
+    let mut sequences: Vec<(u32, u64)> = identities.map(|identity| (identity.producer.0, identity.sequence.unwrap())).collect();
     sequences.sort_unstable();
     assert_eq!(sequences, (0..2).flat_map(|producer| (0..60).map(move |sequence| (producer, sequence))).collect::<Vec<_>>());
 }
@@ -304,8 +293,7 @@ async fn a_steady_group_sends_all_due_records_without_gaps() {
 #[tokio::test(start_paused = true)]
 async fn a_blocked_producer_delays_no_other_and_skips_nothing() {
     let harness = Harness::start(&open(20.0));
-    harness.until(1_010).await;
-    harness.behaviours[0].send_replace(Behaviour::Blocks);
+    harness.set_at(1_010, 0, Behaviour::Blocks).await;
     harness.until(2_990).await;
     let generator = Arc::clone(&harness.handle.group().generator);
     harness.behaviours[0].send_replace(Behaviour::Acknowledges);
@@ -324,8 +312,7 @@ async fn a_blocked_producer_delays_no_other_and_skips_nothing() {
 #[tokio::test(start_paused = true)]
 async fn a_producer_blocked_at_the_end_hangs_and_leaves_due_records_unsent() {
     let harness = Harness::start(&open(10.0));
-    harness.until(990).await;
-    harness.behaviours[1].send_replace(Behaviour::Blocks);
+    harness.set_at(990, 1, Behaviour::Blocks).await;
     harness.until(3_000).await;
     harness.handle.stop_sending(harness.start + Duration::from_millis(3_000));
     let reported = harness.finish(Duration::from_secs(2)).await;
@@ -338,9 +325,7 @@ async fn a_producer_blocked_at_the_end_hangs_and_leaves_due_records_unsent() {
 
 #[tokio::test(start_paused = true)]
 async fn a_producer_that_is_still_catching_up_at_the_end_of_the_drain_does_not_hang() {
-    let mut group = open(100.0);
-    group.count = 1;
-    let harness = Harness::start(&group);
+    let harness = Harness::start(&ProducerGroup { count: 1, ..open(100.0) });
     harness.behaviours[0].send_replace(Behaviour::Slow);
     harness.until(1_000).await;
     let reported = harness.finish(Duration::from_secs(2)).await;
@@ -354,10 +339,8 @@ async fn a_producer_that_is_still_catching_up_at_the_end_of_the_drain_does_not_h
 #[tokio::test(start_paused = true)]
 async fn the_service_time_of_a_stuck_record_starts_at_its_send_call() {
     let harness = Harness::start(&open(10.0));
-    harness.until(1_010).await;
-    harness.behaviours[1].send_replace(Behaviour::Blocks);
-    harness.until(1_500).await;
-    harness.behaviours[1].send_replace(Behaviour::Hangs);
+    harness.set_at(1_010, 1, Behaviour::Blocks).await;
+    harness.set_at(1_500, 1, Behaviour::Hangs).await;
     harness.until(2_000).await;
     let reported = harness.finish(Duration::from_secs(2)).await;
     // Due at 1,050 ms and accepted at 1,500. The next one, due at 1,150 ms, was sent then and blocked forever.
@@ -371,13 +354,9 @@ async fn the_service_time_of_a_stuck_record_starts_at_its_send_call() {
 
 #[tokio::test(start_paused = true)]
 async fn a_closed_loop_abandons_one_record_per_wait_and_counts_it_once() {
-    let mut group = spec(Load::Closed { wait: Duration::from_secs(4), every: Duration::from_millis(100) });
-    group.count = 1;
-    let harness = Harness::start(&group);
-    harness.until(2_050).await;
-    harness.behaviours[0].send_replace(Behaviour::NeverAcknowledges);
-    harness.until(15_500).await;
-    harness.behaviours[0].send_replace(Behaviour::Acknowledges);
+    let harness = Harness::start(&closed_loop());
+    harness.set_at(2_050, 0, Behaviour::NeverAcknowledges).await;
+    harness.set_at(15_500, 0, Behaviour::Acknowledges).await;
     harness.until(17_050).await;
     let reported = harness.finish(Duration::from_secs(5)).await;
     // Sent at 2,100 ms and every 4 s after: abandoned at 6,100, 10,100 and 14,100; the fourth is acknowledged at 15,500.
@@ -390,13 +369,9 @@ async fn a_closed_loop_abandons_one_record_per_wait_and_counts_it_once() {
 
 #[tokio::test(start_paused = true)]
 async fn a_closed_loop_cancels_a_send_that_stays_blocked() {
-    let mut group = spec(Load::Closed { wait: Duration::from_secs(4), every: Duration::from_millis(100) });
-    group.count = 1;
-    let harness = Harness::start(&group);
-    harness.until(2_050).await;
-    harness.behaviours[0].send_replace(Behaviour::Blocks);
-    harness.until(12_000).await;
-    harness.behaviours[0].send_replace(Behaviour::Acknowledges);
+    let harness = Harness::start(&closed_loop());
+    harness.set_at(2_050, 0, Behaviour::Blocks).await;
+    harness.set_at(12_000, 0, Behaviour::Acknowledges).await;
     harness.until(13_050).await;
     let reported = harness.finish(Duration::from_secs(5)).await;
     // Tried at 2,100, 6,100 and 10,100 ms; the third is accepted at 12,000.
@@ -411,8 +386,7 @@ async fn a_closed_loop_cancels_a_send_that_stays_blocked() {
 #[tokio::test(start_paused = true)]
 async fn records_unacknowledged_at_the_end_are_indeterminate_and_count_as_a_hang() {
     let harness = Harness::start(&open(10.0));
-    harness.until(1_990).await;
-    harness.behaviours[0].send_replace(Behaviour::NeverAcknowledges);
+    harness.set_at(1_990, 0, Behaviour::NeverAcknowledges).await;
     harness.until(3_000).await;
     harness.handle.stop_sending(harness.start + Duration::from_millis(3_000));
     let reported = harness.finish(Duration::from_secs(2)).await;
@@ -425,13 +399,12 @@ async fn a_client_is_created_when_its_first_record_is_due() {
     let mut group = open(2.0);
     group.active = Active { from: Duration::from_secs(2), until: Some(Duration::from_secs(3)) };
     let harness = Harness::start(&group);
-    let created = Arc::clone(&harness.created);
     let start = harness.start;
     harness.until(1_999).await;
-    assert!(created.lock().unwrap().is_empty());
+    assert!(harness.calls.lock().unwrap().created.is_empty());
     harness.until(3_500).await;
     let reported = harness.finish(Duration::from_secs(1)).await;
-    let created: Vec<u128> = created.lock().unwrap().values().map(|at| at.since(start).as_millis()).collect();
+    let created: Vec<u128> = reported.calls.created.values().map(|at| at.since(start).as_millis()).collect();
     assert_eq!(created, [2_000, 2_250]);
     assert_eq!(reported.totals, [all_ok(2), all_ok(2)]);
 }
@@ -444,41 +417,35 @@ async fn producers_start_one_after_the_other_over_the_ramp_whatever_their_load()
         (group.count, group.ramp) = (2, Duration::from_secs(4));
         group.active = Active { from: Duration::from_secs(1), until: Some(Duration::from_secs(5)) };
         let harness = Harness::start(&group);
-        let created = Arc::clone(&harness.created);
         let start = harness.start;
         harness.until(6_000).await;
         let reported = harness.finish(Duration::from_secs(1)).await;
-        let created: Vec<u128> = created.lock().unwrap().values().map(|at| at.since(start).as_millis()).collect();
+        let created: Vec<u128> = reported.calls.created.values().map(|at| at.since(start).as_millis()).collect();
         assert_eq!(created, first_ms);
-        assert_eq!(
-            reported.totals.iter().map(|totals| totals.due).collect::<Vec<_>>(),
-            reported.totals.iter().map(|totals| totals.ok).collect::<Vec<_>>()
-        );
+        assert!(reported.totals.iter().all(|totals| totals.due == totals.ok), "{:?}", reported.totals);
         assert!(reported.totals[1].due < reported.totals[0].due, "{:?}", reported.totals);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn senders_of_a_shared_client_have_their_own_totals() {
-    let mut group = open(10.0);
-    (group.count, group.share) = (3, NonZeroU32::new(2));
-    let harness = Harness::start(&group);
-    let created = Arc::clone(&harness.created);
+    let harness = Harness::start(&ProducerGroup { count: 3, share: NonZeroU32::new(2), ..open(10.0) });
     harness.until(1_000).await;
     let reported = harness.finish(Duration::from_secs(1)).await;
-    assert_eq!(created.lock().unwrap().keys().cloned().collect::<Vec<_>>(), ["g-0", "g-1"]);
+    assert_eq!(reported.calls.created.keys().cloned().collect::<Vec<_>>(), ["g-0", "g-1"]);
     assert_eq!(reported.totals.iter().map(|totals| totals.ok).sum::<u64>(), reported.totals.iter().map(|totals| totals.due).sum::<u64>());
     assert!(reported.totals.len() == 3 && reported.totals.iter().all(|totals| totals.ok >= 10), "{:?}", reported.totals);
 }
 
 #[tokio::test(start_paused = true)]
 async fn dropping_a_group_ends_it() {
-    let Harness { handle, clock, start, values, closed, .. } = Harness::start(&open(100.0));
+    let Harness { handle, clock, start, calls, .. } = Harness::start(&open(100.0));
     tokio::time::sleep_until(clock.instant_of(start + Duration::from_secs(1))).await;
     drop(handle);
-    let sent = values.lock().unwrap().len();
+    let sent = calls.lock().unwrap().values.len();
     tokio::time::sleep(Duration::from_secs(1)).await;
-    assert_eq!((values.lock().unwrap().len(), closed.load(Ordering::Relaxed)), (sent, 2));
+    let calls = calls.lock().unwrap();
+    assert_eq!((calls.values.len(), calls.closed), (sent, 2));
 }
 
 #[test]
