@@ -50,17 +50,8 @@ impl Witness {
         topics: &[TopicName],
         reads_committed: bool,
     ) -> Result<(ClusterView, BTreeMap<TopicPartition, Ends>), AdminError> {
-        let view = self.admin.metadata_of(&self.brokers[&broker], Some(topics)).await?;
-        self.ends(broker, &view, reads_committed).await.map(|ends| (view, ends))
-    }
-
-    async fn ends(
-        &self,
-        broker: BrokerId,
-        view: &ClusterView,
-        reads_committed: bool,
-    ) -> Result<BTreeMap<TopicPartition, Ends>, AdminError> {
         let listener = &self.brokers[&broker];
+        let view = self.admin.metadata_of(listener, Some(topics)).await?;
         let mut led = Vec::<InEpoch>::new();
         for topic in &view.topics {
             let own = topic.partitions.iter().filter(|view| view.leader == Some(broker));
@@ -70,6 +61,6 @@ impl Witness {
         let high = self.admin.ends_of(listener, End::HighWatermark, &led).await?;
         let stable = if reads_committed && !led.is_empty() { self.admin.stable_ends_of(listener, &led).await? } else { high.clone() };
         let ends = |(name, high_watermark)| Some((Ends { high_watermark, last_stable: *stable.get(&name)? }, name));
-        Ok(high.into_iter().filter_map(ends).map(|(ends, name)| (name, ends)).collect_tree())
+        Ok((view, high.into_iter().filter_map(ends).map(|(ends, name)| (name, ends)).collect_tree()))
     }
 }

@@ -61,21 +61,17 @@ pub(super) struct App {
 
 impl App {
     pub(super) fn new(spec: AppSpec, wire: Wire, env: LaunchEnv, output: &Path, clock: &Clock, runtime: &Handle) -> Self {
-        let size = spec.count.into();
-        let supervisors = Mutex::default();
-        let launches = AtomicU32::new(0);
-        let pids = Mutex::default();
         Self {
+            size: spec.count.into(),
             spec,
             wire,
             env,
             output: output.to_owned(),
             clock: clock.clone(),
             runtime: runtime.clone(),
-            supervisors,
-            pids,
-            size,
-            launches,
+            supervisors: Mutex::default(),
+            pids: Mutex::default(),
+            launches: AtomicU32::new(0),
             is_ending: AtomicBool::new(false),
             abandoned_members: OnceLock::new(),
         }

@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Value, json};
 
-use super::command::{Command, bytes_of, limit, within_limit};
+use super::command::{Command, bytes_of, within_limit};
 use crate::audit::committed::{CommittedReader, Extent};
 use crate::audit::flow::{AppProgress, Readers, generated_id};
 use crate::cluster::RunId;
@@ -46,7 +46,7 @@ pub(super) async fn run(spec: &CheckSpec, mut command: Command, reader: &Committ
         bytes += bytes_of(chunk).len() as u64;
         within_limit(bytes, OUTPUT_BYTES_MAX).map(|()| true)
     };
-    command.run(limit(spec.within), &mut read).await.result(CommandKind::Check, &spec.name)
+    command.run(spec.within, std::future::pending(), &mut read).await.result(CommandKind::Check, &spec.name)
 }
 
 /// The file contains payloads, so it is kept out of the results. Returns its directory.

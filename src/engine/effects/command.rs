@@ -1,5 +1,6 @@
 //! Runs one local program to its end: a helper, a check, or a command of a flow.
 
+use std::future::pending;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,17 +39,6 @@ pub(super) struct Command {
 /// Receives each chunk of output. Returns whether to log it, or why the program must be killed.
 pub(super) type ChunkReader<'a> = dyn FnMut(&GuestOutput) -> Result<bool, String> + Send + 'a;
 
-pub(super) enum Until<F> {
-    /// It is killed after this long.
-    Limit(Duration),
-    /// It gets SIGTERM when this resolves.
-    Stop(F),
-}
-
-pub(super) fn limit(within: Duration) -> Until<std::future::Pending<()>> {
-    Until::Limit(within)
-}
-
 #[derive(Debug)]
 pub(super) struct CommandExit {
     /// The exit code, or why there is none.
@@ -71,10 +61,11 @@ impl CommandExit {
 }
 
 impl Command {
-    pub(super) async fn run(&self, until: Until<impl Future<Output = ()>>, read: &mut ChunkReader<'_>) -> CommandExit {
+    /// The program is killed after `within`, and gets SIGTERM when `stop` resolves.
+    pub(super) async fn run(&self, within: Duration, stop: impl Future<Output = ()>, read: &mut ChunkReader<'_>) -> CommandExit {
         let mut output = OutputLog::new(self.log.clone(), self.env.masker(&self.program));
         let (exit, was_stopped) = match AppProcess::launch_local(&self.program, &self.env, &self.bootstrap).await {
-            Ok(process) => self.monitor(process, until, read, &mut output).await,
+            Ok(process) => self.monitor(process, within, stop, read, &mut output).await,
             Err(error) => (Err(format!("could not be started: {error}")), false),
         };
         CommandExit { exit, was_stopped, last_output: output.finish() }
@@ -83,7 +74,8 @@ impl Command {
     async fn monitor(
         &self,
         AppProcess { output: mut chunks, mut handle }: AppProcess,
-        until: Until<impl Future<Output = ()>>,
+        within: Duration,
+        stop: impl Future<Output = ()>,
         read: &mut ChunkReader<'_>,
         output: &mut OutputLog,
     ) -> (Result<i64, String>, bool) {
@@ -93,11 +85,6 @@ impl Command {
             }
             Ok::<_, String>(())
         };
-        let (within, stop) = match until {
-            Until::Limit(within) => (within, None),
-            Until::Stop(stop) => (Duration::MAX, Some(stop)),
-        };
-        let stop = async { if let Some(stop) = stop { stop.await } else { std::future::pending().await } };
         let mut stop = std::pin::pin!(stop);
         let mut deadline = Box::pin(sleep(within));
         let mut was_stopped = false;
@@ -147,7 +134,7 @@ impl Command {
             }
             within_limit(bytes, bytes_max).map(|()| false)
         };
-        let ended = self.run(limit(within), &mut read).await;
+        let ended = self.run(within, pending(), &mut read).await;
         if !partial.is_empty() {
             on_line(number, &partial);
         }

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 
 use rustc_hash::FxHashSet;
 
-use super::command::{Command, limit};
+use super::command::Command;
 use super::source::SourceLines;
 use crate::audit::committed::{CommittedReader, Extent};
 use crate::audit::flow::{FlowCheck, FlowSetup, stale_ids};
@@ -39,7 +39,7 @@ pub(super) fn result(spec: &FlowSpec, apps: Vec<String>, outcome: FlowOutcome, t
 }
 
 pub(super) async fn run_before(spec: &FlowSpec, command: &Command) -> Result<(), String> {
-    let ended = command.run(limit(spec.within), &mut |_| Ok(true)).await;
+    let ended = command.run(spec.within, std::future::pending(), &mut |_| Ok(true)).await;
     if ended.exit == Ok(0) { Ok(()) } else { Err(format!("`before` {}", ended.describe())) }
 }
 

@@ -8,7 +8,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::command::{Command, CommandExit, Until, bytes_of};
+use super::command::{Command, CommandExit, bytes_of};
 use crate::cluster::guest::GuestOutput;
 use crate::model::{HelperRole, HelperSpec, Readiness};
 use crate::record::effects::{CommandKind, CommandResult};
@@ -65,7 +65,7 @@ impl Helper {
                     return Err(format!("was not started, because port {port} accepted no connection"));
                 }
             }
-            Ok(command.run(Until::Stop(stopped.cancelled()), &mut read).await)
+            Ok(command.run(Duration::MAX, stopped.cancelled(), &mut read).await)
         });
         let mut helper = Self { name: spec.name.clone(), stop, ended, task: AbortOnDropHandle::new(task) };
         let HelperRole::Service(readiness) = &spec.role else { return Ok(helper) };

@@ -18,12 +18,13 @@ use crate::engine::librdkafka::context::Context;
 use crate::engine::librdkafka::outcome;
 use crate::engine::librdkafka::poller::Pollers;
 use crate::engine::librdkafka::transactions::{self, Transactions};
+use crate::engine::producers::TransactionConfig;
 use crate::engine::recorder::client::ClientRecorder;
 use crate::engine::recorder::supported::SupportedMetrics;
 use crate::kafka::event::{BlockedOn, ClientEvent, ClientObserver, Failure, RecordTag};
 use crate::kafka::net::producer::{Record, TrySendError};
 use crate::kafka::wire::headers::Extras;
-use crate::model::{ProducerGroup, TransactionSpec};
+use crate::model::ProducerGroup;
 
 /// Java's default for `max.block.ms`. librdkafka never blocks: it reports a full queue, and the engine retries.
 const BLOCK_MAX_MS: u64 = 60_000;
@@ -53,8 +54,7 @@ pub(super) struct LibrdkafkaFactory {
     pub(super) clock: Clock,
     pub(super) block_max: Duration,
     pub(super) pollers: Pollers,
-    pub(super) transaction: Option<TransactionSpec>,
-    pub(super) transactional_prefix: String,
+    pub(super) transactions: Option<TransactionConfig>,
 }
 
 /// A client. Clones share it.
@@ -86,11 +86,11 @@ impl ClientFactory for LibrdkafkaFactory {
     fn create(&self, client_id: &str, _seed: u64, recorder: Arc<ClientRecorder>) -> LibrdkafkaClient {
         let mut settings = self.settings.clone();
         settings.set("client.id", client_id);
-        if self.transaction.is_some() {
-            settings.set("transactional.id", [&self.transactional_prefix, client_id].concat());
+        if let Some(TransactionConfig { id_prefix, .. }) = &self.transactions {
+            settings.set("transactional.id", [id_prefix, client_id].concat());
         }
         let shared = Arc::new(SharedClient {
-            transactions: self.transaction.map(Transactions::new),
+            transactions: self.transactions.as_ref().map(|config| Transactions::new(config.spec)),
             clock: self.clock.clone(),
             recorder,
             block_max: self.block_max,

@@ -109,7 +109,8 @@ impl Context {
         if is_empty {
             lock(&self.requests).reconcile();
         }
-        self.report_requests();
+        let sent = lock(&self.requests).take();
+        sent.into_iter().for_each(|(reason, count)| self.recorder.metadata_requests(reason, count));
         let observed = lock(&self.evidence).take();
         self.recorder.observe(observed);
         if is_empty && self.has_new_stats.swap(false, Ordering::AcqRel) {
@@ -179,11 +180,6 @@ impl Context {
         }
         self.outstanding.fetch_sub(records as u64, Ordering::AcqRel);
         self.outcome_known.notify_waiters();
-    }
-
-    fn report_requests(&self) {
-        let sent = lock(&self.requests).take();
-        sent.into_iter().for_each(|(reason, count)| self.recorder.metadata_requests(reason, count));
     }
 
     fn on_statistics(&self, statistics: Statistics) {

@@ -46,8 +46,20 @@ impl ConfiguredEngine {
         Self { transactions, access: OnceLock::new() }
     }
 
+    /// All settings except the client ID.
     fn settings(&self, group: &ProducerGroup, bootstrap: &[HostPort]) -> ClientConfig {
-        let mut config = settings(group, bootstrap);
+        let mut config = ClientConfig::new();
+        for (key, value) in translate(&group.config) {
+            config.set(key, value);
+        }
+        for (key, value, _) in ALWAYS {
+            config.set(key, value);
+        }
+        if !bootstrap.is_empty() {
+            config.set("bootstrap.servers", bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(","));
+        }
+        // Needed for `debug` output to reach the client's context.
+        config.set_log_level(RDKafkaLogLevel::Debug);
         for (key, value) in self.access.get().into_iter().flat_map(Access::librdkafka_properties) {
             config.set(key, value.expose());
         }
@@ -94,8 +106,7 @@ impl Engine for ConfiguredEngine {
         let started = Pollers::start(&group.name, clients, &context.clock).map(|pollers| {
             let factory = LibrdkafkaFactory {
                 settings: self.settings(group, bootstrap),
-                transaction: self.transactions.as_ref().map(|of| of.spec),
-                transactional_prefix: self.transactions.as_ref().map(|of| of.id_prefix.clone()).unwrap_or_default(),
+                transactions: self.transactions.clone(),
                 clock: context.clock.clone(),
                 block_max: client::block_max(group),
                 pollers,
@@ -104,23 +115,6 @@ impl Engine for ConfiguredEngine {
         });
         ready(started.map_err(|source| EngineError::Thread { group: group.name.clone(), source })).boxed()
     }
-}
-
-/// All settings except the client ID.
-fn settings(group: &ProducerGroup, bootstrap: &[HostPort]) -> ClientConfig {
-    let mut config = ClientConfig::new();
-    for (key, value) in translate(&group.config) {
-        config.set(key, value);
-    }
-    for (key, value, _) in ALWAYS {
-        config.set(key, value);
-    }
-    if !bootstrap.is_empty() {
-        config.set("bootstrap.servers", bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(","));
-    }
-    // Needed for `debug` output to reach the client's context.
-    config.set_log_level(RDKafkaLogLevel::Debug);
-    config
 }
 
 #[cfg(test)]

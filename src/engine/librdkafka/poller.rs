@@ -4,7 +4,7 @@
 //! `poll` spins through the last millisecond of its timeout. Clients are also created and destroyed here, because both block on
 //! librdkafka's threads.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{io, thread};
@@ -23,8 +23,9 @@ const EVENTS_PER_ROUND: usize = 64;
 /// A group's polling threads. They exit once this and all clients are dropped.
 #[derive(Debug)]
 pub(super) struct Pollers {
+    /// Never empty.
     threads: Vec<Arc<Inbox>>,
-    next: Mutex<usize>,
+    next: AtomicUsize,
 }
 
 /// A thread's queue of new clients.
@@ -38,7 +39,7 @@ impl Pollers {
     /// Starts the threads for this number of clients.
     pub(super) fn start(group: &str, clients: usize, clock: &Clock) -> io::Result<Self> {
         let cores = thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        let mut pollers = Self { threads: Vec::new(), next: Mutex::new(0) };
+        let mut pollers = Self { threads: Vec::new(), next: AtomicUsize::new(0) };
         for number in 0..clients.clamp(1, cores.min(THREADS_MAX)) {
             let inbox = Arc::<Inbox>::default();
             pollers.threads.push(Arc::clone(&inbox));
@@ -50,11 +51,8 @@ impl Pollers {
 
     /// Assigns a client to a thread, round-robin.
     pub(super) fn assign(&self, client: Arc<SharedClient>) {
-        let mut next = lock(&self.next);
-        if let Some(inbox) = self.threads.get(*next % self.threads.len().max(1)) {
-            lock(&inbox.arrived).push(client);
-        }
-        *next += 1;
+        let inbox = &self.threads[self.next.fetch_add(1, Ordering::Relaxed) % self.threads.len()];
+        lock(&inbox.arrived).push(client);
     }
 }
 

@@ -52,7 +52,7 @@ impl Requests {
             }
         }
         for (name, count) in counters {
-            let broker = entry(&mut self.brokers, name);
+            let broker = self.brokers.entry(name.clone()).or_default();
             if *count < broker.current {
                 broker.ended += broker.current;
             }
@@ -84,18 +84,11 @@ impl Requests {
     }
 
     fn change(&mut self, broker: &str, reason: usize, by: i64) {
-        let broker = entry(&mut self.brokers, broker);
+        let broker = self.brokers.entry(broker.to_owned()).or_default();
         broker.logged = broker.logged.saturating_add_signed(by);
         self.counted = self.counted.saturating_add_signed(by);
         *self.pending.entry(reason).or_default() += by;
     }
-}
-
-fn entry<'a>(brokers: &'a mut HashMap<String, BrokerCounts>, name: &str) -> &'a mut BrokerCounts {
-    if !brokers.contains_key(name) {
-        brokers.insert(name.to_owned(), BrokerCounts::default());
-    }
-    brokers.entry(name.to_owned()).or_default()
 }
 
 /// Broker and reason of a line such as `[thrd:main]: 127.0.0.1:9092/1: Request metadata for 1 topic(s): leader query`. `marker` follows the

@@ -52,9 +52,6 @@ const FORM_TIMEOUT: Duration = Duration::from_secs(70);
 #[derive(Debug)]
 struct Groups<'a> {
     plan: &'a Scenario,
-    specs: &'a [GroupSpec],
-    transactional: Vec<TopicName>,
-    pause_min: Duration,
     /// The proxies of the groups with `observe = "wire"`.
     wires: Mutex<Vec<Wire>>,
     formed: OnceLock<Vec<Arc<Group>>>,
@@ -62,22 +59,14 @@ struct Groups<'a> {
 }
 
 pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
-    let Scenario { groups: specs, transactions, outage_threshold, .. } = plan;
-    if specs.is_empty() {
-        return Vec::new();
-    }
-    let produced = plan.producers.iter().filter(|group| transactions.contains_key(&group.name)).flat_map(|group| &group.topics);
-    let transactional = specs.iter().filter_map(|spec| spec.transaction.and(spec.output.as_ref())).chain(produced).cloned().collect();
-    let pause_min = outage_threshold.map_or(PAUSE_MIN, |threshold| threshold.min(PAUSE_MIN));
-    vec![Ok(Box::new(Groups {
-        plan,
-        specs,
-        transactional,
-        pause_min,
-        wires: Mutex::default(),
-        formed: OnceLock::new(),
-        thread: Mutex::default(),
-    }))]
+    let groups = Groups { plan, wires: Mutex::default(), formed: OnceLock::new(), thread: Mutex::default() };
+    if plan.groups.is_empty() { Vec::new() } else { vec![Ok(Box::new(groups))] }
+}
+
+/// Whether a transactional client of the plan writes to the topic.
+fn is_transactional(plan: &Scenario, topic: &TopicName) -> bool {
+    plan.groups.iter().any(|spec| spec.transaction.is_some() && spec.output.as_ref() == Some(topic))
+        || plan.producers.iter().any(|group| plan.transactions.contains_key(&group.name) && group.topics.contains(topic))
 }
 
 fn failed(spec: &GroupSpec, reason: String) -> EngineError {
@@ -86,7 +75,7 @@ fn failed(spec: &GroupSpec, reason: String) -> EngineError {
 
 impl Workload for Groups<'_> {
     fn check(&self) -> Result<Vec<String>, EngineError> {
-        for spec in self.specs {
+        for spec in &self.plan.groups {
             registry::engine(spec.engine)?;
             let rejected = |reason| EngineError::ConsumerGroup { group: spec.name.clone(), reason, is_plan_fault: true };
             // `--kafka` can have changed the version since the plan was checked.
@@ -103,14 +92,14 @@ impl Workload for Groups<'_> {
     }
 
     fn needs(&self) -> &[Capability] {
-        if self.specs.iter().any(|spec| spec.engine == EngineKind::Java) { &[Capability::ClientContainers] } else { &[] }
+        if self.plan.groups.iter().any(|spec| spec.engine == EngineKind::Java) { &[Capability::ClientContainers] } else { &[] }
     }
 
     fn prepare<'a>(&'a self, context @ SetupContext { cluster, clock, .. }: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
-            let thread =
-                TaskThread::start("chaos-members").map_err(|error| failed(&self.specs[0], format!("cannot start a thread: {error}")))?;
-            let groups = try_join_all(self.specs.iter().map(|spec| self.form(spec, context, &thread))).await?;
+            let thread = TaskThread::start("chaos-members")
+                .map_err(|error| failed(&self.plan.groups[0], format!("cannot start a thread: {error}")))?;
+            let groups = try_join_all(self.plan.groups.iter().map(|spec| self.form(spec, context, &thread))).await?;
             for broker in cluster.nodes().iter().filter(|node| node.client_listener.is_some()) {
                 thread.runtime.spawn(Witness::new(cluster, clock).follow_leader(broker.id, groups.clone()));
             }
@@ -124,7 +113,7 @@ impl Workload for Groups<'_> {
     fn describe(&self, run: &mut RunStarted) {
         let info =
             |spec: &GroupSpec| ConsumerInfo { name: spec.name.clone(), topics: spec.topics.iter().map(ToString::to_string).collect() };
-        run.consumers.extend(self.specs.iter().map(info));
+        run.consumers.extend(self.plan.groups.iter().map(info));
         run.versions
             .extend(self.formed().iter().filter_map(|group| Some((group.spec.engine.name().to_owned(), group.tracker().version.clone()?))));
     }
@@ -135,7 +124,8 @@ impl Workload for Groups<'_> {
     }
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
-        let thread = lock(&self.thread).take().ok_or_else(|| failed(&self.specs[0], "it was started before it was prepared".to_owned()));
+        let thread =
+            lock(&self.thread).take().ok_or_else(|| failed(&self.plan.groups[0], "it was started before it was prepared".to_owned()));
         let wires = lock(&self.wires).clone();
         Box::pin(async { Ok(traffic::observed(Box::new(RunningGroups::start(thread?, self.formed().to_vec(), context)), wires, context)) })
     }
@@ -180,16 +170,17 @@ impl Groups<'_> {
             partitions.extend(indexes.map(|partition| TopicPartition { topic: topic.name.clone(), partition }));
         }
         let id = Witness::new(cluster, clock).establish(&format!("{}{}", self.plan.prefix(), spec.name), &partitions).await;
+        let pause_min = self.plan.outage_threshold.map_or(PAUSE_MIN, |threshold| threshold.min(PAUSE_MIN));
         let group = Arc::new(Group {
             id: id.map_err(|error| failed(spec, format!("cannot commit its initial offsets: {error}")))?,
             spec: spec.clone(),
             prefix: self.plan.prefix(),
-            has_transactions: spec.topics.iter().any(|topic| self.transactional.contains(topic)),
+            has_transactions: spec.topics.iter().any(|topic| is_transactional(self.plan, topic)),
             launcher,
             connection,
             clock: clock.clone(),
             runtime: thread.runtime.clone(),
-            tracker: Mutex::new(GroupTracker::new(spec.clone(), &partitions, self.pause_min)),
+            tracker: Mutex::new(GroupTracker::new(spec.clone(), &partitions, pause_min)),
             supervisors: Mutex::default(),
             size: spec.count.into(),
         });

@@ -22,19 +22,15 @@ fn partition() -> TopicPartition {
 
 /// Two running members, of which the first owns the only partition.
 fn tracker() -> GroupTracker {
-    let name = "g".to_owned();
-    let topics = vec!["t".into()];
-    let engine = EngineKind::Librdkafka;
-    let commit = Commit::Auto;
     let spec = GroupSpec {
-        name,
+        name: "g".to_owned(),
         count: 2,
-        topics,
-        engine,
+        topics: vec!["t".into()],
+        engine: EngineKind::Librdkafka,
         config: Default::default(),
         process: Default::default(),
         on_assign: Default::default(),
-        commit,
+        commit: Commit::Auto,
         output: Default::default(),
         transaction: Default::default(),
         bootstrap: None,

@@ -33,7 +33,7 @@ const BLOCKED_MIN_US: i64 = 2_000_000;
 
 const ERROR_KINDS_MAX: usize = 32;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct MemberProcess {
     pub(super) member: u32,
     pub(super) state: ProcessState,
@@ -76,11 +76,9 @@ pub(super) struct GroupTracker {
 
 impl GroupTracker {
     pub(super) fn new(spec: GroupSpec, partitions: &[TopicPartition], pause_min: Duration) -> Self {
-        let partitions = partitions.iter().map(|partition| (partition.clone(), Partition::default())).collect_tree();
-        let pause_min_us = pause_min.as_micros() as i64;
         Self {
             spec,
-            pause_min_us,
+            pause_min_us: pause_min.as_micros() as i64,
             steady: None,
             events: Vec::new(),
             processes: Vec::new(),
@@ -89,7 +87,7 @@ impl GroupTracker {
             sample: Sample::default(),
             evidence: GroupEvidence::default(),
             written_at: Moment::default(),
-            partitions,
+            partitions: partitions.iter().map(|partition| (partition.clone(), Partition::default())).collect_tree(),
             listed: BTreeMap::new(),
             view: None,
             polled_at: None,
@@ -114,15 +112,7 @@ impl GroupTracker {
     }
 
     pub(super) fn add_process(&mut self, at: Moment, member: u32) -> usize {
-        self.processes.push(MemberProcess {
-            member,
-            state: ProcessState::Starting,
-            busy_us: 0,
-            consumed_at: at,
-            polled_at: Moment(0),
-            loading_since: None,
-            from_followers: None,
-        });
+        self.processes.push(MemberProcess { member, consumed_at: at, ..MemberProcess::default() });
         self.set_state(at, self.processes.len() - 1, ProcessState::Starting);
         self.processes.len() - 1
     }

@@ -1,6 +1,5 @@
 //! Collects the metrics of a requester group.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::clock::micros;
@@ -8,9 +7,6 @@ use crate::ids::BrokerId;
 use crate::kafka::admin::{ResponseCounts, RpcError};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::requesters::RequesterSecond;
-
-#[derive(Debug, Default)]
-pub(super) struct SharedMetrics(Mutex<RequesterMetrics>);
 
 /// Counts for the current second. `in_flight` and `connected` are gauges.
 #[derive(Debug, Default)]
@@ -20,20 +16,10 @@ pub(super) struct RequesterMetrics {
     response: LatencyHistogram,
 }
 
-impl SharedMetrics {
-    pub(super) fn lock(&self) -> MutexGuard<'_, RequesterMetrics> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 impl RequesterMetrics {
     pub(super) fn connected(&mut self, is_connected: bool) {
         let change: fn(u64, u64) -> u64 = if is_connected { u64::saturating_add } else { u64::saturating_sub };
         self.counts.connected = change(self.counts.connected, 1);
-    }
-
-    pub(super) fn not_connected(&mut self, error: &RpcError) {
-        self.error(error.kind());
     }
 
     pub(super) fn sent(&mut self, node: BrokerId) {
@@ -86,7 +72,7 @@ impl RequesterMetrics {
         counts
     }
 
-    fn error(&mut self, kind: &str) {
+    pub(super) fn error(&mut self, kind: &str) {
         *self.counts.errors.entry(kind.to_owned()).or_default() += 1;
     }
 }

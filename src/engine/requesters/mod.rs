@@ -17,11 +17,11 @@ mod second;
 mod tests;
 
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use tokio::sync::watch;
 
-use metrics::SharedMetrics;
+use metrics::RequesterMetrics;
 use requester::Requester;
 
 use crate::clock::Moment;
@@ -45,7 +45,7 @@ struct GroupState {
     active_from: Moment,
     /// No request is due at or after it.
     end: watch::Receiver<Moment>,
-    metrics: SharedMetrics,
+    metrics: Mutex<RequesterMetrics>,
 }
 
 impl GroupState {
@@ -98,7 +98,20 @@ pub fn start(
 pub(super) fn work(groups: &[RequesterGroup], brokers: &[(BrokerId, HostPort)], context: &EngineContext) -> Work {
     let mut work = Work::new();
     for group in groups {
-        let group = shared(group, brokers, context, &work.end.subscribe());
+        let topics = match &group.list {
+            TopicList::All => None,
+            TopicList::Nothing => Some(&[][..]),
+            TopicList::Named(topics) => Some(&topics[..]),
+        };
+        let group = Arc::new(GroupState {
+            spec: group.clone(),
+            brokers: brokers.to_vec(),
+            request: MetadataQuery::new(topics),
+            context: context.clone(),
+            active_from: context.load_start + group.active.from,
+            end: work.end.subscribe(),
+            metrics: Mutex::default(),
+        });
         if group.indexes().is_empty() {
             continue;
         }
@@ -106,26 +119,4 @@ pub(super) fn work(groups: &[RequesterGroup], brokers: &[(BrokerId, HostPort)], 
         work.reporters.push(second::reporter(group));
     }
     work
-}
-
-fn shared(
-    group: &RequesterGroup,
-    brokers: &[(BrokerId, HostPort)],
-    context: &EngineContext,
-    end: &watch::Receiver<Moment>,
-) -> Arc<GroupState> {
-    let topics = match &group.list {
-        TopicList::All => None,
-        TopicList::Nothing => Some(&[][..]),
-        TopicList::Named(topics) => Some(&topics[..]),
-    };
-    Arc::new(GroupState {
-        spec: group.clone(),
-        brokers: brokers.to_vec(),
-        request: MetadataQuery::new(topics),
-        context: context.clone(),
-        active_from: context.load_start + group.active.from,
-        end: end.clone(),
-        metrics: SharedMetrics::default(),
-    })
 }

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::GroupState;
-use crate::clock::Moment;
+use crate::clock::{Moment, micros};
+use crate::engine::recorder::lock;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::MetadataRequester;
 use crate::load::arrivals::DueTimes;
@@ -51,7 +52,7 @@ impl Requester {
             }
         }
         if self.connection.is_some() {
-            self.group.metrics.lock().connected(false);
+            lock(&self.group.metrics).connected(false);
         }
     }
 
@@ -91,16 +92,16 @@ impl Requester {
         let group = Arc::clone(&self.group);
         let clock = &group.context.clock;
         if !self.is_behind {
-            group.context.generator.late(&[u64::try_from(clock.now().since(due).as_micros()).unwrap_or(u64::MAX)]);
+            group.context.generator.late(&[micros(clock.now().since(due))]);
         }
         // Until it has caught up, delays are caused by connections and responses, not by the generator.
         self.is_behind = true;
         let Some((node, mut connection)) = self.connection().await else { return false };
         let sent_at = clock.now();
-        group.metrics.lock().sent(node);
+        lock(&group.metrics).sent(node);
         let (response, traffic) = connection.ask(&group.request, REQUEST_TIMEOUT).await;
         let now = clock.now();
-        let mut metrics = group.metrics.lock();
+        let mut metrics = lock(&group.metrics);
         metrics.count_bytes(traffic.request_bytes, traffic.response_bytes);
         match response {
             Ok(response) => {
@@ -127,11 +128,11 @@ impl Requester {
         let client = group.context.security.named(&self.client_id);
         match MetadataRequester::connect(listener, &client, CONNECT_TIMEOUT, &group.context.clock).await {
             Ok(connection) => {
-                group.metrics.lock().connected(true);
+                lock(&group.metrics).connected(true);
                 Some((*node, connection))
             }
             Err(error) => {
-                group.metrics.lock().not_connected(&error);
+                lock(&group.metrics).error(error.kind());
                 None
             }
         }

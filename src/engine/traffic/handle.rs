@@ -76,7 +76,8 @@ async fn report(wire: Wire, EngineContext { clock, facts, load_start, steady, le
     });
     tokio::join!(ticks, seconds);
     flush();
-    wire.end_history();
+    // Dropping the writer completes its file.
+    lock(&wire.history).take();
     if let Some(connections) = Some(wire.proxy.refused()).filter(|refused| *refused > 0) {
         facts.emit(clock.now(), Event::RelayRefused { connections });
     }

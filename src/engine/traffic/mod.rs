@@ -97,10 +97,6 @@ impl Wire {
         self.tracker().apply(self.clock.now(), input);
     }
 
-    fn end_history(&self) {
-        lock(&self.history).take();
-    }
-
     /// The bootstrap servers of one instance, or of all clients of a group.
     pub(super) fn bootstrap(&self, instance: Option<u32>) -> Result<Vec<HostPort>, EngineError> {
         self.proxy.bootstrap(instance).map_err(|error| no_proxy(&self.name, &error))
