@@ -31,7 +31,8 @@ enum PollError {
 /// Polls a broker forever.
 pub(super) async fn watch(shared: Arc<ProbeState>, node: BrokerId, listener: HostPort, client: Identity, traffic: Traffic) {
     let mut caller = Caller::new(listener, client, REQUEST_TIMEOUT, shared.clock.clone(), traffic);
-    let mut cache = ResponseCache::default();
+    // Raw responses that are equivalent to the broker's latest one. There are several because a broker reports a random controller ID.
+    let mut cache = VecDeque::new();
     loop {
         let began = shared.clock.now();
         let poll = BrokerPoll { shared: &shared, node, began };
@@ -46,26 +47,6 @@ pub(super) async fn watch(shared: Arc<ProbeState>, node: BrokerId, listener: Hos
     }
 }
 
-/// Raw responses that are equivalent to the broker's latest one. There are several because a broker reports a random controller ID.
-#[derive(Default)]
-struct ResponseCache(VecDeque<MetadataResult>);
-
-impl ResponseCache {
-    fn contains(&self, response: &MetadataResult) -> bool {
-        self.0.iter().any(|cached| cached.is_same(response))
-    }
-
-    fn add(&mut self, response: MetadataResult, is_changed: bool) {
-        if is_changed {
-            self.0.clear();
-        }
-        if self.0.len() == CACHED_MAX {
-            self.0.pop_front();
-        }
-        self.0.push_back(response);
-    }
-}
-
 struct BrokerPoll<'a> {
     shared: &'a ProbeState,
     node: BrokerId,
@@ -75,17 +56,21 @@ struct BrokerPoll<'a> {
 impl BrokerPoll<'_> {
     /// # Errors
     /// If the broker does not respond.
-    async fn run(&self, caller: &mut Caller, cache: &mut ResponseCache) -> Result<(), PollError> {
+    async fn run(&self, caller: &mut Caller, cache: &mut VecDeque<MetadataResult>) -> Result<(), PollError> {
         self.await_response(caller.connect()).await?;
         let sent_at = self.shared.clock.now();
         let response = self.await_response(caller.metadata(&self.shared.watched().list)).await?;
-        if !(cache.contains(&response) && self.shared.on_same_metadata(self.node, sent_at)) {
+        if !(cache.iter().any(|cached| cached.is_same(&response)) && self.shared.on_same_metadata(self.node, sent_at)) {
             let view = response.read().map_err(PollError::Silent)?;
-            let is_changed = self.shared.on_metadata(self.node, view, sent_at);
-            cache.add(response, is_changed);
+            if self.shared.on_metadata(self.node, view, sent_at) {
+                cache.clear();
+            } else if cache.len() == CACHED_MAX {
+                cache.pop_front();
+            }
+            cache.push_back(response);
         }
 
-        let unconfirmed = self.shared.unconfirmed_leaderships(self.node);
+        let unconfirmed = self.shared.state().snapshot.unconfirmed_leaderships(self.node);
         if unconfirmed.is_empty() {
             return Ok(());
         }

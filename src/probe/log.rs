@@ -154,10 +154,8 @@ fn config_of(resource: &ConfigResource, key: &str, value: Option<&str>, watched:
         ConfigKind::Topic if watched.contains(&TopicName::from(resource.name.as_str())) => "topic",
         _ => return None,
     };
-    let name = resource.name.clone();
     let value = value.map(|value| server_config::shown(key, value).to_owned());
-    let key = key.to_owned();
-    Some(ControllerChange::Config { kind: kind.to_owned(), name, key, value })
+    Some(ControllerChange::Config { kind: kind.to_owned(), name: resource.name.clone(), key: key.to_owned(), value })
 }
 
 fn broker_of(broker: &Broker) -> BrokerState {
@@ -189,7 +187,6 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::ids::PartitionIndex;
     use crate::kafka::raft::image::PartitionStep;
     use crate::kafka::raft::record::{MetadataRecord, PartitionRecord};
     use crate::kafka::raft::sample::{partition_record, topic_id};

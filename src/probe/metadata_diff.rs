@@ -1,8 +1,9 @@
 //! Finds the changes between two Metadata responses of a broker. Pure.
 
 use std::collections::BTreeMap;
+use std::iter::once;
 
-use crate::ids::{BrokerId, PartitionIndex, TopicName};
+use crate::ids::{PartitionIndex, TopicName};
 use crate::kafka::admin::{ClusterView, PartitionView, TopicView};
 use crate::ordering::CollectTree;
 use crate::record::layer_events::BrokerReport;
@@ -22,53 +23,21 @@ pub(super) fn changes(before: Option<&ClusterView>, now: &ClusterView) -> Vec<Br
     if before == Some(now) {
         return Vec::new();
     }
-    let before = before.map(IndexedView::of).unwrap_or_default();
-    let mut changes = Vec::new();
-    let brokers = brokers_of(now);
-    if before.brokers.as_ref() != Some(&brokers) {
-        changes.push(BrokerReport::Brokers { brokers });
-    }
-    for topic in &now.topics {
-        let known = before.topics.get(&topic.name);
-        if known.is_none_or(|known| !is_same(known, topic)) {
-            changes.push(topic_of(topic));
-        }
-        for partition in &topic.partitions {
-            let part = partition_of(topic, partition);
-            let key = (&topic.name, partition.partition);
-            if before.partitions.get(&key).is_none_or(|(topic, partition)| partition_of(topic, partition) != part) {
-                changes.push(part);
-            }
-        }
-    }
-    changes
+    let before: BTreeMap<_, _> = before.into_iter().flat_map(parts).collect_tree();
+    parts(now).filter(|(key, part)| before.get(key) != Some(part)).map(|(_, part)| part).collect()
 }
 
-/// A response, indexed for lookup.
-#[derive(Default)]
-struct IndexedView<'a> {
-    brokers: Option<Vec<BrokerId>>,
-    topics: BTreeMap<&'a TopicName, &'a TopicView>,
-    partitions: BTreeMap<(&'a TopicName, PartitionIndex), (&'a TopicView, &'a PartitionView)>,
-}
+/// The topic and partition that a part describes, if any.
+type Key<'a> = (Option<&'a TopicName>, Option<PartitionIndex>);
 
-impl<'a> IndexedView<'a> {
-    fn of(view: &'a ClusterView) -> Self {
-        let of_topic = |topic: &'a TopicView| topic.partitions.iter().map(move |of| ((&topic.name, of.partition), (topic, of)));
-        Self {
-            brokers: Some(brokers_of(view)),
-            topics: view.topics.iter().map(|topic| (&topic.name, topic)).collect_tree(),
-            partitions: view.topics.iter().flat_map(of_topic).collect_tree(),
-        }
-    }
-}
-
-fn brokers_of(view: &ClusterView) -> Vec<BrokerId> {
-    view.brokers.iter().map(|broker| broker.id).collect()
-}
-
-fn is_same(left: &TopicView, right: &TopicView) -> bool {
-    (left.id, left.error, left.partitions.len()) == (right.id, right.error, right.partitions.len())
+/// The broker list, and then each topic followed by its partitions.
+fn parts(view: &ClusterView) -> impl Iterator<Item = (Key<'_>, BrokerReport)> {
+    let brokers = BrokerReport::Brokers { brokers: view.brokers.iter().map(|broker| broker.id).collect() };
+    let topics = view.topics.iter().flat_map(|topic| {
+        let partitions = topic.partitions.iter().map(move |one| ((Some(&topic.name), Some(one.partition)), partition_of(topic, one)));
+        once(((Some(&topic.name), None), topic_of(topic))).chain(partitions)
+    });
+    once(((None, None), brokers)).chain(topics)
 }
 
 fn topic_of(topic: &TopicView) -> BrokerReport {
@@ -96,6 +65,7 @@ fn partition_of(topic: &TopicView, view: &PartitionView) -> BrokerReport {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ids::BrokerId;
     use crate::probe::sample::{self, TopicSample};
 
     fn view(brokers: &[i32], topics: &[TopicSample<'_>]) -> ClusterView {

@@ -14,13 +14,14 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::state::ProbeState;
 use super::{CLIENT_ID, broker, cost, quorum, zookeeper};
-use crate::clock::Clock;
+use crate::clock::{Clock, micros, millis};
 use crate::ids::{BrokerId, HostPort, TopicName};
-use crate::kafka::admin::{Identity, Security, Traffic};
+use crate::kafka::admin::{Security, Traffic, TrafficCounts};
 use crate::kafka::raft::{Tail, TailConfig};
 use crate::ordering::CollectTree;
 use crate::record::channel::EventSink;
 use crate::record::event::Event;
+use crate::record::layer_events::ProbeSecond;
 use crate::record::second::each_second;
 
 /// The timeout for shutdown. Nothing on the thread blocks for long.
@@ -76,12 +77,13 @@ pub struct StepNudge(Arc<ProbeState>);
 impl StepNudge {
     /// Signals that a step has started, so the layers may change.
     pub fn step_fired(&self) {
-        self.0.step_fired();
+        self.0.state().cadence.step_fired(self.0.clock.now());
+        self.0.changed.notify_waiters();
     }
 
     /// Signals that a step has completed. Overdue requests are retried, because the step may have healed a link and TCP is slow to notice.
     pub fn step_done(&self) {
-        self.0.step_done();
+        self.0.step_completed.notify_waiters();
     }
 }
 
@@ -102,28 +104,16 @@ impl Prober {
     }
 
     /// The handle, and the future that runs the probes.
-    pub(super) fn split(
-        config: ProbeConfig,
-        ProbeExtras { zookeeper, adopted_prefix }: ProbeExtras,
-        clock: &Clock,
-    ) -> (Self, impl Future<Output = ()> + use<>) {
-        let mut shared = ProbeState::new(config.topics, clock.clone(), config.facts);
-        shared.adopted_prefix = adopted_prefix;
+    pub(super) fn split(config: ProbeConfig, extras: ProbeExtras, clock: &Clock) -> (Self, impl Future<Output = ()> + use<>) {
+        let mut shared = ProbeState::new(config.topics.clone(), clock.clone(), config.facts.clone());
+        shared.adopted_prefix = extras.adopted_prefix;
         let shared = Arc::new(shared);
         let stop = CancellationToken::new();
         let (tx, ended) = oneshot::channel();
         let traffic = Traffic::default();
-        let probes = Probes {
-            shared: Arc::clone(&shared),
-            nodes: config.nodes,
-            zookeeper,
-            broker_identity: config.clients.named(CLIENT_ID),
-            controller_identity: config.controllers.named(CLIENT_ID),
-            traffic: traffic.clone(),
-        };
-        let until = stop.clone();
+        let probes = run(Arc::clone(&shared), config, extras.zookeeper, traffic.clone(), stop.clone());
         let work = async move {
-            probes.run(until).await;
+            probes.await;
             // The receiver may have been dropped.
             let _ = tx.send(());
         };
@@ -149,60 +139,43 @@ impl Prober {
     }
 }
 
-struct Probes {
-    shared: Arc<ProbeState>,
-    nodes: Vec<ProbedNode>,
-    zookeeper: Vec<HostPort>,
-    broker_identity: Identity,
-    controller_identity: Identity,
-    traffic: Traffic,
-}
-
-impl Probes {
-    async fn run(self, until: CancellationToken) {
-        let mut tasks = JoinSet::new();
-        for node in &self.nodes {
-            if let Some(listener) = &node.client_listener {
-                tasks.spawn(broker::watch(
-                    Arc::clone(&self.shared),
-                    node.id,
-                    listener.clone(),
-                    self.broker_identity.clone(),
-                    self.traffic.clone(),
-                ));
-            }
+async fn run(shared: Arc<ProbeState>, config: ProbeConfig, zookeeper: Vec<HostPort>, traffic: Traffic, until: CancellationToken) {
+    let (broker_identity, controller_identity) = (config.clients.named(CLIENT_ID), config.controllers.named(CLIENT_ID));
+    let mut tasks = JoinSet::new();
+    for node in &config.nodes {
+        if let Some(listener) = &node.client_listener {
+            tasks.spawn(broker::watch(Arc::clone(&shared), node.id, listener.clone(), broker_identity.clone(), traffic.clone()));
         }
-        let uses_kraft = self.zookeeper.is_empty();
-        if !uses_kraft {
-            tasks.spawn(zookeeper::watch(Arc::clone(&self.shared), self.zookeeper.clone()));
-        }
-        let reachable = |node: &ProbedNode| Some((node.id, node.controller_listener.clone().filter(|_| uses_kraft)?));
-        let controllers: BTreeMap<BrokerId, HostPort> = self.nodes.iter().filter_map(reachable).collect_tree();
-        let tail = (!controllers.is_empty()).then(|| {
-            let config = TailConfig {
-                controllers: controllers.values().cloned().collect(),
-                client: self.controller_identity.clone(),
-                tells_history: false,
-            };
-            Tail::start(config, self.shared.clock.clone(), self.traffic.clone(), Arc::<ProbeState>::clone(&self.shared))
-        });
-        tasks.spawn(quorum::watch(Arc::clone(&self.shared), controllers, self.controller_identity.clone(), self.traffic.clone()));
-        let clock = &self.shared.clock;
-        let mut cpu_before = cost::thread_cpu();
-        let mut last_second = 0;
-        let mut report_cost = |second, at| {
-            let cpu = cost::thread_cpu();
-            let used = cpu.zip(std::mem::replace(&mut cpu_before, cpu)).map(|(now, before)| now.saturating_sub(before));
-            let (fast, unsettled) = self.shared.take_fast_time(at);
-            self.shared.events.emit(at, Event::ProbeSecond(Box::new(cost::second(second, self.traffic.take(), used, fast, unsettled))));
-        };
-        // The last second is reported after the tasks have ended, so that it includes all their requests.
-        let report = |second, at, is_last| if is_last { last_second = second } else { report_cost(second, at) };
-        each_second(clock, clock.now(), self.shared.events.origin(), &until, report).await;
-        if let Some(tail) = tail {
-            tail.stop().await;
-        }
-        tasks.shutdown().await;
-        report_cost(last_second, clock.now());
     }
+    let uses_kraft = zookeeper.is_empty();
+    if !uses_kraft {
+        tasks.spawn(zookeeper::watch(Arc::clone(&shared), zookeeper));
+    }
+    let reachable = |node: &ProbedNode| Some((node.id, node.controller_listener.clone().filter(|_| uses_kraft)?));
+    let controllers: BTreeMap<BrokerId, HostPort> = config.nodes.iter().filter_map(reachable).collect_tree();
+    let clock = &shared.clock;
+    let tail = (!controllers.is_empty()).then(|| {
+        let controllers = controllers.values().cloned().collect();
+        let config = TailConfig { controllers, client: controller_identity.clone(), tells_history: false };
+        Tail::start(config, clock.clone(), traffic.clone(), Arc::<ProbeState>::clone(&shared))
+    });
+    tasks.spawn(quorum::watch(Arc::clone(&shared), controllers, controller_identity, traffic.clone()));
+    let mut cpu_before = cost::thread_cpu();
+    let mut last_second = 0;
+    let mut report_cost = |second, at| {
+        let cpu = cost::thread_cpu();
+        let cpu_us = cpu.zip(std::mem::replace(&mut cpu_before, cpu)).map(|(now, before)| micros(now.saturating_sub(before)));
+        let (fast, unsettled) = shared.take_fast_time(at);
+        let TrafficCounts { requests, request_bytes, response_bytes } = traffic.take();
+        let cost = ProbeSecond { second, requests, request_bytes, response_bytes, cpu_us, fast_ms: millis(fast), unsettled };
+        shared.events.emit(at, Event::ProbeSecond(Box::new(cost)));
+    };
+    // The last second is reported after the tasks have ended, so that it includes all their requests.
+    let report = |second, at, is_last| if is_last { last_second = second } else { report_cost(second, at) };
+    each_second(clock, clock.now(), shared.events.origin(), &until, report).await;
+    if let Some(tail) = tail {
+        tail.stop().await;
+    }
+    tasks.shutdown().await;
+    report_cost(last_second, clock.now());
 }

@@ -20,13 +20,9 @@ pub(super) fn view(brokers: &[i32], topics: &[TopicSample<'_>]) -> ClusterView {
 
 fn topic_view(name: &str, id: u128, partitions: &[(i32, i32)]) -> TopicView {
     let partition = |(index, (leader, epoch)): (i32, &(i32, i32))| PartitionView {
-        partition: PartitionIndex(index),
         error: (*leader < 0).then_some(ErrorCode::LEADER_NOT_AVAILABLE),
         leader: (*leader >= 0).then_some(BrokerId(*leader)),
-        leader_epoch: Some(LeaderEpoch(*epoch)),
-        replicas: REPLICAS.to_vec(),
-        isr: REPLICAS.to_vec(),
-        offline: Vec::new(),
+        ..PartitionView::sample(index, Some(*epoch), &REPLICAS.map(|id| id.0), &REPLICAS.map(|id| id.0))
     };
     TopicView {
         name: name.into(),

@@ -155,26 +155,19 @@ impl LayerSnapshot {
     }
 
     fn compare(&self) -> Option<String> {
-        self.uncommitted().or_else(|| self.unfetched()).or_else(|| self.awaited()).or_else(|| self.metadata_mismatch()).or_else(|| {
-            let unserved = self.live().find_map(|(id, _)| Some((id, self.unserved(id).into_iter().next()?)));
-            unserved
-                .map(|(id, (partition, leadership))| format!("broker {id} does not serve {partition} in epoch {} yet", leadership.epoch.0))
+        if let Some(first) = self.uncommitted.first() {
+            return Some(format!("offset {first} of the metadata log is not committed"));
+        }
+        if let Some((node, end)) = self.progress.lagging() {
+            return Some(format!("node {node} has fetched the metadata log up to offset {end}"));
+        }
+        if let Some((id, _)) = self.brokers.iter().find(|(_, broker)| broker.is_awaited) {
+            return Some(format!("broker {id} is unfenced but not responding yet"));
+        }
+        self.metadata_mismatch().or_else(|| {
+            let (id, (partition, leadership)) = self.live().find_map(|(id, _)| Some((id, self.unserved(id).into_iter().next()?)))?;
+            Some(format!("broker {id} does not serve {partition} in epoch {} yet", leadership.epoch.0))
         })
-    }
-
-    fn uncommitted(&self) -> Option<String> {
-        let first = self.uncommitted.first()?;
-        Some(format!("offset {first} of the metadata log is not committed"))
-    }
-
-    fn unfetched(&self) -> Option<String> {
-        let (node, end) = self.progress.lagging()?;
-        Some(format!("node {node} has fetched the metadata log up to offset {end}"))
-    }
-
-    fn awaited(&self) -> Option<String> {
-        let (id, _) = self.brokers.iter().find(|(_, broker)| broker.is_awaited)?;
-        Some(format!("broker {id} is unfenced but not responding yet"))
     }
 
     /// Brokers that respond and that the controller has not fenced.

@@ -99,15 +99,6 @@ impl ProbeState {
         }
     }
 
-    pub(super) fn step_fired(&self) {
-        self.state().cadence.step_fired(self.clock.now());
-        self.changed.notify_waiters();
-    }
-
-    pub(super) fn step_done(&self) {
-        self.step_completed.notify_waiters();
-    }
-
     /// The active controller, which reports how far the nodes have fetched.
     pub(super) fn controller(&self) -> Option<BrokerId> {
         self.state().controller
@@ -190,11 +181,6 @@ impl ProbeState {
     fn emit_metadata(&self, now: Moment, node: BrokerId, not_before: Option<Moment>, shows: BrokerReport) {
         let not_before_us = not_before.map(|moment| self.events.time_us(moment));
         self.events.emit(now, Event::BrokerShows { node, not_before_us, shows });
-    }
-
-    /// Partitions that a broker should lead but is not yet known to serve.
-    pub(super) fn unconfirmed_leaderships(&self, node: BrokerId) -> Vec<(TopicPartition, Leadership)> {
-        self.state().snapshot.unconfirmed_leaderships(node)
     }
 
     pub(super) fn on_list_offsets(

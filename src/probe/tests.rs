@@ -9,7 +9,7 @@ use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::fake::{FakeBroker, Shared, shared};
 use crate::kafka::admin::{Security, Traffic};
 use crate::record::channel::{self, EventSink, EventSource};
-use crate::record::event::{Event, TimedEvent};
+use crate::record::event::Event;
 use crate::record::layer_events::{BrokerReport, ProbeSecond};
 
 /// Watches `orders` over plaintext listeners.
@@ -110,10 +110,7 @@ async fn each_broker_is_polled_for_its_own_metadata() {
     one.stop().await;
     assert_events(&mut source, &["1 shows nothing, not before"]).await;
     prober.finish().await;
-    let mut last = None::<TimedEvent>;
-    while let Some(next) = source.try_next() {
-        last = Some(next);
-    }
+    let last = std::iter::from_fn(|| source.try_next()).last();
     let Some(Event::ProbeSecond(cost)) = last.map(|timed| timed.fact) else { panic!("the cost comes last") };
     let ProbeSecond { request_bytes, response_bytes, fast_ms, .. } = *cost;
     assert!(cost.requests.contains_key("Metadata") && request_bytes > 0 && response_bytes > 0 && fast_ms > 0, "{cost:?}");

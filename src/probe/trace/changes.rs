@@ -191,10 +191,9 @@ fn availability_changes(before: &Observation, after: &Observation) -> Vec<String
     let (was, is) = (rejected(before), rejected(after));
     let newly = is.iter().filter(|(partition, error)| was.get(*partition) != Some(*error));
     let mut found: Vec<String> = newly.map(|(partition, (leader, code))| format!("{partition}: broker {leader} returns {code}")).collect();
-    let again =
-        |partition: &&&TopicPartition| after.served.values().flatten().any(|served| served.get(**partition).is_some_and(Result::is_ok));
-    let ended: Vec<&TopicPartition> = was.keys().filter(|partition| !is.contains_key(*partition)).collect();
-    found.extend(ended.iter().filter(again).map(|partition| format!("{partition}: available again")));
+    let is_served = |partition| after.served.values().flatten().any(|served| served.get(partition).is_some_and(Result::is_ok));
+    let again = was.keys().filter(|partition| !is.contains_key(*partition) && is_served(*partition));
+    found.extend(again.map(|partition| format!("{partition}: available again")));
     let omitted = found.len().saturating_sub(LISTED_MAX);
     found.truncate(LISTED_MAX);
     if omitted > 0 {

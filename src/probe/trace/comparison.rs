@@ -10,7 +10,7 @@ use std::sync::Arc;
 use super::membership::{ClusterMembers, Responder};
 use super::observation::Observation;
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName, TopicPartition};
-use crate::kafka::admin::{ErrorCode, InEpoch, PartitionView, TopicView};
+use crate::kafka::admin::{ErrorCode, PartitionView, TopicView};
 use crate::ordering::{CollectTree, Order};
 
 #[derive(Clone, Debug)]
@@ -93,17 +93,6 @@ struct TopicVersion<'a> {
 pub(super) fn partitions<'a>(observation: &'a Observation, members: &ClusterMembers<'_>) -> impl Iterator<Item = ComparedPartition<'a>> {
     let (responders, topics) = by_topic(observation, members);
     topics.into_iter().flat_map(move |(name, reported)| of_topic(observation, name, &grouped(&responders, &reported)))
-}
-
-/// Each leader's partitions and epochs, according to the newest versions.
-pub(super) fn partitions_by_leader(observation: &Observation, members: &ClusterMembers<'_>) -> BTreeMap<BrokerId, Vec<InEpoch>> {
-    let mut partitions_by_leader: BTreeMap<BrokerId, Vec<InEpoch>> = BTreeMap::new();
-    for compared in partitions(observation, members) {
-        if let Some(PartitionView { leader: Some(leader), leader_epoch, .. }) = compared.newest() {
-            partitions_by_leader.entry(*leader).or_default().push((compared.partition, *leader_epoch));
-        }
-    }
-    partitions_by_leader
 }
 
 /// The topics in scope that the metadata log has. Those that a broker denies or rejects are excluded, because their absence proves nothing.

@@ -104,11 +104,8 @@ impl TracedNode<'_> {
 
     /// Whether clients are directed to it: another source lists it, or it lists itself and no other source responds.
     pub(super) fn is_listed(&self) -> bool {
-        let is_other = |responder: &&Responder| **responder != Responder::Node(self.id);
-        match self.listed_by.iter().chain(&self.omitted_by).any(|responder| is_other(&responder)) {
-            true => self.listed_by.iter().any(|responder| is_other(&responder)),
-            false => !self.listed_by.is_empty(),
-        }
+        let has_other = |sources: &[Responder]| sources.iter().any(|source| *source != Responder::Node(self.id));
+        has_other(&self.listed_by) || (!self.listed_by.is_empty() && !has_other(&self.omitted_by))
     }
 
     /// How it follows the metadata log. `None` if the quorum's state is unknown.
@@ -167,23 +164,22 @@ impl<'a> ClusterMembers<'a> {
         };
         let responders: HashMap<_, _> = observation.voices.iter().map(|responses| responder(&responses.address)).collect();
         let replicas = replicas(observation);
-        let quorum = observation.quorum();
-        let in_quorum = quorum.iter().flat_map(|quorum| quorum.replicas()).map(|replica| replica.id);
+        let in_quorum = observation.quorum().into_iter().flat_map(QuorumView::replicas).map(|replica| replica.id);
         // Before Kafka 4.0, brokers do not report fenced brokers. One without replicas is known only to the controllers.
         let registered = observation.log.iter().flat_map(|log| log.image.brokers().keys().copied());
         let known = addresses.keys().chain(&replicas).copied();
         let ids: BTreeSet<BrokerId> = known.chain(in_quorum).chain(registered).collect_tree();
-        let node = |id: BrokerId| TracedNode {
-            is_replica: replicas.contains(&id),
-            role: quorum.and_then(|quorum| role(quorum, id)),
-            log: quorum.and_then(|quorum| log_progress(quorum, id)),
-            ..traced_node(observation, (&responders, &advertised), id, addresses.get(&id).map_or(&[][..], Vec::as_slice))
-        };
+        let own_addresses = |id| addresses.get(&id).map_or(&[][..], Vec::as_slice);
+        let node = |id| traced_node(observation, (&responders, &advertised), id, own_addresses(id), replicas.contains(&id));
         Self { nodes: ids.into_iter().map(node).collect(), responders, registered: owners.into_keys().collect() }
     }
 
     pub(super) fn nodes(&self) -> &[TracedNode<'a>] {
         &self.nodes
+    }
+
+    pub(super) fn ids(&self, is_wanted: impl Fn(&TracedNode<'a>) -> bool) -> Vec<BrokerId> {
+        self.nodes.iter().filter(|node| is_wanted(node)).map(|node| node.id).collect()
     }
 
     pub(super) fn node(&self, id: BrokerId) -> Option<&TracedNode<'a>> {
@@ -221,12 +217,12 @@ fn replicas(observation: &Observation) -> HashSet<BrokerId> {
     topics.flat_map(|topic| &topic.partitions).flat_map(|partition| partition.replicas.iter().copied()).collect()
 }
 
-/// A node's state from the brokers' responses, without quorum information.
 fn traced_node<'a>(
     observation: &'a Observation,
     (responders, advertised): (&HashMap<&HostPort, Responder>, &Advertised),
     id: BrokerId,
     addresses: &[&'a HostPort],
+    is_replica: bool,
 ) -> TracedNode<'a> {
     let own = |responses: &&AddressResponses| addresses.contains(&&responses.address);
     let responses = observation.voices.iter().filter(own).max_by_key(|responses| responses.view.is_ok());
@@ -255,9 +251,9 @@ fn traced_node<'a>(
         omitted_by: named(omitted_by),
         is_fenced,
         registration,
-        is_replica: false,
-        role: None,
-        log: None,
+        is_replica,
+        role: observation.quorum().and_then(|quorum| role(quorum, id)),
+        log: observation.quorum().and_then(|quorum| log_progress(quorum, id)),
     }
 }
 

@@ -2,7 +2,6 @@
 //! failure.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -94,7 +93,8 @@ pub struct View {
 }
 
 /// Why a request has no usable response.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("{detail}")]
 pub struct ProbeFailure {
     /// The kind of failure.
     pub why: FailureKind,
@@ -170,12 +170,6 @@ impl ProbeFailure {
             FailureKind::Refused(code) => code.name(),
             FailureKind::Malformed => "no Kafka answer".to_owned(),
         }
-    }
-}
-
-impl fmt::Display for ProbeFailure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.detail)
     }
 }
 

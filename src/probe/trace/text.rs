@@ -2,23 +2,19 @@
 
 use std::fmt::Display;
 
-use crate::digits::{counted, grouped, joined, listed};
+use crate::digits::{counted, grouped, joined, named};
 use crate::ids::{BrokerId, TopicPartition};
 
 use super::comparison::PartitionVersion;
 
 /// `broker 3`, `brokers 1 and 3`.
 pub(super) fn brokers<T: Display>(ids: &[T]) -> String {
-    plural("broker", ids)
+    named("broker", ids)
 }
 
 /// `controller 3`, `controllers 1 and 3`.
 pub(super) fn controllers<T: Display>(ids: &[T]) -> String {
-    plural("controller", ids)
-}
-
-fn plural<T: Display>(noun: &str, ids: &[T]) -> String {
-    format!("{noun}{} {}", if ids.len() == 1 { "" } else { "s" }, listed(ids))
+    named("controller", ids)
 }
 
 /// `orders/0`, `orders/0 and 1 other partition`.
@@ -73,6 +69,7 @@ pub(super) fn version(this: &PartitionVersion<'_>, other: &PartitionVersion<'_>)
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::digits::listed;
 
     #[test]
     fn lists_counts_and_ages_are_formatted_for_messages() {

@@ -18,7 +18,7 @@ use super::shared_topics::SharedTopics;
 use super::zookeeper::{TraceRound, ZnodeReader, Znodes};
 use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort, TopicName};
-use crate::kafka::admin::{InEpoch, Security};
+use crate::kafka::admin::{InEpoch, PartitionView, Security};
 use crate::kafka::zookeeper::Ensemble;
 
 const SERVED_MAX: usize = 10_000;
@@ -126,13 +126,16 @@ impl Tracer {
     }
 }
 
-/// The partitions to query on each leader, and the number skipped because of the limit.
+/// The partitions to query on each leader according to the newest versions, and the number skipped because of the limit.
 fn partitions_to_query(observation: &Observation) -> (BTreeMap<BrokerId, Vec<InEpoch>>, usize) {
-    let mut by_leader = comparison::partitions_by_leader(observation, &ClusterMembers::of(observation));
+    let mut by_leader: BTreeMap<BrokerId, Vec<InEpoch>> = BTreeMap::new();
     let mut skipped = 0;
-    for partitions in by_leader.values_mut() {
-        skipped += partitions.len().saturating_sub(SERVED_MAX);
-        partitions.truncate(SERVED_MAX);
+    for compared in comparison::partitions(observation, &ClusterMembers::of(observation)) {
+        let Some(PartitionView { leader: Some(leader), leader_epoch, .. }) = compared.newest() else { continue };
+        match by_leader.entry(*leader).or_default() {
+            led if led.len() < SERVED_MAX => led.push((compared.partition, *leader_epoch)),
+            _ => skipped += 1,
+        }
     }
     (by_leader, skipped)
 }

@@ -69,18 +69,11 @@ fn no_active_controller(case: &Case<'_>) -> Option<Finding> {
     if !is_none_active(case) {
         return None;
     }
-    let unconnected = case.members.nodes().iter().filter(|node| node.reaches_controller() == Some(false));
-    let ids: Vec<BrokerId> = unconnected.map(|node| node.id).collect();
-    let results = &case.observation.controllers;
+    let ids = case.members.ids(|node| node.reaches_controller() == Some(false));
     let inactive_count = inactive_count(case);
-    let silent: Vec<String> = results
-        .iter()
-        .filter(|(_, result)| result.is_err())
-        .filter_map(|(address, result)| {
-            let failure = result.as_ref().err()?;
-            (!matches!(failure.why, FailureKind::Refused(_))).then(|| format!("{address} ({})", failure.summary()))
-        })
-        .collect();
+    let failures = case.observation.controllers.iter().filter_map(|(address, result)| Some((address, result.as_ref().err()?)));
+    let silent = failures.filter(|(_, failure)| !matches!(failure.why, FailureKind::Refused(_)));
+    let silent: Vec<String> = silent.map(|(address, failure)| format!("{address} ({})", failure.summary())).collect();
     let they_are = if inactive_count == 1 { "it is" } else { "they are" };
     let among_controllers =
         (inactive_count > 0).then(|| format!("{} reported that {they_are} not active", counted(inactive_count, "controller")));

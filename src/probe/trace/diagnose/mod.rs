@@ -18,7 +18,6 @@ use super::observation::{FailureKind, Observation};
 use super::text::brokers;
 use super::zookeeper::Znodes;
 use crate::digits::counted;
-use crate::ids::BrokerId;
 use crate::kafka::admin::{ErrorCode, QuorumView};
 use crate::ordering::Order;
 
@@ -117,7 +116,7 @@ const CLIENT_ADVICE: &str = "If a client still fails, run this command on the cl
      for error codes in its log.";
 
 fn healthy_summary(case: &Case<'_>, counts: &PartitionCounts) -> String {
-    let responding: Vec<BrokerId> = case.members.nodes().iter().filter(|node| node.responds()).map(|node| node.id).collect();
+    let responding = case.members.ids(TracedNode::responds);
     let controller = case.quorum.map(|quorum| quorum.leader).or_else(|| case.znodes?.controller());
     let controller = controller.map_or_else(String::new, |controller| format!(", controller {controller} is active"));
     let who = if responding.is_empty() { counted(case.observation.views().count(), "address") } else { brokers(&responding) };
@@ -129,7 +128,7 @@ fn healthy_summary(case: &Case<'_>, counts: &PartitionCounts) -> String {
         0 => String::new(),
         count => format!("; {} being reassigned", counted(count, "partition") + if count == 1 { " is" } else { " are" }),
     };
-    let retired: Vec<BrokerId> = case.members.nodes().iter().filter(|node| nodes::is_retired(case, node)).map(|node| node.id).collect();
+    let retired = case.members.ids(|node| nodes::is_retired(case, node));
     let remark = match retired[..] {
         [] => String::new(),
         _ if remedies::may_unregister(case, &retired) => {
@@ -176,7 +175,8 @@ fn skipped_checks(case: &Case<'_>, counts: &PartitionCounts) -> (Vec<String>, Ve
     if observation.brokers_left_out > 0 {
         required.push(format!("{} (query limit exceeded)", counted(observation.brokers_left_out, "broker")));
     }
-    let only_logged = nodes::only_logged(case);
+    // No broker reports the address of these unfenced brokers, so they could not be queried.
+    let only_logged = case.members.ids(|node| node.address.is_none() && node.is_fenced == Some(false));
     if !only_logged.is_empty() {
         required.push(format!("{} (found only in {})", brokers(&only_logged), case.store()));
     }

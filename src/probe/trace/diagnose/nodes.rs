@@ -1,5 +1,7 @@
 //! Checks each broker: whether it responds, whether clients are directed to it, and whether it follows the metadata log.
 
+use std::collections::BTreeMap;
+
 use super::Case;
 use super::controller::{is_none_active, is_some_active};
 use super::remedies::bring_back;
@@ -13,27 +15,15 @@ use crate::probe::trace::text::{age, brokers, number};
 
 const DESCRIBED_MAX: usize = 4;
 
-const CAUSES: [Cause; 7] = [
-    Cause::Undetected,
-    Cause::OutOfReachFromHere,
-    Cause::NotFetching,
-    Cause::Lagging,
-    Cause::ControllerOutOfReach,
-    Cause::Fenced,
-    Cause::Down,
-];
-
 pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
     if case.observation.views().next().is_none() {
         return vec![];
     }
-    let sorted: Vec<(Cause, &TracedNode<'_>)> =
-        case.members.nodes().iter().filter_map(|node| Some((cause_of(case, node)?, node))).collect();
-    let of_cause = |cause: Cause| {
-        let nodes: Vec<&TracedNode<'_>> = sorted.iter().filter(|(of_node, _)| *of_node == cause).map(|(_, node)| *node).collect();
-        (!nodes.is_empty()).then(|| finding(case, cause, &nodes))
-    };
-    CAUSES.into_iter().filter_map(of_cause).collect()
+    let mut by_cause: BTreeMap<Cause, Vec<&TracedNode<'_>>> = BTreeMap::new();
+    for (cause, node) in case.members.nodes().iter().filter_map(|node| Some((cause_of(case, node)?, node))) {
+        by_cause.entry(cause).or_default().push(node);
+    }
+    by_cause.into_iter().map(|(cause, nodes)| finding(case, cause, &nodes)).collect()
 }
 
 fn cause_of(case: &Case<'_>, node: &TracedNode<'_>) -> Option<Cause> {
@@ -55,9 +45,8 @@ fn cause_of(case: &Case<'_>, node: &TracedNode<'_>) -> Option<Cause> {
         (true, _) if fetch_state == Some(FetchState::Lagging) => Some(Cause::Lagging),
         // An unlisted broker is fenced. If the metadata log says otherwise, some broker's cache is stale instead.
         (true, false) if node.is_fenced != Some(false) => Some(Cause::Fenced),
-        (true, false) => None,
         (true, true) if node.reaches_controller() == Some(false) && !is_none_active(case) => Some(Cause::ControllerOutOfReach),
-        (true, true) => None,
+        (true, _) => None,
     }
 }
 
@@ -69,12 +58,6 @@ pub(super) fn is_retired(case: &Case<'_>, node: &TracedNode<'_>) -> bool {
         && case.observation.scope.topic.is_none()
         && case.members.nodes().iter().any(|other| other.is_replica)
         && hidden_topics(case.observation) == 0
-}
-
-/// Unfenced brokers whose address no broker reports, so they could not be queried.
-pub(super) fn only_logged(case: &Case<'_>) -> Vec<BrokerId> {
-    let is_only_logged = |node: &&TracedNode<'_>| node.address.is_none() && node.is_fenced == Some(false);
-    case.members.nodes().iter().filter(is_only_logged).map(|node| node.id).collect()
 }
 
 fn was_queried(node: &TracedNode<'_>) -> bool {

@@ -10,11 +10,12 @@ use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::{EligibleReplicas, ErrorCode, PartitionView};
 use crate::probe::trace::comparison::{self, ComparedPartition, PartitionVersion};
 use crate::probe::trace::diagnosis::{Cause, Finding, NoLeader};
-use crate::probe::trace::membership::Responder;
+use crate::probe::trace::membership::{Responder, TracedNode};
 use crate::probe::trace::text::{self, brokers, ids, partitions};
 
 pub(super) const NAMED_MAX: usize = 5;
 
+#[derive(Default)]
 struct PartitionProblem {
     first: Vec<TopicPartition>,
     count: usize,
@@ -31,9 +32,7 @@ pub(super) fn findings(case: &Case<'_>) -> (Vec<Finding>, PartitionCounts) {
     let mut topics = BTreeSet::new();
     for compared in comparison::partitions(case.observation, &case.members) {
         counts.partitions += 1;
-        if topics.insert(compared.partition.topic.clone()) {
-            counts.topics += 1;
-        }
+        counts.topics += usize::from(topics.insert(compared.partition.topic.clone()));
         check_partition(case, &compared, &mut problems, &mut counts);
     }
     let mut findings: Vec<Finding> = problems.into_iter().map(|(cause, problem)| finding(case, cause, problem)).collect();
@@ -46,12 +45,7 @@ pub(super) fn findings(case: &Case<'_>) -> (Vec<Finding>, PartitionCounts) {
 
 fn check_partition(case: &Case<'_>, compared: &ComparedPartition<'_>, problems: &mut PartitionProblems, counts: &mut PartitionCounts) {
     let mut add = |cause: Cause, nodes: &[BrokerId], example: &dyn Fn() -> String| {
-        let problem = problems.entry(cause).or_insert_with(|| PartitionProblem {
-            first: Vec::new(),
-            count: 0,
-            nodes: BTreeSet::new(),
-            example: example(),
-        });
+        let problem = problems.entry(cause).or_insert_with(|| PartitionProblem { example: example(), ..PartitionProblem::default() });
         problem.count += 1;
         problem.nodes.extend(nodes);
         if problem.first.len() < NAMED_MAX {
@@ -186,7 +180,7 @@ const DISAGREE_ADVICE: &str = "Retry in a second, because a change may still be 
 /// Reports a requested topic or partition that no broker knows.
 fn unknown_name(case: &Case<'_>, counts: &PartitionCounts) -> Option<Finding> {
     let topic = case.observation.scope.topic.as_ref()?;
-    let responding: Vec<BrokerId> = case.members.nodes().iter().filter(|node| node.responds()).map(|node| node.id).collect();
+    let responding = case.members.ids(TracedNode::responds);
     let who = if responding.is_empty() { "any responding broker".to_owned() } else { brokers(&responding) };
     let (cause, sentence, next) = match comparison::topic_error(case.observation) {
         Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => return None,

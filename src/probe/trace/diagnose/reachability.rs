@@ -32,11 +32,8 @@ fn no_broker_responds(case: &Case<'_>) -> Finding {
         "Check the host name, port and firewall for each address, and that the broker is running. If the listener requires TLS or SASL, \
          use --command-config; otherwise the connection is closed or times out. On a slow network, raise --timeout."
     };
-    let who = if addresses.len() == 1 {
-        "The address does not respond".to_owned()
-    } else {
-        format!("None of {} responds", format_args!("the {} addresses", addresses.len()))
-    };
+    let count = addresses.len();
+    let who = if count == 1 { "The address does not respond".to_owned() } else { format!("None of the {count} addresses responds") };
     let detail = handshake.map(|failure| format!(" {}.", failure.detail.trim_end_matches('.'))).unwrap_or_default();
     Finding::new(Cause::NobodyAnswers, format!("{who} as a broker: {}.{detail}", reasons(addresses)), next)
 }
@@ -60,15 +57,9 @@ fn two_clusters(case: &Case<'_>) -> Option<Finding> {
 
 /// Reports bootstrap addresses that do not respond and that no broker advertises.
 fn unresponsive_bootstrap(case: &Case<'_>) -> Option<Finding> {
-    let given = |responses: &&AddressResponses| case.observation.bootstrap.contains(&responses.address) && responses.view.is_err();
-    let silent: Vec<AddressResponses> = case
-        .observation
-        .voices
-        .iter()
-        .filter(given)
-        .filter(|responses| case.members.is_unadvertised(&responses.address))
-        .cloned()
-        .collect();
+    let is_only_given = |address| case.observation.bootstrap.contains(address) && case.members.is_unadvertised(address);
+    let silent = case.observation.voices.iter().filter(|responses| responses.view.is_err() && is_only_given(&responses.address));
+    let silent: Vec<AddressResponses> = silent.cloned().collect();
     (!silent.is_empty()).then(|| {
         let (noun, verb) = if silent.len() == 1 { ("A bootstrap address", "does") } else { ("Bootstrap addresses", "do") };
         Finding::new(

@@ -2,7 +2,6 @@
 
 use super::Case;
 use crate::digits::capitalize;
-use crate::ids::BrokerId;
 use crate::kafka::zookeeper::{Metadata, ReadError};
 use crate::probe::trace::diagnosis::{Cause, Finding};
 use crate::probe::trace::membership::TracedNode;
@@ -43,11 +42,11 @@ fn of_controller(case: &Case<'_>, before: Option<&Metadata>, after: &Metadata) -
     // Brokers cannot know of an election that took place while they were queried.
     before.filter(|before| (before.controller(), before.controller_epoch) == (Some(controller), after.controller_epoch))?;
     // During a migration the controller is a KRaft node, and brokers name a random broker instead.
-    let names_another = |node: &&TracedNode<'_>| {
+    let names_another = |node: &TracedNode<'_>| {
         let cluster = node.responses.and_then(|responses| responses.cluster.as_ref().ok());
         after.is_registered(controller) && cluster.is_some_and(|cluster| cluster.controller != Some(controller))
     };
-    let nodes: Vec<BrokerId> = case.members.nodes().iter().filter(names_another).map(|node| node.id).collect();
+    let nodes = case.members.ids(names_another);
     let subject = capitalize(&brokers(&nodes));
     let verb = if nodes.len() == 1 { "does" } else { "do" };
     let sentence = format!("{subject} {verb} not know that broker {controller} is the controller.");

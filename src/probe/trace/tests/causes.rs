@@ -40,17 +40,7 @@ fn down_isolated_and_undetected_nodes_are_diagnosed() {
             &[3],
             "Broker 3 is unreachable from this host (timed out at b3:9092, last fetch 0.3 s ago at offset 500)",
         ),
-        (
-            "down, and noticed",
-            |s| {
-                time_out(s, &[3]);
-                fence(s, &[1, 2], 3);
-                last_fetch(s, 3, 60_000);
-            },
-            Cause::Down,
-            &[3],
-            "Broker 3 is down (timed out at b3:9092, fenced)",
-        ),
+        ("down, and noticed", |s| lose_third(s, 60_000), Cause::Down, &[3], "Broker 3 is down (timed out at b3:9092, fenced)"),
         (
             "down, and noticed, before Kafka 4.0",
             |s| {
@@ -196,9 +186,7 @@ fn a_failed_query_makes_the_outcome_unknown() {
 #[test]
 fn the_root_cause_comes_first_and_other_findings_follow() {
     let diagnosis = diagnosed(|s| {
-        time_out(s, &[3]);
-        fence(s, &[1, 2], 3);
-        last_fetch(s, 3, 60_000);
+        lose_third(s, 60_000);
         for index in 0..3 {
             edit(s, &[1, 2], index, |p| (p.isr, p.offline) = (ids(&[1, 2]), ids(&[3])));
         }

@@ -37,11 +37,7 @@ fn every_kind_of_change_has_its_line() {
             ],
         ),
         (
-            |s| {
-                time_out(s, &[3]);
-                fence(s, &[1, 2], 3);
-                last_fetch(s, 3, 20_000);
-            },
+            |s| lose_third(s, 20_000),
             &[
                 "node 3: responds yes -> timed out, fenced no -> yes, fetching the metadata log yes -> no",
                 "brokers 1 and 2 report brokers 1,2,3 -> 1,2",

@@ -118,6 +118,15 @@ pub(crate) fn edit(observation: &mut Observation, reported_by: &[i32], index: us
     }
 }
 
+/// These brokers report an earlier topic `orders`, with another ID and higher epochs.
+pub(crate) fn report_old_topic(observation: &mut Observation, reported_by: &[i32]) {
+    for id in reported_by {
+        let old = Arc::make_mut(&mut view_of(observation, *id).topics[0]);
+        old.id = Some(sample::topic_id(6));
+        old.partitions.iter_mut().for_each(|partition| partition.leader_epoch = Some(LeaderEpoch(40)));
+    }
+}
+
 /// Fences a node: these brokers no longer list it, and report it as fenced.
 pub(crate) fn fence(observation: &mut Observation, by: &[i32], node: i32) {
     for id in by {
@@ -126,6 +135,13 @@ pub(crate) fn fence(observation: &mut Observation, by: &[i32], node: i32) {
         let registered = &mut responses.cluster.as_mut().unwrap().brokers;
         registered.iter_mut().filter(|broker| broker.id == BrokerId(node)).for_each(|broker| broker.is_fenced = true);
     }
+}
+
+/// Node 3 is silent, has been fenced, and last fetched this long ago.
+pub(crate) fn lose_third(observation: &mut Observation, fetched_ms_ago: i64) {
+    time_out(observation, &[3]);
+    fence(observation, &[1, 2], 3);
+    last_fetch(observation, 3, fetched_ms_ago);
 }
 
 /// Fences a node as before Kafka 4.0, where brokers do not report fenced ones.
@@ -172,11 +188,9 @@ pub(crate) fn eligible(observation: &mut Observation, index: i32, elr: &[i32]) {
 /// Limits the scope to one topic, for which brokers return `error` if it is given.
 pub(crate) fn scope_to(observation: &mut Observation, name: &str, error: Option<ErrorCode>) {
     observation.scope.topic = Some(name.into());
+    let Some(code) = error else { return };
     for id in [1, 2, 3] {
-        if let Some(code) = error {
-            let unknown = TopicView { error: Some(code), id: None, ..topic(name, vec![]) };
-            view_of(observation, id).topics = vec![Arc::new(unknown)];
-        }
+        view_of(observation, id).topics = vec![Arc::new(TopicView { error: Some(code), id: None, ..topic(name, vec![]) })];
     }
 }
 

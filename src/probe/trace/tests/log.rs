@@ -1,8 +1,8 @@
 //! Tests of what the metadata log adds to the brokers' responses.
 
 use super::fixture::*;
-use super::{check, diagnosed};
-use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex};
+use super::{check_first, diagnosed};
+use crate::ids::{BrokerId, PartitionIndex};
 use crate::kafka::admin::ErrorCode;
 use crate::probe::trace::diagnosis::{Cause, Outcome};
 use crate::probe::trace::observation::Observation;
@@ -31,30 +31,21 @@ fn replicas_that_a_reassignment_adds_are_not_missing() {
 
 #[test]
 fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
-    check(&[
+    type Row = (&'static str, fn(&mut Observation), &'static str);
+    let rows: [Row; 6] = [
         (
             "another leader",
             |s| logged(s, |p| (p.leader, p.leader_epoch, p.isr) = (BrokerId(2), 5, ids(&[2, 3]))),
-            Cause::BrokersBehind,
-            &[],
             "All brokers lag behind the metadata log for orders/0: the log has leader 2 in epoch 5, ISR 2,3; brokers report \
              leader 1 in epoch 4, ISR 1,2,3.",
         ),
-        (
-            "another ISR in the same epoch",
-            |s| logged(s, |p| p.isr = ids(&[1, 2])),
-            Cause::BrokersBehind,
-            &[],
-            "the log has ISR 1,2; brokers report ISR 1,2,3",
-        ),
+        ("another ISR in the same epoch", |s| logged(s, |p| p.isr = ids(&[1, 2])), "the log has ISR 1,2; brokers report ISR 1,2,3"),
         (
             "a created topic",
             |s| {
                 logged(s, |_| {});
                 [1, 2, 3].into_iter().for_each(|id| view_of(s, id).topics.clear());
             },
-            Cause::BrokersBehind,
-            &[],
             "All brokers lag behind the metadata log for orders/0 and 2 other partitions: for orders/0, the log has leader 1 \
              in epoch 4; brokers report no such partition.",
         ),
@@ -64,8 +55,6 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
                 logged(s, |_| {});
                 scope_to(s, "orders", Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
             },
-            Cause::BrokersBehind,
-            &[],
             "All brokers lag behind the metadata log for orders/0 and 2 other partitions",
         ),
         (
@@ -76,26 +65,20 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
                 s.scope.partition = Some(PartitionIndex(2));
                 [1, 2, 3].into_iter().for_each(|id| drop(std::sync::Arc::make_mut(&mut view_of(s, id).topics[0]).partitions.pop()));
             },
-            Cause::BrokersBehind,
-            &[],
             "All brokers lag behind the metadata log for orders/2: the log has leader 3 in epoch 4; brokers report no such",
         ),
         (
             "a recreated topic",
             |s| {
                 logged(s, |_| {});
-                let old_id = crate::ids::TopicId(uuid::Uuid::from_u128(6));
-                for id in [1, 2, 3] {
-                    let old = std::sync::Arc::make_mut(&mut view_of(s, id).topics[0]);
-                    old.id = Some(old_id);
-                    old.partitions.iter_mut().for_each(|partition| partition.leader_epoch = Some(LeaderEpoch(40)));
-                }
+                report_old_topic(s, &[1, 2, 3]);
             },
-            Cause::BrokersBehind,
-            &[],
             "orders/0 and 2 other partitions: for orders/0, the log has topic id 00000000-0000-0000-0000-000000000007",
         ),
-    ]);
+    ];
+    for (name, inject, text) in rows {
+        check_first(name, &diagnosed(inject), Cause::BrokersBehind, &[], text);
+    }
     // Neither a different ISR order nor a log that is older than the brokers' view is a problem.
     for inject in [
         |s: &mut Observation| logged(s, |p| p.isr = ids(&[3, 1, 2])),

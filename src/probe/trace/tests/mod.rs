@@ -28,12 +28,15 @@ fn diagnosed(inject: impl Fn(&mut Observation)) -> Diagnosis {
 
 fn check(rows: &[Row]) {
     for (name, inject, cause, nodes, text) in rows {
-        let diagnosis = diagnosed(inject);
-        let first = diagnosis.findings.first().unwrap_or_else(|| panic!("{name}: nothing found: {}", diagnosis.sentence));
-        assert_eq!((first.cause, &first.nodes), (*cause, &ids(nodes)), "{name}: {:#?}", diagnosis.findings);
-        assert!(diagnosis.sentence.contains(text), "{name}: {}", diagnosis.sentence);
-        assert!(!diagnosis.next.is_empty(), "{name}");
-        let outcome = if *cause == Cause::NobodyAnswers { Outcome::Unreachable } else { Outcome::Stuck };
-        assert_eq!((diagnosis.outcome, diagnosis.layer()), (outcome, cause.layer()), "{name}");
+        check_first(name, &diagnosed(inject), *cause, nodes, text);
     }
+}
+
+fn check_first(name: &str, diagnosis: &Diagnosis, cause: Cause, nodes: &[i32], text: &str) {
+    let first = diagnosis.findings.first().unwrap_or_else(|| panic!("{name}: nothing found: {}", diagnosis.sentence));
+    assert_eq!((first.cause, &first.nodes), (cause, &ids(nodes)), "{name}: {:#?}", diagnosis.findings);
+    assert!(diagnosis.sentence.contains(text), "{name}: {}", diagnosis.sentence);
+    assert!(!diagnosis.next.is_empty(), "{name}");
+    let outcome = if cause == Cause::NobodyAnswers { Outcome::Unreachable } else { Outcome::Stuck };
+    assert_eq!((diagnosis.outcome, diagnosis.layer()), (outcome, cause.layer()), "{name}");
 }

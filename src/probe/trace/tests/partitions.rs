@@ -1,7 +1,7 @@
 //! Tests of the causes that concern partitions.
 
 use super::fixture::*;
-use super::{check, diagnosed};
+use super::{check, check_first, diagnosed};
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 use crate::kafka::admin::ErrorCode;
 use crate::probe::trace::diagnosis::{Cause, NoLeader, Outcome};
@@ -24,54 +24,6 @@ fn leaderless_partitions_are_diagnosed() {
             "orders/0 has no leader: its only replica is down (replicas 2, offline 2, ISR 2, eligible unknown).",
         ),
         (
-            "all of them are down",
-            |s| edit(s, BY_ALL, 0, |p| (p.leader, p.isr, p.offline) = (None, ids(&[1]), ids(&[1, 2, 3]))),
-            Cause::NoLeader(NoLeader::AllReplicasDown),
-            &[1, 2, 3],
-            "orders/0 has no leader: all replicas are down",
-        ),
-        (
-            "no replica is in sync",
-            |s| {
-                edit(s, BY_ALL, 0, |p| (p.leader, p.isr, p.offline) = (None, vec![], ids(&[1])));
-                eligible(s, 0, &[]);
-            },
-            Cause::NoLeader(NoLeader::IsrEmpty),
-            &[1, 2, 3],
-            "the ISR is empty and there are no eligible leader replicas (replicas 1,2,3, offline 1, ISR none, eligible none)",
-        ),
-        (
-            "no replica is in sync, and the rest could not be queried",
-            |s| edit(s, BY_ALL, 0, |p| (p.leader, p.isr, p.offline) = (None, vec![], ids(&[1]))),
-            Cause::NoLeader(NoLeader::IsrEmptyElrUnknown),
-            &[1, 2, 3],
-            "the eligible leader replicas (ELR) could not be queried (replicas 1,2,3, offline 1, ISR none, eligible unknown)",
-        ),
-        (
-            "the eligible one is down",
-            |s| {
-                edit(s, BY_ALL, 0, |p| (p.leader, p.isr, p.offline) = (None, vec![], ids(&[1])));
-                eligible(s, 0, &[1]);
-            },
-            Cause::NoLeader(NoLeader::IsrDown),
-            &[1, 2, 3],
-            "all eligible replicas are down, and the running replicas may lack committed records",
-        ),
-        (
-            "the last in sync is down",
-            |s| edit(s, BY_ALL, 0, |p| (p.leader, p.isr, p.offline) = (None, ids(&[1]), ids(&[1]))),
-            Cause::NoLeader(NoLeader::IsrDown),
-            &[1, 2, 3],
-            "ISR 1, eligible unknown",
-        ),
-        (
-            "no election",
-            |s| edit(s, BY_ALL, 0, |p| (p.leader, p.isr) = (None, ids(&[2, 3]))),
-            Cause::NoLeader(NoLeader::NotElected),
-            &[1, 2, 3],
-            "an eligible replica is running but has not been elected",
-        ),
-        (
             "the leader has no such listener",
             |s| edit(s, BY_ALL, 0, |p| (p.leader, p.error) = (None, Some(ErrorCode::LISTENER_NOT_FOUND))),
             Cause::ListenerNotFound,
@@ -79,6 +31,30 @@ fn leaderless_partitions_are_diagnosed() {
             "orders/0 has a leader that does not advertise the listener used for this request (LISTENER_NOT_FOUND (72))",
         ),
     ]);
+}
+
+#[test]
+fn the_reason_for_a_missing_leader_depends_on_the_isr_and_the_elr() {
+    use NoLeader::{AllReplicasDown, IsrDown, IsrEmpty, IsrEmptyElrUnknown, NotElected};
+    /// The ISR, the offline replicas and the ELR if it is known; then the reason and its text.
+    type Row = (&'static [i32], &'static [i32], Option<&'static [i32]>, NoLeader, &'static str);
+    let no_elr = "the ISR is empty and there are no eligible leader replicas (replicas 1,2,3, offline 1, ISR none, eligible none)";
+    let unknown_elr = "the eligible leader replicas (ELR) could not be queried (replicas 1,2,3, offline 1, ISR none, eligible unknown)";
+    let rows: [Row; 6] = [
+        (&[1], &[1, 2, 3], None, AllReplicasDown, "orders/0 has no leader: all replicas are down"),
+        (&[], &[1], Some(&[]), IsrEmpty, no_elr),
+        (&[], &[1], None, IsrEmptyElrUnknown, unknown_elr),
+        (&[], &[1], Some(&[1]), IsrDown, "all eligible replicas are down, and the running replicas may lack committed records"),
+        (&[1], &[1], None, IsrDown, "ISR 1, eligible unknown"),
+        (&[2, 3], &[], None, NotElected, "an eligible replica is running but has not been elected"),
+    ];
+    for (isr, offline, elr, why, text) in rows {
+        let diagnosis = diagnosed(|s| {
+            edit(s, &[1, 2, 3], 0, |p| (p.leader, p.isr, p.offline) = (None, ids(isr), ids(offline)));
+            elr.into_iter().for_each(|elr| eligible(s, 0, elr));
+        });
+        check_first(text, &diagnosis, Cause::NoLeader(why), &[1, 2, 3], text);
+    }
 }
 
 #[test]
@@ -112,54 +88,48 @@ fn under_replicated_partitions_are_diagnosed() {
 
 #[test]
 fn brokers_that_disagree_are_diagnosed() {
-    check(&[
+    type Row = (&'static str, fn(&mut Observation), &'static [i32], &'static str);
+    let rows: [Row; 6] = [
         (
             "one shows the leader before",
             |s| edit(s, &[1, 2], 0, |p| (p.leader, p.leader_epoch) = (Some(BrokerId(2)), Some(LeaderEpoch(5)))),
-            Cause::BrokersDisagree,
             &[3],
             "Brokers disagree about orders/0: brokers 1 and 2 report leader 2 in epoch 5; broker 3 reports leader 1 in epoch 4.",
         ),
         (
             "the newest is right, also where it is alone",
             |s| edit(s, &[1], 0, |p| (p.leader, p.leader_epoch) = (Some(BrokerId(2)), Some(LeaderEpoch(5)))),
-            Cause::BrokersDisagree,
             &[2, 3],
             "broker 1 reports leader 2 in epoch 5; brokers 2 and 3 report leader 1 in epoch 4",
         ),
         (
             "another ISR",
             |s| edit(s, &[2], 1, |p| p.isr = ids(&[1, 2])),
-            Cause::BrokersDisagree,
             &[2],
             "orders/1: brokers 1 and 3 report ISR 1,2,3; broker 2 reports ISR 1,2",
         ),
         (
             "one does not know the topic",
             |s| view_of(s, 2).topics.clear(),
-            Cause::BrokersDisagree,
             &[2],
             "orders/0 and 2 other partitions: for orders/0, brokers 1 and 3 report leader 1 in epoch 4; broker 2 reports no such partition",
         ),
         (
             "one knows the topic that was there before",
-            |s| {
-                let old = std::sync::Arc::make_mut(&mut view_of(s, 3).topics[0]);
-                old.id = Some(crate::ids::TopicId(uuid::Uuid::from_u128(6)));
-                old.partitions.iter_mut().for_each(|partition| partition.leader_epoch = Some(LeaderEpoch(40)));
-            },
-            Cause::BrokersDisagree,
+            |s| report_old_topic(s, &[3]),
             &[3],
             "brokers 1 and 2 report topic id 00000000-0000-0000-0000-000000000007, leader 1 in epoch 4; broker 3 reports topic id",
         ),
         (
             "only about who is there",
             |s| view_of(s, 2).brokers.retain(|broker| broker.id != BrokerId(3)),
-            Cause::BrokersDisagree,
             &[2],
             "Brokers disagree about cluster membership: broker 2 lists 1,2; brokers 1 and 3 list 1,2,3.",
         ),
-    ]);
+    ];
+    for (name, inject, nodes, text) in rows {
+        check_first(name, &diagnosed(inject), Cause::BrokersDisagree, nodes, text);
+    }
 }
 
 #[test]

@@ -70,10 +70,8 @@ fn only_a_broker_that_accepts_no_connection_is_to_be_started() {
     ] {
         for (replicas, cause) in [(&[3][..], NoLeader::AllReplicasDown), (&[3, 1], NoLeader::IsrDown)] {
             let diagnosis = diagnosed(|s| {
-                time_out(s, &[3]);
+                lose_third(s, fetched_ms_ago);
                 s.voices[2].view = Err(failure(why));
-                fence(s, &[1, 2], 3);
-                last_fetch(s, 3, fetched_ms_ago);
                 edit(s, &[1, 2], 2, |p| (p.leader, p.replicas, p.isr, p.offline) = (None, ids(replicas), ids(&[3]), ids(&[3])));
                 s.served.remove(&BrokerId(3));
             });
