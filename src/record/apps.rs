@@ -390,7 +390,7 @@ pub(crate) struct Exchange {
     pub(crate) earlier_us: i64,
 }
 
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 

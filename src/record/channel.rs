@@ -104,10 +104,7 @@ impl EventSource {
         if let Some(loss) = self.take_loss() {
             return Some(loss);
         }
-        match self.rx.recv().await {
-            Some(event) => Some(event),
-            None => self.take_loss(),
-        }
+        self.rx.recv().await.or_else(|| self.take_loss())
     }
 
     /// The next event, if one is queued. Drains the channel at the end of a run, when sinks may still exist.

@@ -93,6 +93,11 @@ impl RecordError {
         let path = path.to_path_buf();
         move |source| Self::Io { action, path, source }
     }
+
+    /// For `map_err` on the histograms of a group's second.
+    pub(super) fn histogram(group: &str, second: i64) -> impl Fn(HistogramError) -> Self + Copy {
+        move |source| Self::Histogram { group: group.to_owned(), second, source }
+    }
 }
 
 /// Advice to append to an error message, if there is any.

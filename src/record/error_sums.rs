@@ -82,15 +82,9 @@ impl ErrorLedger {
     }
 
     fn add(&mut self, key: ErrorKey, more: ErrorSum) {
-        match self.sums.get_mut(&key) {
-            Some(sum) => {
-                sum.count += more.count;
-                sum.first_us = sum.first_us.min(more.first_us);
-                sum.last_us = sum.last_us.max(more.last_us);
-            }
-            None => {
-                self.sums.insert(key, more);
-            }
-        }
+        let sum = self.sums.entry(key).or_insert(ErrorSum { count: 0, ..more });
+        sum.count += more.count;
+        sum.first_us = sum.first_us.min(more.first_us);
+        sum.last_us = sum.last_us.max(more.last_us);
     }
 }

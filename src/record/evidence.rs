@@ -54,7 +54,7 @@ pub(crate) struct Observation {
     pub(crate) node: Option<BrokerId>,
     pub(crate) count: u64,
     /// The longest of the durations that the signal describes.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "super::apps::is_default")]
     pub(crate) max_us: u64,
     /// The first message, on one line.
     #[serde(default, skip_serializing_if = "str::is_empty")]
@@ -100,11 +100,6 @@ pub(crate) enum Stage {
     Timeout,
     /// It had been working, and the other side ended it.
     Established,
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_zero(us: &u64) -> bool {
-    *us == 0
 }
 
 impl Evidence {

@@ -79,8 +79,24 @@ pub struct StepLedger {
 impl StepLedger {
     /// Applies an event and returns whether it concerned a step.
     pub fn fold(&mut self, timed: &TimedEvent) -> bool {
-        if let Some((effect, subject)) = self.declarations.fold(&timed.fact) {
-            self.requested(timed, effect, subject);
+        if let Some((effect, subject)) = self.declarations.fold(&timed.fact)
+            && let Event::StepRequested { step, parent, round, action, target, nodes, was_controller } = &timed.fact
+        {
+            let record = StepRecord {
+                step: *step,
+                parent: *parent,
+                round: *round,
+                action: action.clone(),
+                target: target.clone(),
+                nodes: nodes.clone(),
+                was_controller: *was_controller,
+                requested_us: timed.time_us,
+                acknowledged_us: None,
+                observed_us: None,
+                outcome: None,
+                detail: String::new(),
+            };
+            self.steps.insert(*step, DeclaredStep { record, effect, subject });
             return true;
         }
         match &timed.fact {
@@ -121,26 +137,6 @@ impl StepLedger {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.steps.is_empty()
-    }
-
-    fn requested(&mut self, timed: &TimedEvent, effect: Effect, subject: Subject) {
-        if let Event::StepRequested { step, parent, round, action, target, nodes, was_controller } = &timed.fact {
-            let record = StepRecord {
-                step: *step,
-                parent: *parent,
-                round: *round,
-                action: action.clone(),
-                target: target.clone(),
-                nodes: nodes.clone(),
-                was_controller: *was_controller,
-                requested_us: timed.time_us,
-                acknowledged_us: None,
-                observed_us: None,
-                outcome: None,
-                detail: String::new(),
-            };
-            self.steps.insert(*step, DeclaredStep { record, effect, subject });
-        }
     }
 
     /// Ignores the event if the step's `StepRequested` event was lost.

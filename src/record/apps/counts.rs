@@ -49,16 +49,11 @@ pub(crate) struct WireCounts {
     pub(crate) failed_commits: u64,
     pub(crate) injected_faults: u64,
     /// Those of them that took no longer than a healthy broker may.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "super::is_default")]
     pub(crate) short_delays: u64,
     /// Records, by the application's own verifiable-client output.
     pub(crate) reported_acknowledged: u64,
     pub(crate) reported_failed: u64,
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_zero(count: &u64) -> bool {
-    *count == 0
 }
 
 impl WireCounts {

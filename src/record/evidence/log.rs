@@ -33,13 +33,13 @@ pub(crate) fn warning(line: &str) -> Option<String> {
     let object = line.starts_with('{').then(|| serde_json::from_str::<Value>(line).ok()).flatten();
     let text_of = |fields: &[&str]| fields.iter().find_map(|field| object.as_ref()?.pointer(field)?.as_str());
     let Some(message) = text_of(&MESSAGE_FIELDS) else { return in_text(line).map(str::to_owned) };
-    let is_warning = match LEVEL_FIELDS.iter().find_map(|field| object.as_ref()?.pointer(field)) {
+    let level = LEVEL_FIELDS.iter().find_map(|field| object.as_ref()?.pointer(field));
+    let is_warning = match level {
         Some(Value::Number(level)) => level.as_u64() >= Some(WARNING_NUMBER),
         Some(Value::String(level)) => is_one_of(level, &LEVELS),
         _ => in_text(message).is_some(),
     };
     let error = text_of(&ERROR_FIELDS).and_then(|error| error.lines().next()).filter(|error| !message.contains(error));
-    let level = LEVEL_FIELDS.iter().find_map(|field| object.as_ref()?.pointer(field));
     let is_mild = level.is_some_and(|level| level.as_u64() == Some(WARNING_NUMBER) || level.as_str().is_some_and(|level| !is_error(level)));
     is_warning.then(|| {
         format!("{}{message}{}", if is_mild { "WARN " } else { "ERROR " }, error.map(|error| format!(": {error}")).unwrap_or_default())

@@ -64,7 +64,7 @@ impl IntervalLog {
         for (name, text) in &second.histograms {
             let max_us = match second.histogram_max_us.get(name) {
                 Some(max_us) => *max_us,
-                None => decode(second, name)?.max_us(),
+                None => LatencyHistogram::decode(text, None).map_err(RecordError::histogram(&second.group, second.second))?.max_us(),
             };
             let tag = format!("{}/{name}", second.group);
             self.line(&tag, seconds(second.second * SECOND_US), 1.0, max_us, text)?;
@@ -73,8 +73,7 @@ impl IntervalLog {
     }
 
     pub(super) fn write(&mut self, interval: &Interval<'_>) -> Result<()> {
-        let text =
-            interval.histogram.encode().map_err(|source| RecordError::Histogram { group: interval.tag.to_owned(), second: 0, source })?;
+        let text = interval.histogram.encode().map_err(RecordError::histogram(interval.tag, 0))?;
         self.line(interval.tag, interval.start_s, interval.length_s, interval.histogram.max_us(), &text)
     }
 
@@ -99,12 +98,6 @@ impl IntervalLog {
     fn put(&mut self, text: &str) -> Result<()> {
         self.writer.write_all(text.as_bytes()).map_err(RecordError::io("write", &self.path))
     }
-}
-
-fn decode(second: &GroupSecond, name: &str) -> Result<LatencyHistogram> {
-    let histogram =
-        second.histogram(name).map_err(|source| RecordError::Histogram { group: second.group.clone(), second: second.second, source })?;
-    Ok(histogram.unwrap_or_default())
 }
 
 #[allow(clippy::cast_precision_loss, reason = "microseconds since 1970 fit in f64's 53 bits until the year 2255")]

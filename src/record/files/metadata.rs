@@ -24,20 +24,10 @@ impl RowBudget {
     /// Whether a row of that group (or layer) is written.
     pub fn admits(&mut self, group: &str, time_us: i64) -> bool {
         let second = time_us.div_euclid(1_000_000);
-        let admitted = match self.seen.get_mut(group) {
-            Some((at, rows)) if *at == second => {
-                *rows += 1;
-                *rows <= ROWS_PER_SECOND_MAX
-            }
-            Some(seen) => {
-                *seen = (second, 1);
-                true
-            }
-            None => {
-                self.seen.insert(group.to_owned(), (second, 1));
-                true
-            }
-        };
+        let (at, rows) = self.seen.entry(group.to_owned()).or_default();
+        *rows = if *at == second { *rows + 1 } else { 1 };
+        *at = second;
+        let admitted = *rows <= ROWS_PER_SECOND_MAX;
         self.left_out += u64::from(!admitted);
         admitted
     }

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use super::cell;
 use crate::record::error::{RecordError, Result};
 use crate::record::event::RequesterSecond;
-use crate::record::histogram::{HistogramError, LatencyHistogram};
+use crate::record::histogram::LatencyHistogram;
 
 pub(super) const COLUMNS: &str = "second,worker,group,due,sent,ok,failed,in_flight,connected,request_bytes,response_bytes,\
 round_trip_p50_us,round_trip_p99_us,round_trip_max_us,response_p50_us,response_p99_us,response_max_us,by_node,errors,topics_max,\
 partitions_max";
 
 pub(super) fn row(worker: u32, second: &RequesterSecond) -> Result<Vec<String>> {
-    let unreadable = |source: HistogramError| RecordError::Histogram { group: second.group.clone(), second: second.second, source };
+    let unreadable = RecordError::histogram(&second.group, second.second);
     let counts = [
         second.due,
         second.sent,
@@ -40,35 +40,4 @@ pub(super) fn times(histogram: Option<&LatencyHistogram>) -> [String; 3] {
 /// `1=50 2=51`.
 pub(super) fn listed(counts: &BTreeMap<String, u64>) -> String {
     counts.iter().map(|(name, count)| format!("{name}={count}")).collect::<Vec<_>>().join(" ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::record::event::Event;
-    use crate::record::files::tests::written_on_first_row;
-    use crate::record::sample::Sample;
-
-    #[test]
-    fn a_row_per_second_and_no_file_without_any() {
-        let sample = Sample::new(&[]).requesters("storm", 0, 2, |second| {
-            if second.second == 1 {
-                (second.ok, second.failed, second.round_trip, second.response) = (0, 100, None, None);
-                (second.topics_max, second.partitions_max) = (None, None);
-                second.errors = BTreeMap::from([("disconnected".to_owned(), 99), ("timed_out".to_owned(), 1)]);
-            }
-        });
-        let text = written_on_first_row(COLUMNS, &sample, |event| {
-            if let Event::RequesterSecond(second) = event { Some(row(0, second).unwrap()) } else { None }
-        });
-        let rows: Vec<&str> = text.lines().collect();
-        assert_eq!(
-            rows,
-            [
-                COLUMNS,
-                "0,0,storm,100,100,100,0,0,20,3000,500000,4001,4001,9000,4001,4001,9000,1=50 2=50,,10,100",
-                "1,0,storm,100,100,0,100,0,20,3000,500000,,,,,,,1=50 2=50,disconnected=99 timed_out=1,,",
-            ]
-        );
-    }
 }

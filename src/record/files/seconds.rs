@@ -13,8 +13,9 @@ response_p50_us,response_p99_us,response_max_us,service_p50_us,service_p99_us,se
 pub(super) fn row(worker: u32, second: &GroupSecond) -> Result<Vec<String>> {
     let mut row = vec![second.second.to_string(), worker.to_string(), second.group.clone()];
     row.extend(counts(second).map(cell));
-    row.extend(latency(second, "response_ok")?);
-    row.extend(latency(second, "service_ok")?);
+    for name in ["response_ok", "service_ok"] {
+        row.extend(times(second.histogram(name).map_err(RecordError::histogram(&second.group, second.second))?.as_ref()));
+    }
     Ok(row)
 }
 
@@ -57,11 +58,4 @@ fn requests(second: &GroupSecond) -> [Option<u64>; 5] {
     let of_reason = [age, error, disconnect, all - age - error - disconnect].map(|count| are_known.then_some(count));
     let [age, error, disconnect, other] = of_reason;
     [Some(all), age, error, disconnect, other]
-}
-
-/// Median, p99 and maximum; empty cells where nothing was acknowledged.
-fn latency(second: &GroupSecond, name: &str) -> Result<[String; 3]> {
-    let histogram =
-        second.histogram(name).map_err(|source| RecordError::Histogram { group: second.group.clone(), second: second.second, source })?;
-    Ok(times(histogram.as_ref()))
 }

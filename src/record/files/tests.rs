@@ -5,7 +5,7 @@ use std::fs;
 use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
 
 use super::*;
-use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, StepNumber, TopicName};
+use crate::ids::{BrokerId, LeaderEpoch, StepNumber};
 use crate::record::broker_second::{BrokerSecond, LedPartitions, LogEnd, Usage};
 use crate::record::event::{GroupSecond, StepOutcome, UNKNOWN_REASON};
 use crate::record::event_reader::EventReader;
@@ -31,8 +31,8 @@ fn sample() -> Sample {
         .at(10_100, Event::StepAcknowledged { step: StepNumber(1) })
         .at(10_200, Event::StepObserved { step: StepNumber(1), detail: "node 2 is down".into() })
         .at(10_300, Event::StepFinished { step: StepNumber(1), outcome: StepOutcome::Done, detail: "killed".into() })
-        .at(10_300, not_leader())
-        .at(10_301, not_leader())
+        .rejected(Pair("steady", 0, 0), 2, 6, 10_300)
+        .rejected(Pair("steady", 0, 0), 2, 6, 10_301)
         .at(10_500, timeouts(2, 10_400, 10_500))
         .at(10_600, timeouts(3, 10_300, 10_350))
         .gap(Pair("steady", 0, 0), 10_000, Some(19_000))
@@ -61,19 +61,6 @@ fn kill() -> Event {
         target: "leader-of(orders/0)".into(),
         nodes: vec![BrokerId(2)],
         was_controller: Some(true),
-    }
-}
-
-fn not_leader() -> Event {
-    Event::BatchError {
-        group: "steady".into(),
-        producer: ProducerIndex(0),
-        topic: TopicName::from("orders"),
-        partition: PartitionIndex(0),
-        node: BrokerId(2),
-        code: 6,
-        retried: true,
-        records: 3,
     }
 }
 
@@ -110,33 +97,25 @@ fn timeouts(count: u64, first_ms: i64, last_ms: i64) -> Event {
     }
 }
 
-/// The text of a table with these rows, after checking that it has no file before the first.
-pub(super) fn written_on_first_row(columns: &'static str, stream: &Sample, row: impl Fn(&Event) -> Option<Vec<String>>) -> String {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("table.csv");
-    let mut file = CsvFile::on_first_row(path.clone(), columns);
-    file.flush().unwrap();
-    assert!(!path.exists());
-    stream.events.iter().filter_map(|timed| row(&timed.fact)).for_each(|row| file.row(row).unwrap());
-    file.flush().unwrap();
-    fs::read_to_string(&path).unwrap()
+/// The files of a stream that was written as a run would.
+struct Written {
+    root: tempfile::TempDir,
+    files: Files,
 }
 
-/// Writes a stream as a run would, and returns each file's text.
-fn written(stream: &Sample) -> (tempfile::TempDir, BTreeTexts) {
-    let root = tempfile::tempdir().unwrap();
-    let folder = RunFolder::exactly(root.path()).unwrap();
-    let mut files = Files::create(&folder).unwrap();
-    for event in &stream.events {
-        files.write(event).unwrap();
+impl Written {
+    fn of(stream: &Sample) -> Self {
+        let root = tempfile::tempdir().unwrap();
+        let mut files = Files::create(&RunFolder::exactly(root.path()).unwrap()).unwrap();
+        stream.events.iter().for_each(|event| files.write(event).unwrap());
+        files.tick().unwrap();
+        Self { root, files }
     }
-    files.tick().unwrap();
-    let texts = [FACTS, SECONDS, STEPS, METADATA, LAYERS, BROKERS, ERRORS, LATENCY]
-        .map(|name| (name, fs::read_to_string(folder.file(name)).unwrap()));
-    (root, texts.into_iter().collect())
-}
 
-type BTreeTexts = std::collections::BTreeMap<&'static str, String>;
+    fn text(&self, name: &str) -> String {
+        fs::read_to_string(self.root.path().join(name)).unwrap()
+    }
+}
 
 #[test]
 fn columns_are_those_that_other_programs_read() {
@@ -172,13 +151,9 @@ fn columns_are_those_that_other_programs_read() {
     }
 }
 
-fn rows(texts: &BTreeTexts, name: &str) -> Vec<String> {
-    texts[name].lines().skip(1).map(str::to_owned).collect()
-}
-
 #[test]
 fn rows_follow_their_columns() {
-    let (_root, texts) = written(&sample());
+    let written = Written::of(&sample());
     let table: [(&str, &[&str]); 5] = [
         (
             SECONDS,
@@ -211,8 +186,35 @@ fn rows_follow_their_columns() {
         ),
     ];
     for (name, expected) in table {
-        assert_eq!(rows(&texts, name), expected, "{name}");
+        assert_eq!(Vec::from_iter(written.text(name).lines().skip(1)), expected, "{name}");
     }
+}
+
+#[test]
+fn requesters_and_consumers_have_a_row_per_second_and_no_file_without_any() {
+    let without = Written::of(&Sample::new(&[]));
+    assert!(!without.root.path().join(REQUESTERS).exists() && !without.root.path().join(CONSUMERS).exists());
+    let stream = Sample::new(&[]).requesters("storm", 0, 2, |second| {
+        if second.second == 1 {
+            (second.ok, second.failed, second.round_trip, second.response) = (0, 100, None, None);
+            (second.topics_max, second.partitions_max) = (None, None);
+            second.errors = [("disconnected".to_owned(), 99), ("timed_out".to_owned(), 1)].into();
+        }
+    });
+    let written = Written::of(&stream.consumer("reader", 0, 2, |second| {
+        if second.second == 1 {
+            (second.records, second.end_to_end, second.behind, second.without_leader) = (0, None, None, 3);
+            second.errors.insert("6".to_owned(), 2);
+        }
+    }));
+    let of_requesters = [
+        requesters::COLUMNS,
+        "0,0,storm,100,100,100,0,0,20,3000,500000,4001,4001,9000,4001,4001,9000,1=50 2=50,,10,100",
+        "1,0,storm,100,100,0,100,0,20,3000,500000,,,,,,,1=50 2=50,disconnected=99 timed_out=1,,",
+    ];
+    assert_eq!(Vec::from_iter(written.text(REQUESTERS).lines()), of_requesters);
+    let of_consumers = [consumers::COLUMNS, "0,0,reader,100,1,20000,5,0,4001,9000,9000,", "1,0,reader,0,1,20000,,3,,,,6=2"];
+    assert_eq!(Vec::from_iter(written.text(CONSUMERS).lines()), of_consumers);
 }
 
 #[test]
@@ -235,10 +237,9 @@ fn a_run_that_was_killed_before_its_first_second_leaves_headers() {
 
 #[test]
 fn the_interval_log_is_read_by_hdr_tools() {
-    let (_root, texts) = written(&sample());
-    let log = texts[LATENCY].as_bytes();
+    let log = Written::of(&sample()).text(LATENCY);
     let (mut tags, mut base_s) = (Vec::new(), None);
-    for entry in IntervalLogIterator::new(log) {
+    for entry in IntervalLogIterator::new(log.as_bytes()) {
         match entry.unwrap() {
             LogEntry::BaseTime(time) => base_s = Some(time.as_secs()),
             LogEntry::StartTime(_) => {}
@@ -259,31 +260,25 @@ fn the_interval_log_is_read_by_hdr_tools() {
 
 #[test]
 fn metadata_rows_are_bounded_per_second_and_the_rest_is_counted() {
-    let root = tempfile::tempdir().unwrap();
-    let folder = RunFolder::exactly(root.path()).unwrap();
-    let mut files = Files::create(&folder).unwrap();
     let mut stream = Sample { events: Vec::new() };
     for _ in 0..ROWS_MAX + 5 {
         stream = stream.request("storm", 0, "disconnect", 700);
     }
-    stream = stream.request("storm", 0, "age", 1_000);
-    for event in &stream.events {
-        files.write(event).unwrap();
-    }
-    files.tick().unwrap();
-    let rows = fs::read_to_string(folder.file(METADATA)).unwrap().lines().count();
-    assert_eq!((rows, files.metadata_rows_left_out()), (1 + ROWS_MAX + 1, 5));
+    let written = Written::of(&stream.request("storm", 0, "age", 1_000));
+    assert_eq!((written.text(METADATA).lines().count(), written.files.metadata_rows_left_out()), (1 + ROWS_MAX + 1, 5));
 }
 
 const ROWS_MAX: usize = METADATA_ROWS_PER_SECOND_MAX as usize;
 
 #[test]
 fn every_file_can_be_regenerated_from_the_events() {
-    let (root, first) = written(&sample());
-    let events: Vec<TimedEvent> = EventReader::open(root.path()).unwrap().map(Result::unwrap).collect();
+    let first = Written::of(&sample());
+    let events: Vec<TimedEvent> = EventReader::open(first.root.path()).unwrap().map(Result::unwrap).collect();
     assert_eq!(events, sample().events);
-    let (_again, second) = written(&Sample { events });
-    assert_eq!(first, second);
+    let second = Written::of(&Sample { events });
+    for name in [FACTS, SECONDS, STEPS, METADATA, LAYERS, BROKERS, ERRORS, LATENCY] {
+        assert_eq!(first.text(name), second.text(name), "{name}");
+    }
 }
 
 #[test]

@@ -72,11 +72,9 @@ impl Sample {
             for (signal, node, count, ms, text) in signals {
                 all.add(signal.clone(), Some(BrokerId(*node)), *count, Duration::from_millis(*ms), || (*text).to_owned());
             }
-            self.events.extend(all.take(Source::Client("steady".to_owned()), second).map(|evidence| TimedEvent {
-                time_us: (second + 1) * 1_000_000,
-                worker: 0,
-                fact: evidence.into_event(),
-            }));
+            if let Some(evidence) = all.take(Source::Client("steady".to_owned()), second) {
+                self = self.at((second + 1) * 1000, evidence.into_event());
+            }
         }
         self
     }
@@ -221,21 +219,14 @@ impl Sample {
             let count = u64::from(requests);
             metrics.metadata_requests = Some(BTreeMap::from([("disconnect".to_owned(), count)]));
             (metrics.metadata_request_bytes, metrics.metadata_response_bytes) = (Some(40 * count), Some(400 * count));
-            if count > 0 {
-                metrics.histograms.insert("metadata_round_trip".to_owned(), round_trip.encode().unwrap());
-                metrics.histogram_max_us.insert("metadata_round_trip".to_owned(), 5_000);
-            }
+            metrics.put_histogram("metadata_round_trip", &round_trip).unwrap();
         })
     }
 
     /// A group of 20 requesters of all topics. Each second in `from..until` has 100 successful requests, before `change` is applied.
     pub(crate) fn requesters(mut self, group: &str, from: i64, until: i64, change: impl Fn(&mut RequesterSecond)) -> Self {
         let info = RequesterInfo { name: group.to_owned(), requesters: 20, list: "all".to_owned() };
-        for timed in &mut self.events {
-            if let Event::RunStarted(run) = &mut timed.fact {
-                run.requesters.push(info.clone());
-            }
-        }
+        self = self.started(|run| run.requesters.push(info));
         let mut times = LatencyHistogram::new();
         times.record_n(4_000, 99);
         times.record(9_000);
@@ -264,11 +255,7 @@ impl Sample {
     /// A consumer. Each second in `from..until` has 100 records of 200 B, one without a timestamp, before `change` is applied.
     pub(crate) fn consumer(mut self, group: &str, from: i64, until: i64, change: impl Fn(&mut ConsumerSecond)) -> Self {
         let info = ConsumerInfo { name: group.to_owned(), topics: vec!["orders".to_owned()] };
-        for timed in &mut self.events {
-            if let Event::RunStarted(run) = &mut timed.fact {
-                run.consumers.push(info.clone());
-            }
-        }
+        self = self.started(|run| run.consumers.push(info));
         let mut times = LatencyHistogram::new();
         times.record_n(4_000, 98);
         times.record(9_000);
@@ -289,15 +276,11 @@ impl Sample {
         let mut lateness = LatencyHistogram::new();
         lateness.record_n(lateness_us, 100);
         for second in from..until {
-            let mut metrics = GeneratorSecond {
-                second,
-                cpu_us_total: u64::try_from((second + 10) * 100_000).unwrap(),
-                rss_bytes: 40_000_000,
-                threads: 3,
-                ..GeneratorSecond::default()
-            };
-            metrics.put_lateness(&lateness).unwrap();
-            self = self.at((second + 1) * 1000, Event::Generator(Box::new(metrics)));
+            self = self.generator_second(second, |metrics| {
+                metrics.cpu_us_total = u64::try_from((second + 10) * 100_000).unwrap();
+                (metrics.rss_bytes, metrics.threads) = (40_000_000, 3);
+                metrics.put_lateness(&lateness).unwrap();
+            });
         }
         self
     }
