@@ -44,6 +44,7 @@ pub struct Payload {
     size_bytes: usize,
     /// The share of the filler that is random. The rest is zeros.
     random_share: f64,
+    size_bytes_max: usize,
     /// The value starts at [`CHECKSUM_BYTES`], so that the checksum is computed over aligned words.
     buffer: Vec<u8>,
 }
@@ -52,59 +53,61 @@ impl Payload {
     /// Values of `size_bytes` for a producer of a group.
     #[must_use]
     pub fn new(size_bytes: usize, group: &str, producer: ProducerIndex, filler_seed: u64) -> Self {
-        let buffer = vec![0; CHECKSUM_BYTES + size_bytes];
-        Self { producer, group_hash: group_hash(group), filler_seed, size_bytes, random_share: 1.0, buffer }
+        let (group_hash, buffer) = (group_hash(group), buffer_for(size_bytes));
+        Self { producer, group_hash, filler_seed, size_bytes, random_share: 1.0, size_bytes_max: size_bytes, buffer }
     }
 
     /// Values of any size up to `max_size_bytes`, of whose filler only a share is random.
-    pub(crate) fn varied(mut self, max_size_bytes: Option<usize>, random_share: f64) -> Self {
-        self.buffer.resize(CHECKSUM_BYTES + max_size_bytes.unwrap_or(0).max(self.size_bytes), 0);
-        Self { random_share, ..self }
+    pub(crate) fn varied(self, max_size_bytes: Option<usize>, random_share: f64) -> Self {
+        let size_bytes_max = max_size_bytes.unwrap_or(0).max(self.size_bytes);
+        Self { random_share, size_bytes_max, buffer: buffer_for(size_bytes_max), ..self }
     }
 
     pub(crate) fn size_bytes_max(&self) -> usize {
-        self.buffer.len() - CHECKSUM_BYTES
+        self.size_bytes_max
     }
 
     /// The value of the record with this sequence number, due at `due_us` (since the start of `steady`).
     pub fn write(&mut self, sequence: u64, due_us: i64) -> &[u8] {
         let state = self.filler_seed ^ sequence.wrapping_mul(GOLDEN);
-        let sizes = (self.buffer.len() - CHECKSUM_BYTES - self.size_bytes + 1) as u64;
+        let sizes = (self.size_bytes_max - self.size_bytes + 1) as u64;
         let size_bytes = self.size_bytes + if sizes > 1 { (mix(state) % sizes) as usize } else { 0 };
-        let value = &mut self.buffer[CHECKSUM_BYTES..CHECKSUM_BYTES + size_bytes];
-        let put_header = |bytes: &mut [u8]| {
-            put(bytes, 0, MAGIC);
-            put(bytes, MAGIC.len(), self.producer.0.to_le_bytes());
-            put(bytes, PRODUCER_END, sequence.to_le_bytes());
-            put(bytes, SEQUENCE_END, self.group_hash.to_le_bytes());
-            put(bytes, GROUP_END, due_us.to_le_bytes());
-        };
-        let header_end = header_end(value.len());
-        let mut filler = &mut value[header_end..];
-        if self.random_share < 1.0 {
-            let (random, zeros) = filler.split_at_mut((filler.len() as f64 * self.random_share).round() as usize);
-            zeros.fill(0);
-            filler = random;
+        let header_end = header_end(size_bytes);
+        let filler_bytes = size_bytes - header_end;
+        let random_bytes = if self.random_share < 1.0 { (filler_bytes as f64 * self.random_share).round() as usize } else { filler_bytes };
+        let due_us = due_us.cast_unsigned();
+        let magic = u64::from(u32::from_le_bytes(MAGIC));
+        let header = [magic | u64::from(self.producer.0) << 32, sequence, u64::from(self.group_hash) | due_us << 32];
+
+        // The header is first put next to the filler, so that the checksum takes one pass. Writing the same words that it reads
+        // saves the processor from waiting for each store.
+        let value = &mut self.buffer[CHECKSUM_BYTES..];
+        let (words, _) = value[CHECKSUM_BYTES..].as_chunks_mut();
+        let (header_words, filler_words) = words.split_at_mut(header.len());
+        put_words(header_words, header);
+        fill(&mut filler_words[..(4 + random_bytes).div_ceil(8)], due_us >> 32, state);
+        if random_bytes < filler_bytes {
+            value[FULL_HEADER + random_bytes..FULL_HEADER + filler_bytes].fill(0);
         }
-        fill(filler, state);
+        let checksum = if header_end == FULL_HEADER { crc_fast::crc32_iscsi(&value[CHECKSUM_BYTES..size_bytes]) } else { 0 };
+
+        put_words(value.as_chunks_mut().0, [header[0], header[1], header[2], due_us >> 32 | u64::from(checksum) << 32]);
         if header_end < FULL_HEADER {
-            put_header(value);
-            return value;
+            value.copy_within(FULL_HEADER..FULL_HEADER + filler_bytes, header_end);
         }
-        // One pass is twice as fast as two, so the header is first put next to the filler.
-        put_header(&mut value[CHECKSUM_BYTES..FULL_HEADER]);
-        let checksum = crc_fast::crc32_iscsi(&value[CHECKSUM_BYTES..]);
-        put_header(&mut value[..FULL_HEADER]);
-        put(value, DUE_END, checksum.to_le_bytes());
-        value
+        &value[..size_bytes]
     }
 }
 
-/// Writes a field if it fits completely. `copy_from_slice` would be a call without link-time optimisation.
+/// Even a short value is built with a full header, and the filler is written in whole words.
+fn buffer_for(size_bytes: usize) -> Vec<u8> {
+    vec![0; CHECKSUM_BYTES + size_bytes.max(FULL_HEADER + 8) + 8]
+}
+
 #[inline]
-fn put<const BYTES: usize>(bytes: &mut [u8], at: usize, field: [u8; BYTES]) {
-    if let Some(room) = bytes.get_mut(at..).and_then(<[u8]>::first_chunk_mut) {
-        *room = field;
+fn put_words<const COUNT: usize>(target: &mut [[u8; 8]], words: [u64; COUNT]) {
+    for index in 0..COUNT {
+        target[index] = words[index].to_le_bytes();
     }
 }
 
@@ -129,23 +132,16 @@ pub(super) fn mix(mut word: u64) -> u64 {
     word ^ (word >> 31)
 }
 
-/// Fills `bytes` with SplitMix64 output, at about 1 ns per eight bytes.
+/// Writes the four bytes of `carry` and then SplitMix64 output, at about 1 ns per word.
 #[inline]
-fn fill(bytes: &mut [u8], mut state: u64) {
-    let mut next = || {
-        state = state.wrapping_add(GOLDEN);
-        mix(state)
-    };
-    let (words, rest) = bytes.as_chunks_mut::<8>();
+fn fill(words: &mut [[u8; 8]], mut carry: u64, mut state: u64) {
     for word in words {
-        *word = next().to_le_bytes();
+        state = state.wrapping_add(GOLDEN);
+        let random = mix(state);
+        *word = (carry | random << 32).to_le_bytes();
+        carry = random >> 32;
         // This prevents vectorisation, which is slower: SSE2 has no 64-bit multiplication.
         std::hint::black_box(());
-    }
-    let mut last = next();
-    for byte in rest {
-        *byte = last as u8;
-        last >>= 8;
     }
 }
 
@@ -278,6 +274,18 @@ mod tests {
             let mut value = good.clone();
             value[bit / 8] ^= 1 << (bit % 8);
             assert_eq!(parse(&value).unwrap().is_intact, Some(false), "bit {bit}");
+        }
+    }
+
+    #[test]
+    fn the_filler_of_every_size_is_splitmix64_output_and_then_zeros() {
+        // The generator's published output for the seed 1234567.
+        let random = [6_457_827_717_110_365_317_u64, 3_203_168_211_198_807_973, 9_817_491_932_198_370_423].map(u64::to_le_bytes).concat();
+        for (size, share) in (0..=FULL_HEADER + random.len()).flat_map(|size| [(size, 1.0), (size, 0.5)]) {
+            let mut payload = Payload::new(size, "steady", ProducerIndex(3), 1_234_567).varied(None, share);
+            let filler = &payload.write(0, -5)[header_end(size)..];
+            let (head, tail) = filler.split_at((filler.len() as f64 * share).round() as usize);
+            assert!(random.starts_with(head) && tail.iter().all(|byte| *byte == 0), "{size} bytes: {filler:?}");
         }
     }
 
