@@ -87,15 +87,9 @@ fn put_hex(digits: &mut [u8], mut value: u64) {
     }
 }
 
-/// The value of [`ID_HEADER`].
+/// The value of [`ID_HEADER`], from the CRC-32C of the record's value.
 #[inline]
-pub(crate) fn header(id: &[u8; ID_BYTES], due_us: i64, value: &[u8]) -> [u8; HEADER_BYTES] {
-    header_with_crc(id, due_us, crc32c::crc32c(value))
-}
-
-/// The same, from the CRC-32C of the value.
-#[inline]
-pub(super) fn header_with_crc(id: &[u8; ID_BYTES], due_us: i64, value_crc: u32) -> [u8; HEADER_BYTES] {
+pub(super) fn header(id: &[u8; ID_BYTES], due_us: i64, value_crc: u32) -> [u8; HEADER_BYTES] {
     let mut header = [b'.'; HEADER_BYTES];
     header[..ID_BYTES].copy_from_slice(id);
     put_hex(&mut header[ID_BYTES + 1..DUE_END], due_us.cast_unsigned());
@@ -151,7 +145,7 @@ mod tests {
     /// The Java driver's tests have the same header.
     #[test]
     fn the_header_holds_the_identity_and_detects_another_value() {
-        let header = header(&id().text(), -5, b"value");
+        let header = header(&id().text(), -5, crc32c::crc32c(b"value"));
         assert_eq!(str::from_utf8(&header).unwrap(), format!("{TEXT}.fffffffffffb.fbe8e78d"));
         let expected = |is_intact| Identity {
             producer: ProducerIndex(3),

@@ -24,6 +24,11 @@ const INDEX_EVERY: u64 = 1_024;
 /// The memory for the decoded records of one producer group.
 const DECODED_BYTES_MAX: usize = 32 << 20;
 
+/// Decoded records are fetched into the processor's cache in groups of this size, each up to [`READ_AHEAD_BYTES`].
+const READ_AHEAD_RECORDS: usize = 32;
+const READ_AHEAD_BYTES: usize = 2_048;
+const CACHE_LINE_BYTES: usize = 64;
+
 const NOT_FROM_KCAT: &str = "this is not a record of a kcat dump";
 
 #[derive(Clone, Debug, Default)]
@@ -39,16 +44,6 @@ impl FileRecord {
     fn memory_bytes(&self) -> usize {
         let headers = self.headers.iter().flat_map(|(name, value)| std::iter::once(name).chain(value));
         size_of::<Self>() + self.key.iter().chain([&self.value]).chain(headers).map(|part| part.len() + 48).sum::<usize>()
-    }
-
-    /// Reuses the buffers.
-    #[inline]
-    fn copy_from(&mut self, Self { key, value, is_tombstone, headers }: &Self) {
-        self.key.clone_from(key);
-        self.value.clear();
-        self.value.extend_from_slice(value);
-        self.is_tombstone = *is_tombstone;
-        self.headers.clone_from(headers);
     }
 }
 
@@ -175,7 +170,7 @@ impl Replay {
             start: None,
             scanner: None,
             left: 0,
-            value_crc: None,
+            decoded_at: None,
         }
     }
 }
@@ -187,17 +182,31 @@ pub(super) struct ReplayCursor {
     scanner: Option<Scanner>,
     /// The number of records left in the part.
     left: u64,
-    /// Of the latest record, if it is known.
-    pub(super) value_crc: Option<u32>,
+    /// The position of the latest record in [`Replay::decoded`].
+    pub(super) decoded_at: Option<usize>,
+}
+
+/// One record at a time would wait for the memory each time. These reads are independent, so their waits overlap.
+fn read_ahead(records: &[(FileRecord, u32)]) {
+    let mut sum = 0;
+    for (FileRecord { value, .. }, _) in records {
+        for line in value[..value.len().min(READ_AHEAD_BYTES)].chunks(CACHE_LINE_BYTES) {
+            sum ^= line[0];
+        }
+    }
+    std::hint::black_box(sum);
 }
 
 impl ReplayCursor {
+    /// Moves to the next record. Unless that is decoded already, it is read into `stored`.
     pub(super) fn next(&mut self, replay: &Replay, stored: &mut FileRecord) -> Result<(), String> {
         if !replay.decoded.is_empty() {
             self.left = self.left.checked_sub(1).unwrap_or(self.part.end - self.part.start - 1);
-            let (record, value_crc) = &replay.decoded[(self.part.end - 1 - self.left) as usize];
-            stored.copy_from(record);
-            self.value_crc = Some(*value_crc);
+            let (at, end) = ((self.part.end - 1 - self.left) as usize, self.part.end as usize);
+            if at.is_multiple_of(READ_AHEAD_RECORDS) {
+                read_ahead(&replay.decoded[at..end.min(at + READ_AHEAD_RECORDS)]);
+            }
+            self.decoded_at = Some(at);
             return Ok(());
         }
         let scanner = match &mut self.scanner {

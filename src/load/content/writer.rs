@@ -30,12 +30,20 @@ pub(crate) struct Writer<C = Arc<Content>> {
     keys: Option<Keys>,
     cursor: Option<ReplayCursor>,
     id: [u8; ID_BYTES],
-    record: FileRecord,
+    /// The current record, unless that is one of a file's decoded records.
+    own_record: FileRecord,
     /// A generated key, which replaces that of the file.
     own_key: Option<Vec<u8>>,
     own_headers: Vec<Vec<u8>>,
     encoded: Vec<u8>,
     headers: HeaderBuffer,
+}
+
+/// The cursor's record with the CRC-32C of its value, if it was decoded when its file was opened.
+#[inline]
+fn decoded<'a>(content: &'a Content, cursor: Option<&ReplayCursor>) -> Option<&'a (FileRecord, u32)> {
+    let ValueSource::Replay(replay) = &content.values else { return None };
+    Some(&replay.decoded[cursor?.decoded_at?])
 }
 
 impl<C: Deref<Target = Content>> Writer<C> {
@@ -48,7 +56,7 @@ impl<C: Deref<Target = Content>> Writer<C> {
             keys: content.keys.map(|count| Keys::new(count, seed)),
             cursor: None,
             id: [0; ID_BYTES],
-            record: FileRecord::default(),
+            own_record: FileRecord::default(),
             own_key: None,
             own_headers: vec![Vec::new(); content.spec.headers.len()],
             encoded: Vec::new(),
@@ -60,11 +68,11 @@ impl<C: Deref<Target = Content>> Writer<C> {
     /// Generates a record without encoding it, and returns its value. Sequence numbers must be consecutive from 0.
     #[inline]
     pub(crate) fn text(&mut self, sequence: u64, unix_ms: i64) -> Result<&[u8], String> {
-        let Self { record, .. } = self;
         let Content { spec, producers, topics, values, .. } = &*self.content;
         if let ValueSource::Replay(replay) = values {
-            self.cursor.get_or_insert_with(|| replay.cursor(self.producer.0, *producers)).next(replay, record)?;
+            self.cursor.get_or_insert_with(|| replay.cursor(self.producer.0, *producers)).next(replay, &mut self.own_record)?;
         }
+        let shared = decoded(&self.content, self.cursor.as_ref()).map(|(record, _)| record);
         self.id = RecordId { author: self.author, sequence }.text();
         let counter = sequence * u64::from(*producers) + u64::from(self.producer.0);
         let mut placeholders = render::Placeholders { id: &self.id, counter, unix_ms, random: mix(self.seed ^ mix(sequence)) };
@@ -73,24 +81,27 @@ impl<C: Deref<Target = Content>> Writer<C> {
         } else if let Some(keys) = &mut self.keys {
             keys.key(sequence / topics).clone_into(self.own_key.get_or_insert_default());
         }
-        let key = self.own_key.as_deref().or(record.key.as_deref()).unwrap_or_default();
+        let key = self.own_key.as_deref().or(shared.map_or(&self.own_record.key, |record| &record.key).as_deref()).unwrap_or_default();
         if let ValueSource::Template(template) = values {
-            placeholders.render(template, key, &mut record.value);
+            placeholders.render(template, key, &mut self.own_record.value);
         }
         for ((_, template), value) in spec.headers.iter().zip(&mut self.own_headers) {
             placeholders.render(template, key, value);
         }
-        Ok(&record.value)
+        Ok(&shared.unwrap_or(&self.own_record).value)
     }
 
     /// Generates a complete record. Without `due_us`, the caller adds the ID header. The error never quotes the record.
     #[inline]
     pub(crate) fn write(&mut self, sequence: u64, unix_ms: i64, due_us: Option<i64>) -> Result<(), String> {
         self.text(sequence, unix_ms)?;
-        let (Content { spec, encoder, .. }, record) = (&*self.content, &mut self.record);
+        let Content { spec, encoder, .. } = &*self.content;
+        let shared = decoded(&self.content, self.cursor.as_ref());
+        let record = shared.map_or(&self.own_record, |(record, _)| record);
+        let (mut value, mut value_crc) = (&record.value, shared.map(|(_, crc)| *crc));
         if let Some(encoder) = encoder.as_ref().filter(|_| !record.is_tombstone) {
-            encoder.encode(&record.value, self.content.schema_id(), &mut self.encoded)?;
-            std::mem::swap(&mut record.value, &mut self.encoded);
+            encoder.encode(value, self.content.schema_id(), &mut self.encoded)?;
+            (value, value_crc) = (&self.encoded, None);
         }
         let due_us = due_us.filter(|_| spec.has_id_header);
         self.headers.begin(record.headers.len() + spec.headers.len() + usize::from(due_us.is_some()));
@@ -101,10 +112,7 @@ impl<C: Deref<Target = Content>> Writer<C> {
             self.headers.push(name.as_bytes(), Some(value));
         }
         if let Some(due_us) = due_us {
-            let header = match self.cursor.as_ref().and_then(|cursor| cursor.value_crc) {
-                Some(crc) if encoder.is_none() => id::header_with_crc(&self.id, due_us, crc),
-                _ => id::header(&self.id, due_us, &record.value),
-            };
+            let header = id::header(&self.id, due_us, value_crc.unwrap_or_else(|| crc32c::crc32c(value)));
             self.headers.push(ID_HEADER.as_bytes(), Some(&header));
         }
         Ok(())
@@ -112,7 +120,9 @@ impl<C: Deref<Target = Content>> Writer<C> {
 
     #[inline]
     pub(crate) fn written(&self) -> Written<'_> {
-        let FileRecord { key, value, is_tombstone, .. } = &self.record;
+        let shared = decoded(&self.content, self.cursor.as_ref());
+        let FileRecord { key, value, is_tombstone, .. } = shared.map_or(&self.own_record, |(record, _)| record);
+        let value = if self.content.encoder.is_some() && !is_tombstone { &self.encoded } else { value };
         let extras = Extras { headers: self.headers.headers(), is_tombstone: *is_tombstone };
         let key = self.own_key.as_deref().or(key.as_deref());
         Written { key, value, extras, id: Some(&self.id).filter(|_| self.content.spec.has_id_header) }
