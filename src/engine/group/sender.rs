@@ -25,7 +25,13 @@ use crate::model::Load;
 
 /// At the maximum rate, a turn fills a small batch for each of several partitions. One request then carries several, as with a Java
 /// producer whose sender thread is busy.
-const BURSTS_PER_TURN_AT_MAX: usize = 4 * BURSTS_PER_TURN;
+const BURSTS_PER_TURN_AT_MAX: usize = 2 * BURSTS_PER_TURN;
+
+/// Only records that join an open batch make a burst this long. They take a fraction of the time of the others.
+const RECORDS_PER_BURST_AT_MAX: usize = 4 * RECORDS_PER_BURST;
+
+/// An open batch takes no record that could fill it. This many more fill it and start the next one.
+const RECORDS_TO_NEXT_BATCH: u64 = 4;
 
 pub(crate) struct Sender<M: ClientFactory> {
     group: Arc<Group<M>>,
@@ -117,7 +123,7 @@ impl<M: ClientFactory> Sender<M> {
             if self.is_over(now) {
                 return;
             }
-            if let Some((on, due)) = self.try_send(now, RECORDS_PER_BURST, |_| Some(now)) {
+            if let Some((on, due)) = self.try_send(now, RECORDS_PER_BURST_AT_MAX, |_| Some(now)) {
                 Box::pin(self.send_blocking(on, now, due)).await;
             }
             bursts += 1;
@@ -168,7 +174,8 @@ impl<M: ClientFactory> Sender<M> {
         count: usize,
         mut next_due: impl FnMut(&mut Lateness) -> Option<Moment>,
     ) -> Option<(BlockedOn, Moment)> {
-        let (topics, mut left) = (&self.group.spec.topics[..], self.records.remaining().min(count as u64));
+        let (topics, wanted) = (&self.group.spec.topics[..], self.records.remaining().min(count as u64));
+        let mut left = wanted;
         self.records.fill_open_batch(&self.created.client, topics, now, || {
             let due = if left > 0 { next_due(&mut self.lateness)? } else { return None };
             left -= 1;
@@ -178,9 +185,10 @@ impl<M: ClientFactory> Sender<M> {
         if left == 0 {
             return None;
         }
+        let one_by_one = if left < wanted { RECORDS_TO_NEXT_BATCH } else { RECORDS_PER_BURST as u64 };
         let timestamp_ms = self.records.timestamp_ms(now);
         let mut send = self.created.client.burst();
-        for _ in 0..left {
+        for _ in 0..left.min(one_by_one) {
             let due = next_due(&mut self.lateness)?;
             self.progress.count_send();
             let sent = match self.records.current(topics, timestamp_ms, due) {
