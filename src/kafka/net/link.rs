@@ -71,12 +71,17 @@ struct Open<S> {
     reader: FrameReader,
     /// Whether the stream may still buffer written data.
     is_unflushed: bool,
-    session: Option<(Moment, Session)>,
+    session: Option<(Moment, Box<Session>)>,
 }
 
 impl<S> Open<S> {
     fn new(stream: S, reader: FrameReader, session: Option<Session>, clock: &Clock) -> Self {
-        Self { stream, reader, is_unflushed: false, session: session.map(|session| (clock.now() + session.usable_for(), session)) }
+        Self {
+            stream,
+            reader,
+            is_unflushed: false,
+            session: session.map(|session| (clock.now() + session.usable_for(), Box::new(session))),
+        }
     }
 }
 

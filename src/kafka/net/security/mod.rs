@@ -170,7 +170,7 @@ impl Security {
         let mut stream = connect_tls(self.tls.as_ref(), stream, host).await?;
         let session = match &self.sasl {
             None => None,
-            Some(sasl) => Session::begin(sasl, &mut stream, client_id).await?,
+            Some(sasl) => Box::pin(Session::begin(sasl, &mut stream, client_id)).await?,
         };
         Ok((stream, session))
     }
@@ -191,7 +191,8 @@ async fn connect_tls<S: AsyncRead + AsyncWrite + Unpin>(
 ) -> Result<Stream<S>, HandshakeError> {
     let Some(config) = config else { return Ok(Stream::Plain(stream)) };
     let name = ServerName::try_from(host.to_owned()).map_err(|error| HandshakeError::Tls(format!("{host}: {error}")))?;
-    let connecting = TlsConnector::from(Arc::clone(config)).connect(name, stream);
+    // The handshakes are boxed, because their state would enlarge every attempt of thousands of plaintext clients.
+    let connecting = Box::pin(TlsConnector::from(Arc::clone(config)).connect(name, stream));
     Ok(Stream::Tls(Box::new(connecting.await.map_err(HandshakeError::of_tls)?)))
 }
 
