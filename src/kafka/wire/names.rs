@@ -26,7 +26,7 @@ pub(crate) fn api_key(name: &str) -> Option<i16> {
 }
 
 fn errors() -> impl Iterator<Item = ErrorCode> {
-    (-1..CODES_MAX).filter_map(ErrorCode::from_wire).filter(|code| !code.name().contains('('))
+    (-1..CODES_MAX).filter_map(|number| ErrorCode::from_wire(number).filter(|code| code.0 == number))
 }
 
 pub(crate) fn error_names() -> Vec<String> {

@@ -307,6 +307,7 @@ fn apis_and_errors_are_found_by_name() {
     assert_eq!((error_named("request_timed_out"), error_named("NONE")), (Some(CODE), None));
     assert!(api_names().len() > 70 && api_names().iter().all(|name| api_key(name).is_some()));
     assert_eq!(error_names()[..2], ["UNKNOWN_SERVER_ERROR", "OFFSET_OUT_OF_RANGE"]);
+    assert_eq!(error_names().iter().filter(|name| *name == "UNKNOWN_SERVER_ERROR").count(), 1);
 }
 
 #[test]
