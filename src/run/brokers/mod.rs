@@ -70,7 +70,9 @@ impl BrokerPoller {
         let observed = state.filter(|_| self.cluster.observes_process(node.id));
         let mut sample = BrokerSecond { state: observed.map(|state| name_of(state).to_owned()), ..empty_sample(node.id, second) };
         let usage = async {
-            observed.filter(|state| matches!(state, NodeState::Running | NodeState::Paused | NodeState::Disconnected))?;
+            if !matches!(observed, Some(NodeState::Running | NodeState::Paused | NodeState::Disconnected)) {
+                return None;
+            }
             timeout_at(deadline, self.cluster.usage(node.id)).await.ok()?.ok().map(|usage| self.recorded(usage, origin))
         };
         let led = async {

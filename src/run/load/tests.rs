@@ -118,7 +118,8 @@ fn as_strs(calls: &[(u64, String)]) -> Vec<(u64, &str)> {
 
 #[tokio::test(start_paused = true)]
 async fn sending_stops_where_recovery_ends_and_the_drain_ends_when_all_is_known() {
-    let (Ok(()), calls, phases) = run(Some(6), 1, None, None).await else { panic!("the load failed") };
+    let (outcome, calls, phases) = run(Some(6), 1, None, None).await;
+    outcome.unwrap();
     let expected = [(0, Phase::Warmup), (2, Phase::Steady), (5, Phase::Steps), (11, Phase::Recovery), (15, Phase::Drain), (16, Phase::End)];
     assert_eq!(phases, expected);
     assert_eq!(as_strs(&calls), [(11, "stop at 15"), (15, "finish within 10"), (16, "closed")]);
@@ -126,21 +127,24 @@ async fn sending_stops_where_recovery_ends_and_the_drain_ends_when_all_is_known(
 
 #[tokio::test(start_paused = true)]
 async fn without_steps_the_end_is_known_from_the_start() {
-    let (Ok(()), calls, phases) = run(None, 0, None, None).await else { panic!("the load failed") };
+    let (outcome, calls, phases) = run(None, 0, None, None).await;
+    outcome.unwrap();
     assert_eq!(phases, [(0, Phase::Warmup), (2, Phase::Steady), (5, Phase::Recovery), (9, Phase::Drain), (9, Phase::End)]);
     assert_eq!(as_strs(&calls), [(0, "stop at 9"), (9, "finish within 10"), (9, "closed")]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_closes_the_groups_at_once() {
-    let (Ok(()), calls, phases) = run(Some(60), 5, Some(7.0), None).await else { panic!("the load failed") };
+    let (outcome, calls, phases) = run(Some(60), 5, Some(7.0), None).await;
+    outcome.unwrap();
     assert_eq!(phases.last(), Some(&(7, Phase::End)));
     assert_eq!(as_strs(&calls), [(7, "finish within 0"), (7, "closed")]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_during_the_drain_waits_a_bounded_time() {
-    let (Ok(()), calls, phases) = run(None, 10, Some(10.0), None).await else { panic!("the load failed") };
+    let (outcome, calls, phases) = run(None, 10, Some(10.0), None).await;
+    outcome.unwrap();
     assert_eq!(phases.last(), Some(&(10, Phase::End)));
     assert_eq!(as_strs(&calls), [(0, "stop at 9"), (9, "finish within 10")]);
 }
