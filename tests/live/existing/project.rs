@@ -37,6 +37,8 @@ pub(crate) struct Project {
     small_disk: Option<&'static str>,
     /// Whether the nodes are only brokers. The controller then has the first one's `CONTROLLER` port.
     has_dedicated_controller: bool,
+    /// More properties of every node.
+    config: &'static [(&'static str, &'static str)],
     /// Holds plans, results and journals.
     pub(crate) folder: TempDir,
 }
@@ -52,7 +54,7 @@ impl Project {
         let sockets: Vec<_> = (0..nodes).map(|_| LISTENERS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap())).collect();
         let ports = sockets.into_iter().map(|of_node| of_node.map(|socket| socket.local_addr().unwrap().port())).collect();
         let (name, folder) = (run_id("compose").to_string(), tempfile::tempdir().unwrap());
-        Self { name, ports, bootstrap: "CLIENT", small_disk: None, has_dedicated_controller: false, folder }
+        Self { name, ports, bootstrap: "CLIENT", small_disk: None, has_dedicated_controller: false, config: &[], folder }
     }
 
     /// Starts a project with a topic `orders` that chaos does not own.
@@ -65,6 +67,15 @@ impl Project {
         project.small_disk = size;
         (0..nodes).for_each(|node| project.create(node));
         project.write("client.properties", &Self::properties("app", "pencil", "truststore.jks"));
+        project.when_ready().await
+    }
+
+    /// Plaintext brokers with these properties.
+    pub(crate) async fn with_config(nodes: usize, config: &'static [(&'static str, &'static str)]) -> Self {
+        let mut project = Self::new(nodes);
+        (project.bootstrap, project.config) = ("OPEN", config);
+        (0..nodes).for_each(|node| project.create(node));
+        project.write("client.properties", "");
         project.when_ready().await
     }
 
@@ -158,6 +169,7 @@ impl Project {
         ]
         .into_iter()
         .chain(LIGHT_BROKER)
+        .chain(self.config.iter().copied())
         .filter(|(_, value)| !value.is_empty())
         .map(|(name, value)| format!("KAFKA_{}={value}\n", name.to_uppercase().replace('.', "_")))
         .collect::<String>();

@@ -4,10 +4,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use kafka_chaos::clock::{Clock, Moment};
-use kafka_chaos::cluster::DockerCluster;
 use kafka_chaos::ids::BrokerId;
 use kafka_chaos::kafka::admin::ConfigChange;
-use kafka_chaos::plan::model::Layout;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -177,20 +175,11 @@ async fn one_slow_broker_of_three() {
 #[tokio::test(flavor = "multi_thread")]
 async fn followers_that_fetch_slowly() {
     let _turn = support::alone().await;
-    let mut spec = support::cluster_spec(support::KAFKA, Layout::Combined { nodes: 2 });
-    let fetches = [("min.bytes", "100000000"), ("wait.max.ms", "20")];
-    spec.config.extend(fetches.map(|(name, value)| (format!("replica.fetch.{name}"), value.to_owned())));
-    spec.config.insert("min.insync.replicas".to_owned(), "2".to_owned());
-    let cluster = DockerCluster::up(&spec, &support::run_id("followers"), &support::up_options()).await.unwrap();
-    let bootstrap = cluster.bootstrap()[0].to_string();
-    let options = format!(
-        "--bootstrap {bootstrap} --rate max --producers 1 --consumers 1 --partitions 4 \
-         -X batch.size=16384 -X buffer.memory=1000000 -X max.in.flight.requests.per.connection=1"
-    );
-    let (result, _) = crate::bench::bench(&Vec::from_iter(options.split(' ')));
-    cluster.down().await.unwrap();
+    let config = &[("replica.fetch.min.bytes", "100000000"), ("replica.fetch.wait.max.ms", "20"), ("min.insync.replicas", "2")];
+    let options = "--rate max --producers 1 --consumers 1 --partitions 4 \
+                   -X batch.size=16384 -X buffer.memory=1000000 -X max.in.flight.requests.per.connection=1";
+    let result = bench(&Project::with_config(2, config).await, options).await;
     let limit = &result["limit"];
-    support::progress(&limit["evidence"].to_string());
     assert!(limit["kind"] == "replication" && limit["is_confirmed"] == true, "{limit}");
     assert!(result["runs"].as_array().unwrap().iter().any(|run| run["of"] == "replication"), "{limit}");
 }
