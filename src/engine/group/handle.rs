@@ -10,12 +10,12 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::clock::Moment;
-use crate::engine::GroupHandle;
 use crate::engine::group::client::ClientFactory;
 use crate::engine::group::sender;
 use crate::engine::group::state::{CreatedClient, Group};
 use crate::engine::recorder::second::SecondReporter;
 use crate::engine::recorder::{Blocked, mark};
+use crate::engine::{GroupHandle, schedule};
 use crate::kafka::event::{Failure, RecordTag};
 use crate::ordering::CollectTree;
 use crate::record::bulk;
@@ -26,7 +26,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(crate) struct RunningGroup<M: ClientFactory> {
-    group: Arc<Group<M>>,
+    pub(super) group: Arc<Group<M>>,
     senders: JoinSet<()>,
     reporter: AbortOnDropHandle<SecondReporter>,
     stop_reporting: CancellationToken,
@@ -40,17 +40,12 @@ impl<M: ClientFactory> RunningGroup<M> {
         for progress in group.senders.iter() {
             senders.spawn(sender::run(Arc::clone(&group), Arc::clone(progress)));
         }
-        let recorder = Arc::clone(&group.recorder);
-        let reporter = SecondReporter::new(recorder, Arc::clone(&group.senders), group.due_counts(), group.active_from);
+        let due_counts = schedule::due_counts(&group.spec, &group.profile.planned, group.seed, &group.senders);
+        let reporter = SecondReporter::new(Arc::clone(&group.recorder), Arc::clone(&group.senders), due_counts, group.active_from);
         let reporter = reporter.for_load_test(group.generator.is_load_test);
         let stop_reporting = CancellationToken::new();
         let reporter = tokio::spawn(report_seconds(Arc::clone(&group), reporter, load_start, stop_reporting.clone()));
         Self { group, senders, reporter: AbortOnDropHandle::new(reporter), stop_reporting }
-    }
-
-    #[cfg(test)]
-    pub(crate) fn group(&self) -> &Arc<Group<M>> {
-        &self.group
     }
 
     async fn end(mut self, drain: Duration) {

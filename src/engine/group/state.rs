@@ -11,9 +11,9 @@ use crate::clock::{Clock, Moment};
 use crate::engine::generator::{Generator, GroupProfile};
 use crate::engine::group::client::{Client, ClientFactory, ClientStatus};
 use crate::engine::recorder::client::{ClientRecorder, Unserved};
-use crate::engine::recorder::second::{ClientMetrics, ClientSnapshot, DueCount};
+use crate::engine::recorder::second::{ClientMetrics, ClientSnapshot};
 use crate::engine::recorder::{GroupRecorder, SenderProgress, lock, mark};
-use crate::engine::schedule;
+use crate::engine::{EngineContext, schedule};
 use crate::ids::{ProducerIndex, TopicName};
 use crate::load::arrivals::DueTimes;
 use crate::load::seed::{Purpose, producer_seed_u64};
@@ -54,27 +54,19 @@ pub(crate) struct CreatedClient<C> {
     pub(crate) recorder: Arc<ClientRecorder>,
 }
 
-#[derive(Clone, Debug)]
-pub(crate) struct RunSettings {
-    pub(crate) clock: Clock,
-    pub(crate) load_start: Moment,
-    pub(crate) seed: u64,
-    pub(crate) generator: Arc<Generator>,
-}
-
 impl<M: ClientFactory> Group<M> {
-    pub(crate) fn new(spec: &ProducerGroup, settings: RunSettings, recorder: Arc<GroupRecorder>, factory: M) -> Self {
-        let end = spec.active.until.map_or(Moment(u64::MAX), |until| settings.load_start + until);
+    pub(crate) fn new(spec: &ProducerGroup, context: &EngineContext, factory: M) -> Self {
+        let end = spec.active.until.map_or(Moment(u64::MAX), |until| context.load_start + until);
         let (stop, _) = watch::channel(Stop { end, give_up: false });
-        let senders = schedule::senders(spec, settings.generator.share.of(&spec.name, spec.count));
+        let senders = schedule::senders(spec, context.generator.share.of(&spec.name, spec.count));
         Self {
             spec: spec.clone(),
-            profile: settings.generator.profile(&spec.name),
-            clock: settings.clock,
-            recorder,
-            generator: settings.generator,
-            seed: settings.seed,
-            active_from: settings.load_start + spec.active.from,
+            profile: context.generator.profile(&spec.name),
+            clock: context.clock.clone(),
+            recorder: Arc::new(GroupRecorder::new(spec, context.facts.clone(), Arc::clone(&context.ledger), M::SUPPORTED)),
+            generator: Arc::clone(&context.generator),
+            seed: context.seed,
+            active_from: context.load_start + spec.active.from,
             stop,
             senders,
             factory,
@@ -91,10 +83,6 @@ impl<M: ClientFactory> Group<M> {
     /// When a producer may start.
     pub(crate) fn start_of(&self, producer: ProducerIndex) -> Moment {
         self.active_from + Duration::from_micros(schedule::start_us(&self.spec, producer))
-    }
-
-    pub(crate) fn due_counts(&self) -> Vec<DueCount> {
-        schedule::due_counts(&self.spec, &self.profile.planned, self.seed, &self.senders)
     }
 
     /// A sender's client, created on first use.

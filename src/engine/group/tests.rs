@@ -11,9 +11,9 @@ use super::*;
 use crate::audit::Ledger;
 use crate::clock::{Clock, Moment};
 use crate::engine::group::client::{Client, ClientStatus};
-use crate::engine::recorder::client::ClientRecorder;
 use crate::engine::recorder::sender::NO_PARTITION;
 use crate::engine::recorder::supported::SupportedMetrics;
+use crate::engine::recorder::{ClientRecorder, GroupRecorder};
 use crate::engine::{GroupHandle, fixtures};
 use crate::ids::{PartitionIndex, TopicName};
 use crate::kafka::event::{BatchDelivery, BlockedOn, ClientEvent, ClientObserver, Failure, Outcome, RecordTag, UpdateReason};
@@ -208,6 +208,11 @@ impl Harness {
         self.behaviours[client].send_replace(behaviour);
     }
 
+    async fn finish_at(self, ms: u64, drain: Duration) -> Reported {
+        self.until(ms).await;
+        self.finish(drain).await
+    }
+
     async fn finish(mut self, drain: Duration) -> Reported {
         Box::new(self.handle).finish(drain).await;
         let mut reported = Reported { calls: std::mem::take(&mut self.calls.lock().unwrap()), ..Reported::default() };
@@ -295,10 +300,9 @@ async fn a_blocked_producer_delays_no_other_and_skips_nothing() {
     let harness = Harness::start(&open(20.0));
     harness.set_at(1_010, 0, Behaviour::Blocks).await;
     harness.until(2_990).await;
-    let generator = Arc::clone(&harness.handle.group().generator);
+    let generator = Arc::clone(&harness.handle.group.generator);
     harness.behaviours[0].send_replace(Behaviour::Acknowledges);
-    harness.until(5_000).await;
-    let reported = harness.finish(Duration::from_secs(5)).await;
+    let reported = harness.finish_at(5_000, Duration::from_secs(5)).await;
     assert_eq!(reported.totals, [all_ok(100), all_ok(100)]);
     // The first record due while it was blocked was due at 1,050 ms, which is 50 ms after the start of second 0.
     assert_eq!(reported.gaps(), [(0, 0, 50, Some(1_993))]);
@@ -327,8 +331,7 @@ async fn a_producer_blocked_at_the_end_hangs_and_leaves_due_records_unsent() {
 async fn a_producer_that_is_still_catching_up_at_the_end_of_the_drain_does_not_hang() {
     let harness = Harness::start(&ProducerGroup { count: 1, ..open(100.0) });
     harness.behaviours[0].send_replace(Behaviour::Slow);
-    harness.until(1_000).await;
-    let reported = harness.finish(Duration::from_secs(2)).await;
+    let reported = harness.finish_at(1_000, Duration::from_secs(2)).await;
     // A send starts every 70 ms until 2.8 s, which is the end of the load and nine tenths of the drain.
     let totals = reported.totals[0];
     assert_eq!((totals.due, totals.failed, totals.indeterminate), (100, 0, 0));
@@ -341,8 +344,7 @@ async fn the_service_time_of_a_stuck_record_starts_at_its_send_call() {
     let harness = Harness::start(&open(10.0));
     harness.set_at(1_010, 1, Behaviour::Blocks).await;
     harness.set_at(1_500, 1, Behaviour::Hangs).await;
-    harness.until(2_000).await;
-    let reported = harness.finish(Duration::from_secs(2)).await;
+    let reported = harness.finish_at(2_000, Duration::from_secs(2)).await;
     // Due at 1,050 ms and accepted at 1,500. The next one, due at 1,150 ms, was sent then and blocked forever.
     assert_eq!(reported.totals[1], Totals { due: 20, sent: 12, ok: 11, failed: 1, indeterminate: 0 });
     let max_us = |series| {
@@ -357,8 +359,7 @@ async fn a_closed_loop_abandons_one_record_per_wait_and_counts_it_once() {
     let harness = Harness::start(&closed_loop());
     harness.set_at(2_050, 0, Behaviour::NeverAcknowledges).await;
     harness.set_at(15_500, 0, Behaviour::Acknowledges).await;
-    harness.until(17_050).await;
-    let reported = harness.finish(Duration::from_secs(5)).await;
+    let reported = harness.finish_at(17_050, Duration::from_secs(5)).await;
     // Sent at 2,100 ms and every 4 s after: abandoned at 6,100, 10,100 and 14,100; the fourth is acknowledged at 15,500.
     let totals = reported.totals[0];
     assert_eq!((totals.indeterminate, totals.failed), (3, 0));
@@ -372,8 +373,7 @@ async fn a_closed_loop_cancels_a_send_that_stays_blocked() {
     let harness = Harness::start(&closed_loop());
     harness.set_at(2_050, 0, Behaviour::Blocks).await;
     harness.set_at(12_000, 0, Behaviour::Acknowledges).await;
-    harness.until(13_050).await;
-    let reported = harness.finish(Duration::from_secs(5)).await;
+    let reported = harness.finish_at(13_050, Duration::from_secs(5)).await;
     // Tried at 2,100, 6,100 and 10,100 ms; the third is accepted at 12,000.
     let totals = reported.totals[0];
     assert_eq!((totals.failed, totals.indeterminate), (2, 0));
@@ -402,8 +402,7 @@ async fn a_client_is_created_when_its_first_record_is_due() {
     let start = harness.start;
     harness.until(1_999).await;
     assert!(harness.calls.lock().unwrap().created.is_empty());
-    harness.until(3_500).await;
-    let reported = harness.finish(Duration::from_secs(1)).await;
+    let reported = harness.finish_at(3_500, Duration::from_secs(1)).await;
     let created: Vec<u128> = reported.calls.created.values().map(|at| at.since(start).as_millis()).collect();
     assert_eq!(created, [2_000, 2_250]);
     assert_eq!(reported.totals, [all_ok(2), all_ok(2)]);
@@ -418,8 +417,7 @@ async fn producers_start_one_after_the_other_over_the_ramp_whatever_their_load()
         group.active = Active { from: Duration::from_secs(1), until: Some(Duration::from_secs(5)) };
         let harness = Harness::start(&group);
         let start = harness.start;
-        harness.until(6_000).await;
-        let reported = harness.finish(Duration::from_secs(1)).await;
+        let reported = harness.finish_at(6_000, Duration::from_secs(1)).await;
         let created: Vec<u128> = reported.calls.created.values().map(|at| at.since(start).as_millis()).collect();
         assert_eq!(created, first_ms);
         assert!(reported.totals.iter().all(|totals| totals.due == totals.ok), "{:?}", reported.totals);
@@ -430,8 +428,7 @@ async fn producers_start_one_after_the_other_over_the_ramp_whatever_their_load()
 #[tokio::test(start_paused = true)]
 async fn senders_of_a_shared_client_have_their_own_totals() {
     let harness = Harness::start(&ProducerGroup { count: 3, share: NonZeroU32::new(2), ..open(10.0) });
-    harness.until(1_000).await;
-    let reported = harness.finish(Duration::from_secs(1)).await;
+    let reported = harness.finish_at(1_000, Duration::from_secs(1)).await;
     assert_eq!(reported.calls.created.keys().cloned().collect::<Vec<_>>(), ["g-0", "g-1"]);
     assert_eq!(reported.totals.iter().map(|totals| totals.ok).sum::<u64>(), reported.totals.iter().map(|totals| totals.due).sum::<u64>());
     assert!(reported.totals.len() == 3 && reported.totals.iter().all(|totals| totals.ok >= 10), "{:?}", reported.totals);
@@ -452,7 +449,7 @@ async fn dropping_a_group_ends_it() {
 fn metadata_requests_are_counted_when_sent_and_reported_when_they_end() {
     let (events, mut source) = channel::channel(Moment(0), 0, 64);
     let recorder = Arc::new(GroupRecorder::new(&open(1.0), events, Arc::new(Ledger::new(0)), SupportedMetrics::ALL));
-    let client = crate::engine::recorder::client::ClientRecorder::new(recorder, crate::ids::ProducerIndex(0), 1, Moment(0));
+    let client = ClientRecorder::new(recorder, crate::ids::ProducerIndex(0), 1, Moment(0));
     let sent =
         |reason| ClientEvent::MetadataRequestSent { node: crate::ids::BrokerId(1), reason, full: true, topics: 1, request_bytes: 40 };
     client.event(Moment(5), &sent(UpdateReason::Age));
