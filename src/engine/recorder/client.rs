@@ -140,20 +140,14 @@ impl ClientRecorder {
     pub(crate) fn stalled(&self, now: Moment, waiting: &[Unserved]) -> Stalled {
         let mut stalled = Stalled::default();
         let state = lock(&self.state);
-        let failed_since = |slot: usize, topic, partition| {
-            let unserved = state.senders.get(slot).and_then(|sender| sender.known_pair(topic, partition)).and_then(Pair::unserved);
-            unserved.map(|due| now.since(due)).filter(|since| *since > STALLED_AFTER)
-        };
-        for sender in &state.senders {
-            for (_, _, pair) in sender.pairs() {
-                if let Some(since) = pair.unserved().map(|due| now.since(due)).filter(|since| *since > STALLED_AFTER) {
-                    stalled.add(since);
-                }
-            }
+        let stalled_for = |pair: &Pair| pair.unserved().map(|due| now.since(due)).filter(|since| *since > STALLED_AFTER);
+        for since in state.senders.iter().flat_map(SenderState::pairs).filter_map(|(.., pair)| stalled_for(pair)) {
+            stalled.add(since);
         }
         for record in waiting {
             let since = now.since(record.due);
-            if failed_since(record.slot, record.topic, record.partition).is_some() {
+            let pair = state.senders.get(record.slot).and_then(|sender| sender.known_pair(record.topic, record.partition));
+            if pair.and_then(stalled_for).is_some() {
                 stalled.longest = stalled.longest.max(since);
             } else if since > STALLED_AFTER {
                 stalled.add(since);
@@ -246,15 +240,16 @@ impl ClientRecorder {
         }
     }
 
+    /// `records` are consecutive records of one sender, and at least one.
     fn complete(
         &self,
         state: &mut RecorderState,
         at: Moment,
-        slot: usize,
         delivery: &BatchDelivery<'_>,
         records: &[RecordTag],
         events: &mut Vec<Event>,
     ) {
+        let slot = mark::slot(records[0].mark);
         let Some(topic) = self.group.topic_index(delivery.topic) else { return };
         let kind = kind_of(delivery.outcome);
         let producer = self.producer(slot);
@@ -263,10 +258,13 @@ impl ClientRecorder {
         sender.complete(records);
         if kind == OutcomeKind::Ok {
             let pair = sender.pair(topic, delivery.partition);
+            let due_us = || self.group.events.time_us(mark::due(records[0].mark));
+            let (group, name, partition) = (&self.group.name, delivery.topic, delivery.partition);
             if !pair.is_used() {
-                events.extend(self.first_used(producer, delivery, records));
+                events.push(Event::PartitionFirstUsed { group: group.clone(), producer, topic: name.clone(), partition, due_us: due_us() });
             } else if let Some(node) = pair.take_change() {
-                events.extend(self.after_change(producer, node, delivery, records));
+                let (group, topic) = (group.clone(), name.clone());
+                events.push(Event::DeliveredAfterChange { group, producer, topic, partition, node, due_us: due_us() });
             }
             sender.ok(at, topic, delivery.partition, records, &mut pair_events);
         } else {
@@ -350,30 +348,6 @@ impl ClientRecorder {
         }
     }
 
-    fn first_used(&self, producer: ProducerIndex, delivery: &BatchDelivery<'_>, records: &[RecordTag]) -> Option<Event> {
-        let first = records.first()?;
-        Some(Event::PartitionFirstUsed {
-            group: self.group.name.clone(),
-            producer,
-            topic: delivery.topic.clone(),
-            partition: delivery.partition,
-            due_us: self.group.events.time_us(mark::due(first.mark)),
-        })
-    }
-
-    fn after_change(
-        &self,
-        producer: ProducerIndex,
-        node: Option<BrokerId>,
-        delivery: &BatchDelivery<'_>,
-        records: &[RecordTag],
-    ) -> Option<Event> {
-        let due_us = self.group.events.time_us(mark::due(records.first()?.mark));
-        let group = self.group.name.clone();
-        let topic = delivery.topic.clone();
-        Some(Event::DeliveredAfterChange { group, producer, topic, partition: delivery.partition, node, due_us })
-    }
-
     /// Records errors and leader or route changes on a partition's pairs, for use with their next outcomes.
     fn note_on_pairs(&self, state: &mut RecorderState, at: Moment, event: &ClientEvent) {
         match event {
@@ -419,9 +393,7 @@ impl ClientObserver for ClientRecorder {
                 self.group.shards.local().note_partition(delivery.partition);
             }
             for records in delivery.records.chunk_by(|left, right| mark::slot(left.mark) == mark::slot(right.mark)) {
-                if let Some(first) = records.first() {
-                    self.complete(&mut state, at, mark::slot(first.mark), delivery, records, &mut events);
-                }
+                self.complete(&mut state, at, delivery, records, &mut events);
             }
         }
         for event in events {

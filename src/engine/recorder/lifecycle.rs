@@ -92,8 +92,13 @@ impl Lifecycle {
                 }
                 None
             }
-            ClientEvent::MetadataRequestSent { .. } => {
-                self.request_sent(at, event, recorder);
+            &ClientEvent::MetadataRequestSent { node, reason, full, topics, request_bytes } => {
+                self.request = Some(Request { sent_at: at, node, reason, full, topics, request_bytes });
+                let (index, _) = reason_index(reason);
+                self.metadata_requests[index] += 1;
+                let mut metrics = recorder.shards.local();
+                metrics.metadata_requests[index] += 1;
+                metrics.metadata_request_bytes += request_bytes as u64;
                 None
             }
             ClientEvent::MetadataRequestDone { .. } => self.request_done(event, recorder, producer),
@@ -167,7 +172,9 @@ impl Lifecycle {
                 None
             }
             ClientEvent::ProduceDone { node, round_trip } => {
-                produce_done(recorder, *node, *round_trip);
+                let mut metrics = recorder.shards.local();
+                *metrics.produce.round_trips_us.entry(node.0).or_default() += micros(*round_trip);
+                responded(&mut metrics.observed, ApiKey::Produce, *node, *round_trip);
                 None
             }
             ClientEvent::UpdateRequested { .. } | ClientEvent::ProducerEpochBumped { .. } | ClientEvent::Closed => None,
@@ -207,20 +214,9 @@ impl Lifecycle {
         }
     }
 
-    #[cfg(feature = "librdkafka")]
     pub(crate) fn count_requests(&mut self, reason: usize, more: u64, group: &GroupRecorder) {
         self.metadata_requests[reason] += more;
         group.shards.local().metadata_requests[reason] += more;
-    }
-
-    fn request_sent(&mut self, at: Moment, event: &ClientEvent, group: &GroupRecorder) {
-        let ClientEvent::MetadataRequestSent { node, reason, full, topics, request_bytes } = *event else { return };
-        self.request = Some(Request { sent_at: at, node, reason, full, topics, request_bytes });
-        let (index, _) = reason_index(reason);
-        self.metadata_requests[index] += 1;
-        let mut metrics = group.shards.local();
-        metrics.metadata_requests[index] += 1;
-        metrics.metadata_request_bytes += request_bytes as u64;
     }
 
     fn request_done(&mut self, event: &ClientEvent, group: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
@@ -265,12 +261,6 @@ impl Lifecycle {
             }
         }
     }
-}
-
-fn produce_done(group: &GroupRecorder, node: BrokerId, round_trip: Duration) {
-    let mut metrics = group.shards.local();
-    *metrics.produce.round_trips_us.entry(node.0).or_default() += micros(round_trip);
-    responded(&mut metrics.observed, ApiKey::Produce, node, round_trip);
 }
 
 fn request_event(

@@ -60,8 +60,7 @@ impl ClientRecorder {
         let unanswered = lifecycle.third_party_request.replace(ThirdPartyRequest { sent_at: at, node });
         let unanswered = unanswered.map(|request| request.event(at, &self.group, self.first, lifecycle.update_version, "unanswered"));
         // The last reason is the unknown one.
-        lifecycle.metadata_requests[REASONS.len() - 1] += 1;
-        self.group.shards.local().metadata_requests[REASONS.len() - 1] += 1;
+        lifecycle.count_requests(REASONS.len() - 1, 1, &self.group);
         drop(state);
         if let Some(event) = unanswered {
             self.group.events.emit(at, event);
