@@ -252,91 +252,44 @@ fn poll_read<S: AsyncRead + Unpin>(
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter, duplex};
+
     use super::*;
 
-    /// A reset socket: it still has bytes to read, but writes fail.
-    struct Reset(&'static [u8]);
-
-    impl AsyncRead for Reset {
-        fn poll_read(mut self: Pin<&mut Self>, _: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-            if self.0.is_empty() {
-                return Poll::Pending;
-            }
-            buffer.put_slice(std::mem::take(&mut self.0));
-            Poll::Ready(Ok(()))
-        }
-    }
-
-    impl AsyncWrite for Reset {
-        fn poll_write(self: Pin<&mut Self>, _: &mut Context<'_>, _: &[u8]) -> Poll<io::Result<usize>> {
-            Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()))
-        }
-
-        fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-            Poll::Ready(Ok(()))
-        }
-
-        fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-            Poll::Ready(Ok(()))
-        }
-    }
-
-    #[test]
-    fn a_received_response_is_read_although_a_write_fails() {
+    #[tokio::test]
+    async fn a_received_response_is_read_although_a_write_fails() {
+        // A reset socket: it still has bytes to read, but writes fail.
+        let (readable, mut peer) = duplex(64);
+        peer.write_all(b"\0\0\0\x04good").await.unwrap();
+        let (broken, _) = duplex(64);
         let outgoing = VecDeque::from([OutgoingFrame::from(bytes::BytesMut::from(&b"a request"[..]))]);
         let clock = Clock::manual();
-        let state = LinkState::Open(Open::new(Reset(b"\0\0\0\x04good"), FrameReader::default(), None, &clock));
+        let state = LinkState::Open(Open::new(tokio::io::join(readable, broken), FrameReader::default(), None, &clock));
         let mut link = Link { id: ConnectionId(1), node: BrokerId(1), state, outgoing };
         let mut events = Vec::new();
         link.poll(&mut Context::from_waker(std::task::Waker::noop()), &clock, &mut events);
         assert!(matches!(&events[..], [LinkEvent::Frame(_, _, frame), LinkEvent::Disconnected(..)] if &frame[..] == b"good"));
     }
 
-    /// A stream that buffers writes until a flush, as TLS may, and initially cannot be flushed.
-    #[derive(Default)]
-    struct Buffering {
-        buffered: Vec<u8>,
-        sent: Vec<u8>,
-        can_send: bool,
-    }
-
-    impl AsyncRead for Buffering {
-        fn poll_read(self: Pin<&mut Self>, _: &mut Context<'_>, _: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-            Poll::Pending
-        }
-    }
-
-    impl AsyncWrite for Buffering {
-        fn poll_write(mut self: Pin<&mut Self>, _: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-            self.buffered.extend_from_slice(bytes);
-            Poll::Ready(Ok(bytes.len()))
-        }
-
-        fn poll_flush(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-            if !self.can_send {
-                return Poll::Pending;
-            }
-            let buffered = std::mem::take(&mut self.buffered);
-            self.sent.extend_from_slice(&buffered);
-            Poll::Ready(Ok(()))
-        }
-
-        fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-            Poll::Ready(Ok(()))
-        }
-    }
-
-    #[test]
-    fn buffered_data_is_flushed_later_without_another_write() {
+    #[tokio::test]
+    async fn buffered_data_is_flushed_later_without_another_write() {
+        // A stream that buffers writes until a flush, as TLS may. It cannot be flushed while the pipe is full.
+        let (mut pipe, mut peer) = duplex(64);
+        pipe.write_all(&[0; 64]).await.unwrap();
+        let mut stream = BufWriter::new(pipe);
         let mut outgoing = VecDeque::from([OutgoingFrame::from(bytes::BytesMut::from(&b"a request"[..]))]);
-        let mut stream = Buffering::default();
         let mut is_unflushed = false;
-        let mut context = Context::from_waker(std::task::Waker::noop());
         for can_send in [false, true] {
-            stream.can_send = can_send;
+            if can_send {
+                peer.read_exact(&mut [0; 64]).await.unwrap();
+            }
+            let mut context = Context::from_waker(std::task::Waker::noop());
             assert!(poll_write(&mut stream, &mut outgoing, &mut is_unflushed, &mut context, || {}).is_ok());
             assert_eq!((outgoing.len(), is_unflushed), (0, !can_send));
         }
-        assert_eq!(stream.sent, b"a request");
+        drop(stream);
+        let mut sent = Vec::new();
+        peer.read_to_end(&mut sent).await.unwrap();
+        assert_eq!(sent, b"a request");
     }
 }
