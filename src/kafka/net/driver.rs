@@ -45,7 +45,8 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<()> {
         let mut began = self.shared.clock.now();
         loop {
-            self.shared.register(context.waker());
+            // Any later `wake` causes another pass.
+            self.shared.bell.listen(context.waker());
             let mut events = Vec::new();
             for link in &mut self.links {
                 link.poll(context, &self.shared.clock, &mut events);
@@ -59,7 +60,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
             if is_done {
                 return Poll::Ready(());
             }
-            if !has_actions && self.wait_until(next, context).is_pending() && !self.shared.is_woken() {
+            if !has_actions && self.wait_until(next, context).is_pending() && !self.shared.bell.is_rung() {
                 return Poll::Pending;
             }
         }
@@ -87,7 +88,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
             }
         }
         let next = core.turn(now);
-        let is_done = core.is_closing() && (core.is_drained() || self.shared.is_close_overdue(now));
+        let is_done = core.is_closing() && (core.is_drained() || self.shared.close_deadline().is_some_and(|deadline| now >= deadline));
         if is_done {
             core.shut_down(now);
         }
@@ -95,11 +96,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
     }
 
     fn wait_until(&mut self, at: Option<Moment>, context: &mut Context<'_>) -> Poll<()> {
-        let at = match (at, self.shared.close_deadline()) {
-            (Some(at), Some(deadline)) => Some(at.min(deadline)),
-            (at, deadline) => at.or(deadline),
-        };
-        let Some(at) = at else {
+        let Some(at) = at.into_iter().chain(self.shared.close_deadline()).min() else {
             self.timer_at = None;
             return Poll::Pending;
         };

@@ -210,7 +210,7 @@ impl Producer {
     pub(crate) async fn send_with(&self, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
         self.validate(record)?;
         let called_at = self.shared.clock.now();
-        let deadline = called_at + self.block_max();
+        let deadline = called_at + self.shared.core().config().block_max;
         let view = match self.known_topic(record) {
             Some(view) => view,
             None => self.report_wait(BlockedOn::Metadata, called_at, self.wait_for_topic(record, deadline).await)?,
@@ -233,10 +233,6 @@ impl Producer {
             Some(partition) if partition.0 < 0 => Err(failure::negative_partition(partition)),
             _ => Ok(()),
         }
-    }
-
-    fn block_max(&self) -> Duration {
-        self.shared.core().config().block_max
     }
 
     fn report_wait<T>(&self, on: BlockedOn, since: Moment, result: Result<T, Failure>) -> Result<T, Failure> {

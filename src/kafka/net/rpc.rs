@@ -197,26 +197,16 @@ impl Rpc {
             let stream = tcp::connect(&address.host, address.port).await?;
             exhausted::check_reserve(&stream).map(|()| stream)
         };
-        let stream = match timeout_at(deadline, connecting).await {
-            Ok(Ok(stream)) => stream,
-            Ok(Err(source)) => {
-                exhausted::record(&source);
-                return Err(RpcError::Connect { address: address.clone(), source });
-            }
-            Err(_) => {
-                return Err(RpcError::TimedOut { address: address.clone(), doing: "a connection attempt".to_owned(), waited: timeout });
-            }
-        };
-        stream.set_nodelay(true).map_err(|source| RpcError::Connect { address: address.clone(), source })?;
+        let timed_out = |doing| RpcError::TimedOut { address: address.clone(), doing, waited: timeout };
+        let cannot_connect = |source| RpcError::Connect { address: address.clone(), source };
+        let connected = timeout_at(deadline, connecting).await.map_err(|_| timed_out("a connection attempt".to_owned()))?;
+        let stream = connected.inspect_err(exhausted::record).map_err(cannot_connect)?;
+        stream.set_nodelay(true).map_err(cannot_connect)?;
         let client_id = StrBytes::from_string(identity.client_id.to_string());
         let securing = identity.security.open(stream, &address.host, &client_id);
-        let (stream, session) = match timeout_at(deadline, securing).await {
-            Ok(secured) => secured.map_err(|source| RpcError::Handshake { address: address.clone(), source })?,
-            Err(_) => {
-                let doing = format!("the {} handshake", identity.security.protocol());
-                return Err(RpcError::TimedOut { address: address.clone(), doing, waited: timeout });
-            }
-        };
+        let secured =
+            timeout_at(deadline, securing).await.map_err(|_| timed_out(format!("the {} handshake", identity.security.protocol())))?;
+        let (stream, session) = secured.map_err(|source| RpcError::Handshake { address: address.clone(), source })?;
         let mut rpc = Self {
             address: address.clone(),
             client_id,
@@ -327,12 +317,10 @@ impl Rpc {
         // Unusable until the response arrives, because the caller may drop this future midway.
         self.is_broken = true;
         self.traffic.sent(api, frame.len());
-        let response = match timeout_at(deadline, self.write_and_read(frame)).await {
-            Ok(response) => response?,
-            Err(_) => {
-                return Err(RpcError::TimedOut { address: self.address.clone(), doing: api_name(api), waited: timeout });
-            }
+        let Ok(response) = timeout_at(deadline, self.write_and_read(frame)).await else {
+            return Err(RpcError::TimedOut { address: self.address.clone(), doing: api_name(api), waited: timeout });
         };
+        let response = response?;
         let received = correlation_id_of(&response);
         if received != Some(expected) {
             return Err(RpcError::OutOfOrder { address: self.address.clone(), asked: expected, told: received });
@@ -345,10 +333,8 @@ impl Rpc {
         self.stream.write_all(frame).await.map_err(|source| self.io_error(source))?;
         self.stream.flush().await.map_err(|source| self.io_error(source))?;
         loop {
-            match self.frames.next_frame() {
-                Ok(Some(response)) => return Ok(response),
-                Ok(None) => {}
-                Err(source) => return Err(self.unreadable(source)),
+            if let Some(response) = self.frames.next_frame().map_err(|source| self.unreadable(source))? {
+                return Ok(response);
             }
             match self.stream.read_buf(self.frames.buffer(READ_BYTES, RESERVE_BYTES_MAX)).await {
                 Ok(0) => return Err(self.closed(io::ErrorKind::UnexpectedEof.into())),

@@ -3,7 +3,6 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::Waker;
 use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
@@ -31,7 +30,7 @@ pub(crate) struct ProducerShared {
     close_deadline: AtomicU64,
     /// The time that the driver has spent in its passes since this was last taken.
     pub(crate) busy_us: AtomicU64,
-    bell: Doorbell,
+    pub(super) bell: Doorbell,
 }
 
 impl ProducerShared {
@@ -58,15 +57,6 @@ impl ProducerShared {
 
     pub(crate) fn wake(&self) {
         self.bell.ring();
-    }
-
-    /// Registers the driver's waker at the start of a pass. Any later `wake` causes another pass.
-    pub(crate) fn register(&self, waker: &Waker) {
-        self.bell.listen(waker);
-    }
-
-    pub(crate) fn is_woken(&self) -> bool {
-        self.bell.is_rung()
     }
 
     /// Dispatches the core's output. The core must be unlocked. Snapshots go first, so that observers see the metadata that an event refers
@@ -109,9 +99,5 @@ impl ProducerShared {
 
     pub(crate) fn close_deadline(&self) -> Option<Moment> {
         Some(Moment(self.close_deadline.load(Ordering::Acquire))).filter(|deadline| deadline.0 > 0)
-    }
-
-    pub(crate) fn is_close_overdue(&self, now: Moment) -> bool {
-        self.close_deadline().is_some_and(|deadline| now >= deadline)
     }
 }
