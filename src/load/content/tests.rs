@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::*;
 use crate::kafka::wire::headers::Headers;
-use crate::model::SchemaSpec;
+use crate::model::{SchemaFormat, SchemaSpec};
 
 pub(super) fn spec(value: ValueSpec) -> ContentSpec {
     ContentSpec { value, key: None, headers: Vec::new(), schema: None, has_id_header: true }
@@ -25,6 +25,10 @@ fn values(content: &Content, seed: u64, producer: u32, count: u64) -> Vec<String
         String::from_utf8_lossy(writer.written().value).into_owned()
     };
     (0..count).map(&mut value).collect()
+}
+
+fn avro(file: &str, id: u32) -> Option<SchemaSpec> {
+    Some(SchemaSpec { format: SchemaFormat::Avro, schema_file: file.to_owned(), imports: Vec::new(), id: SchemaId::Fixed(id) })
 }
 
 fn replayed(name: &str, bytes: &[u8]) -> Result<Content, String> {
@@ -123,14 +127,9 @@ fn a_bad_file_is_named_with_its_line_and_without_its_content() {
 
 #[test]
 fn avro_has_confluents_framing_and_a_mismatch_names_its_field() {
-    let avro = Some(SchemaSpec {
-        format: crate::model::SchemaFormat::Avro,
-        schema_file: "s.avsc".to_owned(),
-        imports: Vec::new(),
-        id: SchemaId::Fixed(258),
-    });
     let schema = include_bytes!("../../../tests/data/flows/order.avsc");
-    let with = |text: String| load(&ContentSpec { schema: avro.clone(), ..spec(ValueSpec::Template(text)) }, 1, &[("s.avsc", schema)]);
+    let with =
+        |text: String| load(&ContentSpec { schema: avro("s.avsc", 258), ..spec(ValueSpec::Template(text)) }, 1, &[("s.avsc", schema)]);
     let good = r#"{"id":"{id}","price":-1.28,"at":1,"tier":"BASIC","former":{"shop.Tier":"GOLD"},"items":[{"count":-2}]}"#;
     let content = with(good.to_owned()).unwrap();
     let mut writer = Writer::new(&content, 1, ProducerIndex(0));
@@ -199,13 +198,7 @@ fn only_what_kcat_can_have_written_is_detected_as_its_dump() {
 
 #[test]
 fn one_binary_decimal_shows_that_all_decimal_strings_of_a_file_are_bytes() {
-    let avro = Some(SchemaSpec {
-        format: crate::model::SchemaFormat::Avro,
-        schema_file: "s".to_owned(),
-        imports: Vec::new(),
-        id: SchemaId::Fixed(0),
-    });
-    let spec = ContentSpec { schema: avro, ..spec(ValueSpec::File("f.json".to_owned(), None)) };
+    let spec = ContentSpec { schema: avro("s", 0), ..spec(ValueSpec::File("f.json".to_owned(), None)) };
     let schema = br#"{"type": "bytes", "logicalType": "decimal", "precision": 4, "scale": 0}"#;
     let first =
         |file: &str| load(&spec, 1, &[("s", schema), ("f.json", file.as_bytes())]).map(|content| values(&content, 1, 0, 1)[0].clone());
