@@ -58,6 +58,8 @@ fn record(condition: &Condition, results: &Results) {
     fs::create_dir(folder.path().join("apps")).unwrap();
     fs::write(folder.path().join(plain), history).unwrap();
     let mut tar = Command::new("tar");
+    // For JSON lines, these settings give a sixth less than the default.
+    tar.env("XZ_OPT", "--lzma2=preset=9e,pb=0,lc=4,nice=273,dict=16MiB");
     let output = tar.arg("-cJf").arg(condition.recording()).args(["facts.jsonl", plain]).current_dir(folder.path()).output().unwrap();
     assert!(output.status.success(), "{}", text(&output));
 }
