@@ -61,7 +61,7 @@ impl MetadataLogReader {
     pub(super) fn start(controllers: Vec<HostPort>, security: &Security, clock: Clock) -> Self {
         let (sender, state) = watch::channel(LogState::default());
         let config = TailConfig { controllers, client: security.named(CLIENT_ID), tells_history: false };
-        Self { _tail: Tail::start(config, clock, Traffic::default(), Arc::new(sender)), state }
+        Self { _tail: Tail::start(config, clock, Traffic::default(), Arc::new(ImageUpdater(sender))), state }
     }
 
     /// The current log. Waits for the initial read, at most until `until`.
@@ -82,12 +82,15 @@ fn not_read(state: &LogState, waited: Duration) -> ProbeFailure {
     }
 }
 
-impl TailObserver for watch::Sender<LogState> {
+#[derive(Debug)]
+struct ImageUpdater(watch::Sender<LogState>);
+
+impl TailObserver for ImageUpdater {
     fn event(&self, _at: Moment, event: &TailEvent<'_>) {
         match event {
             // This image includes uncommitted records. The committed state kept here is still valid.
             TailEvent::Image { why: ImageReason::Truncated, .. } => {}
-            TailEvent::Image { image, offset, controller, .. } => self.send_modify(|state| {
+            TailEvent::Image { image, offset, controller, .. } => self.0.send_modify(|state| {
                 let log = ControllerLog { image: Arc::new((*image).clone()), offset: *offset, controller: *controller, pending: 0 };
                 *state = LogState { log: Some(log), ..LogState::default() };
             }),
@@ -95,18 +98,18 @@ impl TailObserver for watch::Sender<LogState> {
                 if let LogEntry::Metadata(metadata) = &record.entry
                     && *metadata != MetadataRecord::NoOp
                 {
-                    self.send_modify(|state| state.pending.push_back((record.offset, metadata.clone())));
+                    self.0.send_modify(|state| state.pending.push_back((record.offset, metadata.clone())));
                 }
             }
-            TailEvent::Committed { high_watermark, .. } => self.send_modify(|state| state.commit(*high_watermark)),
-            TailEvent::Truncated { to_offset, .. } => self.send_modify(|state| state.truncate(*to_offset)),
-            TailEvent::Followed { controller: Some(controller), .. } => self.send_modify(|state| {
+            TailEvent::Committed { high_watermark, .. } => self.0.send_modify(|state| state.commit(*high_watermark)),
+            TailEvent::Truncated { to_offset, .. } => self.0.send_modify(|state| state.truncate(*to_offset)),
+            TailEvent::Followed { controller: Some(controller), .. } => self.0.send_modify(|state| {
                 state.lost = None;
                 if let Some(log) = &mut state.log {
                     log.controller = *controller;
                 }
             }),
-            TailEvent::Followed { controller: None, detail, .. } => self.send_modify(|state| state.lost = Some((*detail).to_owned())),
+            TailEvent::Followed { controller: None, detail, .. } => self.0.send_modify(|state| state.lost = Some((*detail).to_owned())),
         }
     }
 }
@@ -133,8 +136,9 @@ mod tests {
     }
 
     /// A log that has been read to offset 7 and has no topics.
-    fn read() -> (watch::Sender<LogState>, watch::Receiver<LogState>, Moment) {
-        let (updater, state) = watch::channel(LogState::default());
+    fn read() -> (ImageUpdater, watch::Receiver<LogState>, Moment) {
+        let (sender, state) = watch::channel(LogState::default());
+        let updater = ImageUpdater(sender);
         let at = Clock::real().now();
         updater.event(at, &TailEvent::Image { image: &Image::default(), offset: 7, controller: BrokerId(3), why: ImageReason::First });
         (updater, state, at)
