@@ -98,7 +98,10 @@ fn json_string(text: &str) -> Option<String> {
 fn in_text(line: &str) -> Option<&str> {
     let names = || words(line).filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()));
     let is_warning = match names().take(PREFIX_WORDS).find(|word| is_one_of(word, &LEVELS) || is_one_of(word, &LOWER_LEVELS)) {
-        _ if line.starts_with([' ', '\t']) && line.trim_start().starts_with("at ") => false,
+        // Stack frames and quoted source code are indented, and have words such as `error` in their names.
+        level if line.starts_with([' ', '\t']) && level.is_none_or(|level| level.contains(char::is_lowercase)) => {
+            line.contains("Error: ") || line.contains("Exception: ")
+        }
         Some(level) => is_one_of(level, &LEVELS),
         None => {
             let is_failure = |word: &str| word.ends_with("Exception") || word.ends_with("Error") || is_one_of(word, &["failed", "error"]);
@@ -130,6 +133,23 @@ fn a_json_line_is_read_by_its_level_and_message() {
         ("[10:00:00 WRN] queue is full", Some("WRN] queue is full")),
     ] {
         assert_eq!(warning(line).as_deref(), expected, "{line}");
+    }
+}
+
+#[test]
+fn the_frames_and_source_lines_of_a_stack_trace_are_not_errors() {
+    for (line, is_a_problem) in [
+        ("    raise KafkaException(message.error())", false),
+        ("  File \"/app/error.py\", line 3, in run", false),
+        ("\t/usr/lib/go/src/runtime/panic.go:884 +0x213", false),
+        ("\tat org.apache.kafka.common.protocol.Errors.exception(KafkaException.java:5)", false),
+        ("    if (err) throw err;", false),
+        ("cimpl.KafkaException: KafkaError{code=_TIMED_OUT}", true),
+        ("  [cause]: KafkaJSConnectionError: Connection timeout", true),
+        (" WARN orders: slow commit", true),
+        (" INFO orders: lastError: none", false),
+    ] {
+        assert_eq!(warning(line).is_some(), is_a_problem, "{line}");
     }
 }
 
