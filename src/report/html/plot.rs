@@ -5,7 +5,8 @@ use maud::{Markup, html};
 use crate::digits::grouped;
 
 const SIZE: [f64; 2] = [640.0, 260.0];
-const X: [f64; 2] = [70.0, 620.0];
+/// Leaves room for the last label, which is centred.
+const X: [f64; 2] = [70.0, 600.0];
 const Y: [f64; 2] = [215.0, 25.0];
 const COLOURS: usize = 8;
 
