@@ -111,7 +111,7 @@ async fn a_rolling_restart_is_rejected_unless_every_topic_can_spare_each_broker(
         ((CLUSTER, LITERAL, "kafka-cluster"), DESCRIBE, "an ACL is missing: Describe on the topic orders (2 topics hidden)"),
         ((TOPIC, LITERAL, "orders"), DESCRIBE, "an ACL is missing: Describe on the topic payments"),
         ((TOPIC, LITERAL, "*"), DESCRIBE, "an ACL is missing: DescribeConfigs on the topic orders"),
-        ((TOPIC, LITERAL, "*"), DESCRIBE_CONFIGS, "payments/0 is under-replicated (ISR 0, 1 of 0, 1, 2)"),
+        ((TOPIC, LITERAL, "*"), DESCRIBE_CONFIGS, "a reassignment is adding broker 2 to payments/0"),
     ] {
         project.allow_stranger(resource, operation).await;
         project.assert_rejected(&roll, 3, expected).await;
