@@ -121,9 +121,9 @@ mod tests {
     use crate::kafka::admin::fake::one_broker;
 
     /// Takes each topic's name and number of probed partitions.
-    fn probe(topics: &[(&str, u32)]) -> BrokerProbe {
+    fn probe(topics: &[(&str, u32)], timeout_ms: u64) -> BrokerProbe {
         let topics = topics.iter().map(|&(name, probed)| WatchedTopic { name: name.into(), probed }).collect();
-        BrokerProbe::new(topics, Duration::from_millis(500), &Security::plaintext(), Clock::real(), Traffic::default())
+        BrokerProbe::new(topics, Duration::from_millis(timeout_ms), &Security::plaintext(), Clock::real(), Traffic::default())
     }
 
     #[tokio::test(start_paused = true)]
@@ -137,7 +137,7 @@ mod tests {
             state.ends.insert(("orders".into(), 0), (40, 45));
             state.ends.insert(("more".into(), 0), (7, 7));
         }
-        let probe = probe(&[("orders", 3), ("absent", 4), ("more", 1)]);
+        let probe = probe(&[("orders", 3), ("absent", 4), ("more", 1)], 500);
         let led = probe.led_by(BrokerId(1), &broker.host_port()).await.unwrap();
         assert_eq!((led.leaders, led.under_replicated), (4, 1));
         let ends: Vec<_> =
@@ -152,7 +152,7 @@ mod tests {
     async fn a_broker_that_leads_nothing_gets_no_list_offsets_request() {
         let (state, broker) = one_broker().await;
         state.lock().unwrap().topics.insert("orders".into(), vec![vec![2]]);
-        let probe = probe(&[("orders", 1)]);
+        let probe = probe(&[("orders", 1)], 500);
         assert_eq!(probe.led_by(BrokerId(1), &broker.host_port()).await, Some(LedPartitions::default()));
         assert!(state.lock().unwrap().requests.iter().all(|(_, api, _)| *api != ApiKey::ListOffsets));
     }
@@ -162,7 +162,7 @@ mod tests {
         let (state, broker) = one_broker().await;
         state.lock().unwrap().topics.insert("orders".into(), vec![vec![1, 2]]);
         let set_end = |end| state.lock().unwrap().ends.insert(("orders".into(), 0), (40, end));
-        let probe = probe(&[("orders", 1)]);
+        let probe = probe(&[("orders", 1)], 500);
         let listener = broker.host_port();
         set_end(45);
         let sample =
@@ -183,7 +183,7 @@ mod tests {
     async fn an_unresponsive_broker_gives_no_result() {
         let (_, broker) = one_broker().await;
         broker.freeze(true);
-        let probe = probe(&[("orders", 1)]);
+        let probe = probe(&[("orders", 1)], 30);
         assert_eq!(probe.led_by(BrokerId(1), &broker.host_port()).await, None);
     }
 }
