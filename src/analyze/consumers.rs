@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use crate::analyze::counts::add_all;
 use crate::analyze::coverage::Coverage;
 use crate::analyze::findings::ConsumerFinding;
 use crate::analyze::load::{merge, quantiles};
 use crate::analyze::parts::{RunPart, RunParts};
-use crate::analyze::requesters::add_all;
 use crate::analyze::window::Window;
 use crate::kafka::wire::error::ErrorCode;
 use crate::model::Window as NamedWindow;

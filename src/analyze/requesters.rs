@@ -1,7 +1,6 @@
 //! Totals for each requester group over the whole run.
 
-use std::collections::BTreeMap;
-
+use crate::analyze::counts::add_all;
 use crate::analyze::findings::RequesterFinding;
 use crate::analyze::load::{merge, quantiles};
 use crate::analyze::peak::PeakSecond;
@@ -88,13 +87,6 @@ impl RequesterTotals {
     }
 }
 
-/// Adds the counts in `more` to `sum`.
-pub(crate) fn add_all(sum: &mut BTreeMap<String, u64>, more: &BTreeMap<String, u64>) {
-    for (name, count) in more {
-        *sum.entry(name.clone()).or_default() += count;
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -114,7 +106,7 @@ mod tests {
         assert_eq!((storm.due, storm.sent, storm.ok, storm.failed), (1_300, 1_400, 1_380, 20));
         assert_eq!((storm.sent_per_second_max, storm.response_bytes_per_answer), (150, Some(13 * 500_000 / 1_380)));
         assert_eq!((storm.topics_max, storm.partitions_max), (Some(10), Some(100)));
-        assert_eq!(storm.errors, BTreeMap::from([("disconnected".to_owned(), 20)]));
+        assert_eq!(storm.errors, [("disconnected".to_owned(), 20)].into());
         let counts = [storm.warmup_round_trip, storm.baseline_round_trip, storm.after_round_trip].map(|window| window.unwrap().count);
         assert_eq!(counts, [100, 1_000, 200]);
         assert_eq!(requesters.unreadable, 0);

@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
+use crate::analyze::counts::add_all;
 use crate::analyze::findings::RequestFinding;
 use crate::analyze::known::Known;
-use crate::analyze::requesters::add_all;
 use crate::analyze::storm::aggregate::spread;
 use crate::ids::ProducerIndex;
 use crate::record::event::{Event, GroupInfo, TimedEvent, UNKNOWN_REASON};

@@ -59,8 +59,10 @@ impl Payload {
 
     /// Values of any size up to `max_size_bytes`, of whose filler only a share is random.
     pub(crate) fn varied(self, max_size_bytes: Option<usize>, random_share: f64) -> Self {
-        let size_bytes_max = max_size_bytes.unwrap_or(0).max(self.size_bytes);
-        Self { random_share, size_bytes_max, buffer: buffer_for(size_bytes_max), ..self }
+        match max_size_bytes.filter(|max| *max > self.size_bytes) {
+            Some(size_bytes_max) => Self { random_share, size_bytes_max, buffer: buffer_for(size_bytes_max), ..self },
+            None => Self { random_share, ..self },
+        }
     }
 
     pub(crate) fn size_bytes_max(&self) -> usize {

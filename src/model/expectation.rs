@@ -1,5 +1,6 @@
 //! Conditions on the metrics of a run.
 
+use std::cmp::Ordering;
 use std::fmt;
 
 use super::{MetricId, Window};
@@ -114,16 +115,23 @@ impl Comparison {
 
     /// Evaluates the comparison of `left` with `right`.
     #[must_use]
-    #[allow(clippy::float_cmp, reason = "counts are exact in f64, and a plan that says == means it")]
     pub fn holds(self, left: f64, right: f64) -> bool {
-        match self {
-            Self::Equal => left == right,
-            Self::NotEqual => left != right,
-            Self::Less => left < right,
-            Self::LessOrEqual => left <= right,
-            Self::Greater => left > right,
-            Self::GreaterOrEqual => left >= right,
-        }
+        self.accepts(left.partial_cmp(&right))
+    }
+
+    /// `None`: the values cannot be compared, so they are only unequal.
+    pub(super) fn accepts(self, ordering: Option<Ordering>) -> bool {
+        ordering.map_or(
+            self == Self::NotEqual,
+            match self {
+                Self::Equal => Ordering::is_eq,
+                Self::NotEqual => Ordering::is_ne,
+                Self::Less => Ordering::is_lt,
+                Self::LessOrEqual => Ordering::is_le,
+                Self::Greater => Ordering::is_gt,
+                Self::GreaterOrEqual => Ordering::is_ge,
+            },
+        )
     }
 }
 

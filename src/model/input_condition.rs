@@ -67,8 +67,7 @@ impl InputCondition {
             (Constant::Number(constant), Some(value)) => compare_numbers(String::from_utf8_lossy(value).trim(), constant),
             (Constant::Text(constant), Some(value)) => Some(value.cmp(constant.as_bytes())),
         };
-        // An ordering is -1, 0 or 1.
-        ordering.map_or(self.operator == Comparison::NotEqual, |ordering| self.operator.holds(f64::from(ordering as i8), 0.0))
+        self.operator.accepts(ordering)
     }
 }
 

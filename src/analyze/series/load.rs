@@ -7,9 +7,9 @@ use super::number::Number;
 use super::sample_count::SampleCount;
 use super::scale::{Line, Merge, Scale};
 use super::sketch::Sketch;
+use crate::analyze::counts::add_all;
 use crate::analyze::histograms::Histograms;
 use crate::analyze::known::Known;
-use crate::analyze::requesters::add_all;
 use crate::ordering::CollectTree;
 use crate::record::event::{GroupSecond, RequesterSecond, Totals};
 

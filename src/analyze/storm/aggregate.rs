@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::clients::{ClientTraffic, GroupTraffic, Sent, Sums};
+use crate::analyze::counts::add_all;
 use crate::analyze::load::merged;
 use crate::analyze::parts::RunPart;
-use crate::analyze::requesters::add_all;
 use crate::analyze::spread::Spread;
 use crate::record::histogram::LatencyHistogram;
 

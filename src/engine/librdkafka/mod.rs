@@ -18,6 +18,7 @@ use rdkafka::config::{ClientConfig, RDKafkaLogLevel};
 use rdkafka::producer::BaseProducer;
 
 use crate::cluster::Access;
+use crate::digits::joined;
 use crate::engine::group::start_group;
 use crate::engine::librdkafka::client::LibrdkafkaFactory;
 use crate::engine::librdkafka::poller::Pollers;
@@ -56,7 +57,7 @@ impl ConfiguredEngine {
             config.set(key, value);
         }
         if !bootstrap.is_empty() {
-            config.set("bootstrap.servers", bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(","));
+            config.set("bootstrap.servers", joined(bootstrap, ","));
         }
         // Needed for `debug` output to reach the client's context.
         config.set_log_level(RDKafkaLogLevel::Debug);

@@ -241,6 +241,7 @@ fn traced_node<'a>(
     let sharing = address.map(|address| advertised.sharing(address)).filter(|sharing| sharing.contains(&id)).unwrap_or_default();
     let others = address.filter(|_| is_fenced == Some(true) && sharing.is_empty()).map(|address| advertised.listed_at(address));
     let successor = others.into_iter().flatten().find(|other| *other != id);
+    let quorum = observation.quorum();
     TracedNode {
         id,
         address,
@@ -252,8 +253,8 @@ fn traced_node<'a>(
         is_fenced,
         registration,
         is_replica,
-        role: observation.quorum().and_then(|quorum| role(quorum, id)),
-        log: observation.quorum().and_then(|quorum| log_progress(quorum, id)),
+        role: quorum.and_then(|quorum| role(quorum, id)),
+        log: quorum.and_then(|quorum| log_progress(quorum, id)),
     }
 }
 
