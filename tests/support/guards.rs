@@ -110,7 +110,7 @@ impl State {
             (Self::Stopped | Self::Fenced | Self::FencedWithSmallDisk, _) => Some("broker 2 is down or fenced"),
             (Self::AllButOneDown, _) => Some("brokers 1 and 2 are down or fenced"),
             (Self::Leased, Need::NodeFault | Need::BrokerConfig) => Some("holds the lease"),
-            (Self::Reassigning, Need::NodeFault) => Some("is under-replicated"),
+            (Self::Reassigning, Need::NodeFault) => Some("a reassignment is adding broker 2"),
             (Self::SmallDisk, Need::LargeWrite) => Some(" fill the "),
             (Self::Healthy | Self::FencedWithoutReplicas | Self::Leased | Self::Reassigning | Self::SmallDisk, _) => None,
         }

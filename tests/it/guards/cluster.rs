@@ -15,6 +15,7 @@ use kafka_protocol::messages::describe_log_dirs_response::{DescribeLogDirsPartit
 use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
 use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
+use kafka_protocol::messages::list_partition_reassignments_response::{OngoingPartitionReassignment, OngoingTopicReassignment};
 use kafka_protocol::messages::*;
 
 use super::matrix::{PROPERTY, SMALL_DISK_BYTES, State};
@@ -93,6 +94,7 @@ impl Cluster {
             ApiKey::CreateTopics => call.respond(|request| self.create(request)),
             ApiKey::DeleteTopics => call.respond(|request| self.delete(request)),
             ApiKey::ListOffsets => call.respond(offsets),
+            ApiKey::ListPartitionReassignments => call.reply(&self.reassignments()),
             ApiKey::ListGroups => call.reply(&ListGroupsResponse::default()),
             ApiKey::FindCoordinator => call.reply(&FindCoordinatorResponse::default().with_node_id(BrokerId(broker))),
             ApiKey::OffsetFetch => call.reply(&OffsetFetchResponse::default()),
@@ -118,6 +120,7 @@ impl Cluster {
             (ApiKey::CreatePartitions, 0, 3),
             (ApiKey::DeleteTopics, 6, 6),
             (ApiKey::ListOffsets, 1, 7),
+            (ApiKey::ListPartitionReassignments, 0, 0),
             (ApiKey::ListGroups, 0, 4),
             (ApiKey::DeleteGroups, 0, 2),
             (ApiKey::FindCoordinator, 0, 3),
@@ -149,6 +152,12 @@ impl Cluster {
             .with_cluster_id(Some(text("fake")))
             .with_brokers(brokers.collect())
             .with_topics(names.iter().map(topic).collect())
+    }
+
+    fn reassignments(&self) -> ListPartitionReassignmentsResponse {
+        let partition = OngoingPartitionReassignment::default().with_adding_replicas(vec![BrokerId(2)]);
+        let topic = OngoingTopicReassignment::default().with_name(TopicName(text("orders"))).with_partitions(vec![partition]);
+        ListPartitionReassignmentsResponse::default().with_topics(Vec::from_iter((self.state == State::Reassigning).then_some(topic)))
     }
 
     fn describe(&self, request: &DescribeClusterRequest) -> DescribeClusterResponse {
