@@ -13,6 +13,7 @@ use crate::engine::recorder::lock;
 use crate::engine::traffic::Printed;
 use crate::masking::{Masked, Masker};
 use crate::record::apps::QUOTED_LINES;
+use crate::record::evidence::log;
 
 /// A full file becomes `NAME.log.1` and replaces the one before, so the end of the output is always kept.
 const FILE_BYTES_MAX: u64 = 4 << 20;
@@ -29,6 +30,11 @@ const ERROR_MARKERS: [&str; 7] = ["Exception: ", "Error: ", "panic: ", "ERROR", 
 
 /// Errors this close together are one series, whose first usually names the cause.
 const ERROR_SERIES_GAP: Duration = Duration::from_secs(5);
+
+/// Where a line marks an error. A marker also occurs in the source lines of a stack trace, and in lines of a lower level.
+fn error_marker(line: &str) -> Option<usize> {
+    ERROR_MARKERS.iter().find_map(|marker| line.find(marker)).filter(|_| log::warning(line).is_some())
+}
 
 /// An excerpt of a line. In a long line it starts at the word that contains `byte`, because a log prefix can be longer than the message.
 fn excerpt(line: &Masked, byte: usize) -> Masked {
@@ -108,7 +114,7 @@ impl OutputLog {
 
     /// The error that was logged just now, if a stack trace or the like has pushed it out of the lines that a report quotes.
     pub(in crate::engine) fn hidden_error(&self, now: Moment) -> Option<Masked> {
-        let is_shown = self.last_lines().iter().rev().take(QUOTED_LINES).any(|line| ERROR_MARKERS.iter().any(|mark| line.contains(mark)));
+        let is_shown = self.last_lines().iter().rev().take(QUOTED_LINES).any(|line| error_marker(line).is_some());
         self.logged_error().filter(|(_, at)| !is_shown && now.since(*at) <= ERROR_SERIES_GAP).map(|(line, _)| line)
     }
 
@@ -128,7 +134,7 @@ impl OutputLog {
         let masked = masker.mask(line);
         let saved = if self.printed.is_some() { masker.without_values(line) } else { masked.to_string() };
         if !masked.trim().is_empty() && !super::verifiable::is_event(line) {
-            let mark = ERROR_MARKERS.iter().find_map(|mark| masked.find(mark));
+            let mark = error_marker(&masked);
             if let Some(printed) = &self.printed {
                 lock(printed).add(&masked, mark.is_some());
             }
@@ -189,6 +195,8 @@ mod tests {
         let node = "TypeError: no group\n    at run (a.js:1)\n  code: 22\n}\n";
         assert_eq!([hidden(node, 1), hidden(node, 60)], [Some("TypeError: no group".into()), None]);
         assert_eq!(hidden("ERROR retrying\nTraceback\n  File a.py\n    run()\nKeyError: 1\n", 1), None);
+        let source = "INFO state ERROR ended\n    if code == UNKNOWN_SERVER_ERROR:\nKeyError: 1\nINFO a\nINFO b\nINFO c\n";
+        assert_eq!(hidden(source, 1), Some("KeyError: 1".into()));
     }
 
     #[test]
