@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::analyze::counts::add_all;
 use crate::analyze::coverage::Coverage;
 use crate::analyze::findings::ConsumerFinding;
 use crate::analyze::load::{merge, quantiles};
@@ -11,6 +10,7 @@ use crate::analyze::parts::{RunPart, RunParts};
 use crate::analyze::window::Window;
 use crate::kafka::wire::error::ErrorCode;
 use crate::model::Window as NamedWindow;
+use crate::record::counts::add_all;
 use crate::record::event::{ConsumerInfo, ConsumerSecond, Event, TimedEvent};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 

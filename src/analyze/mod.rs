@@ -18,7 +18,6 @@ pub(crate) mod bench;
 pub(crate) mod capacity;
 pub mod compare;
 pub(crate) mod consumers;
-mod counts;
 mod coverage;
 pub(crate) mod diagnosis;
 pub(crate) mod effects;

@@ -1,10 +1,10 @@
 //! Totals for each requester group over the whole run.
 
-use crate::analyze::counts::add_all;
 use crate::analyze::findings::RequesterFinding;
 use crate::analyze::load::{merge, quantiles};
 use crate::analyze::peak::PeakSecond;
 use crate::analyze::window::Window;
+use crate::record::counts::add_all;
 use crate::record::event::{Event, RequesterInfo, RequesterSecond, TimedEvent};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 

@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
-use crate::analyze::counts::add_all;
 use crate::analyze::findings::RequestFinding;
 use crate::analyze::known::Known;
 use crate::analyze::storm::aggregate::spread;
 use crate::ids::ProducerIndex;
+use crate::record::counts::add_all;
 use crate::record::event::{Event, GroupInfo, TimedEvent, UNKNOWN_REASON};
 
 type ByReason = BTreeMap<String, u64>;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::counts::add_all;
 use super::course::RunEvent;
 use super::event::Event;
 use crate::ids::BrokerId;
@@ -112,8 +113,8 @@ impl ProduceCounts {
         self.batches += other.batches;
         self.bytes += other.bytes;
         self.busy_us = self.busy_us.into_iter().chain(other.busy_us).reduce(u64::saturating_add);
-        other.bytes_by_broker.iter().for_each(|(node, bytes)| *self.bytes_by_broker.entry(*node).or_default() += bytes);
-        other.round_trips_us.iter().for_each(|(node, us)| *self.round_trips_us.entry(*node).or_default() += us);
+        add_all(&mut self.bytes_by_broker, &other.bytes_by_broker);
+        add_all(&mut self.round_trips_us, &other.round_trips_us);
     }
 }
 

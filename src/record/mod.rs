@@ -13,6 +13,7 @@ pub(crate) mod broker_second;
 pub(crate) mod bulk;
 pub(crate) mod channel;
 pub mod consumers;
+pub(crate) mod counts;
 pub(crate) mod course;
 pub(crate) mod detected;
 pub(crate) mod effects;

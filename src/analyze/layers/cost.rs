@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::results::ProbeFinding;
-use crate::analyze::counts::add_all;
 use crate::analyze::known::Known;
+use crate::record::counts::add_all;
 use crate::record::layer_events::ProbeSecond;
 
 /// CPU time summed over seconds. Unknown if any second's is.

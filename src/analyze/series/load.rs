@@ -7,10 +7,10 @@ use super::number::Number;
 use super::sample_count::SampleCount;
 use super::scale::{Line, Merge, Scale};
 use super::sketch::Sketch;
-use crate::analyze::counts::add_all;
 use crate::analyze::histograms::Histograms;
 use crate::analyze::known::Known;
 use crate::ordering::CollectTree;
+use crate::record::counts::add_all;
 use crate::record::event::{GroupSecond, RequesterSecond, Totals};
 
 type ByReason = BTreeMap<String, u64>;

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::clients::{ClientTraffic, GroupTraffic, Sent, Sums};
-use crate::analyze::counts::add_all;
 use crate::analyze::load::merged;
 use crate::analyze::parts::RunPart;
 use crate::analyze::spread::Spread;
+use crate::record::counts::add_all;
 use crate::record::histogram::LatencyHistogram;
 
 /// A group's Metadata traffic. `None` means that its client does not report the value.

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use super::aggregate::spread;
 use super::findings::ClientFinding;
 use super::peak::Peak;
-use crate::analyze::counts::add_all;
 use crate::analyze::coverage::{Coverage, length_us};
 use crate::analyze::known::Known;
 use crate::analyze::load::{merge, quantiles};
@@ -13,6 +12,7 @@ use crate::analyze::parts::{RunPart, RunParts};
 use crate::analyze::peak::PeakSecond;
 use crate::clock::SECOND_US;
 use crate::ids::ProducerIndex;
+use crate::record::counts::add_all;
 use crate::record::event::{GroupSecond, RequesterSecond, RunStarted, UNKNOWN_REASON};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 

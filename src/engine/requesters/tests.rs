@@ -9,6 +9,7 @@ use crate::engine::fixtures;
 use crate::kafka::admin::fake::{FakeBroker, Shared as FakeState, shared as fake_state};
 use crate::model::Active;
 use crate::record::channel::{self, EventSource};
+use crate::record::counts::add_all;
 use crate::record::event::{Event, RequesterSecond};
 use crate::record::histogram::LatencyHistogram;
 
@@ -57,8 +58,8 @@ impl Fixture {
             sum.topics_max = sum.topics_max.max(second.topics_max);
             sum.partitions_max = sum.partitions_max.max(second.partitions_max);
             (sum.in_flight, sum.connected) = (second.in_flight, second.connected);
-            second.by_node.iter().for_each(|(node, count)| *sum.by_node.entry(node.clone()).or_default() += count);
-            second.errors.iter().for_each(|(kind, count)| *sum.errors.entry(kind.clone()).or_default() += count);
+            add_all(&mut sum.by_node, &second.by_node);
+            add_all(&mut sum.errors, &second.errors);
         }
         sums
     }

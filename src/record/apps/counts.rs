@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::record::counts::add_all;
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct AppSecond {
@@ -64,9 +66,8 @@ impl WireCounts {
         add!(connections bootstrap_connections lost_connections responses served metadata_requests metadata_request_bytes);
         add!(metadata_response_bytes acknowledged sent_without_acks fetched rejected_batches unanswered_batches retried_batches);
         add!(commits failed_commits injected_faults short_delays reported_acknowledged reported_failed);
-        for (sums, more) in [(&mut self.requests, &other.requests), (&mut self.errors, &other.errors)] {
-            more.iter().for_each(|(name, count)| *sums.entry(name.clone()).or_default() += count);
-        }
+        add_all(&mut self.requests, &other.requests);
+        add_all(&mut self.errors, &other.errors);
     }
 }
 
