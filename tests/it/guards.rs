@@ -190,6 +190,15 @@ async fn a_running_reassignment() {
     check(State::Reassigning).await;
 }
 
+#[test]
+fn a_reassignment_that_cannot_be_listed_counts_as_lag() {
+    let fake = Fake::start(State::Reassigning);
+    matrix::write_plans(fake.folder.path());
+    std::fs::write(fake.folder.path().join("no-reassignments"), "").unwrap();
+    let refusal = fake.output(&format!("run restart.toml {FAULT_OPTIONS}"), 3);
+    assert!(refusal.contains("orders/0 is under-replicated") && !fake.folder.path().join("down-0").exists(), "{refusal}");
+}
+
 #[tokio::test]
 async fn a_small_disk() {
     let fake = check(State::SmallDisk).await;

@@ -94,6 +94,9 @@ impl Cluster {
             ApiKey::CreateTopics => call.respond(|request| self.create(request)),
             ApiKey::DeleteTopics => call.respond(|request| self.delete(request)),
             ApiKey::ListOffsets => call.respond(offsets),
+            ApiKey::ListPartitionReassignments if self.folder.join("no-reassignments").exists() => {
+                call.reply(&ListPartitionReassignmentsResponse::default().with_error_code(CLUSTER_AUTHORIZATION_FAILED))
+            }
             ApiKey::ListPartitionReassignments => call.reply(&self.reassignments()),
             ApiKey::ListGroups => call.reply(&ListGroupsResponse::default()),
             ApiKey::FindCoordinator => call.reply(&FindCoordinatorResponse::default().with_node_id(BrokerId(broker))),
