@@ -42,8 +42,10 @@ fn replay(name: &str, run: &Path, violations: &mut Vec<String>) -> (String, Stri
     let (json, summary) = (replay.json().unwrap(), replay.text(false, false));
     assert!(!json.contains("plan_unreadable"), "{name}: {summary}");
     replay.write_page().unwrap();
-    let problems = serde_json::from_str::<Value>(&json).unwrap()["problems"].as_array().unwrap().len();
-    violations.extend((problems == 1 && summary.lines().count() > 20).then(|| format!("{name}: over 20 lines for one problem")));
+    let problems = serde_json::from_str::<Value>(&json).unwrap()["problems"].as_array().unwrap().clone();
+    let repeated = problems.iter().enumerate().filter(|(at, problem)| problems[..*at].contains(problem));
+    violations.extend(repeated.map(|(_, problem)| format!("{name}: listed twice: {}", problem["effect"])));
+    violations.extend((problems.len() == 1 && summary.lines().count() > 20).then(|| format!("{name}: over 20 lines for one problem")));
     violations.extend(consistency::violations(run, &json, &summary).into_iter().map(|violation| format!("{name}: {violation}")));
     (json, summary)
 }

@@ -179,5 +179,7 @@ pub(super) fn retried_errors(diagnosis: &Diagnosis) -> Vec<Problem> {
         observations: vec![Observation { at_ms: Some(change.start_ms), text: change.description.clone() }],
         ..Problem::new(Kind::Warnings, change.client.as_slice(), change.description.clone())
     };
-    changes.chain(others).map(problem).collect()
+    // A change that lasts through several incidents is in each of them.
+    let mut seen = BTreeSet::new();
+    changes.chain(others).filter(|change| seen.insert((change.start_ms, &change.description))).map(problem).collect()
 }

@@ -31,6 +31,7 @@ fn each_client_has_the_true_cause_or_the_true_observation_first() {
     let mut wrong = 0;
     for condition in conditions::all() {
         let folder = unpack(&condition.recording());
+        crate::figures::consistent(&condition.name, folder.path());
         for row in grade(&condition, folder.path()) {
             println!("{}", row.text);
             wrong += usize::from(!row.is_right);
