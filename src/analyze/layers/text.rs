@@ -127,7 +127,7 @@ pub(crate) fn clause(reason: Reason, group: &str) -> Option<String> {
         Why::Rejected(code) => format!("{broker} returned {}", ErrorCode(code)),
         Why::OutOfSequence => format!("{broker} returned {}", ErrorCode(super::clients::OUT_OF_ORDER)),
         Why::TimedOut => format!("`{group}` got no response from {broker} until its own request timeout expired"),
-        Why::NotAppended => format!("the leader, {broker}, appended no record"),
+        Why::NotAppended => format!("samples of the log on the leader, {broker}, showed no new record"),
         Why::ConnectionsFailed => format!("connections of `{group}` to the leader, {broker}, failed or ended"),
         Why::SlowCommits => "the leader committed records over a second after it had appended them".to_owned(),
         Why::Injected => format!("the proxy injected a protocol fault, and `{group}` had to wait or retry"),

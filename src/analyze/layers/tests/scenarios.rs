@@ -136,7 +136,7 @@ fn moved_and_known_until(ok_ms: Option<i64>) -> Sample {
 #[test]
 fn requests_that_do_not_reach_the_new_leader_are_stuck_on_their_route() {
     let stream = log_of_new_leader(log_of_new_leader(moved_and_known(), 12, 70, 70), 30, 70, 70);
-    let text = "orders/0: from 10.2 s to the end of the run; meanwhile, the leader, broker 3, appended no record";
+    let text = "orders/0: from 10.2 s to the end of the run; meanwhile, samples of the log on the leader, broker 3, showed no new record";
     assert_eq!(outline(&bottleneck(&stream.routed(STEADY, 3, 10_205).end(40_000), 1)), (Layer::Route, Some(3), Some("steady"), true, text));
     // Without a connection they cannot even be sent, and the log is not sampled.
     let stream = moved_and_known().disconnected(STEADY, 3, ("setup_timeout", 0), 38_400);
