@@ -1,7 +1,7 @@
 //! The guards of an existing cluster, on a fake one. `tests/live/full/guards.rs` has the same cases on real brokers.
 
 mod cluster;
-#[path = "../support/guards.rs"]
+#[path = "../support/guards/mod.rs"]
 mod matrix;
 mod secrets;
 

@@ -1,6 +1,6 @@
 //! The guards of an existing cluster on real brokers, and the load of a `chaos` that is suspended or killed.
 
-#[path = "../../support/guards.rs"]
+#[path = "../../support/guards/mod.rs"]
 mod matrix;
 
 use std::time::Duration;
