@@ -1,6 +1,9 @@
 //! The guards of an existing cluster, on a fake one. `tests/live/full/guards.rs` has the same cases on real brokers.
 
+mod applications;
 mod cluster;
+mod groups;
+mod load;
 #[path = "../support/guards/mod.rs"]
 mod matrix;
 mod secrets;

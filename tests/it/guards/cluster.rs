@@ -1,5 +1,6 @@
 //! Three fake brokers that keep topics and count the bytes written to them. A broker is down while the file `down-ID` exists.
-//! The user has no ACL for Alter and AlterConfigs while the file `no-alter` exists, and may not describe the quorum with `no-quorum`.
+//! The user has no ACL for Alter and AlterConfigs while the file `no-alter` exists, and may not describe the quorum with `no-quorum`,
+//! or the log directories with `no-log-dirs`.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,6 +19,7 @@ use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionRespon
 use kafka_protocol::messages::list_partition_reassignments_response::{OngoingPartitionReassignment, OngoingTopicReassignment};
 use kafka_protocol::messages::*;
 
+use super::groups::Groups;
 use super::matrix::{PROPERTY, SMALL_DISK_BYTES, State};
 use crate::fake_broker::messages::{self, text};
 use crate::fake_broker::{Call, Reply, listen_on_thread};
@@ -43,12 +45,13 @@ struct Cluster {
     topics: BTreeMap<String, Vec<Partition>>,
     /// The dynamic value of [`PROPERTY`].
     property: Option<String>,
+    groups: Groups,
 }
 
 /// Returns the listeners.
 pub(super) fn start(state: State, folder: PathBuf) -> Vec<HostPort> {
     let topics = [("orders".to_owned(), vec![Partition { replicas: vec![0, 1, 2], bytes: 0 }])].into();
-    let cluster = Arc::new(Mutex::new(Cluster { state, folder, ports: Vec::new(), topics, property: None }));
+    let cluster = Arc::new(Mutex::new(Cluster { state, folder, ports: Vec::new(), topics, property: None, groups: Groups::new() }));
     let listen = |id| {
         let cluster = Arc::clone(&cluster);
         listen_on_thread(move || {
@@ -88,6 +91,9 @@ impl Cluster {
                 call.reply(&DescribeQuorumResponse::default().with_error_code(CLUSTER_AUTHORIZATION_FAILED))
             }
             ApiKey::DescribeQuorum => call.respond::<DescribeQuorumRequest>(|_| quorum()),
+            ApiKey::DescribeLogDirs if self.folder.join("no-log-dirs").exists() => {
+                call.reply(&DescribeLogDirsResponse::default().with_error_code(CLUSTER_AUTHORIZATION_FAILED))
+            }
             ApiKey::DescribeLogDirs => call.respond::<DescribeLogDirsRequest>(|_| self.log_dirs(broker)),
             ApiKey::DescribeConfigs => call.respond(|request| self.configs(request)),
             ApiKey::IncrementalAlterConfigs => call.respond(|request| self.alter(request)),
@@ -98,9 +104,14 @@ impl Cluster {
                 call.reply(&ListPartitionReassignmentsResponse::default().with_error_code(CLUSTER_AUTHORIZATION_FAILED))
             }
             ApiKey::ListPartitionReassignments => call.reply(&self.reassignments()),
-            ApiKey::ListGroups => call.reply(&ListGroupsResponse::default()),
-            ApiKey::FindCoordinator => call.reply(&FindCoordinatorResponse::default().with_node_id(BrokerId(broker))),
-            ApiKey::OffsetFetch => call.reply(&OffsetFetchResponse::default()),
+            ApiKey::ListGroups => call.reply(&self.groups.list()),
+            ApiKey::DeleteGroups => call.respond(|request| self.groups.delete(request)),
+            ApiKey::OffsetCommit => call.respond(|request| self.groups.commit(request)),
+            ApiKey::FindCoordinator => {
+                let coordinator = FindCoordinatorResponse::default().with_node_id(BrokerId(broker));
+                call.reply(&coordinator.with_host(text("127.0.0.1")).with_port(self.port(broker).into()))
+            }
+            ApiKey::OffsetFetch => call.respond(|request| self.groups.fetch(request)),
             ApiKey::InitProducerId => call.reply(&InitProducerIdResponse::default().with_producer_id(ProducerId(1)).with_producer_epoch(0)),
             ApiKey::Produce => call.produce(|request| self.append(request)),
             // The commands are interrupted before they depend on any other.
@@ -127,7 +138,8 @@ impl Cluster {
             (ApiKey::ListGroups, 0, 4),
             (ApiKey::DeleteGroups, 0, 2),
             (ApiKey::FindCoordinator, 0, 3),
-            (ApiKey::OffsetFetch, 2, 7),
+            (ApiKey::OffsetCommit, 2, 8),
+            (ApiKey::OffsetFetch, 2, 8),
             (ApiKey::InitProducerId, 0, 4),
             (ApiKey::Produce, 3, 9),
             (ApiKey::Fetch, 4, 12),

@@ -10,7 +10,8 @@ use kafka_chaos::cluster::{image, labels};
 use kafka_chaos::ids::{BrokerId, HostPort};
 use kafka_chaos::kafka::admin::{Admin, ConfigResource, NewTopic, Placement, Traffic};
 use kafka_chaos::kafka::net::rpc::Rpc;
-use kafka_protocol::messages::ListGroupsRequest;
+use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use kafka_protocol::messages::{FindCoordinatorRequest, GroupId, ListGroupsRequest, OffsetCommitRequest, TopicName};
 use tempfile::TempDir;
 
 use crate::plans::LIGHT_BROKER;
@@ -113,6 +114,25 @@ impl Project {
         admin.create_topics(&[NewTopic { name: "orders".into(), placement, config: [].into() }]).await.unwrap();
         priority::raise_containers(&format!("run={}", self.name));
         self
+    }
+
+    /// Creates a group of the user's that has yet to read `orders`.
+    pub(crate) async fn commit_start_of_orders(&self, group: &str) {
+        let partition = OffsetCommitRequestPartition::default().with_committed_offset(0);
+        let topic = OffsetCommitRequestTopic::default().with_name(TopicName("orders".into())).with_partitions(vec![partition]);
+        let commit = OffsetCommitRequest::default().with_group_id(GroupId(group.to_owned().into())).with_topics(vec![topic]);
+        // This request makes the brokers create the topic of the offsets.
+        let find = FindCoordinatorRequest::default().with_coordinator_keys(vec![group.to_owned().into()]);
+        let connect = async |node| {
+            Rpc::connect(&self.listener(node, "OPEN"), &"test".into(), TIMEOUT, &Clock::real(), &Traffic::default()).await.unwrap()
+        };
+        let try_commit = async || {
+            let found = connect(0).await.call(&find, TIMEOUT).await.unwrap();
+            let Ok(coordinator) = usize::try_from(found.coordinators[0].node_id.0) else { return false };
+            let response = connect(coordinator).await.call_version(&commit, 8, TIMEOUT).await.unwrap();
+            response.topics[0].partitions[0].error_code == 0
+        };
+        assert!(eventually(try_commit, |is_committed| *is_committed).await);
     }
 
     /// From now on, `chaos` connects to `FRONT`.

@@ -19,6 +19,7 @@ impl Project {
         let project = Self::with_dedicated_controller(small_disk).await;
         let min_isr = ConfigChange { set: [("min.insync.replicas".to_owned(), "2".to_owned())].into(), unset: [].into() };
         project.admin().alter_topic_configs(&"orders".into(), &min_isr).await.unwrap();
+        project.commit_start_of_orders(matrix::GROUP).await;
         project
     }
 

@@ -2,9 +2,13 @@
 //! `tests/live` a real one.
 //!
 //! The cluster has the brokers 0, 1 and 2, a dedicated controller, and the topic `orders` with three replicas and a minimum ISR of two.
+//! The user's group `billing` has committed an offset there.
 //! Whether a case is refused follows from its needs and the state. What it does is observed on the brokers, and not read from its output.
 
 #![allow(dead_code, reason = "only the fake cluster has every state")]
+
+mod applications;
+mod output;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -17,8 +21,9 @@ use kafka_chaos::ids::HostPort;
 use kafka_chaos::kafka::admin::Traffic;
 use kafka_chaos::kafka::net::rpc::Rpc;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
-    DescribeConfigsRequest, DescribeLogDirsRequest, DescribeLogDirsResponse, MetadataRequest, MetadataResponse,
+    DescribeConfigsRequest, DescribeLogDirsRequest, DescribeLogDirsResponse, GroupId, MetadataRequest, MetadataResponse, OffsetFetchRequest,
 };
 use tempfile::NamedTempFile;
 
@@ -30,6 +35,8 @@ const MIN_ISR: usize = 2;
 /// The plans change it on broker 0.
 pub(crate) const PROPERTY: &str = "log.cleaner.backoff.ms";
 const BROKER_RESOURCE: i8 = 4;
+pub(crate) const GROUP: &str = "billing";
+const COORDINATOR_LOAD_IN_PROGRESS: i16 = 14;
 
 const TIMEOUT: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -156,6 +163,8 @@ struct Observation {
     responding: BTreeSet<i32>,
     topics: BTreeSet<String>,
     property: Option<String>,
+    /// The offsets of [`GROUP`], by topic and partition.
+    committed: BTreeMap<(String, i32), i64>,
     /// The user's partitions without a live member of their ISR.
     offline: usize,
     below_min_isr: usize,
@@ -177,6 +186,27 @@ async fn property(listener: &HostPort) -> Option<String> {
     let broker = DescribeConfigsResource::default().with_resource_type(BROKER_RESOURCE).with_resource_name("0".into());
     let request = DescribeConfigsRequest::default().with_resources(vec![broker.with_configuration_keys(Some(vec![PROPERTY.into()]))]);
     Some(rpc.call(&request, TIMEOUT).await.ok()?.results.first()?.configs.first()?.value.as_ref()?.to_string())
+}
+
+/// Only the group's coordinator returns any.
+async fn committed(listener: &HostPort) -> Option<BTreeMap<(String, i32), i64>> {
+    let mut rpc = Rpc::connect(listener, &"test".into(), TIMEOUT, &Clock::real(), &Traffic::default()).await.ok()?;
+    let group = OffsetFetchRequestGroup::default().with_group_id(GroupId(GROUP.into())).with_topics(None);
+    let request = OffsetFetchRequest::default().with_groups(vec![group]);
+    loop {
+        let group = rpc.call(&request, TIMEOUT).await.ok()?.groups.pop()?;
+        if group.error_code == COORDINATOR_LOAD_IN_PROGRESS {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            continue;
+        }
+        let mut offsets = BTreeMap::new();
+        for topic in &group.topics {
+            for partition in &topic.partitions {
+                offsets.insert((topic.name.to_string(), partition.partition_index), partition.committed_offset);
+            }
+        }
+        return Some(offsets);
+    }
 }
 
 /// A command that is running, and its output. Dropping it kills the command.
@@ -362,6 +392,9 @@ impl Cluster<'_> {
         let responses = Vec::from_iter(responses.into_iter().flatten());
         let mut found = Observation { responding: responses.iter().map(|(id, _)| *id).collect(), ..Observation::default() };
         found.property = property(&self.listeners[0]).await;
+        for (id, _) in &responses {
+            found.committed.extend(committed(&self.listeners[*id as usize]).await.unwrap_or_default());
+        }
         let mut sizes = BTreeMap::new();
         for topic in responses.iter().flat_map(|(_, (_, directories))| &directories.results).flat_map(|directory| &directory.topics) {
             for partition in &topic.partitions {
@@ -395,7 +428,10 @@ impl Cluster<'_> {
 
 impl Observation {
     fn differs_from(&self, other: &Self) -> bool {
-        (&self.responding, &self.topics, &self.property) != (&other.responding, &other.topics, &other.property)
+        self.responding != other.responding
+            || self.topics != other.topics
+            || self.property != other.property
+            || self.committed != other.committed
     }
 }
 

@@ -1,0 +1,1 @@
+//! What an application can reach on an existing cluster.

@@ -1,0 +1,1 @@
+//! What bounds a load on an existing cluster.

@@ -1,0 +1,1 @@
+//! Applications that use the names of the user's topic and group.

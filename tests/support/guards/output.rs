@@ -1,0 +1,1 @@
+//! Commands whose terminal or pipe takes no output.
