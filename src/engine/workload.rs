@@ -46,6 +46,8 @@ pub(crate) struct SetupContext<'a> {
     /// Runs group members, if the run has workers.
     pub(crate) workers: Option<&'a Arc<dyn Remote>>,
     pub(crate) warnings: &'a Warnings,
+    /// Whether programs may write to the plan's `existing-topics`.
+    pub(crate) allows_writes: bool,
 }
 
 /// Distinct warnings about the user's programs. They can arise before the event stream exists, so the run records them at its end.

@@ -381,6 +381,7 @@ impl Run<'_> {
             folder: self.folder.path(),
             workers: None,
             warnings: &self.program_warnings,
+            allows_writes: self.options.permissions.writes,
         }
     }
 
