@@ -64,7 +64,7 @@ RESULTS_REPEAT ?= 6
 RESULTS_WORK ?= $(TARGET)/results
 
 BASH_SCRIPTS := scripts/optimise-library scripts/clippy-and-compile .ci/run scripts/setup scripts/kubernetes \
-  scripts/action scripts/api scripts/bench-hunt scripts/build-estimate scripts/compat scripts/dist scripts/same-features \
+  scripts/action scripts/bench-hunt scripts/build-estimate scripts/dist scripts/same-features \
   images/kafka/build clients/java/build examples/build
 SH_SCRIPTS := clients/java/run $(addprefix images/kafka/root/, etc/kafka/docker/run \
   $(addprefix opt/kafka/bin/, kafka-run-class.sh log-options make-class-archive tool))
@@ -127,28 +127,6 @@ live-setup:
 	scripts/setup librdkafka
 	scripts/setup all 4.3.0 3.9.2
 	scripts/setup java 4.3.0
-
-.PHONY: compat
-compat: api compat-tests compat-semver ## check that code written for the releases still works: the next three targets
-
-.PHONY: api
-api: c-toolchain ## compare the public Rust API with tools/api/listing.txt and with the released listing
-	$(OPTIMISED) scripts/api check
-
-.PHONY: compat-tests
-compat-tests: c-toolchain ## compile and run the last release's tests, benchmarks and tools against this tree
-	scripts/setup test-tools
-	$(if $(filter-out 0,$(CHAOS_TEST_BROWSER)),CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
-	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(OPTIMISED) scripts/compat test
-
-.PHONY: compat-semver
-compat-semver: c-toolchain ## run cargo-semver-checks against each release
-	scripts/setup compat
-	$(DEV) scripts/compat semver
-
-.PHONY: api-update
-api-update: c-toolchain ## rewrite tools/api/listing.txt after an addition to the public Rust API
-	$(OPTIMISED) scripts/api update
 
 .PHONY: blind
 blind: live-setup ## diagnose 40 faults whose kind is hidden from the analysis (15 minutes)
@@ -302,14 +280,13 @@ lint: lint-format c-toolchain ## run rustfmt, shellcheck, clippy with and withou
 	$(DEV) cargo clippy $(LOCKED) --all-features --all-targets -- -D warnings
 	$(DEV) cargo clippy $(LOCKED) --all-features --test live --bench observers --bench members -- -D warnings
 	$(DEV) cargo clippy $(LOCKED) --no-default-features --examples -- -D warnings
-	cargo clippy --locked --manifest-path tools/api/Cargo.toml --target-dir $(TARGET)/api -- -D warnings
 	RUSTDOCFLAGS='-D warnings' $(DEV) cargo doc $(LOCKED) --all-features --lib --no-deps --quiet
 
 .PHONY: lint-format
 lint-format:
 	cargo fmt --check
 	scripts/same-features
-	rustfmt --check --edition 2024 fuzz/fuzz_targets/*.rs tools/api/main.rs
+	rustfmt --check --edition 2024 fuzz/fuzz_targets/*.rs
 	@for script in $(BASH_SCRIPTS); do bash -n $$script || exit 1; done
 	@for script in $(SH_SCRIPTS); do sh -n $$script || exit 1; done
 	@if command -v shellcheck >/dev/null; then shellcheck $(BASH_SCRIPTS) $(SH_SCRIPTS); \

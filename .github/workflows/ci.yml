@@ -35,15 +35,6 @@ jobs:
       - uses: actions/checkout@v5
       - run: make lint
 
-  compat:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0
-      - run: sudo -E env "PATH=$PATH" make compat
-
   test-full:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04

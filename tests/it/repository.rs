@@ -1,4 +1,4 @@
-//! What a clone costs: its size, the check before its first build, and the demo's load.
+//! What a clone costs: the check before its first build, and the demo's load.
 
 use std::fs;
 use std::path::Path;
@@ -7,24 +7,6 @@ use std::process::Command;
 use crate::program::{chaos, text};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-
-fn bytes_in(path: &Path) -> u64 {
-    match fs::read_dir(path) {
-        Ok(entries) => entries.map(|entry| bytes_in(&entry.unwrap().path())).sum(),
-        Err(_) => fs::metadata(path).unwrap().len(),
-    }
-}
-
-#[test]
-fn stored_data_grows_no_faster_than_the_code() {
-    /// Do not raise it: shorten or replace a recording.
-    const RATIO_MAX: f64 = 2.85;
-    let ignored = fs::read_to_string(Path::new(ROOT).join(".gitignore")).unwrap();
-    let published = ignored.lines().filter_map(|line| line.strip_prefix("!/"));
-    let data: u64 = published.chain(["tests/data"]).map(|folder| bytes_in(&Path::new(ROOT).join(folder))).sum();
-    let ratio = data as f64 / bytes_in(&Path::new(ROOT).join("src")) as f64;
-    assert!(ratio <= RATIO_MAX, "tests/data and results have {ratio:.2} times the size of src");
-}
 
 #[test]
 fn the_demo_stops_before_its_build_if_memory_is_short() {

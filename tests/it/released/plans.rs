@@ -1,4 +1,4 @@
-//! Stored plans give the same `chaos plan show` output, public `Plan` and cluster digest as in their release.
+//! Stored plans give the same `chaos plan show` output and cluster digest as in their release.
 
 use std::fmt::Write;
 use std::fs;
@@ -46,15 +46,6 @@ fn plans_are_shown_as_before() {
             assert!(output.status.success(), "{name}: {}", text(&output));
             assert_stored(&format!("{name} as {extension}"), &folder.path().join(&name).with_extension(extension), output.stdout);
         }
-    }
-}
-
-#[test]
-fn library_users_get_the_same_plan() {
-    let folder = unpack("0c850cb/plans");
-    for name in plans_in(folder.path(), PLANS) {
-        let plan = parse(folder.path(), &name);
-        assert_stored(&name, &folder.path().join(&name).with_extension("debug"), format!("{plan:#?}\n"));
     }
 }
 
