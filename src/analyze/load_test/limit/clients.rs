@@ -9,6 +9,8 @@ use crate::digits::{counted, grouped};
 
 /// A process can be the limit from this share of a core.
 const BUSY_PROCESS: f64 = 0.7;
+/// A process that wants a core gets at least this share of one, even on a crowded machine.
+const FAIR_SHARE: f64 = 0.05;
 /// Consumers that read less than this share of what is written are behind.
 const KEEPS_UP: f64 = 0.8;
 /// Advice raises `batch.size` up to this.
@@ -54,12 +56,20 @@ impl Evidence<'_> {
             return None;
         }
         let used = observed.machine_use()?;
-        let users =
+        let users: [(&str, Vec<CpuTime>); 2] =
             [("the brokers", observed.brokers.values().copied().collect()), ("chaos", observed.generators.values().copied().collect())];
-        let share = |(name, times): (&str, Vec<CpuTime>)| {
-            Some(format!("; {name} used {:.2}", times.into_iter().filter_map(CpuTime::cores).reduce(|sum, cores| sum + cores)?))
-        };
-        let shares = String::from_iter(users.into_iter().filter_map(share));
+        let mut shares = String::new();
+        let mut own_cores = None;
+        for (name, times) in users {
+            if let Some(cores) = times.into_iter().filter_map(CpuTime::cores).reduce(|sum, cores| sum + cores) {
+                shares += &format!("; {name} used {cores:.2}");
+                *own_cores.get_or_insert(0.0) += cores;
+            }
+        }
+        // Other programs keep the machine busy, while the test waits for something else.
+        if own_cores.is_some_and(|cores: f64| cores < FAIR_SHARE) {
+            return None;
+        }
         // A lower average does not show why the CPU is named.
         let peaks = if (100.0 * used).round() < (100.0 * EXHAUSTED).round() {
             format!(", but at least {} in {exhausted} of {}", percent(EXHAUSTED), counted(observed.machine.len(), "second"))

@@ -147,6 +147,7 @@ fn each_limit_is_named_only_with_its_own_evidence() {
         ("a cgroup", Seconds { own_cpus: Some(0.1), ..WAITING }, (Generator, true, None)),
         ("a wide cgroup", Seconds { own_cpus: Some(1.0), ..WAITING }, some_broker),
         ("a busy machine", Seconds { machine_percent: [99; 2], ..busy_generator }, (MachineCpu, false, None)),
+        ("a machine that others keep busy", Seconds { machine_percent: [99; 2], generator_cores: 0.01, ..WAITING }, some_broker),
         ("gzip", Seconds { property: ("compression.type", "gzip"), ..WAITING }, (Recompression, false, None)),
         ("the same codec", Seconds { property: ("compression.type", "uncompressed"), ..WAITING }, some_broker),
         ("flushes", Seconds { property: ("flush.messages", "1"), ..WAITING }, (Flush, false, None)),
