@@ -1,11 +1,14 @@
 //! The configuration of a run, read from the plan text in its first event.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::model::{EngineKind, ExistingSpec, GroupSpec, ProducerSpec, TopicSpec};
+use crate::model::{EngineKind, ExistingSpec, GroupSpec, ProducerSpec, Replication, TopicSpec};
+use crate::ordering::Tree;
 use crate::plan::Scenario;
 use crate::record::course::Criteria;
 use crate::record::event::RunStarted;
+use crate::record::unapplied::{Found, TopicSetting, Unapplied};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Property {
@@ -43,7 +46,10 @@ pub(crate) struct Settings {
 impl Settings {
     pub(crate) fn of(run: &RunStarted) -> Self {
         let (plan, error) = match crate::plan::read(&run.plan_path, &run.plan_text) {
-            Ok(parsed) => (Some(Arc::new(parsed.plan)), None),
+            Ok(mut parsed) => {
+                use_actual_values(&mut parsed.plan.topics, &run.unapplied);
+                (Some(Arc::new(parsed.plan)), None)
+            }
             Err(problems) => (None, Some(problems.first_error())),
         };
         // Text that is not TOML is among the problems.
@@ -140,6 +146,24 @@ impl Settings {
 
     pub(crate) fn waits_for_followers(&self, group: &str) -> bool {
         self.group(group).is_none_or(ProducerSpec::waits_for_followers)
+    }
+}
+
+/// No cause or advice may rest on a setting that the cluster ignored.
+fn use_actual_values(topics: &mut [TopicSpec], unapplied: &[Unapplied]) {
+    let mut by_name = BTreeMap::of(topics.iter_mut().map(|topic| (topic.name.clone(), topic)));
+    for Unapplied { topics: names, planned, found } in unapplied {
+        for name in names {
+            let Some(topic) = by_name.get_mut(name) else { continue };
+            match (planned, found) {
+                (_, Found::Other(TopicSetting::Property { name, value })) => _ = topic.config.insert(name.clone(), value.clone()),
+                (_, Found::Other(TopicSetting::Partitions(count))) => topic.partitions = *count,
+                (_, Found::Other(TopicSetting::Replication(factor))) => topic.replication = Replication::Factor(*factor),
+                (_, Found::Other(TopicSetting::Assignment(rows))) => topic.replication = Replication::Assignment(rows.clone()),
+                (TopicSetting::Property { name, .. }, Found::Absent) => _ = topic.config.remove(name),
+                (_, Found::Absent | Found::Unknown(_)) => {}
+            }
+        }
     }
 }
 

@@ -20,6 +20,7 @@ const CLOCK_ERROR_MAX_US: u64 = 50_000;
 pub(super) fn of(analysis: &Analysis) -> Vec<String> {
     let Analysis { generator, layers, .. } = analysis;
     let mut warnings = analysis.program_warnings.clone();
+    warnings.extend(analysis.run().into_iter().flat_map(|run| run.unapplied.iter().map(ToString::to_string)));
     warnings.extend(analysis.run().into_iter().flat_map(|run| run.warnings.clone()));
     if let Some(step_us) = Some(generator.clock_step_max_us).filter(|us| *us > CLOCK_STEP_MAX_US) {
         let by = format!("{}.{} s", step_us / 1_000_000, step_us / 100_000 % 10);

@@ -33,12 +33,26 @@ pub struct Job {
     pub clock: Clock,
     /// Security settings of the brokers' listeners.
     pub security: Security,
-    /// The address of each broker.
-    pub brokers: BTreeMap<BrokerId, HostPort>,
+    /// Where to find the leaders.
+    pub brokers: Brokers,
     /// Topics to read, in addition to those in the ledger.
     pub topics: BTreeSet<TopicName>,
     /// Time limit for the whole read.
     pub within: Duration,
+}
+
+/// The brokers that an audit may read from.
+#[derive(Clone, Debug)]
+pub enum Brokers {
+    /// Each one's address, which need not be the advertised one.
+    Known(BTreeMap<BrokerId, HostPort>),
+    /// Those that Metadata lists, because maintenance may have replaced the ones that the run began with.
+    Advertised {
+        /// A broker that has left may have passed its address on to another cluster.
+        cluster_id: String,
+        /// Where to ask for Metadata.
+        servers: Vec<HostPort>,
+    },
 }
 
 /// Progress counters of an audit.
@@ -73,9 +87,12 @@ struct Classified {
 /// Reads and checks all partitions of the job.
 pub async fn read(job: &Job, index: &Arc<Index>, progress: &Arc<Progress>) -> Reading {
     let traffic = Traffic::default();
-    let bootstrap = job.brokers.values().cloned().collect();
-    let admin =
-        Admin::new(bootstrap, job.security.named(CLIENT_ID), job.clock.clone()).with_traffic(traffic.clone()).with_patience(job.within);
+    let identity = job.security.named(CLIENT_ID);
+    let admin = match &job.brokers {
+        Brokers::Known(addresses) => Admin::new(addresses.values().cloned().collect(), identity, job.clock.clone()),
+        Brokers::Advertised { cluster_id, servers } => Admin::new(servers.clone(), identity, job.clock.clone()).in_cluster(cluster_id),
+    };
+    let admin = admin.with_traffic(traffic.clone()).with_patience(job.within);
     let deadline = job.clock.now() + job.within;
     let context = CheckContext { index: Arc::clone(index), progress: Arc::clone(progress), admin: Arc::new(admin) };
     let mut audit = AuditRead { job, context: &context, traffic: &traffic, deadline, reading: Reading::default() };
@@ -101,7 +118,7 @@ impl AuditRead<'_> {
         let topics: Vec<TopicName> = topics.into_iter().collect();
         loop {
             let needs_pass = match admin.metadata(Some(&topics)).await {
-                Ok(view) => self.pass(&classify(&view, &topics, index)).await,
+                Ok(view) => self.pass(&classify(&view, &topics, index), &view).await,
                 Err(error) => self.on_metadata_error(&error),
             };
             if !needs_pass || self.job.clock.now() + PASS_INTERVAL >= self.deadline {
@@ -112,7 +129,7 @@ impl AuditRead<'_> {
     }
 
     /// Reads the partitions that are unread or have grown. Returns whether another pass is needed.
-    async fn pass(&mut self, classified: &Classified) -> bool {
+    async fn pass(&mut self, classified: &Classified, view: &ClusterView) -> bool {
         let partitions = classified.by_leader.values().map(Vec::len).sum::<usize>() + classified.gone.len() + classified.waiting.len();
         self.context.progress.partitions.store(partitions as u64, Ordering::Relaxed);
         for partition in &classified.gone {
@@ -121,22 +138,27 @@ impl AuditRead<'_> {
             self.reading.unread.remove(partition);
         }
         self.reading.unread.extend(classified.waiting.clone());
+        let mut needs_pass = !classified.waiting.is_empty();
         let mut leaders = JoinSet::new();
         for (leader, targets) in &classified.by_leader {
             let known = |target: &ReadTarget| self.reading.read.get(&target.partition).map(|read| read.partition.end_offset);
             let targets: Vec<(ReadTarget, Option<i64>)> = targets.iter().map(|target| (target.clone(), known(target))).collect();
-            match self.job.brokers.get(leader) {
+            let listener = match &self.job.brokers {
+                Brokers::Known(addresses) => addresses.get(leader),
+                Brokers::Advertised { .. } => view.brokers.iter().find(|broker| broker.id == *leader).map(|broker| &broker.listener),
+            };
+            match listener {
                 Some(listener) => {
                     let reader = LeaderReader::new(listener.clone(), self.job, self.traffic.clone(), self.deadline);
                     leaders.spawn(read_leader(reader, targets, self.context.clone()));
                 }
                 None => {
-                    let why = format!("its leader, node {leader}, is not part of this run");
+                    let why = format!("the address of its leader, node {leader}, is unknown");
+                    needs_pass |= matches!(self.job.brokers, Brokers::Advertised { .. });
                     self.reading.unread.extend(targets.into_iter().map(|(target, _)| (target.partition, why.clone())));
                 }
             }
         }
-        let mut needs_pass = !classified.waiting.is_empty();
         while let Some(read) = leaders.join_next().await {
             // The panic hook has already reported a task that panicked.
             for (partition, outcome) in read.unwrap_or_default() {

@@ -40,8 +40,8 @@ fn length(text: &str) -> Result<Duration, &'static str> {
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let prepare = async {
         let existing = arguments.cluster.connect().await?.ok_or_else(|| UsageError("--bootstrap is required".to_owned()))?;
-        let brokers: Vec<_> = existing.survey.brokers.iter().map(|broker| (broker.id, broker.rack.as_deref())).collect();
-        let checked = plan::read(NAME, &existing.additions.apply(&canary::text(&brokers, arguments.lasts))).map_err(PlanError::from)?;
+        let text = canary::text(existing.survey.brokers.len(), existing.canary_replication().await?, arguments.lasts);
+        let checked = plan::read(NAME, &existing.additions.apply(&text)).map_err(PlanError::from)?;
         anyhow::Ok(Prepared { checked, existing: Some(existing), permissions: Permissions::default() })
     };
     if arguments.dry_run {

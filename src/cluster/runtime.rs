@@ -171,6 +171,10 @@ pub(crate) trait Deployment: Cluster {
     fn outlives_run(&self) -> bool {
         self.kept_as().is_some()
     }
+    /// Where to ask for Metadata now, if others can replace the brokers of [`Cluster::nodes`].
+    fn current_servers(&self) -> Option<Vec<HostPort>> {
+        None
+    }
     /// Controller listeners that [`Cluster::nodes`] does not list, because their node IDs are unknown.
     fn other_controllers(&self) -> &[HostPort] {
         &[]

@@ -13,7 +13,7 @@ use crate::cluster::runtime::Capability;
 use crate::compat::mirror::{Action, Primitive};
 use crate::fault::target::TargetError;
 use crate::ids::BrokerId;
-use crate::model::{PropertyChange, StepDuration, Target, Usage};
+use crate::model::{PropertyChange, StepDuration, Target, TopicSpec, Usage};
 use crate::record::course::{Effect, NodeEffect, Subject};
 
 /// The auto traits of the public `Schedule`, which holds operations.
@@ -56,6 +56,8 @@ pub(crate) struct Operation {
     pub(crate) needs: Option<Capability>,
     /// The partition count that it gives its topic.
     pub(crate) partitions: Option<u32>,
+    /// The topic that it creates.
+    pub(crate) new_topic: Option<TopicSpec>,
     pub(crate) broker_properties: Option<PropertyChange>,
     pub(crate) label: Option<String>,
     /// The schedule skips it unless this holds when it is due.
@@ -115,6 +117,7 @@ impl Operation {
             parts: Vec::new(),
             needs: None,
             partitions: None,
+            new_topic: None,
             broker_properties: None,
             label: None,
             only_if: None,

@@ -35,6 +35,7 @@ pub mod requesters;
 pub mod run;
 pub mod second;
 pub mod step;
+pub(crate) mod unapplied;
 pub(crate) mod workers;
 
 pub use crate::compat::paths::broker;

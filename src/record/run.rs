@@ -55,6 +55,9 @@ pub struct RunStarted {
     pub consumers: Vec<ConsumerInfo>,
     /// Warnings that did not stop the run.
     pub warnings: Vec<String>,
+    /// The settings of the plan's topics that an existing cluster did not apply, or did not report.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unapplied: Vec<super::unapplied::Unapplied>,
 }
 
 impl RunStarted {

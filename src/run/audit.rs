@@ -2,7 +2,6 @@
 //!
 //! The conductor calls this once faults are healed and clients are closed.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -10,7 +9,7 @@ use std::time::Duration;
 use super::scope;
 use crate::audit::{Index, Ledger, events, reader};
 use crate::clock::Clock;
-use crate::cluster::Cluster;
+use crate::cluster::runtime::Deployment;
 use crate::digits::grouped;
 use crate::fault::operation::flatten;
 use crate::load::payload;
@@ -23,13 +22,19 @@ use crate::ui::Screen;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reads all topics and emits the results. If it is cancelled while reading, it emits nothing.
-pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledger, clock: &Clock, screen: &Screen, sink: &EventSink) {
+pub(super) async fn audit(plan: &Scenario, cluster: &dyn Deployment, ledger: &Ledger, clock: &Clock, screen: &Screen, sink: &EventSink) {
     ledger.claims().deleted = flatten(&plan.steps).iter().filter_map(|step| step.operation.subject.deleted_topic().cloned()).collect_tree();
     let index = Arc::new(ledger.take());
+    let brokers = match plan.existing.as_ref().zip(cluster.current_servers()) {
+        Some((existing, servers)) => reader::Brokers::Advertised { cluster_id: existing.cluster_id.clone(), servers },
+        None => {
+            reader::Brokers::Known(cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect_tree())
+        }
+    };
     let job = reader::Job {
         clock: clock.clone(),
         security: cluster.access().clients,
-        brokers: cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect_tree::<BTreeMap<_, _>>(),
+        brokers,
         topics: scope::topics(plan),
         within: plan.audit.within,
     };

@@ -13,8 +13,8 @@ mod logs;
 pub(super) mod tests;
 
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -44,6 +44,7 @@ use crate::record::channel::{self, EventSink};
 use crate::record::course::{EndCause, RunEvent};
 use crate::record::event::Event;
 use crate::record::folder::RunFolder;
+use crate::record::unapplied::Unapplied;
 use crate::report::results::Results;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
@@ -149,6 +150,7 @@ pub(super) async fn run_on(
         fleet,
         warnings,
         program_warnings: Warnings::default(),
+        unapplied: OnceLock::new(),
         metrics,
         folder,
         id,
@@ -195,6 +197,8 @@ struct Run<'a> {
     fleet: Option<Fleet>,
     warnings: Vec<String>,
     program_warnings: Warnings,
+    /// Known once the topics exist.
+    unapplied: OnceLock<Vec<Unapplied>>,
     metrics: Option<MetricsEndpoint>,
     folder: RunFolder,
     id: RunId,
@@ -335,7 +339,8 @@ impl Run<'_> {
         }
         topics::require_existing(&admin, plan).await?;
         let show_wait = |wait| self.screen.note(Tone::Warning, &format!("waiting {wait}"));
-        admin.reporting_throttling(topics::create(&admin, cluster.nodes(), &plan.topics), show_wait).await?;
+        let survey = self.options.site.existing.map(|existing| &existing.survey);
+        let created = admin.reporting_throttling(topics::create(&admin, cluster.nodes(), plan, survey), show_wait).await?;
         if let Some(handover) = &self.options.handover {
             handover.controller_wait.get_or_init(|| admin.throttled());
         }
@@ -343,13 +348,16 @@ impl Run<'_> {
         if let Some(existing) = self.options.site.existing {
             existing.endpoint.check_lists(&existing.survey, first_topic).await?;
         }
-        let mut found = cluster.warnings();
+        let mut found = [cluster.warnings(), created.warnings].concat();
         if self.is_existing {
             self.screen.note(Tone::Plain, &format!("the run's topics and groups begin with {}", plan.prefix()));
         } else {
             found.extend(broker_config::warnings(&admin, cluster.nodes(), &plan.cluster, &self.warnings).await);
         }
         found.iter().for_each(|warning| self.screen.note(Tone::Warning, warning));
+        for unapplied in self.unapplied.get_or_init(|| created.unapplied) {
+            self.screen.note(Tone::Warning, &unapplied.to_string());
+        }
         self.screen.stage("preparing clients");
         if let Some(proxy) = cluster.relay() {
             proxy.set_consumers(plan.consumers.iter().map(|consumer| consumer.name.clone()));
@@ -418,7 +426,8 @@ impl Run<'_> {
         let supervisor = Supervisor::new(scenario, self.clock.clone(), self.options.handover.clone());
         let intake = Intake::start(results, source, self.screen.clone(), self.stop.clone(), page, supervisor)?;
         let now = self.clock.now();
-        let run = started::event(&self.options.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));
+        let mut run = started::event(&self.options.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));
+        run.unapplied = self.unapplied.get().cloned().unwrap_or_default();
         events.emit(now, Event::RunStarted(Box::new(run)));
         started::criteria(scenario).for_each(|event| events.emit(now, event));
         Ok((events, intake))

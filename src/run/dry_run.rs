@@ -49,10 +49,13 @@ impl DryRun {
             found.topology = Some(preflight.topology);
             let forbidden = check_cluster(Some(existing), Permissions { node_commands: true, ..permissions }, plan).err();
             // In the order of a run.
-            found.rejection = match forbidden.or(found.disk.rejection()).or(preflight.rejection) {
-                Some(error) => Some(error.into()),
-                None => existing.check_topics(plan).await.err(),
-            };
+            match forbidden.or(found.disk.rejection()).or(preflight.rejection) {
+                Some(error) => found.rejection = Some(error.into()),
+                None => match existing.check_topics(plan).await {
+                    Ok(warnings) => found.warnings.extend(warnings),
+                    Err(error) => found.rejection = Some(error),
+                },
+            }
         }
         if let Err(error) = super::capabilities::check_machine(plan).await {
             found.rejection.get_or_insert(error.into());

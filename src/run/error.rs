@@ -21,8 +21,8 @@ pub enum RunError {
     #[error(transparent)]
     Engine(#[from] EngineError),
     /// The plan's topics could not be created.
-    #[error("cannot create the plan's topics: {0}{hint}", hint = topics_hint(.0))]
-    Topics(#[source] AdminError),
+    #[error(transparent)]
+    Topics(#[from] TopicsError),
     /// Not every broker served the new topics, or dropped the deleted ones, in time.
     #[error("the brokers did not agree on the plan's topics within {} s: {problem}", within.as_secs())]
     TopicsNotAgreed {
@@ -52,15 +52,44 @@ pub enum RunError {
     Panicked(String),
 }
 
-/// Managed services prescribe the replication factor, and say so with one of these errors.
-fn topics_hint(error: &AdminError) -> &'static str {
-    match error.code().map(ErrorCode::name).as_deref() {
-        Some("POLICY_VIOLATION" | "INVALID_REPLICATION_FACTOR") => {
-            "\n  if the cluster requires another replication factor, as Confluent Cloud does, add --set 'topic.*.replication=3'"
-        }
-        Some("THROTTLING_QUOTA_EXCEEDED") => "\n  use fewer partitions or an existing topic, or raise the quota controller_mutation_rate",
-        Some("TOPIC_AUTHORIZATION_FAILED") => "\n  an ACL is missing: Create on topics with the prefix `chaos-`",
-        _ => "",
+/// Why the plan's topics could not be created.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot create the plan's topics: {source}{}", self.hint())]
+pub struct TopicsError {
+    pub(super) source: AdminError,
+    /// The controller has said that it would create the rejected topic with this replication factor.
+    pub(super) accepted_factor: Option<u16>,
+    /// Whether that topic has an `assignment`.
+    pub(super) is_assigned: bool,
+}
+
+impl From<AdminError> for TopicsError {
+    fn from(source: AdminError) -> Self {
+        Self { source, accepted_factor: None, is_assigned: false }
+    }
+}
+
+impl TopicsError {
+    pub(super) fn code(&self) -> Option<ErrorCode> {
+        self.source.code()
+    }
+
+    fn hint(&self) -> String {
+        let hint = match (self.accepted_factor, self.code()) {
+            (Some(factor), _) if self.is_assigned => {
+                format!("the cluster accepts this topic with `replication = {factor}` in place of its `assignment`")
+            }
+            (Some(factor), _) => format!(
+                "the cluster accepts this topic with `replication = {factor}`; `run`, `bench`, `compare` and `capacity` take \
+                 --set 'topic.*.replication={factor}'"
+            ),
+            (_, Some(ErrorCode::THROTTLING_QUOTA_EXCEEDED)) => {
+                "use fewer partitions or an existing topic, or raise the quota controller_mutation_rate".to_owned()
+            }
+            (_, Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED)) => "an ACL is missing: Create on topics with the prefix `chaos-`".to_owned(),
+            _ => return String::new(),
+        };
+        format!("\n  {hint}")
     }
 }
 

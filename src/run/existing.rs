@@ -18,6 +18,7 @@ use crate::plan::Scenario;
 use crate::plan::existing::{Additions, with_prefix};
 use crate::record::course::{Effect, Subject};
 use crate::step::config::{Risk, risk_of};
+use crate::step::new_topic;
 use crate::ui::Screen;
 
 /// The cluster of `--bootstrap`.
@@ -147,15 +148,14 @@ impl Existing {
         if plan.prefix() != prefix || topics.iter().any(|topic| !topic.as_str().starts_with(&prefix)) {
             return Err(ClusterError::misuse("the plan's topics cannot be given the run's prefix; remove its [existing] table".to_owned()));
         }
-        if self.survey.has_absent_brokers() {
-            topics::assign_to(&mut plan.topics, &self.survey.broker_ids());
-        }
         let deletes_topic = flatten(&plan.steps).iter().any(|step| step.operation.subject.deleted_topic().is_some());
         let needs = ClusterNeeds {
             faults: self.faults(&plan),
             overlaps: overlaps::of(&plan.steps, &self.survey.broker_ids()),
             property_changes: flatten(&plan.steps).iter().filter_map(|step| self.property_change(&step.operation)).collect(),
             topics,
+            first_topic: plan.topics.first().map(new_topic),
+            is_watch: plan.watch.is_some(),
             keeps_topics: !plan.topics.is_empty() && !deletes_topic,
             groups: plan.groups.iter().map(|group| format!("{prefix}{}", group.name)).collect(),
             has_groups: !plan.groups.is_empty() || !plan.apps.is_empty() || plan.effects.programs().next().is_some(),
@@ -178,13 +178,14 @@ impl Existing {
         Ok(self.runtime(plan, &id)?.1.preflight(&id, waiting).await)
     }
 
-    /// What a run finds out while it creates its topics, for a dry run. It changes nothing.
-    pub(super) async fn check_topics(&self, plan: &Scenario) -> Result<(), RunError> {
-        let (plan, _) = self.runtime(plan, &self.run_id()?)?;
+    /// What a run finds out while it creates its topics, for a dry run. It changes nothing, and returns warnings.
+    pub(super) async fn check_topics(&self, plan: &Scenario) -> Result<Vec<String>, RunError> {
+        let id = self.run_id()?;
+        let (plan, _) = self.runtime(plan, &id)?;
         let admin = self.endpoint.admin(self.survey.listeners());
         topics::require_existing(&admin, &plan).await?;
         self.endpoint.check_lists(&self.survey, plan.existing_topics.first()).await?;
-        topics::validate(&admin, &plan.topics).await
+        topics::validate(&admin, &plan, &self.survey, &id).await
     }
 
     /// Rejects a plan that cannot run on this cluster, regardless of permissions.

@@ -57,6 +57,7 @@ pub(super) fn event(
         requesters: Vec::new(),
         consumers: Vec::new(),
         warnings: warnings.to_vec(),
+        unapplied: Vec::new(),
     };
     workloads.iter().for_each(|workload| workload.describe(&mut run));
     run

@@ -10,17 +10,21 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::RunError;
-use crate::cluster::{ClusterError, Node};
+use super::error::TopicsError;
+use super::{Existing, RunError};
+use crate::cluster::existing::{Survey, prefix_of};
+use crate::cluster::{ClusterError, Node, RunId};
+use crate::digits::listed;
 use crate::fault::operation;
 use crate::fault::operation::Timed;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
-use crate::kafka::admin::{Admin, ClusterView, End, NewTopic};
-use crate::model::{Replication, TopicSpec};
+use crate::kafka::admin::{Admin, AdminError, ClusterView, End, NewTopic, Placement, rejects_placement};
+use crate::model::TopicSpec;
 use crate::ordering::{CollectTree, Tree};
 use crate::plan::Scenario;
 use crate::record::course::{Subject, TopicChange};
-use crate::step::new_topic;
+use crate::record::unapplied::Unapplied;
+use crate::step::{self, new_topic};
 
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -29,48 +33,142 @@ const TIMEOUT_PER_PARTITION: Duration = Duration::from_millis(20);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Creates the plan's topics and waits until every broker shows them with leaders and full ISRs, and the leaders serve them.
+const CANARY_REPLICAS: usize = 3;
+
+/// How the new topics of an existing cluster differ from what was asked for.
+#[derive(Debug, Default)]
+pub(super) struct Created {
+    pub(super) unapplied: Vec<Unapplied>,
+    pub(super) warnings: Vec<String>,
+}
+
+/// Creates the plan's topics and waits until every broker shows them with leaders and full ISRs, and the leaders serve them. `survey` is
+/// that of an existing cluster.
 ///
 /// # Errors
 /// If Kafka rejects a topic, or the brokers do not agree in time.
-pub(super) async fn create(admin: &Admin, nodes: &[Node], topics: &[TopicSpec]) -> Result<(), RunError> {
-    if topics.is_empty() {
-        return Ok(());
+pub(super) async fn create(admin: &Admin, nodes: &[Node], plan: &Scenario, survey: Option<&Survey>) -> Result<Created, RunError> {
+    if plan.topics.is_empty() {
+        return Ok(Created::default());
     }
-    let new: Vec<NewTopic> = topics.iter().map(new_topic).collect();
-    admin.create_topics(&new).await.map_err(RunError::Topics)?;
+    let new = new_topics(plan, survey);
     let listeners = listeners(nodes);
+    if let Err(error) = admin.create_topics(&new).await {
+        return Err(rejection(admin, &new, listeners.len(), error).await);
+    }
+    let absent = survey.map(Survey::absent_brokers).unwrap_or_default();
+    until_served(admin, &listeners, &plan.topics, &absent).await?;
+    let Some(survey) = survey else { return Ok(Created::default()) };
+
+    let names = Vec::from_iter(new.iter().map(|topic| topic.name.clone()));
+    let view = admin.metadata(Some(&names)).await.map_err(TopicsError::from)?;
+    let partitions = || view.topics.iter().flat_map(|topic| &topic.partitions);
+    // Such a broker would copy the whole load when it returns, and nothing watches its disk.
+    let used = Vec::from_iter(absent.into_iter().filter(|broker| partitions().any(|partition| partition.replicas.contains(broker))));
+    if !used.is_empty() {
+        let consequence = "the plan's topics cannot be used: the controller placed replicas there, and follows no assignment";
+        return Err(survey.refused_without(&used, consequence).into());
+    }
+    let mut warnings = Vec::new();
+    let mut idle = survey.broker_ids();
+    idle.retain(|broker| partitions().all(|partition| partition.leader != Some(*broker)));
+    if plan.watch.is_some() && !idle.is_empty() && partitions().count() >= survey.brokers.len() {
+        warnings
+            .push(format!("the watch writes nothing to broker {}: the cluster made others the leaders of its partitions", listed(&idle)));
+    }
+    Ok(Created { unapplied: step::unapplied(admin, &view, &new).await, warnings })
+}
+
+/// Where the plan leaves the placement open, a watch needs a leader on every broker. And to use every rack, the controller would also
+/// choose a broker that is fenced.
+fn new_topics(plan: &Scenario, survey: Option<&Survey>) -> Vec<NewTopic> {
+    let mut topics: Vec<NewTopic> = plan.topics.iter().map(new_topic).collect();
+    let Some(survey) = survey.filter(|survey| plan.watch.is_some() || survey.has_absent_brokers()) else { return topics };
+    let mut placed = 0;
+    for topic in &mut topics {
+        if let Placement::Counted { partitions, replication_factor } = topic.placement {
+            topic.placement = Placement::spread(&survey.brokers, placed, partitions, replication_factor);
+            placed += partitions as usize;
+        }
+    }
+    topics
+}
+
+async fn until_served(
+    admin: &Admin,
+    listeners: &[(BrokerId, &HostPort)],
+    topics: &[TopicSpec],
+    absent: &[BrokerId],
+) -> Result<(), RunError> {
     let names = Vec::from_iter(topics.iter().map(|topic| topic.name.clone()));
     let partitions = topics.iter().map(|topic| topic.partitions).fold(0, u32::saturating_add);
-    until_none(partitions, async || match in_views(admin, &listeners, &names, |view| missing(topics, view)).await {
-        None => unserved(admin, &listeners, topics).await,
+    until_none(partitions, async || match in_views(admin, listeners, &names, |view| missing(topics, view, absent)).await {
+        None => unserved(admin, listeners, topics).await,
         missing => missing,
     })
     .await
 }
 
-/// Places the replicas on these brokers in turn. To use every rack, the controller would also choose a broker that is fenced.
-pub(super) fn assign_to(topics: &mut [TopicSpec], brokers: &[BrokerId]) {
-    let mut first = 0;
-    for topic in topics {
-        let Replication::Factor(factor) = topic.replication else { continue };
-        let replicas = |_| {
-            let chosen = brokers.iter().cycle().skip(first).take(factor.into()).copied().collect();
-            first = (first + 1) % brokers.len();
-            chosen
-        };
-        topic.replication = Replication::Assignment((0..topic.partitions).map(replicas).collect());
+/// Asks the controller whether it would create the plan's topics, and those of its steps. Returns warnings.
+pub(super) async fn validate(admin: &Admin, plan: &Scenario, survey: &Survey, run: &RunId) -> Result<Vec<String>, RunError> {
+    let mut topics = new_topics(plan, Some(survey));
+    topics.extend(operation::flatten(&plan.steps).into_iter().filter_map(|step| step.operation.new_topic.as_ref()).map(new_topic));
+    let mut rejects_assignments = false;
+    for topic in &topics {
+        if let Placement::Preferred(replicas) = &topic.placement
+            && survey.has_absent_brokers()
+            && !rejects_assignments
+        {
+            let assigned = NewTopic { placement: Placement::Assigned(replicas.clone()), ..topic.clone() };
+            match survey.validated.validate(admin, run.as_str(), &assigned).await {
+                Ok(()) => continue,
+                Err(error) if error.code().is_some_and(rejects_placement) => rejects_assignments = true,
+                Err(error) => return Err(TopicsError::from(error).into()),
+            }
+        }
+        if let Err(error) = survey.validated.validate(admin, run.as_str(), topic).await {
+            return Err(rejection(admin, std::slice::from_ref(topic), survey.brokers.len(), error).await);
+        }
+    }
+    if !rejects_assignments {
+        return Ok(Vec::new());
+    }
+    let absent = listed(&survey.absent_brokers());
+    Ok(vec![format!("the cluster accepts no assignment, and the run is refused if the controller places a replica on broker {absent}")])
+}
+
+impl Existing {
+    /// Three replicas, or as many as a topic policy requires. If it accepts no number, the creation of the canary reports why.
+    pub(crate) async fn canary_replication(&self) -> Result<u16, RunError> {
+        let (admin, brokers) = (self.endpoint.admin(self.survey.listeners()), self.survey.brokers.len());
+        let replication_factor = brokers.min(CANARY_REPLICAS) as u16;
+        // The quota is charged for each partition of a validation.
+        let placement = Placement::Counted { partitions: 1, replication_factor };
+        let name = format!("{}canary", prefix_of(self.run_id()?.as_str()));
+        let topic = NewTopic { name: name.as_str().into(), placement, config: BTreeMap::new() };
+        match admin.validate_topic(&topic).await {
+            Err(error) if error.code().is_some_and(rejects_placement) => {
+                Ok(admin.accepted_replication(&topic, brokers).await.unwrap_or(replication_factor))
+            }
+            Err(error @ AdminError::CreatedByValidation { .. }) => Err(TopicsError::from(error).into()),
+            // The checks of the run explain any other error better.
+            _ => Ok(replication_factor),
+        }
     }
 }
 
-/// Asks the controller whether it would create the topics. One of those that differ only in their names stands for all.
-pub(super) async fn validate(admin: &Admin, topics: &[TopicSpec]) -> Result<(), RunError> {
-    let mut new: Vec<NewTopic> = topics.iter().map(new_topic).collect();
-    new.dedup_by(|one, other| (&one.placement, &one.config) == (&other.placement, &other.config));
-    for topic in &new {
-        admin.validate_topic(topic).await.map_err(RunError::Topics)?;
+/// Finds out whether the replicas of the first rejected topic are to blame.
+async fn rejection(admin: &Admin, topics: &[NewTopic], brokers: usize, source: AdminError) -> RunError {
+    let mut accepted_factor = None;
+    let mut is_assigned = false;
+    if let AdminError::Topics { failed } = &source
+        && let Some(failure) = failed.iter().find(|failure| rejects_placement(failure.code))
+        && let Some(topic) = topics.iter().find(|topic| topic.name == failure.topic)
+    {
+        accepted_factor = admin.accepted_replication(topic, brokers).await;
+        is_assigned = matches!(topic.placement, Placement::Assigned(_));
     }
-    Ok(())
+    TopicsError { source, accepted_factor, is_assigned }.into()
 }
 
 /// Rejects a plan whose `existing-topics` do not exist, before a producer can make the brokers create them.
@@ -79,7 +177,7 @@ pub(super) async fn require_existing(admin: &Admin, plan: &Scenario) -> Result<(
         return Ok(());
     }
     let names = Vec::from_iter(plan.existing_topics.iter().cloned());
-    let view = admin.metadata(Some(&names)).await.map_err(RunError::Topics)?;
+    let view = admin.metadata(Some(&names)).await.map_err(TopicsError::from)?;
     let Some(name) = names.iter().find(|name| view.topic(name).is_none_or(|topic| topic.error.is_some())) else { return Ok(()) };
     let reason = format!("the cluster has no topic `{name}` that this client may describe; check its name and the ACLs");
     Err(ClusterError::misuse(reason).into())
@@ -96,7 +194,7 @@ pub(super) async fn delete_leftovers(admin: &Admin, nodes: &[Node], plan: &Scena
     names.extend(plan.producers.iter().flat_map(|group| &group.topics).cloned());
     names.sort();
     names.dedup();
-    let view = admin.metadata(None).await.map_err(RunError::Topics)?;
+    let view = admin.metadata(None).await.map_err(TopicsError::from)?;
     names.retain(|name| view.topic(name).is_some());
     delete(admin, nodes, &names).await
 }
@@ -106,7 +204,7 @@ pub(super) async fn delete_leftovers(admin: &Admin, nodes: &[Node], plan: &Scena
 /// # Errors
 /// As [`delete_leftovers`].
 pub(super) async fn delete_all(admin: &Admin, nodes: &[Node], prefix: &str) -> Result<(), RunError> {
-    let view = admin.metadata(None).await.map_err(RunError::Topics)?;
+    let view = admin.metadata(None).await.map_err(TopicsError::from)?;
     let own = view.topics.into_iter().filter(|topic| !topic.is_internal && topic.name.as_str().starts_with(prefix));
     delete(admin, nodes, &Vec::from_iter(own.map(|topic| topic.name))).await
 }
@@ -115,7 +213,7 @@ async fn delete(admin: &Admin, nodes: &[Node], names: &[TopicName]) -> Result<()
     if names.is_empty() {
         return Ok(());
     }
-    admin.delete_topics(names).await.map_err(RunError::Topics)?;
+    admin.delete_topics(names).await.map_err(TopicsError::from)?;
     let left = |view: &ClusterView| {
         let left = view.topics.iter().find(|topic| topic.error.is_none())?;
         Some(format!("{} still exists", left.name))
@@ -164,15 +262,16 @@ async fn in_views(
     })
 }
 
-/// Describes what one broker's view of the topics lacks.
-fn missing(topics: &[TopicSpec], view: &ClusterView) -> Option<String> {
+/// Describes what one broker's view of the topics lacks. The `absent` brokers will not join an ISR.
+fn missing(topics: &[TopicSpec], view: &ClusterView, absent: &[BrokerId]) -> Option<String> {
     let known = BTreeMap::of(view.topics.iter().filter(|topic| topic.error.is_none()).map(|topic| (&topic.name, topic)));
     topics.iter().find_map(|spec| {
         let Some(topic) = known.get(&spec.name) else { return Some(format!("{} is unknown", spec.name)) };
         if topic.partitions.len() < spec.partitions as usize {
             return Some(format!("{} has {} of {} partitions", spec.name, topic.partitions.len(), spec.partitions));
         }
-        let partition = topic.partitions.iter().find(|partition| !partition.is_full())?;
+        let mut not_full = topic.partitions.iter().filter(|partition| !partition.is_full());
+        let partition = not_full.find(|partition| partition.replicas.iter().all(|replica| !absent.contains(replica)))?;
         Some(format!("{}/{} is under-replicated", spec.name, partition.partition))
     })
 }
@@ -223,7 +322,7 @@ mod tests {
             (view(&[&[1, 2], &[2, 1]]), None),
         ];
         for (view, expected) in rows {
-            assert_eq!(missing(&[spec(2)], &view).as_deref(), expected);
+            assert_eq!(missing(&[spec(2)], &view, &[]).as_deref(), expected);
         }
     }
 
@@ -239,7 +338,8 @@ mod tests {
             }
         });
         let admin = Admin::new(vec![broker.host_port()], "test", Clock::real());
-        create(&admin, &[node], &[spec(2)]).await.unwrap();
+        let text = "name = 'p'\nproducers = []\ntopic = [{ name = 'orders', partitions = 2, replication = 2 }]";
+        create(&admin, &[node], &crate::plan::read("p.toml", text).unwrap().plan, None).await.unwrap();
         assert_eq!(state.lock().unwrap().ends.len(), 2, "not before");
     }
 

@@ -50,14 +50,16 @@ pub(crate) fn operation(topic: TopicSpec) -> Operation {
     let call = Call::new(perform, topic.clone()).public(Primitive::CreateTopic(topic.clone()));
     let operation = Operation::admin(KIND.kind(), name, format!(": {partitions} partitions, {replication}"), call)
         .details(format!("({partitions} partition{})", if *partitions == 1 { "" } else { "s" }));
-    Operation { partitions: Some(*partitions), ..operation }
+    Operation { partitions: Some(*partitions), new_topic: Some(topic.clone()), ..operation }
         .about(Subject::of_topic(name, TopicChange::Create))
         .public(Action::CreateTopic { topic })
 }
 
 async fn perform(step: Attempt, topic: TopicSpec) -> Confirmed {
-    step.change(step.injector.admin.create_topics(&[new_topic(&topic)]), ErrorCode::TOPIC_ALREADY_EXISTS).await?;
-    step.confirm(|| step.poller.poll_topic(&topic.name, |view| check_created(&topic.name, topic.partitions, view))).await
+    let new = new_topic(&topic);
+    step.change(step.injector.admin.create_topics(std::slice::from_ref(&new)), ErrorCode::TOPIC_ALREADY_EXISTS).await?;
+    let confirmed = step.confirm(|| step.poller.poll_topic(&topic.name, |view| check_created(&topic.name, topic.partitions, view))).await;
+    step.with_unapplied(confirmed, &new).await
 }
 
 pub(crate) fn new_topic(topic: &TopicSpec) -> NewTopic {

@@ -37,10 +37,12 @@ pub(crate) mod sequence;
 mod slow_disk;
 mod text;
 mod throttle;
+mod unapplied;
 mod upgrade;
 pub(crate) mod wait;
 
 pub(crate) use create_topic::new_topic;
+pub(crate) use unapplied::unapplied;
 pub(crate) use upgrade::Releases;
 
 use prelude::*;

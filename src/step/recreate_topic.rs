@@ -58,7 +58,8 @@ pub(crate) fn operation(topic: TopicName, shape: Reshape) -> Operation {
 
 /// Confirmed when all running brokers show the same new topic id.
 async fn perform(step: Attempt, (name, shape): (TopicName, Reshape)) -> Confirmed {
-    let (deleted_ids, partitions) = step.inject(step.injector.recreate(&name, &shape)).await?;
+    let (deleted_ids, new) = step.inject(step.injector.recreate(&name, &shape)).await?;
+    let (partitions, _) = new.placement.counts();
     let check = || async {
         let mut first = None;
         let result = step.poller.poll_topic(&name, |view| check_recreated(&name, &deleted_ids, partitions, &mut first, view)).await;
@@ -67,12 +68,12 @@ async fn perform(step: Attempt, (name, shape): (TopicName, Reshape)) -> Confirme
             (result, _) => result,
         }
     };
-    step.confirm(check).await
+    step.with_unapplied(step.confirm(check).await, &new).await
 }
 
 impl Injector {
     /// Deletes and recreates a topic, and returns once the controller has accepted the new one.
-    async fn recreate(&self, name: &TopicName, shape: &Reshape) -> Result<(Vec<TopicId>, u32), Outcome> {
+    async fn recreate(&self, name: &TopicName, shape: &Reshape) -> Result<(Vec<TopicId>, NewTopic), Outcome> {
         let (before, _) = self.topic(name).await?;
         let config = match &shape.config {
             Some(config) => config.clone(),
@@ -82,11 +83,7 @@ impl Injector {
         let deleted = self.admin.delete_topic(name).await?.or(before.id);
         let deleted_ids = self.record_deleted(name, deleted);
         self.create_with_retries(&new).await?;
-        let partitions = match &new.placement {
-            Placement::Counted { partitions, .. } => *partitions,
-            Placement::Assigned(rows) => u32::try_from(rows.len()).unwrap_or(u32::MAX),
-        };
-        Ok((deleted_ids, partitions))
+        Ok((deleted_ids, new))
     }
 
     /// The topic's config overrides, once all responding brokers agree on them. A broker that lags behind could bring back a removed
@@ -133,7 +130,7 @@ fn placement(before: &TopicView, shape: &Reshape) -> Placement {
             Placement::Counted { partitions: partitions.unwrap_or(count), replication_factor: *factor }
         }
         (None, Some(partitions)) if partitions != count => Placement::Counted { partitions, replication_factor: factor },
-        (None, _) => Placement::Assigned(before.partitions.iter().map(|partition| partition.replicas.clone()).collect()),
+        (None, _) => Placement::Preferred(before.partitions.iter().map(|partition| partition.replicas.clone()).collect()),
     }
 }
 
@@ -182,8 +179,8 @@ mod tests {
         let rows = |rows: &[&[i32]]| rows.iter().map(|row| row.iter().copied().map(BrokerId).collect()).collect::<Vec<Vec<_>>>();
         let counted = |partitions, replication_factor| Placement::Counted { partitions, replication_factor };
         let cases = [
-            (Reshape::default(), Placement::Assigned(rows(&[&[1, 2], &[2, 1]]))),
-            (Reshape { partitions: Some(2), ..Reshape::default() }, Placement::Assigned(rows(&[&[1, 2], &[2, 1]]))),
+            (Reshape::default(), Placement::Preferred(rows(&[&[1, 2], &[2, 1]]))),
+            (Reshape { partitions: Some(2), ..Reshape::default() }, Placement::Preferred(rows(&[&[1, 2], &[2, 1]]))),
             (Reshape { partitions: Some(1), ..Reshape::default() }, counted(1, 2)),
             (Reshape { replication: Some(Replication::Factor(3)), ..Reshape::default() }, counted(2, 3)),
             (

@@ -36,6 +36,12 @@ pub(super) fn is_usable(run: &RunMetrics) -> bool {
 pub(super) fn warnings(variants: &[VariantRuns]) -> Vec<String> {
     let mut warnings = alerts(variants);
     warnings.extend(variants.iter().filter(|variant| !variant.is_control).flat_map(runs));
+    for setting in variants.iter().flat_map(|variant| &variant.runs).filter(|run| is_usable(run)).flat_map(|run| &run.unapplied) {
+        let warning = setting.summary();
+        if !warnings.contains(&warning) {
+            warnings.push(warning);
+        }
+    }
     warnings.extend(controls(variants));
     warnings.extend(plans(variants));
     warnings.extend(differing_properties(variants, "version of", |run| &run.versions));

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::analyze::findings::Verdict;
 pub use crate::model::Unit;
+use crate::record::unapplied::Unapplied;
 
 /// A variant: one setting and its runs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -42,9 +43,12 @@ pub struct RunMetrics {
     pub machine: BTreeMap<String, String>,
     /// UNKNOWN and INTERRUPTED runs are excluded from all metrics.
     pub verdict: Verdict,
-    /// The first step that did not have the planned effect, and why. Such a run had a different fault, so it is excluded too. `None` if
-    /// every step was confirmed.
+    /// The first step that did not have the planned effect, and why. Such a run had a different fault, so it is excluded too, as is a
+    /// run in which the cluster did not apply the variant's own value. `None` if there was neither.
     pub unconfirmed: Option<String>,
+    /// The settings of its topics that the cluster did not apply.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unapplied: Vec<Unapplied>,
     /// Every metric, most important first. Names are unique.
     pub figures: Vec<RunMetric>,
     /// Per-second series, used when a variant has a single run. May be empty.
@@ -168,6 +172,7 @@ impl RunMetrics {
             machine: BTreeMap::from([("cores".to_owned(), "2".to_owned())]),
             verdict: Verdict::Pass,
             unconfirmed: None,
+            unapplied: Vec::new(),
             figures: metrics,
             series: Vec::new(),
             latencies: Vec::new(),

@@ -1,4 +1,5 @@
-//! Notices that a cluster has died, and that a bootstrap server belongs to another one. Read-only.
+//! Follows a cluster's brokers as they are replaced, and notices that it has died, or that a bootstrap server belongs to another one.
+//! Read-only.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
@@ -10,7 +11,7 @@ use super::survey::{ClusterEndpoint, Survey};
 use crate::clock::{Clock, Moment};
 use crate::cluster::ClusterError;
 use crate::ids::{HostPort, TopicName};
-use crate::kafka::admin::{Admin, ClusterView};
+use crate::kafka::admin::{Admin, AdminError, ClusterView};
 use crate::ordering::Tree;
 
 /// A cluster is lost once no broker has responded for this long.
@@ -24,27 +25,57 @@ const LISTING_POLL_INTERVAL: Duration = Duration::from_millis(250);
 #[derive(Debug)]
 pub(super) struct Contact {
     admin: Admin,
-    /// Not empty.
-    servers: Vec<HostPort>,
+    /// Those that the cluster listed last.
+    brokers: Mutex<Vec<HostPort>>,
+    /// The brokers at the start, and the bootstrap servers. Not empty.
+    first_servers: Vec<HostPort>,
     clock: Clock,
     silent_since: Mutex<Option<Moment>>,
 }
 
 impl Contact {
-    pub(super) fn new(endpoint: &ClusterEndpoint) -> Self {
-        let (servers, clock) = (endpoint.bootstrap.clone(), endpoint.clock.clone());
-        Self { admin: endpoint.admin(Vec::new()), servers, clock, silent_since: Mutex::default() }
+    pub(super) fn new(endpoint: &ClusterEndpoint, survey: &Survey) -> Self {
+        Self {
+            admin: endpoint.admin(Vec::new()).in_cluster(&survey.cluster_id),
+            brokers: Mutex::new(survey.listeners()),
+            first_servers: [survey.listeners(), endpoint.bootstrap.clone()].concat(),
+            clock: endpoint.clock.clone(),
+            silent_since: Mutex::default(),
+        }
+    }
+
+    /// Not empty. The advertised brokers come first: they have the run's topics even if a bootstrap server is in another cluster.
+    pub(super) fn servers(&self) -> Vec<HostPort> {
+        let mut servers = self.brokers.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        for server in &self.first_servers {
+            if !servers.contains(server) {
+                servers.push(server.clone());
+            }
+        }
+        servers
+    }
+
+    /// Asks all of these servers, which are not empty, and returns the first response.
+    async fn first_view(&self, servers: &[HostPort]) -> Result<ClusterView, AdminError> {
+        let requests = Vec::from_iter(servers.iter().map(|server| Box::pin(self.admin.own_brokers_at(server))));
+        Ok(select_ok(requests).await?.0)
+    }
+
+    async fn update_brokers(&self) -> Result<(), AdminError> {
+        let servers = self.servers();
+        // Cancelled requests close their connections, so the others are asked only if the first does not respond.
+        let view = match self.first_view(&servers[..1]).await {
+            Ok(view) => view,
+            Err(_) => self.first_view(&servers).await?,
+        };
+        *self.brokers.lock().unwrap_or_else(PoisonError::into_inner) = view.brokers.into_iter().map(|broker| broker.listener).collect();
+        Ok(())
     }
 
     /// Returns whether a server responds. The error says that none has for too long.
     async fn poll(&self, is_silence_planned: bool) -> Result<bool, String> {
         let began = self.clock.now();
-        let request = |server| Box::pin(self.admin.metadata_of(server, Some(&[])));
-        // Cancelled requests close their connections, so the others are asked only if the first does not respond.
-        let error = match request(&self.servers[0]).await {
-            Ok(_) => None,
-            Err(_) => select_ok(Vec::from_iter(self.servers.iter().map(request))).await.err(),
-        };
+        let error = self.update_brokers().await.err();
         let mut since = self.silent_since.lock().unwrap_or_else(PoisonError::into_inner);
         *since = since.or(Some(began)).filter(|_| error.is_some() && !is_silence_planned);
         match error {
@@ -126,7 +157,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_cluster_is_lost_after_a_minute_of_silence_that_the_run_has_not_caused() {
         let (_, broker) = one_broker().await;
-        let contact = Contact::new(&endpoint(vec![broker.host_port()]));
+        let endpoint = endpoint(vec![broker.host_port()]);
+        let contact = Contact::new(&endpoint, &endpoint.survey().await.unwrap());
         let lost_within =
             async |seconds, is_planned| tokio::time::timeout(Duration::from_secs(seconds), contact.until_lost(|| is_planned)).await;
         assert!(lost_within(80, false).await.is_err());

@@ -15,6 +15,7 @@ use super::guard::SafetyCheck;
 use super::journal::{ConfigRestore, FaultStage, Journal, NodeFault};
 use super::lease::{Claimant, Lease};
 use super::mapping::Mapping;
+use super::marker::Marker;
 use super::repair::{REPEAT_INTERVAL, check_rejoined, repair_nodes};
 use super::restore::Restorer;
 use super::survey::{ClusterEndpoint, Survey};
@@ -140,7 +141,7 @@ impl ExistingCluster {
         let node_locks = mapping.controls.keys().map(|node| (*node, Arc::default())).collect_tree();
         let state = Mutex::new(FaultState { journal, admitted: BTreeSet::new(), repaired_at: BTreeMap::new() });
         let shared = Arc::new(ActionContext { mapping, has_topics: needs.keeps_topics, state });
-        let contact = Contact::new(&endpoint.with_brokers(&survey.listeners()));
+        let contact = Contact::new(&endpoint, &survey);
         Self {
             endpoint,
             contact,
@@ -197,17 +198,15 @@ impl ExistingCluster {
             drop(lock.lock().await);
         }
         let mut journal = self.shared.state().journal.clone();
-        // The advertised brokers come first: they have the run's topics even if a bootstrap server is in another cluster.
-        let endpoint =
-            ClusterEndpoint { bootstrap: self.survey.listeners(), ..self.endpoint.clone() }.with_brokers(&self.endpoint.bootstrap);
-        let repaired = repair_nodes(&endpoint, &mut journal).await;
+        let endpoint = || ClusterEndpoint { bootstrap: self.contact.servers(), ..self.endpoint.clone() };
+        let repaired = repair_nodes(&endpoint(), &mut journal).await;
         // The run's client containers carry its label; the nodes' containers do not.
         let removed = match &self.shared.mapping.clients.daemon {
             Some(daemon) => remove::run(daemon, self.run.as_str()).await.map(drop),
             None => Ok(()),
         };
         let restored = match self.contact.until_reached().await {
-            Ok(()) => Restorer::new(&endpoint).finish(&mut journal, |missing| (self.progress)(Progress::Waiting { missing })).await,
+            Ok(()) => Restorer::new(&endpoint()).finish(&mut journal, |missing| (self.progress)(Progress::Waiting { missing })).await,
             Err(why) => Err(ClusterError::unusable(format!("cannot restore the cluster: {why}"))),
         };
         self.shared.state().journal = journal;
@@ -363,14 +362,17 @@ impl Deployment for ExistingCluster {
     }
 
     fn identify_nodes(&self) -> Operation<'_, ()> {
-        // The run ID keeps the name distinct from the plan's topics.
-        let marker = format!("{}marker-{}", prefix_of(self.run.as_str()), self.run).as_str().into();
-        Box::pin(async { self.shared.mapping.verify_identity(&self.endpoint, &self.survey, marker, &self.needs.targets()).await })
+        let Self { endpoint, survey, needs, run, .. } = self;
+        Box::pin(Marker { endpoint, survey, mapping: &self.shared.mapping, needs, run }.verify_identity())
     }
 
     fn until_lost(&self) -> BoxFuture<'_, Option<String>> {
         let are_all_faulted = || self.survey.brokers.iter().all(|broker| self.shared.state().journal.disturbed.contains(&broker.id));
-        self.contact.until_lost(are_all_faulted).map(Some).boxed()
+        self.contact.until_lost(move || self.needs.is_watch || are_all_faulted()).map(Some).boxed()
+    }
+
+    fn current_servers(&self) -> Option<Vec<HostPort>> {
+        Some(self.contact.servers())
     }
 
     fn group_journal(&self) -> Option<GroupJournal> {

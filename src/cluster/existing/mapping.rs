@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 use serde::Serialize;
@@ -11,15 +10,10 @@ use super::control::{self, ControlledNode, RuntimeClients};
 use super::identity::{Storage, script};
 use super::survey::{ClusterEndpoint, Survey};
 use crate::cluster::ClusterError;
-use crate::ids::{BrokerId, TopicName};
-use crate::kafka::admin::{NewTopic, Placement};
+use crate::ids::BrokerId;
 use crate::model::describe::join;
 use crate::model::{NodeControl, NodeMap};
 use crate::ordering::CollectTree;
-
-/// The time within which a new topic must appear on every node's disk.
-const MARKER_TIMEOUT: Duration = Duration::from_secs(15);
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 const ADVICE: &str = "check --bootstrap against --compose, --node-map, or --context, --namespace and --broker-pods";
 
@@ -119,7 +113,7 @@ impl Mapping {
         Some(ControlledNode { node, control: self.controls.get(&node)?, clients: &self.clients, directory: Path::new(".") })
     }
 
-    fn mismatch(&self, node: BrokerId, why: &str) -> ClusterError {
+    pub(super) fn mismatch(&self, node: BrokerId, why: &str) -> ClusterError {
         let context = self.clients.context().map_or_else(String::new, |context| format!("\n  it is in the {context}"));
         ClusterError::misuse(format!("node {node} is mapped to {}, which {why}{context}\n  {ADVICE}", self.names[&node]))
     }
@@ -140,41 +134,6 @@ impl Mapping {
         let lacks_shell =
             |node: &BrokerId| matches!(self.controls.get(node), Some(NodeControl::Commands { shell, .. }) if shell.is_empty());
         targets.iter().copied().filter(lacks_shell).collect()
-    }
-
-    /// Creates the marker topic, finds it on each target's disk, and deletes it. After a failure, it is deleted with the run's topics.
-    pub(super) async fn verify_identity(
-        &self,
-        endpoint: &ClusterEndpoint,
-        survey: &Survey,
-        marker: TopicName,
-        targets: &BTreeSet<BrokerId>,
-    ) -> Result<(), ClusterError> {
-        if self.unverified(targets).len() == targets.len() {
-            return Ok(());
-        }
-        let admin = endpoint.admin(survey.listeners()).with_patience(MARKER_TIMEOUT);
-        let brokers = survey.broker_ids();
-        // Every broker gets a replica. Topic policies often require a replication factor of three.
-        let replicas = |first| brokers.iter().cycle().skip(first).take(brokers.len().min(3)).copied().collect();
-        let placement = Placement::Assigned((0..brokers.len()).step_by(3).map(replicas).collect());
-        let failed = |doing: &'static str| {
-            let marker = &marker;
-            move |error| ClusterError::unusable(format!("cannot {doing} the topic {marker}, which identifies the nodes: {error}"))
-        };
-        admin.create_topics(&[NewTopic { name: marker.clone(), placement, config: BTreeMap::new() }]).await.map_err(failed("create"))?;
-        let deadline = endpoint.clock.now() + MARKER_TIMEOUT;
-        let find = async |node: &BrokerId| {
-            while self.storage_of(*node, Some(marker.as_str())).await?.is_some_and(|storage| !storage.is_marked) {
-                if endpoint.clock.now() >= deadline {
-                    return Err(self.mismatch(*node, "belongs to another cluster with the same ID: it lacks a topic that was just created"));
-                }
-                tokio::time::sleep(POLL_INTERVAL).await;
-            }
-            Ok(())
-        };
-        try_join_all(targets.iter().map(find)).await?;
-        admin.delete_topics(std::slice::from_ref(&marker)).await.map_err(failed("delete"))
     }
 
     pub(super) fn topology(&self, endpoint: &ClusterEndpoint, survey: &Survey) -> Topology {

@@ -18,6 +18,7 @@ mod identity;
 mod journal;
 mod lease;
 mod mapping;
+mod marker;
 mod ownership;
 mod repair;
 mod restore;
@@ -42,6 +43,7 @@ pub(crate) use self::journal::directory as journal_directory;
 use self::lease::{Claimant, Lease};
 use self::mapping::Mapping;
 pub(crate) use self::mapping::Topology;
+use self::marker::Marker;
 pub(crate) use self::ownership::{prefix_of, with_checksum};
 pub(crate) use self::survey::{ClusterEndpoint, Survey};
 use self::tolerance::Candidate;
@@ -51,6 +53,7 @@ use super::kubernetes::{self, brokers::BrokerPods};
 use super::runtime::{Capability, Deployment, Operation, Runtime};
 use super::{ClusterError, LinkProxy, Progress, RunId, UpOptions};
 use crate::ids::{BrokerId, TopicName};
+use crate::kafka::admin::NewTopic;
 use crate::model::describe::join;
 use crate::model::{ClusterConfig, NodeAction, NodeControl, NodeMap, PropertyChange};
 use crate::ordering::CollectTree;
@@ -64,6 +67,10 @@ pub(crate) struct ClusterNeeds {
     /// In the order of the steps, each with the brokers that it can reach.
     pub(crate) property_changes: Vec<(Vec<BrokerId>, PropertyChange)>,
     pub(crate) topics: Vec<TopicName>,
+    /// The first of the topics that it begins with. A topic policy that accepts the plan accepts a topic like this one.
+    pub(crate) first_topic: Option<NewTopic>,
+    /// An outage of any length is what a watch measures.
+    pub(crate) is_watch: bool,
     /// Whether one of its topics exists for the whole run.
     pub(crate) keeps_topics: bool,
     /// The IDs of its `[[consumer-groups]]`.
@@ -254,6 +261,7 @@ impl ExistingRuntime<'_> {
             if let Some(lease) = &lease {
                 self.claimant(survey, lease).validate().await?;
             }
+            Marker { endpoint: self.endpoint, survey, mapping: &mapping, needs: &self.needs, run }.validate().await?;
             self.check_faults(survey, &mapping, run, waiting).await
         };
         let rejection = checks.await.err();

@@ -14,7 +14,7 @@ use crate::clock::Clock;
 use crate::cluster::{ClusterError, Node};
 use crate::digits::listed;
 use crate::ids::{BrokerId, HostPort};
-use crate::kafka::admin::{Admin, AdminError, BrokerView, ClusterView, ConfigResource, RpcError, Security};
+use crate::kafka::admin::{Admin, AdminError, BrokerView, ClusterView, ConfigResource, RpcError, Security, ValidatedTopics};
 use crate::kafka::wire::versions::BrokerVersions;
 use crate::model::ClusterConfig;
 use crate::ordering::CollectTree;
@@ -71,6 +71,8 @@ pub(crate) struct Survey {
     pub(crate) versions: BTreeMap<BrokerId, BrokerVersions>,
     /// The time that the slowest broker took to accept and authenticate a connection.
     pub(crate) connect_time: Duration,
+    /// The topics that the controller has since said it would create.
+    pub(crate) validated: ValidatedTopics,
 }
 
 impl ClusterEndpoint {

@@ -58,7 +58,22 @@ impl Admin {
     /// # Errors
     /// No broker responded before the retry timeout.
     pub async fn metadata(&self, topics: Option<&[TopicName]>) -> Result<ClusterView, AdminError> {
-        self.send_any(&metadata_request(topics), read_metadata).await
+        let read = |response| self.of_own_cluster(read_metadata(response)?).map_err(AttemptError::Transient);
+        self.send_any(&metadata_request(topics), read).await
+    }
+
+    /// One broker's Metadata without topics. It fails if the client has a cluster ID, and that broker has another one.
+    pub(crate) async fn own_brokers_at(&self, broker: &HostPort) -> Result<ClusterView, AdminError> {
+        self.of_own_cluster(self.metadata_of(broker, Some(&[])).await?)
+    }
+
+    fn of_own_cluster(&self, view: ClusterView) -> Result<ClusterView, AdminError> {
+        match &self.cluster_id {
+            Some(expected) if view.cluster_id.as_ref() != Some(expected) => {
+                Err(AdminError::OtherCluster { found: view.cluster_id.unwrap_or_default(), expected: expected.clone() })
+            }
+            _ => Ok(view),
+        }
     }
 
     /// The cluster's id and brokers, including fenced ones if the broker supports that.

@@ -44,6 +44,22 @@ pub enum AdminError {
         /// The missing item.
         missing: &'static str,
     },
+    /// A topic that was only to be validated exists now.
+    #[error("the cluster ignored `validateOnly` and created the topic {topic}; delete it, because chaos could not: {source}")]
+    CreatedByValidation {
+        /// The topic.
+        topic: TopicName,
+        /// Why it could not be deleted.
+        source: Box<Self>,
+    },
+    /// A server belongs to another cluster than the client.
+    #[error("the response comes from the cluster {}, not from {}", found.escape_debug(), expected.escape_debug())]
+    OtherCluster {
+        /// The server's cluster ID.
+        found: String,
+        /// The client's.
+        expected: String,
+    },
     /// SCRAM credentials cannot be derived from a password.
     #[error("cannot create SCRAM credentials: {0}")]
     Scram(ScramError),

@@ -24,9 +24,9 @@ use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionRespon
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 use kafka_protocol::messages::{
     ApiKey, ApiVersionsResponse, BrokerId, CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
-    DeleteTopicsRequest, DeleteTopicsResponse, DescribeClusterRequest, DescribeClusterResponse, DescribeQuorumRequest,
-    DescribeQuorumResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, ListOffsetsRequest, ListOffsetsResponse,
-    MetadataRequest, MetadataResponse, TopicName, UpdateFeaturesRequest,
+    DeleteTopicsRequest, DeleteTopicsResponse, DescribeClusterRequest, DescribeClusterResponse, DescribeLogDirsResponse,
+    DescribeQuorumRequest, DescribeQuorumResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, ListOffsetsRequest,
+    ListOffsetsResponse, MetadataRequest, MetadataResponse, TopicName, UpdateFeaturesRequest,
 };
 
 use crate::ids::HostPort;
@@ -73,6 +73,13 @@ pub(crate) struct FakeState {
     pub(crate) loses_response: bool,
     /// Whether the next CreateTopics is applied but its response omits the last topic.
     pub(crate) omits_topic: bool,
+    /// Only the `controller` accepts CreateTopics, and Metadata names it.
+    pub(crate) uses_zookeeper: bool,
+    /// A topic policy requires this replication factor, and so rejects assignments.
+    pub(crate) required_factor: Option<i16>,
+    pub(crate) ignores_validate_only: bool,
+    /// The highest version of DescribeLogDirs, whose response is always empty. `None`: it is not supported.
+    pub(crate) log_dirs_version: Option<i16>,
     pub(crate) api_versions_max: i16,
     pub(crate) connections: usize,
     /// Client id, API key and version of each request.
@@ -169,7 +176,8 @@ fn reply(id: i32, call: &Call, state: &mut FakeState) -> Reply {
         ApiKey::DescribeQuorum => call.respond::<DescribeQuorumRequest>(|_| describe_quorum(state)),
         ApiKey::ListOffsets => call.respond(|request| list_offsets(request, state)),
         ApiKey::DescribeTopicPartitions => call.respond(|request| describe_topic_partitions(request, state)),
-        ApiKey::CreateTopics => call.respond(|request| create_topics(request, state)),
+        ApiKey::CreateTopics => call.respond(|request| create_topics(id, request, state)),
+        ApiKey::DescribeLogDirs => call.reply(&DescribeLogDirsResponse::default()),
         ApiKey::DeleteTopics => call.respond(|request| delete_topics(request, state)),
         ApiKey::CreatePartitions => call.respond(|request| create_partitions(request, state)),
         ApiKey::ElectLeaders => call.respond(|request| changes::elect_leaders(request, state)),
@@ -192,7 +200,7 @@ fn reply(id: i32, call: &Call, state: &mut FakeState) -> Reply {
 }
 
 fn api_versions(state: &FakeState) -> ApiVersionsResponse {
-    messages::api_versions(&[
+    let mut ranges = vec![
         (ApiKey::ApiVersions, 0, state.api_versions_max),
         (ApiKey::ListOffsets, 1, 11),
         (ApiKey::Metadata, 0, 13),
@@ -212,7 +220,9 @@ fn api_versions(state: &FakeState) -> ApiVersionsResponse {
         (ApiKey::CreateAcls, 1, 3),
         (ApiKey::DeleteAcls, 1, 3),
         (ApiKey::DescribeAcls, 1, 3),
-    ])
+    ];
+    ranges.extend(state.log_dirs_version.map(|highest| (ApiKey::DescribeLogDirs, 1, highest)));
+    messages::api_versions(&ranges)
 }
 
 fn with_features(response: ApiVersionsResponse, id: i32, state: &FakeState) -> ApiVersionsResponse {
@@ -243,7 +253,7 @@ fn metadata(id: i32, request: &MetadataRequest, state: &FakeState) -> MetadataRe
     });
     MetadataResponse::default()
         .with_cluster_id(Some(text(state.cluster_id.unwrap_or("fake"))))
-        .with_controller_id(BrokerId(id))
+        .with_controller_id(BrokerId(state.controller.filter(|_| state.uses_zookeeper).unwrap_or(id)))
         .with_brokers(brokers.collect())
         .with_topics(topics.collect())
 }
@@ -312,10 +322,16 @@ fn describe_topic_partitions(request: DescribeTopicPartitionsRequest, state: &Fa
     DescribeTopicPartitionsResponse::default().with_topics(topics.collect())
 }
 
-fn create_topics(request: CreateTopicsRequest, state: &mut FakeState) -> CreateTopicsResponse {
+fn create_topics(id: i32, request: CreateTopicsRequest, state: &mut FakeState) -> CreateTopicsResponse {
     let results = request.topics.into_iter().map(|topic| {
-        let code = state.errors.pop_front().unwrap_or(if state.topics.contains_key(topic.name.as_str()) { 36 } else { 0 });
-        if code == 0 {
+        let code = if state.uses_zookeeper && state.controller != Some(id) {
+            41
+        } else if state.required_factor.is_some_and(|factor| factor != topic.replication_factor) {
+            44
+        } else {
+            state.errors.pop_front().unwrap_or(if state.topics.contains_key(topic.name.as_str()) { 36 } else { 0 })
+        };
+        if code == 0 && (!request.validate_only || state.ignores_validate_only) {
             let counted = vec![vec![1]; usize::try_from(topic.num_partitions).unwrap_or(0)];
             let assigned = topic.assignments.iter().map(|partition| partition.broker_ids.iter().map(|id| id.0).collect());
             let partitions = if topic.assignments.is_empty() { counted } else { assigned.collect() };

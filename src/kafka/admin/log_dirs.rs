@@ -10,6 +10,8 @@ use super::{Admin, AdminError, AttemptError, ErrorCode};
 use crate::ids::{HostPort, TopicName};
 use crate::ordering::{CollectTree, Tree};
 
+const API: &str = "DescribeLogDirs";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LogDir {
     pub(crate) path: String,
@@ -46,10 +48,14 @@ impl Admin {
         };
         let request = DescribeLogDirsRequest::default().with_topics(topics.map(|topics| topics.iter().map(topic).collect()));
         let response = self.send(broker, &request).await?;
-        // Before version 3, a denial is an empty response.
-        let is_denied = response.error_code == 0 && response.results.is_empty();
-        let code = if is_denied { ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0 } else { response.error_code };
-        AttemptError::check("DescribeLogDirs", code, None).map_err(AttemptError::into_error)?;
+        AttemptError::check(API, response.error_code, None).map_err(AttemptError::into_error)?;
+        if response.results.is_empty() {
+            // Before version 3, the response has no error code, and a denial is an empty response.
+            if self.version_of::<DescribeLogDirsRequest>(broker).await? < 3 {
+                return Err(AdminError::Refused { asked: API, code: ErrorCode::CLUSTER_AUTHORIZATION_FAILED, message: None });
+            }
+            return Err(AdminError::Incomplete { asked: API, missing: "log directory" });
+        }
         let directories = response.results.iter().map(|result| LogDir {
             path: result.log_dir.to_string(),
             topics: result.topics.iter().map(|topic| topic.name.as_str().into()).collect_tree(),

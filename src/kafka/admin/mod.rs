@@ -1,13 +1,14 @@
 //! An admin client: manages topics, leaders and configuration, and queries brokers' metadata.
 //!
-//! Changes go to any broker that responds (in KRaft it forwards them to the active controller). They are retried within
-//! [`Admin::with_patience`] while the controller moves or a broker is down.
+//! Changes go to any broker that responds (in KRaft it forwards them to the active controller), or else to the controller that it names.
+//! They are retried within [`Admin::with_patience`] while the controller moves or a broker is down.
 //!
 //! Queries of *one* broker ([`Admin::metadata_of`], [`Admin::cluster_of`], [`Admin::quorum_of`], [`Admin::ends_of`], [`Admin::served_by`],
 //! [`Admin::eligible_of`], [`Admin::configs_of`], [`Admin::reassigning`], [`Admin::api_versions`]) are not retried, so that probes see the
 //! failure. A [`Caller`] keeps a connection to one listener.
 
 mod acls;
+mod attempts;
 mod caller;
 mod configs;
 mod describe;
@@ -21,17 +22,21 @@ mod groups;
 mod log_dirs;
 mod offsets;
 mod partitions;
+mod placement;
 mod quotas;
 mod records;
 mod requester;
 mod scram;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod topic_tests;
 mod topics;
+mod validation;
 mod view;
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -49,14 +54,18 @@ pub(crate) use groups::{GroupView, KeyType};
 pub(crate) use log_dirs::LogDir;
 pub use offsets::{End, InEpoch};
 pub use partitions::{Election, Replicas};
+pub use placement::Placement;
+pub(crate) use placement::rejects_placement;
 pub(crate) use quotas::Quotas;
 pub(crate) use records::{LedPartition, MarkedBatches};
 pub use requester::{MetadataQuery as MetadataQuestion, MetadataRequester, ResponseCounts as AnswerCounts};
 pub(crate) use requester::{MetadataQuery, ResponseCounts};
+pub use topics::NewTopic;
 pub(crate) use topics::THROTTLE_MAX;
-pub use topics::{NewTopic, Placement};
+pub(crate) use validation::ValidatedTopics;
 pub use view::{BrokerView, ClusterDescription, ClusterView, EligibleReplicas, PartitionView, QuorumView, ReplicaView, TopicView};
 
+use self::attempts::Attempts;
 use super::net::rpc::Rpc;
 pub use super::net::rpc::RpcError;
 pub use super::net::security::{Identity, Security};
@@ -81,6 +90,8 @@ pub struct Admin {
     traffic: Traffic,
     call_timeout: Duration,
     retry_timeout: Duration,
+    /// The cluster that [`Admin::metadata`] must come from. `None`: any.
+    cluster_id: Option<String>,
     /// Index of the bootstrap address that responded last.
     preferred: AtomicUsize,
     /// The sum of the throttle times that it has waited for, or is waiting for, before changing topics.
@@ -105,6 +116,7 @@ impl Admin {
             traffic: Traffic::default(),
             call_timeout: CALL_TIMEOUT,
             retry_timeout: RETRY_TIMEOUT,
+            cluster_id: None,
             preferred: AtomicUsize::new(0),
             throttled_ms: AtomicU64::new(0),
             idle: Mutex::default(),
@@ -122,6 +134,13 @@ impl Admin {
     #[must_use]
     pub fn with_patience(mut self, retry_timeout: Duration) -> Self {
         self.retry_timeout = retry_timeout;
+        self
+    }
+
+    /// Makes [`Admin::metadata`] skip the servers of other clusters. A broker that has left may have passed its address on to one.
+    #[must_use]
+    pub(crate) fn in_cluster(mut self, cluster_id: &str) -> Self {
+        self.cluster_id = Some(cluster_id.to_owned());
         self
     }
 
@@ -152,24 +171,31 @@ impl Admin {
         rpc.call(&request, self.call_timeout).await
     }
 
+    /// The version in which [`Self::send`] sends this request to the broker.
+    async fn version_of<R: Request>(&self, broker: &HostPort) -> Result<i16, RpcError> {
+        let rpc = match self.take_idle(broker) {
+            Some(pooled) => pooled,
+            None => self.connect(broker).await?,
+        };
+        let version = rpc.highest_version::<R>();
+        self.finish(broker, rpc, version)
+    }
+
     async fn connect(&self, broker: &HostPort) -> Result<Rpc, RpcError> {
         Rpc::connect(broker, &self.identity, self.call_timeout, &self.clock, &self.traffic).await
     }
 
     /// Tries the bootstrap brokers in turn until `read` accepts a response, the retry timeout expires or a failure is final.
     async fn send_any<R: Request, T>(&self, request: &R, read: impl Fn(R::Response) -> Result<T, AttemptError>) -> Result<T, AdminError> {
-        let deadline = self.clock.now() + self.retry_timeout;
-        let mut turn = 0;
+        let mut attempts = Attempts::new(self, self.retry_timeout)?;
         loop {
-            let (index, broker) = self.bootstrap_at(turn).ok_or(AdminError::NoBootstrap)?;
-            match self.send(broker, request).await.map_err(AttemptError::from).and_then(&read) {
+            match self.send(attempts.broker(), request).await.map_err(AttemptError::from).and_then(&read) {
                 Ok(response) => {
-                    self.prefer(index);
+                    attempts.prefer_current();
                     return Ok(response);
                 }
-                Err(failure) => self.pause_before_retry(failure, deadline).await?,
+                Err(failure) => attempts.retry(failure).await?,
             }
-            turn += 1;
         }
     }
 
@@ -188,16 +214,6 @@ impl Admin {
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
         let pooled = idle.get_mut(broker)?;
         std::iter::from_fn(|| pooled.pop()).find_map(|mut rpc| rpc.is_usable().then_some(rpc))
-    }
-
-    /// The bootstrap address `turns` positions after the one that responded last.
-    fn bootstrap_at(&self, turns: usize) -> Option<(usize, &HostPort)> {
-        let index = (self.preferred.load(Ordering::Relaxed) + turns).checked_rem(self.bootstrap.len())?;
-        Some((index, &self.bootstrap[index]))
-    }
-
-    fn prefer(&self, index: usize) {
-        self.preferred.store(index, Ordering::Relaxed);
     }
 
     /// Waits before a retry, or returns the error if there will be none.

@@ -9,6 +9,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Request, StrBytes};
 
+use super::attempts::Attempts;
 use super::describe::wire_name;
 use super::topics::to_wire_ms;
 use super::{Admin, AdminError, AttemptError, PartitionFailure, is_transient};
@@ -98,17 +99,13 @@ impl Admin {
         topic: &TopicName,
         mut pending: Vec<PartitionIndex>,
     ) -> Result<Vec<PartitionIndex>, AdminError> {
-        let deadline = self.clock.now() + self.retry_timeout;
+        let mut attempts = Attempts::new(self, self.retry_timeout)?;
         let timeout_ms = to_wire_ms(self.call_timeout);
         let mut done = FinalResults::default();
-        let mut turn = 0;
         while !pending.is_empty() {
-            let (index, broker) = self.bootstrap_at(turn).ok_or(AdminError::NoBootstrap)?;
-            let failure = match self.send_fresh(broker, |_| change.request(topic, &pending, timeout_ms)).await {
+            let failure = match self.send_fresh(attempts.broker(), |_| change.request(topic, &pending, timeout_ms)).await {
                 Ok(response) => {
-                    // Turns count from the preferred broker.
-                    self.prefer(index);
-                    turn = 0;
+                    attempts.prefer_current();
                     match C::results(response) {
                         Ok(results) => done.take::<C>(topic, results, &mut pending),
                         Err(failure) => {
@@ -124,9 +121,8 @@ impl Admin {
                 }
             };
             if let Some(failure) = failure {
-                self.pause_before_retry(failure, deadline).await?;
+                attempts.retry(failure).await?;
             }
-            turn += 1;
         }
         if done.rejected.is_empty() { Ok(done.changed) } else { Err(AdminError::Partitions { failed: done.rejected }) }
     }

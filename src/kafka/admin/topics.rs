@@ -20,9 +20,10 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Request, StrBytes};
 use uuid::Uuid;
 
+use super::attempts::Attempts;
 use super::describe::{text, wire_name};
-use super::{Admin, AdminError, AttemptError, TopicFailure, is_transient};
-use crate::ids::{BrokerId, TopicId, TopicName};
+use super::{Admin, AdminError, AttemptError, Placement, TopicFailure, is_transient, rejects_placement};
+use crate::ids::{TopicId, TopicName};
 use crate::kafka::wire::error::ErrorCode;
 
 /// A controller rejects a request that would write over 10,000 metadata records. Far fewer keep its response within the call timeout.
@@ -42,24 +43,23 @@ pub struct NewTopic {
     pub config: BTreeMap<String, String>,
 }
 
-/// Where the replicas of a new topic go.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Placement {
-    /// Kafka places them.
-    Counted {
-        /// Number of partitions.
-        partitions: u32,
-        /// Number of replicas per partition.
-        replication_factor: u16,
-    },
-    /// Brokers per partition, preferred leader first.
-    Assigned(Vec<Vec<BrokerId>>),
+impl NewTopic {
+    /// The topic to try after this error, if its assignment is only preferred.
+    fn fallback(&self, code: ErrorCode) -> Option<Self> {
+        if !matches!(self.placement, Placement::Preferred(_)) || !rejects_placement(code) {
+            return None;
+        }
+        let (partitions, replication_factor) = self.placement.counts();
+        Some(Self { placement: Placement::Counted { partitions, replication_factor }, ..self.clone() })
+    }
 }
 
-trait TopicOperation: Sync {
+pub(super) trait TopicOperation: Sync {
     type Message: Request + Sync;
     const ALREADY_APPLIED: ErrorCode;
     const API: &'static str;
+    /// It is retried for this long even by a client without retries.
+    const RETRY_TIMEOUT_MIN: Duration = Duration::ZERO;
 
     /// The metadata records that it writes.
     fn records(&self) -> usize {
@@ -72,9 +72,9 @@ trait TopicOperation: Sync {
     fn results(response: <Self::Message as Request>::Response) -> (Vec<TopicOutcome>, i32);
 }
 
-struct TopicOutcome {
+pub(super) struct TopicOutcome {
     name: WireTopicName,
-    code: i16,
+    pub(super) code: i16,
     message: Option<StrBytes>,
     /// All zeros if the response has no topic id.
     id: Uuid,
@@ -89,16 +89,9 @@ impl Admin {
     /// Creates topics.
     ///
     /// # Errors
-    /// [`AdminError::Topics`] lists the topics that failed (the others were created); another error if no broker responded in time.
+    /// [`AdminError::Topics`] lists the topics that failed (others may have been created); another error if no broker responded in time.
     pub async fn create_topics(&self, topics: &[NewTopic]) -> Result<(), AdminError> {
-        self.change(topics).await.map(|_| ())
-    }
-
-    /// Returns the error that creating the topic would, and creates nothing.
-    pub(crate) async fn validate_topic(&self, topic: &NewTopic) -> Result<(), AdminError> {
-        let request = NewTopic::request(&[topic], to_wire_ms(self.call_timeout), 0).with_validate_only(true);
-        let check = |result: &CreatableTopicResult| AttemptError::check(NewTopic::API, result.error_code, result.error_message.as_ref());
-        self.send_any(&request, |response| response.topics.iter().try_for_each(check)).await
+        self.change_or_count(topics, |topic| topic).await
     }
 
     /// Deletes topics.
@@ -145,6 +138,33 @@ impl Admin {
         }
     }
 
+    /// Sends the `operation` for each topic, and again with counts for those whose preferred assignment was rejected.
+    pub(super) async fn change_or_count<C: TopicOperation>(
+        &self,
+        topics: &[NewTopic],
+        operation: fn(NewTopic) -> C,
+    ) -> Result<(), AdminError> {
+        let changes: Vec<C> = topics.iter().cloned().map(operation).collect();
+        let failed = match self.change(&changes).await {
+            Ok(_) => return Ok(()),
+            Err(AdminError::Topics { failed }) => failed,
+            Err(error) => return Err(error),
+        };
+        let mut counted = Vec::new();
+        let mut rejected = Vec::new();
+        for failure in failed {
+            let topic = topics.iter().find(|topic| topic.name == failure.topic);
+            match topic.and_then(|topic| topic.fallback(failure.code)) {
+                Some(topic) => counted.push(operation(topic)),
+                None => rejected.push(failure),
+            }
+        }
+        if !rejected.is_empty() {
+            return Err(AdminError::Topics { failed: rejected });
+        }
+        self.change(&counted).await.map(|_| ())
+    }
+
     /// Returns the topic ids that were reported.
     async fn change<C: TopicOperation>(&self, changes: &[C]) -> Result<Vec<TopicId>, AdminError> {
         let (mut ids, mut rejected, mut rest) = (Vec::new(), Vec::new(), changes);
@@ -168,19 +188,16 @@ impl Admin {
         ids: &mut Vec<TopicId>,
         rejected: &mut Vec<TopicFailure>,
     ) -> Result<(), AdminError> {
-        let deadline = self.clock.now() + self.retry_timeout;
+        let mut attempts = Attempts::new(self, self.retry_timeout.max(C::RETRY_TIMEOUT_MIN))?;
         let timeout_ms = to_wire_ms(self.call_timeout);
         let mut pending: Vec<&C> = changes.iter().collect();
         // Whether an earlier attempt may have applied the pending changes.
         let mut sent_before = false;
-        let (mut turn, mut throttled) = (0, Duration::ZERO);
+        let mut throttled = Duration::ZERO;
         while !pending.is_empty() {
-            let (index, broker) = self.bootstrap_at(turn).ok_or(AdminError::NoBootstrap)?;
-            let failure = match self.send_fresh(broker, |version| C::request(&pending, timeout_ms, version)).await {
+            let failure = match self.send_fresh(attempts.broker(), |version| C::request(&pending, timeout_ms, version)).await {
                 Ok(response) => {
-                    // Turns count from the preferred broker.
-                    self.prefer(index);
-                    turn = 0;
+                    attempts.prefer_current();
                     let (results, throttle_ms) = C::results(response);
                     let throttle = Duration::from_millis(throttle_ms.try_into().unwrap_or(0));
                     ids.extend(results.iter().filter(|result| !result.id.is_nil()).map(|result| TopicId(result.id)));
@@ -194,6 +211,7 @@ impl Admin {
                             return Err(AdminError::Topics { failed: transient });
                         }
                         self.throttled_ms.fetch_add(crate::clock::millis(throttle), Ordering::Relaxed);
+                        attempts.extend_deadline(throttle);
                         tokio::time::sleep(throttle).await;
                     }
                     match (pending.is_empty(), transient.is_empty()) {
@@ -207,8 +225,7 @@ impl Admin {
                     AttemptError::from(error)
                 }
             };
-            self.pause_before_retry(failure, deadline + throttled).await?;
-            turn += 1;
+            attempts.retry(failure).await?;
         }
         Ok(())
     }
@@ -251,11 +268,8 @@ impl TopicOperation for NewTopic {
     const API: &'static str = "CreateTopics";
 
     fn records(&self) -> usize {
-        let partitions = match &self.placement {
-            Placement::Counted { partitions, .. } => *partitions as usize,
-            Placement::Assigned(replicas) => replicas.len(),
-        };
-        1 + partitions + self.config.len()
+        let (partitions, _) = self.placement.counts();
+        1 + partitions as usize + self.config.len()
     }
 
     fn topic(&self) -> &TopicName {
@@ -286,7 +300,7 @@ fn creatable(topic: &NewTopic) -> CreatableTopic {
             .with_num_partitions(i32::try_from(*partitions).unwrap_or(i32::MAX))
             .with_replication_factor(i16::try_from(*replication_factor).unwrap_or(i16::MAX)),
         // With an assignment both counts must be -1.
-        Placement::Assigned(replicas) => {
+        Placement::Assigned(replicas) | Placement::Preferred(replicas) => {
             let assigned = replicas.iter().zip(0..).map(|(brokers, index)| {
                 CreatableReplicaAssignment::default()
                     .with_partition_index(index)

@@ -57,6 +57,7 @@ impl Sample {
             requesters: Vec::new(),
             consumers: Vec::new(),
             warnings: Vec::new(),
+            unapplied: Vec::new(),
         };
         Self { events: Vec::new() }
             .at(-2_000, Event::RunStarted(Box::new(run)))

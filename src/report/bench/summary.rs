@@ -163,7 +163,8 @@ impl Report<'_> {
     }
 
     pub(super) fn all_warnings(&self) -> Vec<String> {
-        let (bench, results, mut warnings) = (self.bench, &self.results, Vec::new());
+        let (bench, results) = (self.bench, &self.results);
+        let mut warnings = Vec::from_iter(self.first.unapplied.iter().map(|setting| setting.summary()));
         let levels = || results.tuned_levels().into_iter().chain(results.starting().levels());
         let shown = || levels().flat_map(|(_, runs)| runs).copied().chain(bench.runs.first().filter(|_| bench.goal == Goal::Run));
         for (text, runs) in [

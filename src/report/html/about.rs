@@ -34,6 +34,7 @@ pub(crate) fn of_run(run: &RunStarted, ended: Option<&str>) -> Markup {
             @for (name, value) in machine { dt { "machine: " (name) } dd { (value) } }
         }
         h3 { "Plan" }
+        @for setting in &run.unapplied { p class="note" { "Warning: " (setting) "." } }
         pre class="plan" { code { (plan[..end.unwrap_or(plan.len())]) } }
         @if end.is_some() { p class="note" { "The rest of the plan is in run.json." } }
     }

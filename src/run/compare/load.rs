@@ -10,8 +10,9 @@ use super::order::Role;
 use super::state::states;
 use super::{CompareError, metrics, seconds};
 use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
-use crate::analyze::findings::CheckFinding;
+use crate::analyze::findings::{CheckFinding, Verdict};
 use crate::ordering::{CollectTree, Order};
+use crate::record::unapplied::TopicSetting;
 use crate::report::replay::{Replay, ReplayError};
 
 /// The finished runs of a comparison.
@@ -79,6 +80,7 @@ pub(super) fn run_metrics(folder: &Path, order: u32, common_plan_sha256: Option<
         machine: run.machine.clone(),
         verdict: replay.findings().verdict,
         unconfirmed: unconfirmed(&replay.findings().checks),
+        unapplied: run.unapplied.clone(),
         figures: metrics,
         series: Vec::new(),
         latencies,
@@ -91,9 +93,26 @@ fn unconfirmed(checks: &[CheckFinding]) -> Option<String> {
     checks.iter().find(|check| check.is_unconfirmed_step()).map(|check| check.reasons.first().unwrap_or(&check.name).clone())
 }
 
+/// Excludes the runs in which the cluster ignored a value that not all variants have, because they did not measure their variant.
+fn exclude_unapplied(variants: &mut [VariantRuns]) {
+    let planned_in = |variant: &VariantRuns| -> Vec<TopicSetting> {
+        variant.runs.iter().flat_map(|run| &run.unapplied).map(|setting| setting.planned.clone()).collect()
+    };
+    // A run that was interrupted may have had no topics yet.
+    let has_topics = |variant: &&VariantRuns| variant.runs.iter().any(|run| run.verdict != Verdict::Interrupted);
+    let by_variant = Vec::from_iter(variants.iter().filter(has_topics).map(planned_in));
+    for run in variants.iter_mut().flat_map(|variant| &mut variant.runs) {
+        let is_varied = |planned| by_variant.iter().any(|settings| !settings.contains(planned));
+        if let Some(setting) = run.unapplied.iter().find(|setting| setting.is_certain() && is_varied(&setting.planned)) {
+            run.unconfirmed = Some(setting.summary());
+        }
+    }
+}
+
 /// Finishes loading once all runs are read: drops metrics that no run has, and adds per-second series if no variant has more than one run.
 /// `folders` maps each run's `order` to its directory.
 pub(super) fn complete(variants: &mut [VariantRuns], folders: &BTreeMap<u32, PathBuf>) -> Result<(), CompareError> {
+    exclude_unapplied(variants);
     metrics::drop_unknown(variants);
     let has_single_runs = variants.iter().filter(|variant| !variant.is_control).all(|variant| variant.runs.len() <= 1);
     for run in variants.iter_mut().filter(|variant| has_single_runs && !variant.is_control).flat_map(|variant| &mut variant.runs) {

@@ -31,8 +31,7 @@ impl Run<'_> {
             Some(danger) = cluster.until_unsafe() => format!("{danger}, so the run undid its faults and stopped"),
             Some(reason) = self.until_suspended() => reason,
             Some(reason) = disk::watch(plan, &self.contents, &**cluster, (self.options.site, &self.disk), self.clock) => reason,
-            // An outage of any length is what a watch measures.
-            Some(reason) = cluster.until_lost(), if plan.watch.is_none() => reason,
+            Some(reason) = cluster.until_lost() => reason,
             measured = &mut measuring => return measured,
         };
         if self.stop.cause().is_some() {

@@ -114,7 +114,7 @@ async fn audit(EngineContext { clock, bootstrap, security, ledger, facts: sink, 
     let job = reader::Job {
         clock: clock.clone(),
         security: security.clone(),
-        brokers: [(BrokerId(1), bootstrap[0].clone())].into(),
+        brokers: reader::Brokers::Known([(BrokerId(1), bootstrap[0].clone())].into()),
         topics: ["t".into()].into(),
         within: Duration::from_secs(10),
     };

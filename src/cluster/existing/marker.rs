@@ -1,0 +1,132 @@
+//! Proves that the mapped nodes belong to the cluster at `--bootstrap`: a new topic must appear on their disks. Cluster IDs are not unique.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+
+use super::mapping::Mapping;
+use super::survey::{ClusterEndpoint, Survey};
+use super::{ClusterNeeds, prefix_of};
+use crate::cluster::{ClusterError, RunId};
+use crate::ids::{BrokerId, TopicName};
+use crate::kafka::admin::{Admin, AdminError, NewTopic, Placement, rejects_placement};
+
+/// The time within which a new topic must appear on every node's disk.
+const MARKER_TIMEOUT: Duration = Duration::from_secs(15);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Topic policies often require this replication factor.
+const REPLICAS: usize = 3;
+
+#[derive(Clone, Copy)]
+pub(super) struct Marker<'a> {
+    pub(super) endpoint: &'a ClusterEndpoint,
+    pub(super) survey: &'a Survey,
+    pub(super) mapping: &'a Mapping,
+    pub(super) needs: &'a ClusterNeeds,
+    pub(super) run: &'a RunId,
+}
+
+impl Marker<'_> {
+    /// The run ID keeps it distinct from the plan's topics.
+    fn name(self) -> TopicName {
+        format!("{}marker-{}", prefix_of(self.run.as_str()), self.run).as_str().into()
+    }
+
+    /// Whether the disk of any node that the plan may act on can be read.
+    fn is_needed(self) -> bool {
+        let targets = self.needs.targets();
+        self.mapping.unverified(&targets).len() < targets.len()
+    }
+
+    fn admin(self) -> Admin {
+        self.endpoint.admin(self.survey.listeners()).with_patience(MARKER_TIMEOUT)
+    }
+
+    fn failed(self, doing: &str, error: &AdminError) -> ClusterError {
+        ClusterError::unusable(format!("cannot {doing} the topic {}, which identifies the nodes: {error}", self.name()))
+    }
+
+    /// Topics with a replica on every broker, the smallest first. A topic policy may accept only a later one.
+    fn candidates(self) -> Vec<NewTopic> {
+        let brokers = self.survey.broker_ids();
+        let factor = brokers.len().min(REPLICAS);
+        let replicas = |first| brokers.iter().cycle().skip(first).take(factor).copied().collect();
+        let placements = [
+            Placement::Assigned((0..brokers.len()).step_by(REPLICAS).map(replicas).collect()),
+            Placement::Counted { partitions: brokers.len() as u32, replication_factor: factor as u16 },
+        ];
+        let mut candidates = Vec::from(placements.map(|placement| NewTopic { name: self.name(), placement, config: BTreeMap::new() }));
+        if let Some(topic) = &self.needs.first_topic {
+            let (partitions, factor) = topic.placement.counts();
+            let placement = Placement::spread(&self.survey.brokers, 0, partitions.max(brokers.len() as u32), factor);
+            candidates.push(NewTopic { name: self.name(), placement, config: topic.config.clone() });
+        }
+        candidates
+    }
+
+    /// Creates or validates the first candidate that the controller accepts.
+    async fn submit(self, admin: &Admin, is_dry_run: bool) -> Result<(), ClusterError> {
+        let mut outcome = Ok(());
+        for topic in self.candidates() {
+            outcome = if is_dry_run {
+                self.survey.validated.validate(admin, self.run.as_str(), &topic).await
+            } else {
+                admin.create_topics(&[topic]).await
+            };
+            if !outcome.as_ref().is_err_and(|error| error.code().is_some_and(rejects_placement)) {
+                break;
+            }
+        }
+        outcome.map_err(|error| self.failed("create", &error))
+    }
+
+    /// For a dry run: whether the controller would create the topic.
+    pub(super) async fn validate(self) -> Result<(), ClusterError> {
+        if !self.is_needed() {
+            return Ok(());
+        }
+        self.submit(&self.admin(), true).await
+    }
+
+    /// Creates the topic, finds it on each target's disk, and deletes it. After a failure, it is deleted with the run's topics.
+    pub(super) async fn verify_identity(self) -> Result<(), ClusterError> {
+        if !self.is_needed() {
+            return Ok(());
+        }
+        let admin = self.admin();
+        self.submit(&admin, false).await?;
+        try_join_all(self.needs.targets().into_iter().map(|node| self.find_on(node, &admin))).await?;
+        admin.delete_topics(&[self.name()]).await.map_err(|error| self.failed("delete", &error))
+    }
+
+    async fn find_on(self, node: BrokerId, admin: &Admin) -> Result<(), ClusterError> {
+        let name = self.name();
+        let deadline = self.endpoint.clock.now() + MARKER_TIMEOUT;
+        while self.mapping.storage_of(node, Some(name.as_str())).await?.is_some_and(|storage| !storage.is_marked) {
+            if self.endpoint.clock.now() >= deadline {
+                return Err(self.why_missing(node, admin).await);
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    /// The mapping is to blame only if the broker was given a replica.
+    async fn why_missing(self, node: BrokerId, admin: &Admin) -> ClusterError {
+        let name = self.name();
+        let view = match admin.metadata(Some(std::slice::from_ref(&name))).await {
+            Ok(view) => view,
+            Err(error) => return self.failed("describe", &error),
+        };
+        let has_replica = view.topics.iter().flat_map(|topic| &topic.partitions).any(|partition| partition.replicas.contains(&node));
+        if view.lists(node) && !has_replica {
+            return ClusterError::unusable(format!(
+                "node {node} cannot be identified: the cluster placed no replica of the topic {name} on it\n  \
+                 let the topic policy accept assignments, or inject the faults into other nodes"
+            ));
+        }
+        self.mapping.mismatch(node, "belongs to another cluster with the same ID: it lacks a topic that was just created")
+    }
+}
