@@ -8,6 +8,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
 
+use super::Output;
 use super::exit::UsageError;
 use crate::kafka::net::security::Security;
 use crate::kafka::properties;
@@ -27,8 +28,7 @@ pub(super) fn read(path: &Path) -> anyhow::Result<Security> {
     let security = Security::of_client_properties(&text, &|store| read_file(Path::new(store))).map_err(|error| anyhow!("{error}"));
     let security = security.with_context(|| UsageError(format!("{shown}: invalid client configuration")))?;
     for warning in security.ignored_in(&text) {
-        // A closed standard error must not end the command.
-        let _ = writeln!(io::stderr(), "warning: {shown}: {warning}");
+        writeln!(Output::stderr(), "warning: {shown}: {warning}")?;
     }
     Ok(security)
 }

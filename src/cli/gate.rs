@@ -49,7 +49,7 @@ impl Baseline {
     /// Prints the result after the report, or on standard error if that is JSON.
     pub(super) fn judge(&self, current: &[GateSubject], is_json: bool, is_markdown: bool) -> anyhow::Result<Exit> {
         if is_json {
-            self.judge_to(&mut std::io::stderr(), current, "", false)
+            self.judge_to(&mut Output::stderr(), current, "", false)
         } else {
             self.judge_to(&mut Output::stdout(), current, "\n", is_markdown)
         }

@@ -38,6 +38,7 @@ mod view;
 mod watch;
 
 use std::io::{IsTerminal, Write};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 use std::thread::available_parallelism;
 
@@ -55,6 +56,9 @@ use crate::ui::{Screen, Style};
 pub use exit::Exit;
 use exit::UsageError;
 use output::Output;
+
+/// As in any Rust program.
+const PANIC_EXIT_CODE: u8 = 101;
 
 /// Runs the program with the process's own arguments.
 #[must_use]
@@ -79,16 +83,24 @@ pub fn main() -> ExitCode {
     let globals = arguments.globals;
     globals.start_tracing();
     open_files::raise();
-    let exit = match execute(arguments.command, globals) {
-        Ok(exit) => exit,
-        Err(error) => {
-            let stderr = std::io::stderr();
-            // If standard error is closed, the exit code still reports the failure.
-            let _ = write_error(&error, globals.painter_for(&stderr), &mut stderr.lock());
-            exit_of(&error)
-        }
+    output::queue_panic_messages();
+    let report = |error: anyhow::Error| {
+        write_error(&error, globals.painter_for(&std::io::stderr()), &mut Output::stderr()).expect("queueing a text cannot fail");
+        exit_of(&error)
     };
-    exit.into()
+    let Ok(outcome) = catch_unwind(AssertUnwindSafe(|| execute(arguments.command, globals))) else {
+        // The panic's message is still in the queue, and its code matters more than a failure to print.
+        let _ = output::finish(Exit::Environment);
+        return ExitCode::from(PANIC_EXIT_CODE);
+    };
+    match output::finish(outcome.unwrap_or_else(report)) {
+        Ok(exit) => exit.into(),
+        Err(error) => {
+            let exit = report(error);
+            let _ = Output::stderr().flush();
+            exit.into()
+        }
+    }
 }
 
 fn parse_arguments() -> Arguments {
@@ -204,7 +216,8 @@ impl Globals {
 
     fn screen(self, is_quiet: bool, clock: &Clock) -> Screen {
         let stderr = std::io::stderr();
-        Screen::new(Style::suiting(is_quiet, stderr.is_terminal() && !self.is_verbose()), self.colours_on(&stderr), clock.clone())
+        let can_redraw = stderr.is_terminal() && !console::is_dumb() && !self.is_verbose();
+        Screen::new(Style::suiting(is_quiet, can_redraw), self.colours_on(&stderr), clock.clone())
     }
 
     fn start_tracing(self) {
@@ -215,8 +228,7 @@ impl Globals {
             _ => tracing::Level::TRACE,
         };
         let lines = tracing_subscriber::fmt().with_max_level(level).with_ansi(self.colours_on(&std::io::stderr()));
-        // A failure to write a log line cannot be reported either.
-        let subscriber = lines.with_writer(std::io::stderr).log_internal_errors(false).finish();
+        let subscriber = lines.with_writer(Output::log).log_internal_errors(false).finish();
         // `init()` would also forward the `log` records of dependencies, which can contain credentials.
         tracing::subscriber::set_global_default(subscriber).expect("logging starts once");
     }
@@ -272,7 +284,7 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
             Command::Forecast(arguments) => forecast::run(&arguments, &mut output, colours),
             Command::Watch(arguments) => watch::run(arguments, globals).await,
             Command::Plan(arguments) => plan::run(arguments, &mut output, colours),
-            Command::Report(arguments) => report::run(&arguments, &mut output, &mut std::io::stderr(), colours),
+            Command::Report(arguments) => report::run(&arguments, &mut output, &mut Output::stderr(), colours),
             Command::Trace(arguments) => trace::run(arguments, &mut output, colours).await,
             Command::Cluster(arguments) => cluster::run(arguments, &mut output, colours).await,
             Command::Setup(arguments) => setup::run(&arguments, &mut output).await,

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 
-use super::Exit;
+use super::{Exit, Output};
 use crate::grammar::problem::Severity;
 use crate::plan::{self, Problems, reference, schema, show};
 
@@ -119,8 +119,7 @@ fn check(files: &[PathBuf], out: &mut dyn Write, colour: bool) -> anyhow::Result
 /// Prints a plan's notes on standard error. Unlike warnings, they are not part of the results.
 pub(super) fn print_notes(problems: &Problems) {
     for note in problems.notes() {
-        // Failures on standard error are ignored.
-        let _ = writeln!(std::io::stderr(), "note: {note}");
+        let _ = writeln!(Output::stderr(), "note: {note}");
     }
 }
 

@@ -195,9 +195,7 @@ fn show(ended: &Ended, json: bool, view: ViewArgs, globals: Globals) -> anyhow::
         write!(out, "{}", ended.taken.view(view.view(), globals.colours_on(&std::io::stdout())))?;
     }
     if let Some(error) = &ended.left_behind {
-        let mut stderr = std::io::stderr();
-        // Ignore write errors: the exit code also reports the failure.
-        let _ = writeln!(stderr, "{} {error}", globals.painter_for(&stderr).paint(Tone::Bad, "error:"));
+        writeln!(Output::stderr(), "{} {error}", globals.painter_for(&std::io::stderr()).paint(Tone::Bad, "error:"))?;
         return Ok(Exit::Environment);
     }
     Ok(if ended.interrupted.is_some() { Exit::Interrupted } else { Exit::from(ended.taken.findings.verdict) })

@@ -233,7 +233,6 @@ fn publish(folder: &Path, runs: &[Run], arguments: &Arguments, baseline: Option<
         writeln!(out, "{}\nReport: {}", scorecard.text(globals.colours_on(&std::io::stdout())), page.display())?;
     }
     arguments.junit.as_deref().map_or(Ok(()), |file| junit::write(file, &xml))?;
-    out.flush()?;
     baseline.map_or(Ok(Exit::from(scorecard.verdict())), |baseline| baseline.judge(&subjects(runs), arguments.json, arguments.markdown))
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The first request starts an orderly shutdown. A second one hurries it: the remaining waits are cut short.
 
-use std::io;
+use std::io::{self, IsTerminal};
 use std::panic::PanicHookInfo;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -15,6 +15,10 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::record::course::EndCause;
 use crate::ui::Screen;
+use crate::ui::printer::{self, Kind};
+
+const CTRL_Z_NOTICE: &str = "Ctrl-Z is ignored, because it would leave this run's faults in force. The run goes on; \
+                             Ctrl-C undoes them and ends it, after `fg` if the shell is back";
 
 /// Why a run ends early.
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
@@ -60,21 +64,21 @@ impl Stop {
     /// Requests a stop. The first cause is kept; any further request hurries the shutdown.
     pub fn request(&self, cause: StopCause) {
         let end = if cause.signal().is_some() { EndCause::Signal } else { EndCause::Error };
-        self.stop(cause, end);
-    }
-
-    /// Requests a stop because of the run's results.
-    pub(super) fn abort(&self, cause: EndCause, reason: String) {
-        self.stop(StopCause::Results(reason), cause);
-    }
-
-    fn stop(&self, cause: StopCause, end: EndCause) {
-        tracing::info!(%cause, "stopping the run");
-        if self.0.cause.set((cause, end)).is_ok() {
-            self.0.stop.cancel();
-        } else {
+        if !self.stop(cause, end) {
             self.0.hurry.cancel();
         }
+    }
+
+    /// Requests a stop for a guard, and returns whether it is the first. It never hurries, because several guards can react to one event.
+    pub(super) fn abort(&self, cause: EndCause, reason: String) -> bool {
+        self.stop(StopCause::Results(reason), cause)
+    }
+
+    fn stop(&self, cause: StopCause, end: EndCause) -> bool {
+        tracing::info!(%cause, "stopping the run");
+        let is_first = self.0.cause.set((cause, end)).is_ok();
+        self.0.stop.cancel();
+        is_first
     }
 
     /// The cause of the stop; `None` if none was requested.
@@ -179,7 +183,13 @@ pub(super) fn ignore_ctrl_z(screen: &Screen) -> Option<AbortOnDropHandle<()>> {
     let screen = screen.clone();
     Some(AbortOnDropHandle::new(tokio::spawn(async move {
         while signals.recv().await.is_some() {
-            screen.error("Ctrl-Z is ignored, because it would leave this run's faults in force; Ctrl-C undoes them and ends the run");
+            screen.error(CTRL_Z_NOTICE);
+            // In a pipeline, Ctrl-Z has suspended the reader of standard error, and the shell calls the whole job stopped.
+            if !io::stderr().is_terminal()
+                && let Some(terminal) = printer::terminal()
+            {
+                terminal.print(Kind::Message, format!("\nchaos: {CTRL_Z_NOTICE}\n").as_bytes());
+            }
         }
     })))
 }

@@ -1,12 +1,16 @@
 //! Progress on a terminal: a bar for the phase, a live line per group, and permanent lines above them.
 
 use std::collections::BTreeMap;
+use std::io;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use console::Term;
+use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle, TermLike};
 
 use super::colour::{Painter, Tone};
-use super::{Draw, metrics};
+use super::printer::{Kind, Printer};
+use super::{Draw, kind_of, metrics};
 use crate::analyze::live::LiveGroup;
 use crate::clock::{Clock, Moment};
 
@@ -20,6 +24,8 @@ const BAR_WIDTH: u64 = 30;
 pub(super) struct Bars {
     painter: Painter,
     clock: Clock,
+    printer: Printer,
+    canvas: Canvas,
     multi: MultiProgress,
     top: ProgressBar,
     groups: BTreeMap<String, ProgressBar>,
@@ -33,11 +39,74 @@ struct RunningPhase {
     length: Option<Duration>,
 }
 
+/// Collects what indicatif draws, which would otherwise write to the terminal itself.
+#[derive(Clone, Debug, Default)]
+struct Canvas(Arc<Mutex<String>>);
+
+impl Canvas {
+    fn take(&self) -> String {
+        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn move_cursor(&self, count: usize, direction: char) -> io::Result<()> {
+        // A terminal reads a count of 0 as 1.
+        if count == 0 { Ok(()) } else { self.write_str(&format!("\x1b[{count}{direction}")) }
+    }
+}
+
+impl TermLike for Canvas {
+    fn width(&self) -> u16 {
+        Term::stderr().size().1
+    }
+
+    fn height(&self) -> u16 {
+        Term::stderr().size().0
+    }
+
+    fn move_cursor_up(&self, count: usize) -> io::Result<()> {
+        self.move_cursor(count, 'A')
+    }
+
+    fn move_cursor_down(&self, count: usize) -> io::Result<()> {
+        self.move_cursor(count, 'B')
+    }
+
+    fn move_cursor_right(&self, count: usize) -> io::Result<()> {
+        self.move_cursor(count, 'C')
+    }
+
+    fn move_cursor_left(&self, count: usize) -> io::Result<()> {
+        self.move_cursor(count, 'D')
+    }
+
+    fn write_line(&self, text: &str) -> io::Result<()> {
+        self.write_str(&format!("{text}\n"))
+    }
+
+    fn write_str(&self, text: &str) -> io::Result<()> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push_str(text);
+        Ok(())
+    }
+
+    fn clear_line(&self) -> io::Result<()> {
+        self.write_str("\r\x1b[2K")
+    }
+
+    fn flush(&self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
 impl Bars {
-    pub(super) fn new(painter: Painter, clock: Clock) -> Self {
-        let multi = MultiProgress::with_draw_target(ProgressDrawTarget::stderr_with_hz(DRAWS_PER_SECOND));
+    pub(super) fn new(painter: Painter, clock: Clock, printer: Printer) -> Self {
+        let canvas = Canvas::default();
+        let multi = MultiProgress::with_draw_target(ProgressDrawTarget::term_like_with_hz(Box::new(canvas.clone()), DRAWS_PER_SECOND));
         let top = multi.add(message_line());
-        Self { painter, clock, multi, top, groups: BTreeMap::new(), phase: None }
+        Self { painter, clock, printer, canvas, multi, top, groups: BTreeMap::new(), phase: None }
+    }
+
+    fn print(&self, kind: Kind) {
+        self.printer.print(kind, self.canvas.take().as_bytes());
     }
 
     fn draw_phase(&self) {
@@ -71,35 +140,67 @@ impl Draw for Bars {
         self.phase = None;
         self.top.set_message(text.to_owned());
         self.top.tick();
+        self.print(Kind::Progress);
     }
 
     fn phase(&mut self, name: &'static str, length: Option<Duration>) {
         self.phase = Some(RunningPhase { name, began: self.clock.now(), length });
         self.draw_phase();
+        self.print(Kind::Progress);
     }
 
     fn note(&mut self, tone: Tone, text: &str) {
         self.multi.println(self.painter.paint(tone, text)).ok();
+        self.print(kind_of(tone));
     }
 
     fn groups(&mut self, groups: &[LiveGroup]) {
+        if self.printer.is_behind() {
+            return;
+        }
         self.draw_phase();
         for group in groups {
             let line = self.groups.entry(group.name.clone()).or_insert_with(|| self.multi.add(message_line()));
             line.set_message(format!("{:<9} {}", group.name, metrics::text(group, self.painter)));
         }
+        self.print(Kind::Progress);
     }
 
     fn clear(&mut self) {
         self.phase = None;
         self.groups.clear();
         self.multi.clear().ok();
+        self.print(Kind::Progress);
+    }
+}
+
+impl Drop for Bars {
+    fn drop(&mut self) {
+        self.clear();
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ui::printer::tests::{read, stalled};
+
+    #[test]
+    fn a_stalled_terminal_loses_frames_and_no_line() {
+        let (printer, mut reader) = stalled();
+        let mut bars = Bars::new(Painter { enabled: false }, Clock::manual(), printer.clone());
+        let named = |name: &str| {
+            let mut group = LiveGroup::default();
+            group.name = name.to_owned();
+            [group]
+        };
+        bars.groups(&named("during"));
+        bars.note(Tone::Step, "step 1 requested");
+        let during = read(&printer, &mut reader);
+        assert!(during.contains("step 1 requested") && !during.contains("during"), "{during}");
+        bars.groups(&named("after"));
+        assert!(read(&printer, &mut reader).contains("after"));
+    }
 
     #[test]
     fn a_phase_shows_the_time_left_rounded_up() {

@@ -1,22 +1,23 @@
 //! Displays the progress of a run on standard error: bars on a terminal, plain lines elsewhere, or nothing.
 //!
 //! `run` calls it from the event thread and from the conductor; all clones of a [`Screen`] share one display. The final summary belongs to
-//! the report and goes to standard output.
+//! the report and goes to standard output. No call waits for the terminal: see `printer`.
 
 mod bars;
 pub mod colour;
 mod metrics;
 mod plain;
+pub(crate) mod printer;
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
-use std::io::Write;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::analyze::live::LiveGroup;
 use crate::clock::Clock;
 use colour::{Painter, Tone};
+use printer::Kind;
 
 /// How progress is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,9 +52,17 @@ trait Draw: Debug + Send {
     fn error(&mut self, text: &str) {
         self.note(Tone::Bad, text);
     }
+    /// Shows a frame, unless the reader has yet to take the earlier output.
     fn groups(&mut self, groups: &[LiveGroup]);
     /// Removes everything except the permanent lines.
     fn clear(&mut self);
+}
+
+fn kind_of(tone: Tone) -> Kind {
+    match tone {
+        Tone::Bad | Tone::Warning => Kind::Message,
+        Tone::Plain | Tone::Good | Tone::Step | Tone::Faint => Kind::Progress,
+    }
 }
 
 const SHOWN_WARNINGS_MAX: usize = 1_000;
@@ -74,8 +83,8 @@ impl Screen {
     pub fn new(style: Style, colours: bool, clock: Clock) -> Self {
         let painter = Painter { enabled: colours };
         let draw: Box<dyn Draw> = match style {
-            Style::Bars => Box::new(bars::Bars::new(painter, clock)),
-            Style::Lines => Box::new(plain::Plain::new(painter, clock, std::io::stderr())),
+            Style::Bars => Box::new(bars::Bars::new(painter, clock, printer::stderr().clone())),
+            Style::Lines => Box::new(plain::Plain::new(painter, clock, printer::stderr().clone())),
             Style::Quiet => Box::new(NullDraw),
         };
         Self { drawn: Arc::new(Mutex::new(draw)), style, is_part: false, shown_warnings: Arc::default() }
@@ -161,8 +170,7 @@ impl Draw for NullDraw {
     fn phase(&mut self, _: &'static str, _: Option<Duration>) {}
     fn note(&mut self, _: Tone, _: &str) {}
     fn error(&mut self, text: &str) {
-        // There is no other place to report it.
-        let _ = writeln!(std::io::stderr(), "error: {text}");
+        printer::stderr().print(Kind::Message, format!("error: {text}\n").as_bytes());
     }
     fn groups(&mut self, _: &[LiveGroup]) {}
     fn clear(&mut self) {}

@@ -1,39 +1,37 @@
 //! Progress without a terminal: timestamped lines, each written once.
 
-use std::fmt::Debug;
-use std::io::Write;
 use std::time::Duration;
 
 use super::colour::{Painter, Tone};
-use super::{Draw, metrics};
+use super::printer::Printer;
+use super::{Draw, kind_of, metrics};
 use crate::analyze::live::LiveGroup;
 use crate::clock::{Clock, Moment};
 
 const METRICS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Writes lines to `out`. Write errors are ignored, because progress is not part of the run's result.
 #[derive(Debug)]
-pub(super) struct Plain<W> {
+pub(super) struct Plain {
     painter: Painter,
     clock: Clock,
-    out: W,
+    printer: Printer,
     metrics_due: Moment,
 }
 
-impl<W: Write + Debug + Send> Plain<W> {
-    pub(super) fn new(painter: Painter, clock: Clock, out: W) -> Self {
+impl Plain {
+    pub(super) fn new(painter: Painter, clock: Clock, printer: Printer) -> Self {
         let metrics_due = clock.now();
-        Self { painter, clock, out, metrics_due }
+        Self { painter, clock, printer, metrics_due }
     }
 
     fn line(&mut self, tone: Tone, text: &str) {
         let wall_time = jiff::Timestamp::try_from(self.clock.wall_time_of(self.clock.now())).unwrap_or_default();
         let stamp = self.painter.paint(Tone::Faint, &wall_time.strftime("%H:%M:%S").to_string());
-        writeln!(self.out, "{stamp} {}", self.painter.paint(tone, text)).ok();
+        self.printer.print(kind_of(tone), format!("{stamp} {}\n", self.painter.paint(tone, text)).as_bytes());
     }
 }
 
-impl<W: Write + Debug + Send> Draw for Plain<W> {
+impl Draw for Plain {
     fn stage(&mut self, text: &str) {
         self.line(Tone::Plain, text);
     }
@@ -51,7 +49,7 @@ impl<W: Write + Debug + Send> Draw for Plain<W> {
 
     fn groups(&mut self, groups: &[LiveGroup]) {
         let now = self.clock.now();
-        if now < self.metrics_due {
+        if now < self.metrics_due || self.printer.is_behind() {
             return;
         }
         self.metrics_due = now + METRICS_INTERVAL;
@@ -61,29 +59,30 @@ impl<W: Write + Debug + Send> Draw for Plain<W> {
         }
     }
 
-    fn clear(&mut self) {
-        self.out.flush().ok();
-    }
+    fn clear(&mut self) {}
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ui::printer::tests::{piped, read, until_written};
 
     #[test]
     fn metrics_lines_are_rate_limited_and_notes_are_not() {
         let clock = Clock::manual();
-        let mut plain = Plain::new(Painter { enabled: false }, clock.clone(), Vec::new());
+        let (printer, mut reader) = piped();
+        let mut plain = Plain::new(Painter { enabled: false }, clock.clone(), printer.clone());
         let mut group = LiveGroup::default();
         group.name = "steady".into();
         let groups = [group];
         plain.phase("warm-up", Some(Duration::from_secs(5)));
         for _ in 0..11 {
+            until_written(&printer);
             plain.groups(&groups);
             clock.advance(Duration::from_secs(1));
         }
         plain.note(Tone::Step, "step 1: kill of node 2 requested");
-        let text = String::from_utf8(plain.out).unwrap();
+        let text = read(&printer, &mut reader);
         let lines: Vec<_> = text.lines().collect();
         assert_eq!(lines.len(), 5, "{text}");
         assert_eq!(lines[0], "00:00:00 warm-up: 5 s");

@@ -92,8 +92,8 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let mut plans = Plans { workload: &workload, existing: site.existing, sets, path: "the benchmark's plan".to_owned() };
     let clock = Clock::real();
     let screen = globals.screen(arguments.quiet, &clock);
-    let stderr = std::io::stderr();
-    let warn = |warning: &String| writeln!(&stderr, "{} {warning}", globals.painter_for(&stderr).paint(Tone::Warning, "warning:"));
+    let painter = globals.painter_for(&std::io::stderr());
+    let warn = |warning: &String| writeln!(Output::stderr(), "{} {warning}", painter.paint(Tone::Warning, "warning:"));
     warnings.iter().try_for_each(warn)?;
     let first = plans.parsed(&Variation::PLAN, None)?;
     if !first.plan.is_load_test() {
@@ -130,8 +130,8 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     if arguments.dry_run {
         let found = DryRun::of(&with_fault.unwrap_or(plans.parsed(&Variation::PLAN, None)?.plan), site, permissions).await?;
         super::plan::print_notes(&first.warnings);
-        found.topology.iter().flat_map(Topology::lines).try_for_each(|line| writeln!(&stderr, "{line}"))?;
-        first.warnings.lines().iter().chain(&found.warnings).try_for_each(|warning| writeln!(&stderr, "warning: {warning}"))?;
+        found.topology.iter().flat_map(Topology::lines).try_for_each(|line| writeln!(Output::stderr(), "{line}"))?;
+        first.warnings.lines().iter().chain(&found.warnings).try_for_each(|warning| writeln!(Output::stderr(), "warning: {warning}"))?;
         write!(Output::stdout(), "{printed}")?;
         return found.rejection.map_or(Ok(Exit::Success), |error| Err(error.into()));
     }

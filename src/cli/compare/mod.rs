@@ -292,8 +292,7 @@ async fn execute(
     let (all, path) = (opened.manifest.runs.len(), opened.path.clone());
     let next = if opened.remove_if_empty() { String::new() } else { format!("; resume with: chaos compare --resume {}", path.display()) };
     let text = format!("stopped after {} of {all} runs{next}", loaded.finished);
-    // Ignore write errors: the exit code also reports the stop.
-    let _ = warn(&text, globals);
+    warn(&text, globals)?;
     // Without a signal, an `[[abort-if]]` has stopped it.
     Ok((if series.is_interrupted() { Exit::Interrupted } else { Exit::Failed }, None))
 }
@@ -334,7 +333,7 @@ fn announce(opened: &Opened, again: bool, screen: &Screen) -> anyhow::Result<()>
 }
 
 fn warn(text: &str, globals: Globals) -> std::io::Result<()> {
-    writeln!(std::io::stderr(), "{}", globals.painter_for(&std::io::stderr()).paint(Tone::Warning, text))
+    writeln!(Output::stderr(), "{}", globals.painter_for(&std::io::stderr()).paint(Tone::Warning, text))
 }
 
 fn warn_of_unusable(folder: &Path, manifest: &Manifest, globals: Globals) -> anyhow::Result<()> {
@@ -401,5 +400,5 @@ fn report_variants(
     let manifest = stored.map(|(_, manifest)| manifest);
     let output_options =
         OutputOptions { format, details: arguments.details, runs: &runs, colours: globals.colours_on(&std::io::stdout()), manifest, files };
-    print_report(variants, output_options, &mut Output::stdout(), &mut std::io::stderr())
+    print_report(variants, output_options, &mut Output::stdout(), &mut Output::stderr())
 }

@@ -4,7 +4,7 @@
 
 mod page;
 
-use std::io::{Stdout, Write};
+use std::io::Write;
 use std::ops::RangeInclusive;
 use std::os::fd::AsFd;
 use std::path::PathBuf;
@@ -15,7 +15,6 @@ use serde::Serialize;
 use tokio::io::Interest;
 use tokio::net::unix::pipe;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::oneshot;
 
 use super::{Exit, Output, command_config};
 use crate::clock::{Clock, millis};
@@ -100,7 +99,7 @@ fn ensemble(text: &str) -> Result<Ensemble, String> {
     ensemble.ok_or_else(|| "write HOST:PORT[,HOST:PORT][/CHROOT], such as zk1:2181,zk2:2181/kafka".to_owned())
 }
 
-pub(super) async fn run(args: TraceArgs, out: &mut Output<Stdout>, colour: bool) -> anyhow::Result<Exit> {
+pub(super) async fn run(args: TraceArgs, out: &mut Output, colour: bool) -> anyhow::Result<Exit> {
     let clock = Clock::real();
     let scope = Scope { topic: args.topic.as_deref().map(TopicName::from), partition: args.partition.map(PartitionIndex) };
     let security = args.command_config.as_deref().map(command_config::read).transpose()?.unwrap_or_default();
@@ -184,8 +183,11 @@ async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, printer: Pr
                 printer.changed(&changed, &observation, &diagnosis, &mut text)?;
             }
         }
-        out = write(out, text).await?;
-        if out.is_closed() {
+        out.write_all(&text)?;
+        while out.is_full() {
+            tokio::time::sleep(WATCH_EVERY).await;
+        }
+        if out.has_failed() {
             return Ok(Exit::Success);
         }
         before = Some((observation, diagnosis));
@@ -194,22 +196,6 @@ async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, printer: Pr
             () = pipe_closed(reader.as_ref()) => return Ok(Exit::Success),
         }
     }
-}
-
-/// Writes on a separate thread and returns the output, so that a stalled reader cannot delay signal handling. The program exits without
-/// joining that thread.
-async fn write(mut out: Output<Stdout>, text: Vec<u8>) -> anyhow::Result<Output<Stdout>> {
-    if text.is_empty() {
-        return Ok(out);
-    }
-    let (sender, receiver) = oneshot::channel();
-    let work = move || {
-        let outcome = out.write_all(&text).and_then(|()| out.flush());
-        // The receiver is gone if the watch has ended.
-        let _ = sender.send(outcome.map(|()| out));
-    };
-    std::thread::Builder::new().name("chaos-print".to_owned()).spawn(work)?;
-    Ok(receiver.await??)
 }
 
 /// Standard output as a handle for detecting closure, if it is a pipe or socket. It is never written to.
