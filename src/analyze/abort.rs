@@ -9,7 +9,9 @@ use crate::model::{Expectation, MetricId, Point, plain};
 impl Analysis {
     /// Why the run must stop, if one of the conditions holds. A metric that is unknown so far aborts nothing.
     pub(crate) fn abort_reason(&self, conditions: &[Expectation], live: &[LiveGroup]) -> Option<String> {
-        let measured = MetricSource::of(self, &self.results().0);
+        let needs_layers = conditions.iter().any(|condition| matches!(condition.metric, MetricId::Layer(..)));
+        let findings = if needs_layers { self.finish() } else { self.measurements() };
+        let measured = MetricSource::of(self, &findings);
         conditions.iter().find_map(|condition| {
             let finding = Expected::from_event(&expected(condition))?.check(&measured);
             let value = finding.value.into_iter().chain(ongoing(condition, live)).reduce(f64::max)?;

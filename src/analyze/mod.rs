@@ -238,28 +238,27 @@ impl Analysis {
         self.results.get_or_init(|| Box::new(self.compute_results()))
     }
 
-    fn compute_results(&self) -> (Findings, Diagnosis) {
-        let explainer = OutageExplainer::new(self, &self.attribution().outages);
-        let outages = outage::report(self);
+    /// The findings that metrics are computed from, except the layers. It explains no outage, which is the slow part of a large run.
+    fn measurements(&self) -> Findings {
         let groups: Vec<GroupFinding> = self.groups().iter().map(|group| self.group(group)).collect();
         let names: Vec<String> = groups.iter().map(|group| group.name.clone()).collect();
         let mut totals = Totals::default();
         groups.iter().for_each(|group| totals.add(&group.totals));
-        let mut findings = Findings {
+        Findings {
             verdict: Verdict::Unknown,
             reasons: Vec::new(),
             summary: Vec::new(),
             totals,
             expectations: Vec::new(),
             checks: Vec::new(),
-            steps: self.steps.steps().map(|step| self.step(step, &outages)).collect(),
-            outside_steps: outages.outside.clone(),
-            warm_up_stalls: outages.warm_up.clone(),
+            steps: Vec::new(),
+            outside_steps: Vec::new(),
+            warm_up_stalls: Vec::new(),
             requesters: self.requesters.findings(),
             consumers: self.consumers.findings(),
             storm: self.storm.findings(),
             growth: self.growth.findings(&self.steps, &names),
-            layers: layers::of_steps(self, &explainer),
+            layers: Vec::new(),
             probes: self.layers.probes(),
             audit: self.audit.finding(&self.steps),
             generator: self.generator.finding(),
@@ -267,9 +266,22 @@ impl Analysis {
             unplanned: self.unplanned.findings(),
             facts_lost: self.facts_lost,
             relay_refused: self.relay_refused,
-            warnings: warnings::of(self),
+            warnings: Vec::new(),
             ended_ms: self.ending.time_us().map(millis),
             groups,
+        }
+    }
+
+    fn compute_results(&self) -> (Findings, Diagnosis) {
+        let explainer = OutageExplainer::new(self, &self.attribution().outages);
+        let outages = outage::report(self);
+        let mut findings = Findings {
+            steps: self.steps.steps().map(|step| self.step(step, &outages)).collect(),
+            outside_steps: outages.outside.clone(),
+            warm_up_stalls: outages.warm_up.clone(),
+            layers: layers::of_steps(self, &explainer),
+            warnings: warnings::of(self),
+            ..self.measurements()
         };
         let measured = MetricSource::of(self, &findings);
         let traffic = measured.traffic();

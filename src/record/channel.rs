@@ -20,11 +20,18 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// The sending end of the event channel. Cheap to clone; emitting never blocks.
 #[derive(Clone, Debug)]
 pub struct EventSink {
-    tx: mpsc::Sender<TimedEvent>,
-    lost: Arc<Lost>,
+    writer: Queue,
+    /// For a reader that must not depend on the writer.
+    copy: Option<Queue>,
     /// Start of `steady`: time 0 of every event.
     origin: Moment,
     worker: u32,
+}
+
+#[derive(Clone, Debug)]
+struct Queue {
+    tx: mpsc::Sender<TimedEvent>,
+    lost: Arc<Lost>,
 }
 
 #[derive(Debug, Default)]
@@ -47,12 +54,38 @@ pub struct EventSource {
 /// If `capacity` is zero.
 #[must_use]
 pub fn channel(origin: Moment, worker: u32, capacity: usize) -> (EventSink, EventSource) {
-    let (tx, rx) = mpsc::channel(capacity);
-    let lost = Arc::new(Lost::default());
-    (EventSink { tx, lost: Arc::clone(&lost), origin, worker }, EventSource { rx, lost, worker })
+    let (writer, source) = Queue::new(worker, capacity);
+    (EventSink { writer, copy: None, origin, worker }, source)
+}
+
+impl Queue {
+    fn new(worker: u32, capacity: usize) -> (Self, EventSource) {
+        let (tx, rx) = mpsc::channel(capacity);
+        let lost = Arc::new(Lost::default());
+        (Self { tx, lost: Arc::clone(&lost) }, EventSource { rx, lost, worker })
+    }
+
+    fn push(&self, event: TimedEvent) {
+        let time_us = event.time_us;
+        if self.tx.try_send(event).is_err() {
+            self.lost.last_us.store(time_us, Ordering::Relaxed);
+            self.lost.count.fetch_add(1, Ordering::Release);
+        }
+    }
+
+    fn is_fuller_than(&self, share: usize) -> bool {
+        self.tx.max_capacity() - self.tx.capacity() > self.tx.max_capacity() / share && !self.tx.is_closed()
+    }
 }
 
 impl EventSink {
+    /// A second reader, which gets the events of this sink and of its later clones, even those that the writer has no room for.
+    pub(crate) fn add_reader(&mut self, capacity: usize) -> EventSource {
+        let (queue, source) = Queue::new(self.worker, capacity);
+        self.copy = Some(queue);
+        source
+    }
+
     /// Emits an event that was observed at `at`.
     pub fn emit(&self, at: Moment, event: Event) {
         self.emit_us(self.time_us(at), event);
@@ -60,9 +93,17 @@ impl EventSink {
 
     /// Emits an event whose time is already relative to the start of `steady`.
     pub fn emit_us(&self, time_us: i64, event: Event) {
-        if self.tx.try_send(TimedEvent { time_us, worker: self.worker, fact: event }).is_err() {
-            self.lost.last_us.store(time_us, Ordering::Relaxed);
-            self.lost.count.fetch_add(1, Ordering::Release);
+        self.push(TimedEvent { time_us, worker: self.worker, fact: event });
+    }
+
+    /// The writer gets the event first, so that it is recorded before anything that the other reader does about it.
+    fn push(&self, event: TimedEvent) {
+        match &self.copy {
+            Some(copy) if !copy.tx.is_closed() => {
+                self.writer.push(event.clone());
+                copy.push(event);
+            }
+            _ => self.writer.push(event),
         }
     }
 
@@ -74,13 +115,12 @@ impl EventSink {
     /// Passes on a worker's event. It waits while the stream is half full, which leaves room for the writers that never wait.
     pub(crate) async fn forward(&self, event: TimedEvent) {
         self.until_backlog_within(2).await;
-        // The reader stops only when the run is over.
-        let _ = self.tx.send(event).await;
+        self.push(event);
     }
 
     /// Waits until at most one in `share` of the channel's slots is in use, or the reader is gone.
     pub(super) async fn until_backlog_within(&self, share: usize) {
-        while self.tx.max_capacity() - self.tx.capacity() > self.tx.max_capacity() / share && !self.tx.is_closed() {
+        while self.writer.is_fuller_than(share) || self.copy.as_ref().is_some_and(|copy| copy.is_fuller_than(share)) {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }

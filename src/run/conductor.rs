@@ -1,7 +1,7 @@
 //! Drives a run from start to end, including every exit path.
 //!
 //! ```text
-//! folder -> cluster up -> topics -> load (groups, phases, steps) -> files and analysis complete -> cluster down
+//! folder -> cluster up -> topics -> load (groups, phases, steps) -> cluster down, beside the last analysis
 //! ```
 //!
 //! The cluster is always torn down: normally here, or by its own guard if this future is dropped or panics.
@@ -19,16 +19,17 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::try_join_all;
+use tokio_util::sync::DropGuard;
 
 pub(super) use self::logs::LOGS;
 use self::logs::REUSED_CLUSTER_NOTE;
-use super::intake::{Intake, RunResults};
+use super::intake::{Intake, PendingResults, RunResults};
 use super::metrics::MetricsEndpoint;
 use super::phases::PhaseMachine;
 use super::requests::REQUESTS;
 use super::stop::{self, Stop, StopCause};
 use super::supervisor::Supervisor;
-use super::{RunError, RunOptions, audit, broker_config, capabilities, contents, disk, started, topics, workers};
+use super::{RunError, RunOptions, audit, broker_config, capabilities, contents, disk, started, stop_conditions, topics, workers};
 use crate::audit::Ledger;
 use crate::audit::ledger::RECORDS_MAX;
 use crate::clock::{Clock, Moment};
@@ -210,20 +211,19 @@ struct Run<'a> {
 
 impl Run<'_> {
     async fn execute(&self) -> Result<Ended, RunError> {
-        let Some(cluster) = self.unless_stopped(self.cluster()).await else { return self.ended(self.empty_results(None).await, None) };
+        let Some(cluster) = self.unless_stopped(self.cluster()).await else { return self.ended(self.empty_results(None)?.await, None) };
         let cluster = cluster?;
         let _notice = cluster.needs_lease().then(|| stop::ignore_ctrl_z(self.screen));
-        let measured = AssertUnwindSafe(self.measure_guarded(&cluster)).catch_unwind().await;
+        let pending = AssertUnwindSafe(self.measure_guarded(&cluster)).catch_unwind().await;
         // The panic hook has recorded the panic message.
-        let measured = measured.unwrap_or_else(|_| Err(RunError::Panicked("the run's main task panicked".to_owned())));
+        let pending = pending.unwrap_or_else(|_| Err(RunError::Panicked("the run's main task panicked".to_owned())));
+        let mut pending: PendingResults = pending.unwrap_or_else(|error| Box::pin(async { Err(error) }));
         let left_workers = workers::remove(self.fleet.as_ref(), self.screen).await;
-        let is_panic = matches!(self.stop.cause(), Some(StopCause::Panic(_)));
-        let is_failure = is_panic || measured.as_ref().map_or(true, RunResults::is_failure);
-        if (is_failure || self.options.request_log) && !self.stop.is_hurried() && !self.is_existing && !self.is_shared() {
-            self.save_logs(&*cluster).await;
+        if !self.is_existing && !self.is_shared() {
+            pending = self.save_logs_if_needed(&*cluster, pending).await;
         }
         if matches!(self.source, ClusterSource::Lent(_)) {
-            return self.ended(measured, left_workers);
+            return self.ended(pending.await, left_workers);
         }
         if let Some(id) = cluster.kept_as() {
             self.screen.note(Tone::Plain, &format!("the cluster stays up; remove it with: chaos cluster down {id}"));
@@ -235,7 +235,7 @@ impl Run<'_> {
         if let (Some(error), Some(_)) = (&left_workers, &down) {
             self.screen.error(&error.to_string());
         }
-        self.ended(measured, down.or(left_workers))
+        self.ended(pending.await, down.or(left_workers))
     }
 
     /// Whether other runs may be using the cluster, each in its own namespace.
@@ -288,21 +288,22 @@ impl Run<'_> {
         Ok(runtime.start(spec, &self.id, &up).await?)
     }
 
-    async fn measure(&self, cluster: &Arc<dyn Deployment>) -> Result<RunResults, RunError> {
+    async fn measure(&self, cluster: &Arc<dyn Deployment>) -> Result<PendingResults, RunError> {
         let warnings = match self.unless_stopped(self.prepare(&**cluster)).await {
             Some(Ok(warnings)) => warnings,
             unprepared => {
                 self.tear_down(&**cluster).await.iter().for_each(|warning| self.screen.note(Tone::Warning, warning));
                 unprepared.transpose()?;
-                return self.empty_results(Some(&**cluster)).await;
+                return self.empty_results(Some(&**cluster));
             }
         };
         let load_start = self.clock.now() + if self.fleet.is_some() { Fleet::LEAD } else { LOAD_LEAD };
         let plan = &self.options.plan;
         let phases = PhaseMachine::start(plan.phases, !plan.steps.is_empty() || plan.watch.is_some(), load_start);
-        let (events, intake) = self.open(phases.steady_at, Some(&**cluster), &warnings)?;
+        let (events, intake, checking) = self.open(phases.steady_at, Some(&**cluster), &warnings)?;
         let ledger = Arc::new(Ledger::new(if plan.audit.is_on { RECORDS_MAX } else { 0 }));
         let loaded = self.load(cluster, load_start, phases, &ledger, events.clone(), &intake).await;
+        drop(checking);
         if loaded.is_ok() {
             // The logs of a shared cluster also have the warnings of other runs.
             if !self.is_shared() {
@@ -316,9 +317,12 @@ impl Run<'_> {
         }
         self.close(&events, loaded.as_ref().err());
         drop(events);
-        let results = intake.finish().await?;
-        loaded?;
-        Ok(results)
+        let pending = intake.finish();
+        Ok(Box::pin(async move {
+            let results = pending.await?;
+            loaded?;
+            Ok(results)
+        }))
     }
 
     /// Creates the topics and prepares the workloads, before the start time of the load is fixed. Returns all warnings so far.
@@ -417,20 +421,26 @@ impl Run<'_> {
         events.emit(self.clock.now(), Event::AuditSkipped { why: why.to_owned() });
     }
 
-    /// Opens the event channel, starts its reader and emits the first events.
-    fn open(&self, steady: Moment, cluster: Option<&dyn Deployment>, warnings: &[String]) -> Result<(EventSink, Intake), RunError> {
-        let (events, source) = channel::channel(steady, 0, channel::CAPACITY);
+    /// Opens the event channel, starts its readers and emits the first events. The stop conditions are checked until the guard is dropped.
+    fn open(
+        &self,
+        steady: Moment,
+        cluster: Option<&dyn Deployment>,
+        warnings: &[String],
+    ) -> Result<(EventSink, Intake, DropGuard), RunError> {
+        let (mut events, source) = channel::channel(steady, 0, channel::CAPACITY);
         let page = self.metrics.as_ref().map(|endpoint| endpoint.page.clone());
         let scenario = &self.options.plan;
         let results = Results::with_compression(self.folder.clone(), scenario.gzip_events)?;
-        let supervisor = Supervisor::new(scenario, self.clock.clone(), self.options.handover.clone());
+        let supervisor = Supervisor::new(scenario, self.options.handover.clone());
         let intake = Intake::start(results, source, self.screen.clone(), self.stop.clone(), page, supervisor)?;
+        let checking = stop_conditions::start(scenario, &mut events, intake.completed.clone(), self.stop.clone(), self.screen.clone())?;
         let now = self.clock.now();
         let mut run = started::event(&self.options.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));
         run.unapplied = self.unapplied.get().cloned().unwrap_or_default();
         events.emit(now, Event::RunStarted(Box::new(run)));
         started::criteria(scenario).for_each(|event| events.emit(now, event));
-        Ok((events, intake))
+        Ok((events, intake, checking))
     }
 
     /// Emits the last events.
@@ -444,11 +454,11 @@ impl Run<'_> {
     }
 
     /// The end of a run that was stopped before its load began.
-    async fn empty_results(&self, cluster: Option<&dyn Deployment>) -> Result<RunResults, RunError> {
-        let (events, intake) = self.open(self.clock.now(), cluster, &self.warnings)?;
+    fn empty_results(&self, cluster: Option<&dyn Deployment>) -> Result<PendingResults, RunError> {
+        let (events, intake, _) = self.open(self.clock.now(), cluster, &self.warnings)?;
         self.close(&events, None);
         drop(events);
-        intake.finish().await
+        Ok(intake.finish())
     }
 
     /// Runs cancel-safe work; `None` if a stop is requested first.

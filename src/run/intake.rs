@@ -5,6 +5,7 @@
 use std::thread;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::sync::{oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
@@ -20,6 +21,7 @@ use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::live::Live;
 use crate::analyze::meters::Meters;
 use crate::record::channel::EventSource;
+use crate::record::course::EndCause;
 use crate::record::error::RecordError;
 use crate::record::event::{Event, Phase, RunStarted, TimedEvent};
 use crate::record::files::RUN;
@@ -39,13 +41,16 @@ const DRAWS_PER_FLUSH: u32 = 4;
 
 #[derive(Debug)]
 pub(super) struct Intake {
-    /// Cancelled once the events show that the load has nothing left to do.
+    /// Ends the load when it has nothing left to do. It is also cancelled when the drain begins.
     pub(super) completed: CancellationToken,
     /// Set when the drain begins, to [`Analysis::load_on_links`].
     pub(super) load_on_links: watch::Receiver<Option<f64>>,
     ended: CancellationToken,
     outcome: oneshot::Receiver<Result<RunResults, RecordError>>,
 }
+
+/// The results of a run that has emitted its last event. They are computed whether or not this is awaited.
+pub(super) type PendingResults = BoxFuture<'static, Result<RunResults, RunError>>;
 
 /// The results of a run.
 #[derive(Debug)]
@@ -141,12 +146,14 @@ impl Intake {
     ///
     /// # Errors
     /// A file could not be written, or the thread panicked.
-    pub(super) async fn finish(self) -> Result<RunResults, RunError> {
+    pub(super) fn finish(self) -> PendingResults {
         self.ended.cancel();
-        match self.outcome.await {
-            Ok(outcome) => Ok(outcome?),
-            Err(_) => Err(RunError::Panicked("the result writer thread has exited".to_owned())),
-        }
+        Box::pin(async move {
+            match self.outcome.await {
+                Ok(outcome) => Ok(outcome?),
+                Err(_) => Err(RunError::Panicked("the result writer thread has exited".to_owned())),
+            }
+        })
     }
 }
 
@@ -179,13 +186,10 @@ impl IntakeThread {
                 _ = draw.tick() => {
                     draws += 1;
                     self.screen.groups(self.live.groups());
-                    if self.results.analysis().has_completed_its_work() {
-                        self.completed.cancel();
-                    }
                     if draws % DRAWS_PER_FLUSH == 0 {
                         self.attempt(Results::tick);
                         self.set_page();
-                        self.abort_if_due();
+                        self.stop_after_failed_start();
                     }
                 }
                 event = self.source.next() => match event {
@@ -227,12 +231,11 @@ impl IntakeThread {
         self.supervisor.fold(event).iter().for_each(|detected| self.handle(detected));
     }
 
-    fn abort_if_due(&mut self) {
-        if let Some((cause, reason)) =
-            self.supervisor.abort_reason(self.results.analysis(), &self.live).filter(|_| self.stop.cause().is_none())
+    fn stop_after_failed_start(&mut self) {
+        if let Some(reason) = self.supervisor.take_failed_start()
+            && self.stop.abort(EndCause::AppStart, reason.clone())
         {
             self.screen.note(Tone::Bad, &reason);
-            self.stop.abort(cause, reason);
         }
     }
 

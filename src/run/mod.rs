@@ -7,6 +7,7 @@
 //!            |-> capabilities, topics, broker_config, started   before the load
 //!            |-> layers -> probe (a thread)            metadata of the controller and brokers
 //!            |-> brokers -> cluster, probe             once a second
+//!            |-> stop_conditions (a thread)            [[abort-if]], and the end of the work
 //!            |-> intake (a thread): files, analysis, screen (narrate)
 //!            \-> metrics (a thread): serves the Prometheus page that intake sets
 //! cli -> existing -> conductor                          with a prefix, on an existing cluster
@@ -50,6 +51,7 @@ mod series;
 mod started;
 mod steps;
 mod stop;
+mod stop_conditions;
 mod suite;
 mod supervisor;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Reacts to a run's events: `[[abort-if]]`, an application that dies at start-up, the changes that a watch detects, and the
+//! Reacts to a run's events: an application that dies at start-up, the changes that a watch detects, and the
 //! measured time of a benchmark's run. Driven by `intake`.
 
 use std::sync::Arc;
@@ -7,37 +7,23 @@ use tokio_util::sync::CancellationToken;
 
 use super::handover::Handover;
 use crate::analyze::Analysis;
-use crate::analyze::live::Live;
 use crate::analyze::load_test::window::{Decision, WindowChoice};
 use crate::analyze::maintenance::Detector;
-use crate::clock::{Clock, Moment};
-use crate::model::Expectation;
 use crate::plan::Scenario;
 use crate::record::apps::AppEvent;
-use crate::record::course::EndCause;
-use crate::record::event::{Event, Phase, TimedEvent};
+use crate::record::event::{Event, TimedEvent};
 use crate::record::load_test::LoadEvent;
-
-/// The pause after a check, as a multiple of its duration. The analysis of a large run is slow, and must not keep events waiting.
-const PAUSE_PER_CHECK: u32 = 4;
 
 #[derive(Debug)]
 pub(super) struct Supervisor {
-    clock: Clock,
-    abort_if: Vec<Expectation>,
-    /// `None` in the warm-up and after the load.
-    next_check: Option<Moment>,
     detector: Option<Detector>,
     failed_start: Option<String>,
     bench: Option<(WindowChoice, Arc<Handover>)>,
 }
 
 impl Supervisor {
-    pub(super) fn new(scenario: &Scenario, clock: Clock, handover: Option<Arc<Handover>>) -> Self {
+    pub(super) fn new(scenario: &Scenario, handover: Option<Arc<Handover>>) -> Self {
         Self {
-            clock,
-            abort_if: scenario.abort_if.clone(),
-            next_check: None,
             detector: scenario.watch.map(|_| Detector::default()),
             failed_start: None,
             bench: handover.and_then(|handover| Some((WindowChoice::new(handover.measurement?), handover))),
@@ -65,9 +51,6 @@ impl Supervisor {
     }
 
     pub(super) fn fold(&mut self, timed: &TimedEvent) -> Vec<TimedEvent> {
-        if let Event::PhaseStarted { phase } = timed.fact {
-            self.next_check = (Phase::Steady..=Phase::Recovery).contains(&phase).then(|| self.clock.now());
-        }
         if let Event::App(event) = &timed.fact
             && let AppEvent::Exit(exit) = &event.event
             && exit.is_crash()
@@ -78,15 +61,8 @@ impl Supervisor {
         self.detector.as_mut().map(|detector| detector.fold(timed)).unwrap_or_default()
     }
 
-    pub(super) fn abort_reason(&mut self, analysis: &Analysis, live: &Live) -> Option<(EndCause, String)> {
-        if let Some(reason) = self.failed_start.take() {
-            return Some((EndCause::AppStart, reason));
-        }
-        let began = self.clock.now();
-        self.next_check.filter(|due| *due <= began && !self.abort_if.is_empty())?;
-        let reason = analysis.abort_reason(&self.abort_if, live.groups());
-        let now = self.clock.now();
-        self.next_check = Some(now + now.since(began) * PAUSE_PER_CHECK);
-        reason.map(|reason| (EndCause::AbortIf, reason))
+    /// Why the run must stop, if an application has died at start-up.
+    pub(super) fn take_failed_start(&mut self) -> Option<String> {
+        self.failed_start.take()
     }
 }

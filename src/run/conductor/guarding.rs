@@ -12,13 +12,13 @@ use crate::cluster::ClusterError;
 use crate::cluster::runtime::Deployment;
 use crate::member::heartbeat;
 use crate::record::course::EndCause;
-use crate::run::intake::RunResults;
+use crate::run::intake::PendingResults;
 use crate::run::{RunError, disk};
 use crate::ui::colour::Tone;
 
 impl Run<'_> {
     /// A run that a guard stops writes its results, and then returns the reason as an error, which also ends any series of runs.
-    pub(super) async fn measure_guarded(&self, cluster: &Arc<dyn Deployment>) -> Result<RunResults, RunError> {
+    pub(super) async fn measure_guarded(&self, cluster: &Arc<dyn Deployment>) -> Result<PendingResults, RunError> {
         let plan = &self.options.plan;
         // A claim that was cancelled could take effect after the teardown.
         tokio::select! {
@@ -34,15 +34,20 @@ impl Run<'_> {
             Some(reason) = cluster.until_lost() => reason,
             measured = &mut measuring => return measured,
         };
-        if self.stop.cause().is_some() {
+        if !self.stop.abort(EndCause::Error, reason.clone()) {
             return measuring.await;
         }
-        self.stop.abort(EndCause::Error, reason.clone());
         // The steps end first. The clients can take seconds to close, and the faults must not wait for that.
         let (measured, _) =
             tokio::join!(biased; measuring, OptionFuture::from(cluster.needs_lease().then(|| self.undo_faults(&**cluster, true))));
-        let saved = measured.map(|_| format!("\n  the results so far are in {}", self.folder.path().display()));
-        Err(ClusterError::unusable(reason + &saved.unwrap_or_else(|error| format!("\n  {error}"))).into())
+        let folder = self.folder.path().to_owned();
+        Ok(Box::pin(async move {
+            let outcome = match async { measured?.await }.await {
+                Ok(_) => format!("the results so far are in {}", folder.display()),
+                Err(error) => error.to_string(),
+            };
+            Err(ClusterError::unusable(format!("{reason}\n  {outcome}")).into())
+        }))
     }
 
     /// Unless the cluster `stays`, only what would block its removal is undone.

@@ -3,7 +3,9 @@
 use super::Run;
 use crate::cluster::runtime::Deployment;
 use crate::cluster::{SavedLog, SavedLogs};
+use crate::run::intake::{PendingResults, RunResults};
 use crate::run::requests::{self, REQUESTS};
+use crate::run::stop::StopCause;
 use crate::ui::colour::Tone;
 
 /// Why requests cannot be counted on a reused cluster.
@@ -12,7 +14,21 @@ pub(super) const REUSED_CLUSTER_NOTE: &str = "the broker logs include requests f
 pub(in crate::run) const LOGS: &str = "logs";
 
 impl Run<'_> {
-    pub(super) async fn save_logs(&self, cluster: &dyn Deployment) {
+    /// The verdict decides that, so this waits for the results, unless the stop is hurried.
+    pub(super) async fn save_logs_if_needed(&self, cluster: &dyn Deployment, mut pending: PendingResults) -> PendingResults {
+        let results = tokio::select! {
+            biased;
+            () = self.stop.hurried() => return pending,
+            results = &mut pending => results,
+        };
+        let is_panic = matches!(self.stop.cause(), Some(StopCause::Panic(_)));
+        if is_panic || self.options.request_log || results.as_ref().map_or(true, RunResults::is_failure) {
+            self.save_logs(cluster).await;
+        }
+        Box::pin(async { results })
+    }
+
+    async fn save_logs(&self, cluster: &dyn Deployment) {
         let folder = self.folder.file(LOGS);
         self.screen.stage("saving broker logs");
         let cancelled = async {

@@ -195,7 +195,7 @@ async fn the_event_reader_sets_the_page() {
     let (events, source) = channel::channel(Moment(0), 0, channel::CAPACITY);
     let screen = Screen::new(Style::Quiet, false, Clock::real());
     let plan = crate::plan::read("p.toml", "name = 'p'\nproducers = []").unwrap().plan;
-    let supervisor = crate::run::supervisor::Supervisor::new(&plan, Clock::real(), None);
+    let supervisor = crate::run::supervisor::Supervisor::new(&plan, None);
     let results = crate::report::results::Results::create(folder).unwrap();
     let intake = Intake::start(results, source, screen, Stop::default(), Some(endpoint.page.clone()), supervisor).unwrap();
     for timed in Sample::new(&[("steady", 1)]).load("steady", 0, 3).events {
