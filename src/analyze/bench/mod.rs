@@ -248,6 +248,9 @@ pub(crate) struct Bench {
     pub(crate) topic_properties: Vec<String>,
     /// The assignments that set `acks=1`. Empty if the producers wait for no follower, or write to an existing topic.
     pub(crate) leader_acks: Vec<String>,
+    /// Whether a trial may drop `acks=all` or a default of the brokers, to show that this is the limit. Such a load is faster than any that
+    /// the user asked for, and can outrun the followers, so it needs a cluster without other users.
+    pub(crate) may_lift_limits: bool,
     /// The records of one run that fit on the brokers' disks.
     pub(crate) record_limit: Option<u64>,
     /// A run can start while the load of the one before it is on.

@@ -21,6 +21,7 @@ fn bench() -> Bench {
         ],
         topic_properties: Vec::new(),
         leader_acks: Vec::new(),
+        may_lift_limits: true,
         record_limit: None,
         can_overlap: true,
         broker_down: None,
@@ -150,6 +151,24 @@ fn replication_is_the_limit_only_if_the_leader_alone_is_faster() {
             |run| run.load_test.as_mut().unwrap().limit = Some(Limit::of(LimitKind::Unknown, String::new())),
         );
         assert_eq!((rates(&bench), bench.results().limit.unwrap().kind), ([Some(950); 2], kind));
+    }
+}
+
+#[test]
+fn no_trial_lifts_a_limit_of_a_cluster_with_other_users() {
+    let flush = Limit { changes: vec!["topic.t.config.flush.messages=1000".to_owned()], ..Limit::of(LimitKind::Flush, String::new()) };
+    for limit in [Limit::of(LimitKind::Unknown, String::new()), flush] {
+        let has_trial = [true, false].map(|may_lift_limits| {
+            let bench = simulate(
+                Bench { leader_acks: vec!["acks=1".to_owned()], may_lift_limits, ..bench() },
+                |_, _| 1_000.0,
+                |run| run.load_test.as_mut().unwrap().limit = Some(limit.clone()),
+            );
+            let is_lifting = |run: &BenchRun| matches!(run.variation.purpose, Purpose::Trial(LimitKind::Replication | LimitKind::Flush));
+            assert_eq!(rates(&bench), [Some(950); 2]);
+            bench.runs.iter().any(is_lifting)
+        });
+        assert_eq!(has_trial, [true, false], "{:?}", limit.kind);
     }
 }
 

@@ -113,8 +113,9 @@ impl Run<'_> {
         if let Some(observer) = observer.filter(|_| outcome.is_ok() && names_limit != Some(false)) {
             let mut load_on_links = intake.load_on_links.clone();
             self.unless_stopped(tokio::time::timeout(INTAKE_TIMEOUT, load_on_links.changed())).await;
-            // Workers in pods have other links.
-            let load = load_on_links.borrow().filter(|_| is_local);
+            // Workers in pods have other links. The padding is faster than the load, so it would exceed a rate that the user has set.
+            let may_pad = is_local && (!self.is_existing || observer.group.load == model::Load::Max);
+            let load = load_on_links.borrow().filter(|_| may_pad);
             self.unless_stopped(Box::pin(observer.probe_links(load))).await;
         }
         // After a stop, a lent cluster is not used for another run.

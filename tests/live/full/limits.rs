@@ -14,7 +14,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::existing::canary::quota;
 use crate::existing::project::{Project, docker};
-use crate::program::{run_text_once, text};
+use crate::program::{chaos, run_text_once, text};
 use crate::support;
 
 /// A value of 1 KiB, the record's header, and its share of a batch's header.
@@ -38,6 +38,14 @@ async fn bench(project: &Project, options: &str) -> Value {
         assert!(result[settings]["sustained_per_second"].as_u64() < run["rate"].as_u64(), "{result:#}");
     }
     result
+}
+
+/// Only a cluster that `chaos` starts gets the trials that lift a limit.
+fn bench_of_new_cluster(options: &str) -> Value {
+    let folder = tempfile::tempdir().unwrap();
+    let output = chaos(&["bench", "--json"]).args(options.split_whitespace()).current_dir(&folder).output().unwrap();
+    assert!(output.status.success(), "{}", text(&output));
+    serde_json::from_slice(&output.stdout).unwrap()
 }
 
 fn assert_sustains(result: &Value, bytes_per_second: f64, kind: &str) {
@@ -159,6 +167,9 @@ async fn a_broker_that_recompresses() {
     let _turn = support::alone().await;
     let project = broker_with("compression.type", "gzip").await;
     let limit = &bench(&project, "--rate max --producers 1").await["limit"];
+    assert!(limit["kind"] == "recompression" && limit["is_confirmed"] == false, "{limit}");
+    drop(project);
+    let limit = &bench_of_new_cluster("--rate max --producers 1 --set cluster.nodes=1 --set cluster.config.compression.type=gzip")["limit"];
     assert!(limit["kind"] == "recompression" && limit["is_confirmed"] == true, "{limit}");
 }
 
@@ -172,6 +183,7 @@ async fn one_slow_broker_of_three() {
 }
 
 /// Each request waits 20 ms for a follower. That is too short for it to be seen behind, so only a trial can show the limit.
+/// An existing cluster gets no such trial.
 #[tokio::test(flavor = "multi_thread")]
 async fn followers_that_fetch_slowly() {
     let _turn = support::alone().await;
@@ -179,9 +191,12 @@ async fn followers_that_fetch_slowly() {
     let options = "--rate max --producers 1 --consumers 1 --partitions 4 \
                    -X batch.size=16384 -X buffer.memory=1000000 -X max.in.flight.requests.per.connection=1";
     let result = bench(&Project::with_config(2, config).await, options).await;
+    let has_trial = |result: &Value| result["runs"].as_array().unwrap().iter().any(|run| run["of"] == "replication");
+    assert!(!has_trial(&result), "{result:#}");
+    let sets = String::from_iter(config.iter().map(|(name, value)| format!(" --set cluster.config.{name}={value}")));
+    let result = bench_of_new_cluster(&format!("{options} --set cluster.nodes=2{sets}"));
     let limit = &result["limit"];
-    assert!(limit["kind"] == "replication" && limit["is_confirmed"] == true, "{limit}");
-    assert!(result["runs"].as_array().unwrap().iter().any(|run| run["of"] == "replication"), "{limit}");
+    assert!(has_trial(&result) && limit["kind"] == "replication" && limit["is_confirmed"] == true, "{limit}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
