@@ -112,7 +112,10 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let first = arguments.plan.load(&scaling.assignments(search.from)).await?;
     let disk = run::disk_use(&first.checked.plan, first.site(workers.as_ref())).await?;
     let fitting = disk.headroom().map(|factor| (search.from as f64 * factor) as u64);
-    let limit = fitting.map(|load| limit_to_disks(&mut search, load, arguments.to.is_some(), existing.is_some())).transpose();
+    let limit = match disk.refusal_of_unbounded_search() {
+        Some(refusal) if arguments.to.is_none() => Err(refusal),
+        _ => fitting.map(|load| limit_to_disks(&mut search, load, arguments.to.is_some(), existing.is_some())).transpose(),
+    };
     if arguments.dry_run {
         return dry_run(&arguments, &search, &first, limit.map(Option::flatten), globals).await;
     }

@@ -35,7 +35,7 @@ pub(super) struct ObservedArgs {
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = super::host_port)]
     #[arg(requires = "bootstrap")]
     controller: Vec<HostPort>,
-    /// Start a load whose estimated size exceeds the brokers' free space; their disks are still watched
+    /// Start a load that may not fit on the brokers' disks; those that report their space are still watched
     #[arg(long, requires = "bootstrap")]
     no_disk_estimate: bool,
 }

@@ -26,7 +26,7 @@ use crate::plan::bench::record_limit;
 use crate::report::bench as report;
 use crate::report::text::style::Style;
 use crate::run::compare::RUNS;
-use crate::run::{BenchRunner, DryRun, Existing, MetricsEndpoints, Permissions, Series, Site, results_folder};
+use crate::run::{BenchRunner, DryRun, Existing, MetricsEndpoints, Permissions, Series, Site, disk_use, results_folder};
 use crate::ui::colour::Tone;
 
 const PLAN: &str = "plan.toml";
@@ -134,6 +134,11 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         first.warnings.lines().iter().chain(&found.warnings).try_for_each(|warning| writeln!(Output::stderr(), "warning: {warning}"))?;
         write!(Output::stdout(), "{printed}")?;
         return found.rejection.map_or(Ok(Exit::Success), |error| Err(error.into()));
+    }
+    if existing.is_some()
+        && let Some(refusal) = disk_use(&first.plan, site).await?.refusal_of_unbounded_load()
+    {
+        return Err(refusal.into());
     }
     let series = Series::with_signals(screen, &clock)?;
     let folder = results_folder(arguments.out.as_deref(), &workload.name, &clock)?.path().to_owned();

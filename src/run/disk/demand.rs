@@ -30,6 +30,9 @@ const CLOSED_LOOP_PER_SECOND: f64 = 10_000.0;
 /// A group without a rate is faster than this.
 const SLOW_PER_SECOND: f64 = 1_000.0;
 
+/// For each broker, a watch without an end may write this much: under 1 GB in a day. The load of `chaos watch` is an eighth of it.
+const ENDLESS_BYTES_PER_SECOND_MAX: f64 = 10_000.0;
+
 /// Each topic property that decides a log's size, the broker property that gives its default, and Kafka's default for that.
 pub(super) const LOG_PROPERTIES: [(&str, &str, f64); 3] = [
     ("segment.bytes", "log.segment.bytes", 1_073_741_824.0),
@@ -59,6 +62,14 @@ pub(super) struct Demand {
     pub(super) unsupervised: Duration,
 }
 
+/// Why a plan sets no bound on what a group of producers writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Unbounded {
+    Rate,
+    Backlog,
+    Watch,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Estimate {
     pub(super) brokers: BTreeMap<BrokerId, Demand>,
@@ -70,6 +81,8 @@ pub(super) struct Estimate {
     pub(super) sent_bytes: f64,
     /// The producers go on beyond `sent_bytes` until a backlog is drained.
     pub(super) has_backlog: bool,
+    /// The first such group.
+    pub(super) unbounded: Option<(String, Unbounded)>,
     /// Programs or consumer groups write an unknown amount.
     pub(super) has_other_writers: bool,
     /// The topics that the run may write, with their numbers of partitions.
@@ -135,8 +148,16 @@ impl Estimate {
         let mut this =
             Self { has_other_writers: has_programs || plan.groups.iter().any(|group| group.output.is_some()), ..Self::default() };
         let mut loads = BTreeMap::new();
-        for (group, forecast) in plan.producers.iter().zip(Forecast::of_scenario(plan).groups) {
-            this.add_group(plan, (group, &forecast), contents.get(&group.name).map(|content| &**content), &mut loads);
+        // A watch takes the place of the steps, so the timeline lacks its time.
+        let watched = plan.watch.and_then(|watch| watch.lasts).unwrap_or_default();
+        for (group, forecast) in plan.producers.iter().zip(Forecast::until(plan, plan.timeline().end_at.expected + watched).groups) {
+            this.add_group(
+                plan,
+                (group, &forecast),
+                cluster.brokers.len(),
+                contents.get(&group.name).map(|content| &**content),
+                &mut loads,
+            );
         }
         let existing = cluster.existing.iter().filter(|(name, _)| loads.contains_key(*name));
         this.topics = scope::sizes(plan).into_iter().chain(existing.map(|(name, rows)| (name.clone(), rows.len() as u32))).collect();
@@ -182,6 +203,7 @@ impl Estimate {
         &mut self,
         plan: &Scenario,
         (group, forecast): (&ProducerSpec, &GroupForecast),
+        brokers: usize,
         content: Option<&Content>,
         loads: &mut BTreeMap<TopicName, TopicLoad>,
     ) {
@@ -210,6 +232,11 @@ impl Estimate {
         let sent = records.or(forecast.records_per_second.map(|rate| rate * planned_seconds));
         self.sent_bytes += sent.map_or(f64::INFINITY, |records| records * uncompressed_bytes);
         self.has_backlog |= backlog.is_some();
+        if profile.records.is_none()
+            && let Some(why) = unbounded(plan, (group, forecast), per_second * record_bytes, backlog.is_some(), brokers)
+        {
+            self.unbounded.get_or_insert((group.name.clone(), why));
+        }
         self.record_bytes_max = self.record_bytes_max.max(record_bytes);
         let records_max = profile.records.map_or(f64::INFINITY, |all| all as f64);
         let topics = group.topics.len() as f64;
@@ -222,6 +249,27 @@ impl Estimate {
             load.bytes_max += records_max * record_bytes / topics;
             load.bytes_per_second_max += per_second * record_bytes / topics;
         }
+    }
+}
+
+/// For a group without `records`.
+fn unbounded(
+    plan: &Scenario,
+    (group, forecast): (&ProducerSpec, &GroupForecast),
+    bytes_per_second: f64,
+    has_backlog: bool,
+    brokers: usize,
+) -> Option<Unbounded> {
+    let is_endless = plan.watch.is_some_and(|watch| watch.lasts.is_none()) && group.active.until.is_none();
+    // A rate that no volume reaches limits as little as none.
+    if forecast.records_per_second.is_none() || bytes_per_second >= UNLIMITED_BYTES_PER_SECOND * brokers as f64 {
+        Some(Unbounded::Rate)
+    } else if has_backlog {
+        Some(Unbounded::Backlog)
+    } else if is_endless && bytes_per_second > ENDLESS_BYTES_PER_SECOND_MAX * brokers as f64 {
+        Some(Unbounded::Watch)
+    } else {
+        None
     }
 }
 

@@ -5,6 +5,7 @@ mod missing;
 mod space;
 #[cfg(test)]
 mod tests;
+mod unknown;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -18,7 +19,7 @@ use self::space::{STOP_TIME, Space};
 use super::{Existing, RunError, Site};
 use crate::clock::Clock;
 use crate::cluster::{Cluster, ClusterError, runtime};
-use crate::digits::{bytes, grouped, listed};
+use crate::digits::{bytes, grouped};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{Admin, ConfigResource, TopicView};
 use crate::load::content::Contents;
@@ -50,6 +51,8 @@ pub(crate) struct DiskUse {
     delete_delay: Duration,
     /// The missing brokers that the load can reach, and how.
     unchecked: Option<String>,
+    /// On an existing cluster without `--no-disk-estimate`, only a bounded load may write to a broker whose space is unknown.
+    needs_bound: bool,
 }
 
 #[derive(Debug)]
@@ -77,7 +80,11 @@ impl DiskUse {
             let unchecked = missing::reached(plan, &layout, &survey.missing).map(|(brokers, how)| {
                 survey.refused_without(&brokers, &format!("the load could fill a disk that cannot be checked: {how}")).to_string()
             });
-            return Self { unchecked, ..Self::on(&admin, brokers, &layout, estimate, disk_budget).await };
+            return Self {
+                unchecked,
+                needs_bound: !skips_disk_estimate,
+                ..Self::on(&admin, brokers, &layout, estimate, disk_budget).await
+            };
         }
         let volume = if plan.cluster.disk.is_some() { None } else { runtime::DEFAULT.volume().await };
         let layout =
@@ -142,8 +149,11 @@ impl DiskUse {
         of_brokers.chain(self.engine_space.map(|space| space.available() as f64 / self.estimate.value_bytes)).reduce(f64::min)
     }
 
-    /// The number of records that fit, even if every broker gets all of them.
+    /// The number of records that fit, even if every broker gets all of them. `None` if the space of one is unknown.
     pub(super) fn records_that_fit(&self) -> Option<f64> {
+        if self.brokers.iter().any(|broker| broker.space.is_err()) {
+            return None;
+        }
         let of_engine = self.engine_space.map(|space| (space, self.estimate.brokers.len()));
         let volumes = self.reported().map(|(broker, space)| (space, broker.sharers)).chain(of_engine);
         volumes.map(|(space, sharers)| space.available() as f64 / sharers as f64 / self.estimate.record_bytes_max).reduce(f64::min)
@@ -158,6 +168,9 @@ impl DiskUse {
     pub(super) fn rejection(&self) -> Option<ClusterError> {
         if let Some(refusal) = &self.unchecked {
             return Some(ClusterError::unusable(refusal.clone()));
+        }
+        if let Some(refusal) = self.refusal_of_unbounded_load() {
+            return Some(refusal);
         }
         let excess = self.brokers.iter().find_map(|broker| too_many_segments(broker.id, broker.demand.segments as u64));
         let rolling = excess.map(|excess| format!("the load would create {excess}"));
@@ -179,22 +192,7 @@ impl DiskUse {
                 space.describe()
             ));
         }
-        let unknown = Vec::from_iter(self.brokers.iter().filter(|broker| broker.space.is_err()));
-        if let Some(why) = unknown.first().and_then(|broker| broker.space.as_ref().err()) {
-            let Estimate { sent_bytes, has_backlog, has_other_writers, .. } = self.estimate;
-            let mut amount = if sent_bytes.is_finite() {
-                format!("about {} of values before compression and replication", bytes(sent_bytes as u64))
-            } else {
-                "as much as the brokers accept until it ends".to_owned()
-            };
-            amount.extend(has_backlog.then_some(", and more until its backlog is drained"));
-            amount.extend(has_other_writers.then_some(", and its programs an unknown amount"));
-            let ids = listed(&Vec::from_iter(unknown.iter().map(|broker| broker.id)));
-            let noun = if unknown.len() == 1 { "broker" } else { "brokers" };
-            warnings.push(format!(
-                "the free disk space of {noun} {ids} is unknown ({why}), and is not watched while that lasts; the run writes {amount}"
-            ));
-        }
+        warnings.extend(self.warning_of_unknown_space());
         warnings
     }
 

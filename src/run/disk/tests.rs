@@ -102,6 +102,40 @@ fn unknown_space_is_a_warning_with_the_bytes() {
 }
 
 #[test]
+fn unknown_space_admits_only_a_load_with_a_bound() {
+    let backlog = "[[consumers]]\nname = 'c'\ntopics = ['t']\nbacklog = '2 GB'";
+    for (group, expected) in [
+        (LOAD, ""),
+        ("rate = 'max'", "`g` writes as fast as the brokers accept"),
+        ("rate = 'max'\nrecords = 1000", ""),
+        ("rate = '100000/s'\nrecord.size = '100 kB'", "as fast as the brokers accept"),
+        ("closed = { wait = '1s' }", "as fast as the brokers accept"),
+        ("closed = { wait = '1s', every = '10ms' }", ""),
+        (&format!("{LOAD}\n{backlog}"), "until a backlog is drained"),
+        (&format!("{LOAD}\nrecords = 3000000\n{backlog}"), ""),
+        (&format!("{LOAD}\n[watch]"), "until the watch is ended"),
+        (&format!("{LOAD}\n[watch]\nfor = '1h'"), ""),
+        // As in `chaos watch`.
+        ("rate = '30/s'\nrecord.size = '32 B'\n[watch]", ""),
+        ("rate = '10/s'\n[[apps]]\nname = 'a'\ncommand = ['sh']", ""),
+    ] {
+        let on = |free| DiskUse { needs_bound: true, ..disk(TOPIC, group, free) };
+        let unknown = on([99 * GB, 0, 99 * GB]);
+        let error = unknown.rejection().map(|error| error.to_string()).unwrap_or_default();
+        assert!(error.contains(expected) && error.is_empty() == expected.is_empty(), "{group}\n{error}");
+        assert!(unknown.records_that_fit().is_none() && unknown.refusal_of_unbounded_search().is_some(), "{group}");
+        let known = on([99 * GB; 3]);
+        assert!(known.refusal_of_unbounded_load().is_none() && known.refusal_of_unbounded_search().is_none(), "{group}");
+    }
+}
+
+#[test]
+fn the_time_of_a_watch_counts() {
+    // 10 hours of phases, and one of watching.
+    assert_eq!(disk(TOPIC, &format!("{LOAD}\n[watch]\nfor = '1h'"), [GB; 3]).needed_bytes(), 3 * 39_600 * MB);
+}
+
+#[test]
 fn the_free_space_includes_brokers_that_get_nothing() {
     assert_eq!(disk("partitions = 1\nassignment = [[1]]", LOAD, [GB; 3]).free_bytes(), Some(3 * GB));
 }

@@ -8,6 +8,7 @@ use futures_util::stream::FuturesUnordered;
 
 use super::demand::{Demand, Estimate, UNLIMITED_BYTES_PER_SECOND};
 use super::space::{DiskBudget, STOP_TIME, Space};
+use super::unknown::HOW_TO_ALLOW;
 use super::{DiskUse, too_many_segments};
 use crate::clock::{Clock, Moment};
 use crate::digits::bytes;
@@ -114,21 +115,30 @@ impl DiskUse {
         let began = clock.now();
         while let Some((index, response)) = polls.next().await {
             let broker = &self.brokers[index];
-            match response {
-                Ok(directories) => {
-                    let Some(space) = budget.space(broker.id, &directories) else { continue };
-                    let sizes = crate::kafka::admin::LogDir::largest_local_sizes(directories);
-                    watch.observe(clock.now(), (broker.id, broker.demand), space, sizes);
-                    if let Some(reason) = watch.reason_to_stop() {
-                        return Some(reason);
-                    }
-                    // The fullest broker may not have responded yet.
-                    polls.push(poll(index, watch.interval().min(INTERVAL_MIN + clock.now().since(began))));
+            let directories = match response {
+                Ok(directories) => directories,
+                // The broker will never report any.
+                Err(AdminError::Rpc(RpcError::Unsupported { .. })) => Vec::new(),
+                Err(error) if error.is_authorization() => Vec::new(),
+                Err(_) => {
+                    polls.push(poll(index, RETRY_BACKOFF));
+                    continue;
                 }
-                Err(AdminError::Rpc(RpcError::Unsupported { .. })) => {}
-                Err(error) if error.is_authorization() => {}
-                Err(_) => polls.push(poll(index, RETRY_BACKOFF)),
+            };
+            let Some(space) = budget.space(broker.id, &directories) else {
+                if self.depends_on_watch() {
+                    let stopped = format!("the load was stopped, because broker {} no longer reports its free disk space", broker.id);
+                    return Some(format!("{stopped}\n  bound the load with a number of records\n  {HOW_TO_ALLOW}"));
+                }
+                continue;
+            };
+            let sizes = crate::kafka::admin::LogDir::largest_local_sizes(directories);
+            watch.observe(clock.now(), (broker.id, broker.demand), space, sizes);
+            if let Some(reason) = watch.reason_to_stop() {
+                return Some(reason);
             }
+            // The fullest broker may not have responded yet.
+            polls.push(poll(index, watch.interval().min(INTERVAL_MIN + clock.now().since(began))));
         }
         None
     }
