@@ -1,4 +1,4 @@
-//! Keeps a run away from the files and ports of the user's running containers.
+//! Keeps a run away from the user's files, and from the ports of the user's running containers.
 //!
 //! Locks such as PostgreSQL's do not work across containers, so a second server would open the first one's data directory.
 
@@ -33,6 +33,19 @@ impl BindMount {
     /// A plan names a mount by its target, or by its source as the Compose file in `directory` would.
     fn is_named(&self, name: &str, directory: &Path) -> bool {
         Path::new(name) == Path::new(&self.target) || real_path(&directory.join(name)) == self.source
+    }
+
+    /// Its source, as a plan would name it.
+    fn name(&self, directory: &Path) -> String {
+        match self.source.strip_prefix(real_path(directory)) {
+            Ok(rest) => Path::new(".").join(rest).display().to_string(),
+            Err(_) => self.source.display().to_string(),
+        }
+    }
+
+    /// The engine creates a missing source as a directory.
+    fn can_become_volume(&self) -> bool {
+        self.source.is_dir() || !self.source.exists()
     }
 
     /// A container that only reads a directory far above, as a monitoring agent reads `/`, has no data here.
@@ -73,12 +86,12 @@ pub(super) fn make_private(
             let known = Vec::from_iter(bind_mounts(model).map(|(_, mount)| mount.source.display().to_string()));
             return Err(format!("no service has the bind mount {name:?}; their bind mounts are {known:?}"));
         }
-        for BindMount { source, .. } in named.into_iter().filter(|_| is_private) {
-            if source.exists() && !source.is_dir() {
+        for mount in named.into_iter().filter(|_| is_private) {
+            if !mount.can_become_volume() {
                 return Err(format!("{name:?} cannot become a volume, because it is not a directory; mount it with `:ro`"));
             }
             let volume = format!("chaos-private-{}", volumes.len());
-            volumes.entry(source).or_insert(volume);
+            volumes.entry(mount.source).or_insert(volume);
         }
     }
     let all = model["services"].as_object_mut().into_iter().flatten();
@@ -91,26 +104,38 @@ pub(super) fn make_private(
     Ok(())
 }
 
-/// Refuses a writable mount that a running container uses, unless the plan shares it. Returns a warning for each other writable mount.
+/// Refuses every writable mount that the plan does not share, with the lines to add. Returns a warning for each shared one.
 pub(super) fn check(model: &Value, spec: &ComposeService, directory: &Path, running: &[ContainerSummary]) -> Result<Vec<String>, String> {
-    let mut warnings = Vec::new();
+    let (mut warnings, mut refusal) = (Vec::new(), Vec::new());
+    let (mut private, mut shared) = (spec.private_mounts.clone(), spec.shared_mounts.clone());
     for (service, mount) in bind_mounts(model).filter(|(_, mount)| mount.is_writable) {
-        let name = mount.source.strip_prefix(real_path(directory)).map_or_else(|_| mount.source.clone(), |rest| Path::new(".").join(rest));
-        let writes = format!("the service `{service}` can write to {}", mount.source.display());
-        let is_shared = spec.shared_mounts.iter().any(|name| mount.is_named(name, directory));
-        match mount.user(running).map(name_of) {
-            Some(user) if is_shared => warnings.push(format!("{writes}, which the running container {user} uses too")),
-            Some(user) => {
-                return Err(format!(
-                    "{writes}, which the running container {user} uses\n  add `private-mounts = [{name:?}]` to `compose` for an empty \
-                     volume in its place, mount it with `:ro`, or allow it with `shared-mounts`"
-                ));
-            }
-            None if is_shared => warnings.push(writes),
-            None => warnings.push(format!("{writes}, and its changes stay; `private-mounts = [{name:?}]` would prevent that")),
+        let mut writes = format!("the service `{service}` can write to {}", mount.source.display());
+        if let Some(user) = mount.user(running) {
+            writes += &format!(", which the running container {} uses", name_of(user));
+        }
+        if spec.shared_mounts.iter().any(|name| mount.is_named(name, directory)) {
+            warnings.push(writes);
+            continue;
+        }
+        refusal.push(writes);
+        let list = if mount.can_become_volume() { &mut private } else { &mut shared };
+        let name = mount.name(directory);
+        if !list.contains(&name) {
+            list.push(name);
         }
     }
-    Ok(warnings)
+    if private != spec.private_mounts {
+        let private = toml::Value::from(private);
+        refusal.push(format!(
+            "add `private-mounts = {private}` to `compose` for an empty volume in its place, mount it with `:ro`, or allow it with \
+             `shared-mounts`"
+        ));
+    }
+    if shared != spec.shared_mounts {
+        let shared = toml::Value::from(shared);
+        refusal.push(format!("mount a file or a socket with `:ro`, or add `shared-mounts = {shared}` to `compose` to allow the writes"));
+    }
+    if refusal.is_empty() { Ok(warnings) } else { Err(refusal.join("\n  ")) }
 }
 
 /// The service could not start, and a command that uses the port would reach the user's own server.
@@ -160,12 +185,12 @@ mod tests {
     }
 
     #[test]
-    fn a_writable_mount_is_refused_while_a_container_uses_any_part_of_it() {
+    fn a_writable_mount_is_refused_and_a_container_that_uses_any_part_of_it_is_named() {
         let folder = tempfile::tempdir().unwrap();
         let (root, data) = (folder.path(), folder.path().join("data"));
         std::fs::create_dir(&data).unwrap();
         std::os::unix::fs::symlink(&data, root.join("link")).unwrap();
-        for (other, is_writable, is_refused) in [
+        for (other, is_writable, is_named) in [
             ("data", true, true),
             ("data", false, true),
             ("link", true, true),
@@ -176,10 +201,27 @@ mod tests {
         ] {
             let running = running(&root.join(other), is_writable);
             let checked = |model, shared| check(&model, &spec(&[], shared), root, &running).map(|warnings| warnings.len());
-            let refusal = checked(model(&data, false), &[]).err();
-            assert_eq!(refusal.is_some_and(|why| why.contains("mine uses\n  add `private-mounts = [\"./data\"]`")), is_refused, "{other}");
+            let refusal = checked(model(&data, false), &[]).unwrap_err();
+            assert!(refusal.contains("\n  add `private-mounts = [\"./data\"]`"), "{refusal}");
+            assert_eq!(refusal.contains("mine uses"), is_named, "{other}");
             assert_eq!([checked(model(&data, true), &[]), checked(model(&data, false), &["data/"])], [Ok(0), Ok(1)], "{other}");
         }
+    }
+
+    #[test]
+    fn the_lines_of_a_refusal_cover_every_mount_and_are_accepted() {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+        let mounts = ["src", "absent", "src", "docs", "Cargo.toml"]
+            .map(|source| json!({ "type": "bind", "source": root.join(source), "target": format!("/{source}") }));
+        let checked = |spec: ComposeService| {
+            let mut model = json!({ "services": { "db": { "volumes": mounts } }, "volumes": {} });
+            make_private(&mut model, &spec, root, &HashMap::new())?;
+            check(&model, &spec, root, &[])
+        };
+        let refusal = checked(spec(&["./docs"], &[])).unwrap_err();
+        assert!(refusal.contains(r#"`private-mounts = ["./docs", "./src", "./absent"]`"#), "{refusal}");
+        assert!(refusal.contains(r#"`shared-mounts = ["./Cargo.toml"]`"#), "{refusal}");
+        assert_eq!(checked(spec(&["./docs", "./src", "./absent"], &["./Cargo.toml"])).unwrap().len(), 1);
     }
 
     #[test]

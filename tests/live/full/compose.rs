@@ -138,14 +138,18 @@ async fn an_ordinary_project_runs_without_the_data_of_the_users_database() {
     fs::write(file("compose.yaml"), ORDINARY).unwrap();
     fs::write(file("compose.override.yaml"), "services: { billing: { environment: { MODE: overridden } } }").unwrap();
     fs::write(file(".env"), "CHAOS_TEST_TOKEN=pencil-in-a-secret").unwrap();
-    assert!(own.compose(&["up", "--detach", "db"]));
-
     plan("");
-    for mode in ["--dry-run", "--allow-exec"] {
-        let refused = chaos(&["run", "plan.toml", mode]).current_dir(&own.0).output().unwrap();
-        let expected = "which the running container chaos-test-db uses";
-        assert!(refused.status.code() == Some(3) && text(&refused).contains(expected), "{}", text(&refused));
-    }
+    let assert_refused = |expected: &str| {
+        for mode in ["--dry-run", "--allow-exec"] {
+            let refused = chaos(&["run", "plan.toml", mode]).current_dir(&own.0).output().unwrap();
+            assert!(refused.status.code() == Some(3) && text(&refused).contains(expected), "{}", text(&refused));
+        }
+    };
+    assert_refused("add `private-mounts = [\"./data\"]`");
+    assert!(!file("data").exists());
+    assert!(own.compose(&["up", "--detach", "db"]));
+    assert_refused("which the running container chaos-test-db uses");
+
     plan(", private-mounts = ['./data']");
     let unused_volumes = async || docker(&["volume", "ls", "--quiet", "--filter", "dangling=true"]);
     let before = unused_volumes().await;
