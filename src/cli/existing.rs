@@ -48,7 +48,7 @@ pub(super) struct ExistingArgs {
     /// Allow node faults and changes of broker properties
     #[arg(long, requires = "bootstrap")]
     allow_faults: bool,
-    /// Allow producers to write to topics that the cluster already has
+    /// Allow producers and applications to write to the existing topics that are named
     #[arg(long, requires = "bootstrap")]
     allow_writes: bool,
     /// Apply node faults to the containers of this Compose project

@@ -23,8 +23,6 @@ use crate::run::{DryRun, Existing, Hunt, Permissions, Series, results_folder};
 use crate::ui::colour::Tone;
 
 const NAME: &str = "hunt";
-/// For the plans that the user gets. Without a namespace, the application would use an existing cluster's real topics.
-const NAMESPACE: &str = "app-";
 const STATE: &str = "state.json";
 const STATE_FORMAT: u32 = 1;
 const PARALLEL_MAX: u8 = 32;
@@ -134,8 +132,7 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let base = arguments.plan(existing, None, None, "")?;
     let found = DryRun::of(&base.plan, crate::run::Site::of(existing), Permissions::default()).await?;
     if arguments.dry_run {
-        let shown = arguments.plan(existing, None, existing.map(|_| NAMESPACE), "")?.plan;
-        return super::run::print_generated_plan(&mask_plan(&shown.source.text), found);
+        return super::run::print_generated_plan(&mask_plan(&base.plan.source.text), found);
     }
     found.rejection.map_or(Ok(()), Err)?;
     let clock = Clock::real();
@@ -247,7 +244,7 @@ impl Arguments {
         for finding in summary.findings.iter().chain(&summary.unconfirmed) {
             let reset = if self.reset.is_some() { " Run the command of --reset first." } else { "" };
             let about = format!("The application {}.{reset}", finding.description);
-            let plan = self.plan(existing, Some(&finding.reproduction), existing.map(|_| NAMESPACE), &about)?.plan;
+            let plan = self.plan(existing, Some(&finding.reproduction), None, &about)?.plan;
             replace(&folder.join(&finding.plan), &mask_plan(&plan.source.text))?;
         }
         for (name, count) in [("finding", summary.findings.len()), ("unconfirmed", summary.unconfirmed.len())] {

@@ -2,12 +2,19 @@
 
 use std::sync::Arc;
 
+use tokio::sync::SetOnce;
+
 use super::workload::{SetupContext, Warnings};
 use crate::cluster::existing::{GroupJournal, missing_acl};
 use crate::cluster::proxy::ProxyConfig;
-use crate::kafka::proxy::ProxyOwner;
+use crate::ids::TopicName;
+use crate::kafka::proxy::{Denial, NamespaceSpec, ProxyOwner};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
+use crate::plan::Scenario;
+
+/// The first existing topic that a program was not allowed to write to.
+pub(super) type DeniedWrite = SetOnce<TopicName>;
 
 #[derive(Debug)]
 struct Program {
@@ -16,10 +23,25 @@ struct Program {
     warnings: Warnings,
     /// `None`: chaos has started the cluster, so only a step revokes an ACL, and nothing has to be restored.
     journal: Option<GroupJournal>,
+    denied_write: Arc<DeniedWrite>,
 }
 
 impl ProxyOwner for Program {
-    fn denied(&self, what: &str) {
+    fn denied(&self, denial: &Denial) {
+        let what = match denial {
+            Denial::OutsideNamespace(what) if self.journal.is_some() => format!("{what}; omit --bootstrap to allow that on a new cluster"),
+            Denial::OutsideNamespace(what) => what.clone(),
+            Denial::Write(topic) => {
+                // It fails for every write but the first.
+                let _ = self.denied_write.set(topic.clone());
+                format!("a write to the existing topic {:?}; to allow that, add --allow-writes", topic.as_str())
+            }
+            Denial::Change(api, topic) => format!(
+                "{} on the existing topic {:?}; remove it from `existing-topics` to give the run a topic of that name",
+                api_name(*api),
+                topic.as_str()
+            ),
+        };
         self.warnings.add(format!("the namespace denied a request of {}: {what}", self.title));
     }
 
@@ -34,13 +56,43 @@ impl ProxyOwner for Program {
     }
 }
 
+/// What the plan's programs can reach. `None`: everything, because the run has the cluster to itself.
+pub(super) fn namespace(plan: &Scenario, context: SetupContext<'_>) -> Option<NamespaceSpec> {
+    if plan.existing.is_none() && plan.namespace.is_none() {
+        return None;
+    }
+    Some(NamespaceSpec { prefix: plan.prefix(), existing_topics: plan.existing_topics_of_programs(), allows_writes: context.allows_writes })
+}
+
+/// Tells the user what a program can reach on an existing cluster.
+pub(super) fn reach(plan: &Scenario, title: &str) -> String {
+    let own = format!("{title} gets the run's own topics, groups and transactional IDs under the names that it uses");
+    let topics = Vec::from_iter(plan.existing_topics_of_programs().iter().map(|topic| format!("`{topic}`")));
+    if topics.is_empty() {
+        format!("{own}. It reaches none of yours; `existing-topics` in [[apps]] lets it read a topic.")
+    } else {
+        format!("{own}. Of your topics, it can read only {}, and write there only with --allow-writes.", crate::digits::listed(&topics))
+    }
+}
+
+/// For a program that is not measured.
+pub(super) fn config(plan: &Scenario, context: SetupContext<'_>, title: String, group: &str) -> ProxyConfig {
+    config_with(plan, context, title, group, Arc::default())
+}
+
+pub(super) fn config_of_app(plan: &Scenario, context: SetupContext<'_>, app: &str, denied_write: Arc<DeniedWrite>) -> ProxyConfig {
+    ProxyConfig { seed: plan.seed, ..config_with(plan, context, format!("`{app}`"), app, denied_write) }
+}
+
 /// `group` is the name that link faults refer to.
-pub(super) fn config(context: SetupContext<'_>, title: String, group: &str, seed: u64) -> ProxyConfig {
-    let mut config = ProxyConfig::of(context.cluster, group, seed);
+fn config_with(plan: &Scenario, context: SetupContext<'_>, title: String, group: &str, denied_write: Arc<DeniedWrite>) -> ProxyConfig {
+    let mut config = ProxyConfig::of(context.cluster, group, 0);
+    config.namespace = namespace(plan, context);
     // The program gets its own tokens from the endpoint.
     if config.security.uses_token_endpoint() {
         config.security = config.security.without_sasl();
     }
-    config.owner = Some(Arc::new(Program { title, warnings: context.warnings.clone(), journal: context.cluster.group_journal() }));
+    config.owner =
+        Some(Arc::new(Program { title, warnings: context.warnings.clone(), journal: context.cluster.group_journal(), denied_write }));
     config
 }

@@ -181,7 +181,7 @@ impl Tracker {
         }
         let fetched = self.reads.all.iter().filter(|(name, read)| read.reader.is_some() && self.is_input(name));
         let own = Vec::from_iter(fetched.map(|(name, _)| name.clone()));
-        self.groups.observe(poll, (group, self.settings.namespace.as_deref()), found, &mut self.outbox);
+        self.groups.observe(poll, (group, &self.settings.namespace()), found, &mut self.outbox);
         for name in own.iter().filter(|name| self.groups.is_of_others(name)) {
             if let Some(read) = self.reads.all.get_mut(name) {
                 read.hand_over(poll.1, name, &self.reads.profile, &mut self.outbox);

@@ -1,5 +1,6 @@
 //! Everything that the tracker learns. A history is a list of these inputs with their times, so the names are an interface.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::clock::{Moment, as_micros};
 use crate::ids::{AccessEvent, BrokerId, TopicId, TopicName, TopicPartition};
 use crate::kafka::admin::GroupView;
-use crate::kafka::proxy::{Call, ConnectionSource, Handshake, ProxyEvent, Reply};
+use crate::kafka::proxy::{Call, ConnectionSource, Handshake, NamespaceSpec, ProxyEvent, Reply};
 use crate::masking::Masked;
 use crate::model::RuleSpec;
 use crate::record::apps::{Exit, ProcessState, Resources};
@@ -106,6 +107,17 @@ pub(crate) struct Settings {
     /// The prefix that the proxy adds to its topics and groups.
     #[serde(default)]
     pub(crate) namespace: Option<String>,
+    /// The topics that get no prefix.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) existing_topics: BTreeSet<TopicName>,
+}
+
+impl Settings {
+    /// How the proxy renames its topics.
+    pub(super) fn namespace(&self) -> NamespaceSpec {
+        let prefix = self.namespace.as_deref().unwrap_or_default();
+        NamespaceSpec { existing_topics: self.existing_topics.clone(), ..NamespaceSpec::with_prefix(prefix) }
+    }
 }
 
 /// See [`ProxyEvent`].

@@ -12,6 +12,7 @@ use crate::clock::Moment;
 use crate::ids::{BrokerId, GroupProtocol, TopicName, TopicPartition};
 use crate::kafka::admin::GroupView;
 use crate::kafka::proxy::Membership;
+use crate::kafka::proxy::NamespaceSpec;
 use crate::ordering::{CollectTree, Order, Tree};
 use crate::record::apps::{AppEvent, GroupUse};
 use crate::record::groups::{CoordinatorView, GroupEvent};
@@ -230,7 +231,7 @@ impl Groups {
     pub(super) fn observe(
         &mut self,
         (requested_at, at): (Moment, Moment),
-        (group, namespace): (Option<&str>, Option<&str>),
+        (group, namespace): (Option<&str>, &NamespaceSpec),
         found: Option<(BrokerId, Option<GroupView>)>,
         outbox: &mut Outbox,
     ) {

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::admin::GroupView;
+use crate::kafka::proxy::NamespaceSpec;
 use crate::ordering::CollectTree;
 
 #[derive(Debug, Default)]
@@ -39,12 +40,11 @@ impl OtherMembers {
     }
 
     /// A member keeps its partitions through a rebalance, in which a classic group reports no assignments.
-    pub(super) fn described(&mut self, group: &str, view: &GroupView, namespace: Option<&str>, is_own: impl Fn(&str) -> bool) {
+    pub(super) fn described(&mut self, group: &str, view: &GroupView, namespace: &NamespaceSpec, is_own: impl Fn(&str) -> bool) {
         // The proxy does not rename the topics inside the assignments of a classic group, which has no epoch.
-        let prefix = namespace.filter(|_| view.epoch.is_none());
-        let on_brokers = |name: &TopicPartition| match prefix {
-            Some(prefix) => TopicPartition { topic: format!("{prefix}{}", name.topic).as_str().into(), partition: name.partition },
-            None => name.clone(),
+        let on_brokers = |name: &TopicPartition| match view.epoch {
+            None => TopicPartition { topic: namespace.qualified(name.topic.as_str()), partition: name.partition },
+            Some(_) => name.clone(),
         };
         let others = &mut self.0.entry(group.to_owned()).or_default().others;
         let mut before = std::mem::take(others);

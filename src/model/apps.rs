@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::ids::TopicName;
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Program {
     /// The program and its arguments. If empty, the image's default command runs.
@@ -82,6 +84,8 @@ pub(crate) struct AppSpec {
     pub(crate) writes_irregularly: bool,
     /// Topics on which no work is expected of it.
     pub(crate) ignored_topics: Vec<String>,
+    /// Topics of an existing cluster that it reaches by their own names.
+    pub(crate) existing_topics: Vec<TopicName>,
     /// The longest extension of the run while it has not recovered.
     pub(crate) grace: Duration,
 }

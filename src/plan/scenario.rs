@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::fault::operation::Timed;
 use crate::ids::TopicName;
 use crate::model::{
-    AppSpec, AuditSpec, ClientAccess, ClusterConfig, ConsumerGroup, ConsumerOptions, ContentSpec, ExistingSpec, Expectation,
+    AppSpec, AuditSpec, ClientAccess, ClusterConfig, ConsumerGroup, ConsumerOptions, ContentSpec, ExistingSpec, Expectation, FlowSpec,
     FlowsAndCommands, GroupSpec, LoadProfile, NodeMap, Phases, PlanSource, ProducerSpec, RequesterGroup, RuleSpec, TopicSpec,
     TransactionSpec, WatchSpec,
 };
@@ -33,7 +33,7 @@ pub(crate) struct Scenario {
     pub(crate) groups: Vec<GroupSpec>,
     pub(crate) apps: Vec<AppSpec>,
     pub(crate) rules: Vec<RuleSpec>,
-    /// A prefix that applications do not see.
+    /// The plan's `namespace`. On an existing cluster, programs are confined without it too.
     pub(crate) namespace: Option<String>,
     /// Templates and files, by producer group name. Other groups send binary values.
     pub(crate) contents: BTreeMap<String, ContentSpec>,
@@ -102,6 +102,18 @@ impl Scenario {
     /// The first existing topic that a producer writes to.
     pub(crate) fn written_existing_topic(&self) -> Option<&TopicName> {
         self.producers.iter().flat_map(|group| &group.topics).find(|topic| self.existing_topics.contains(*topic))
+    }
+
+    /// The existing topics that programs reach by their own names. A topic of the run with the same name comes first.
+    pub(crate) fn existing_topics_of_programs(&self) -> BTreeSet<TopicName> {
+        self.existing_topics.iter().filter(|topic| !self.has_own_topic(topic.as_str())).cloned().collect()
+    }
+
+    /// Whether a `[[topic]]` or a flow has this name, before the prefix is added.
+    pub(crate) fn has_own_topic(&self, name: &str) -> bool {
+        let qualified = TopicName::from(format!("{}{name}", self.prefix()).as_str());
+        let is_end = |flow: &FlowSpec| [flow.from.topic(), flow.to.topic(), flow.dead_letter.as_ref()].contains(&Some(&qualified));
+        self.topics.iter().any(|topic| topic.name == qualified) || self.effects.flows.iter().any(is_end)
     }
 
     /// The first table that runs a program or changes a schema registry, other than the applications.

@@ -59,6 +59,9 @@ pub(crate) fn app_text(app: &AppSpec) -> Vec<String> {
     lines.extend(app.compose.as_ref().map(|of| format!("  service {} of {:?}, with {:?}", of.service, of.file, of.with)));
     lines.extend(app.compose.iter().flat_map(compose_paths).map(|(key, paths)| format!("  {} {paths:?}", key.replace('_', "-"))));
     lines.extend(super::show_effects::program("command", &app.program));
+    if !app.existing_topics.is_empty() {
+        lines.push(format!("  existing topics {}", crate::digits::joined(&app.existing_topics, ", ")));
+    }
     lines.extend(app.listen.map(|port| format!("  bootstrap server on port {port}")));
     lines.extend(
         app.security.as_ref().map(|security| format!("  {} to its proxy, which authenticates to the cluster", security.protocol())),
@@ -91,6 +94,9 @@ pub(super) fn app_json(app: &AppSpec) -> Value {
         compose_paths(of).for_each(|(key, paths)| compose[key] = json!(paths));
         compose
     });
+    if !app.existing_topics.is_empty() {
+        value["existing_topics"] = json!(app.existing_topics);
+    }
     for (key, entry) in [
         ("compose", json!(compose)),
         ("directory", json!(app.program.directory)),

@@ -196,6 +196,7 @@ impl Existing {
             return Err(ClusterError::misuse(reason.to_owned()));
         }
         check_steps(plan)?;
+        super::broker_addresses::check(plan, &[self.endpoint.bootstrap.clone(), self.survey.listeners()].concat())?;
         if let Some((name, _)) = self.needing_tokens(plan).into_iter().find(|(_, has_own_bootstrap)| *has_own_bootstrap) {
             let reason = format!("with OAUTHBEARER, `{name}` connects through the proxy, which has the tokens; remove its `bootstrap`");
             return Err(ClusterError::misuse(reason));

@@ -7,6 +7,7 @@ mod commits;
 mod failure;
 mod hang;
 pub(crate) mod model;
+mod namespace;
 #[cfg(test)]
 mod tests;
 pub(crate) mod unsupported;

@@ -4,7 +4,7 @@ use super::model::App;
 use crate::analyze::Analysis;
 use crate::clock::SECOND_US;
 use crate::digits::{counted, grouped, seconds};
-use crate::ids::{GroupProtocol, TopicName};
+use crate::ids::GroupProtocol;
 use crate::judge::checkers;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::error_named;
@@ -28,14 +28,12 @@ impl Analysis {
             if !app.is_process() {
                 continue;
             }
-            if let Some(prefix) = self.settings.existing().map(|cluster| &cluster.prefix) {
-                warnings.extend(app.topics.iter().map(TopicName::as_str).filter(|topic| !topic.starts_with(prefix)).map(|topic| {
-                    format!("`{name}` used the topic {topic:?}, which is not the run's and was not restored; make it use CHAOS_PREFIX")
-                }));
-            }
-            if !app.topics.is_empty() && !app.lacks_topic() {
-                for topic in app.missing_topics().map(TopicName::as_str) {
-                    warnings.push(format!("`{name}` asked for the topic {topic:?}, which did not exist; create it with --create-topic"));
+            warnings.extend(self.namespace_warnings(app));
+            // Otherwise the verdict names the topic. On an existing cluster, a crash must not hide why the user's topic was missing.
+            if (!app.topics.is_empty() && !app.lacks_topic()) || (self.settings.existing().is_some() && app.has_crashed()) {
+                for topic in app.missing_topics() {
+                    let (topic, hint) = self.missing_topic(topic, "--create-topic");
+                    warnings.push(format!("`{name}` asked for the topic {topic:?}, which did not exist; {hint}"));
                 }
             }
             let unplanned = app.topics.iter().filter(|topic| !self.layers.has_observed(topic) && !topic.as_str().starts_with("__"));

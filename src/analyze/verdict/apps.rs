@@ -23,11 +23,10 @@ fn lead(App { name, unsupported, .. }: &App) -> String {
     unsupported.last().map_or_else(|| format!("see apps/{name}-0.log"), |request| request.describe(name))
 }
 
-pub(super) fn unknown_topic(app @ App { name, .. }: &App) -> Vec<String> {
+pub(super) fn unknown_topic(run: &Evidence<'_>, app @ App { name, .. }: &App) -> Vec<String> {
     let Some(topic) = app.missing_topics().next() else { return Vec::new() };
-    let text =
-        format!("`{name}` asked for the topic {:?}, which does not exist; create it with --create-topic or [[topic]]", topic.as_str());
-    reason_if(app.lacks_topic(), text)
+    let (topic, hint) = run.analysis.missing_topic(topic, "--create-topic or [[topic]]");
+    reason_if(app.lacks_topic(), format!("`{name}` asked for the topic {topic:?}, which does not exist; {hint}"))
 }
 
 /// Runs recorded by 0.1.0 have no record counts for share consumers.

@@ -49,7 +49,7 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     ("member_unresponsive", Invalid, Rule::Member(FailureKind::Unresponsive)),
     ("member_invalid_output", Invalid, Rule::Member(FailureKind::InvalidOutput)),
     ("app_never_connected", NotTested, Rule::AppSetup(apps::never_connected)),
-    ("app_unknown_topic", NotTested, Rule::AppSetup(apps::unknown_topic)),
+    ("app_unknown_topic", NotTested, Rule::AppTopics(apps::unknown_topic)),
     ("app_idle", NotTested, Rule::AppSetup(apps::idle)),
     ("app_input_unknown", NotTested, Rule::AppSetup(apps::input_unknown)),
     ("app_resolver_lost", AppInvalid, Rule::AppSetup(apps::resolver_lost)),
@@ -108,6 +108,8 @@ pub(super) enum Rule {
     ConsumerGroup(fn(&Evidence<'_>, &ConsumerGroup) -> Vec<String>),
     /// An application that never did any work was not tested.
     AppSetup(fn(&App) -> Vec<String>),
+    /// The same, with a hint that depends on the cluster.
+    AppTopics(fn(&Evidence<'_>, &App) -> Vec<String>),
     App(fn(&Evidence<'_>, &App) -> Vec<String>),
     /// Part of the case of an application's hangs.
     AppRecovery(fn(&Evidence<'_>, &App) -> Vec<String>),
@@ -136,7 +138,7 @@ impl Rule {
             }
             (Self::ConsumerGroup(find), CheckSubject::ConsumerGroup(group)) => find(run, group),
             (Self::AppSetup(find), CheckSubject::AppSetup(app)) | (Self::Rules(find), CheckSubject::Rules(app)) => find(app),
-            (Self::App(find), CheckSubject::App(app)) => find(run, app),
+            (Self::AppTopics(find), CheckSubject::AppSetup(app)) | (Self::App(find), CheckSubject::App(app)) => find(run, app),
             (Self::AppRecovery(find), CheckSubject::Producers(group, _)) => run.app(&group.name).map_or(Vec::new(), |app| find(run, app)),
             (Self::Strict(find), CheckSubject::Strict(name)) => find(run, name),
             (Self::Flow(find), CheckSubject::Flow(flow)) => find(flow),

@@ -43,7 +43,7 @@ impl Compose {
         let mut command = Command::new(self.program[0]);
         command.args(&self.program[1..]).args(arguments).current_dir(&self.directory).env("DOCKER_HOST", &self.engine);
         // Each instance fills these in when it starts.
-        command.envs([("KAFKA_BOOTSTRAP_SERVERS", "{bootstrap}"), ("CHAOS_INSTANCE", "{instance}"), ("CHAOS_PREFIX", "{prefix}")]);
+        command.envs([("KAFKA_BOOTSTRAP_SERVERS", "{bootstrap}"), ("CHAOS_INSTANCE", "{instance}"), ("CHAOS_PREFIX", "")]);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0).kill_on_drop(true);
         let ran = async {
             let mut child = command.spawn()?;

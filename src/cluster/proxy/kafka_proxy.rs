@@ -22,7 +22,7 @@ use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, Node};
 use crate::ids::{AccessEvent, BrokerId, ClientPhase, HostPort};
 use crate::kafka::net::security::{Security, ServerTls};
-use crate::kafka::proxy::{ConnectionSource, Fault, LoginPolicy, ProxyEvent, ProxyHost, ProxyOwner, ProxyView, Rule, Rules};
+use crate::kafka::proxy::{ConnectionSource, Fault, LoginPolicy, NamespaceSpec, ProxyEvent, ProxyHost, ProxyOwner, ProxyView, Rule, Rules};
 use crate::model::ClientLinks;
 use crate::ordering::CollectTree;
 
@@ -78,8 +78,8 @@ pub(crate) struct ProxyConfig {
     pub(crate) subnet: Option<AppSubnet>,
     /// The port of the first bootstrap server, for a single instance.
     pub(crate) port: Option<u16>,
-    /// The prefix of its clients' namespace.
-    pub(crate) namespace: Option<String>,
+    /// `None`: its clients reach everything.
+    pub(crate) namespace: Option<NamespaceSpec>,
     pub(crate) owner: Option<Arc<dyn ProxyOwner>>,
     /// Active from the first connection.
     pub(crate) rules: Vec<Rule>,
@@ -242,8 +242,8 @@ impl KafkaProxy {
     }
 
     /// For a program that is not measured.
-    pub(crate) fn unobserved(config: ProxyConfig, namespace: Option<String>, clock: &Clock) -> io::Result<Self> {
-        Self::start(ProxyConfig { namespace, ..config }, Arc::new(Unobserved), clock)
+    pub(crate) fn unobserved(config: ProxyConfig, clock: &Clock) -> io::Result<Self> {
+        Self::start(config, Arc::new(Unobserved), clock)
     }
 
     /// Whether `localhost` would lead to a proxy on this port, and to nothing else.

@@ -15,6 +15,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
 use tokio::sync::Mutex;
 
+use super::Launcher;
 use super::name_server::{DNS_PORT, NameServer, RESOLV_CONF};
 use crate::cluster::RunId;
 use crate::cluster::temporary::{Readers, TemporaryDirectory};
@@ -45,7 +46,7 @@ pub(crate) struct PrivateResolver {
 
 /// Whether this machine allows DNS faults for a process. The error says what it lacks.
 pub(crate) async fn check_dns_faults() -> io::Result<()> {
-    PrivateResolver::start(None, NameServer::on_loopback(DNS_PORT)?.address.ip(), Path::new(".")).await.map(drop)
+    PrivateResolver::start(None, NameServer::on_loopback(DNS_PORT)?.address.ip(), Path::new("."), &Launcher::default()).await.map(drop)
 }
 
 /// Any other user needs a user namespace, in which it keeps its ID.
@@ -60,8 +61,8 @@ async fn is_mounted(holder: &mut Child) -> bool {
 }
 
 impl PrivateResolver {
-    /// `directory` becomes the working directory of its processes.
-    pub(crate) async fn start(run: Option<&RunId>, server: IpAddr, directory: &Path) -> io::Result<Self> {
+    /// `directory` becomes the working directory of its processes, which must come from the same `launcher`.
+    pub(crate) async fn start(run: Option<&RunId>, server: IpAddr, directory: &Path, launcher: &Launcher) -> io::Result<Self> {
         let files = TemporaryDirectory::create(run, Readers::User)?;
         let changes =
             [(RESOLV_CONF, "nameserver", server.to_string()), ("/etc/nsswitch.conf", "hosts:", "files myhostname dns".to_owned())];
@@ -85,8 +86,8 @@ impl PrivateResolver {
             .arg("/etc")
             .current_dir(directory)
             .process_group(0);
-        let spawned = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
-        let mut holder = spawned.map_err(|error| denied(&format!("unshare: {error}")))?;
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut holder = launcher.spawn(command).await.map_err(|error| denied(&format!("unshare: {error}")))?;
         let (pid, output) = holder.id().zip(holder.stdout.as_mut()).ok_or(io::ErrorKind::BrokenPipe)?;
         if output.read_u8().await.is_err() {
             return Err(denied(&String::from_utf8_lossy(&holder.wait_with_output().await?.stderr)));

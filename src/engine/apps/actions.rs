@@ -168,7 +168,7 @@ impl RuleExecutor {
 
     async fn evict(&self, Membership { group, member, protocol, .. }: &Membership) -> Result<(), String> {
         if !group.starts_with(&self.prefix) {
-            return Err(format!("the group {group:?} is not the run's; make the application use CHAOS_PREFIX"));
+            return Err(format!("the group {group:?} is not the run's"));
         }
         let (_, coordinator) = self.witness.find_coordinator(KeyType::Group, group).await.map_err(|error| error.to_string())?;
         let removed = self.admin.remove_member(coordinator, group, member, *protocol == GroupProtocol::Consumer).await;

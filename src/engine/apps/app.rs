@@ -1,6 +1,7 @@
 //! A running application: supervises each instance from launch to exit, and applies the actions of steps.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -9,14 +10,16 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use tokio::runtime::Handle;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{SetOnce, mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use super::output::OutputLog;
 use super::process::{AppProcess, LaunchEnv};
-use super::verifiable;
+use super::{failed, verifiable};
 use crate::clock::{Clock, Moment};
 use crate::cluster::guest::GuestOutput;
+use crate::engine::EngineError;
+use crate::engine::program_proxy::DeniedWrite;
 use crate::engine::recorder::lock;
 use crate::engine::traffic::Wire;
 use crate::judge::Input;
@@ -57,10 +60,21 @@ pub(super) struct App {
     is_ending: AtomicBool,
     /// Gets the group member that a restarted process has left behind.
     pub(super) abandoned_members: OnceLock<mpsc::UnboundedSender<Membership>>,
+    /// The broker that it has connected to without its proxy.
+    pub(super) bypassed_to: SetOnce<SocketAddr>,
+    denied_write: Arc<DeniedWrite>,
 }
 
 impl App {
-    pub(super) fn new(spec: AppSpec, wire: Wire, env: LaunchEnv, output: &Path, clock: &Clock, runtime: &Handle) -> Self {
+    pub(super) fn new(
+        spec: AppSpec,
+        wire: Wire,
+        env: LaunchEnv,
+        output: &Path,
+        denied_write: Arc<DeniedWrite>,
+        clock: &Clock,
+        runtime: &Handle,
+    ) -> Self {
         Self {
             size: spec.count.into(),
             spec,
@@ -74,6 +88,8 @@ impl App {
             launches: AtomicU32::new(0),
             is_ending: AtomicBool::new(false),
             abandoned_members: OnceLock::new(),
+            bypassed_to: SetOnce::new(),
+            denied_write,
         }
     }
 
@@ -102,6 +118,31 @@ impl App {
         self.is_ending.store(true, Ordering::Relaxed);
         let stop = |instance| Arc::clone(self).act(instance, Act::Stop(grace)).or_else(|_| Arc::clone(self).act(instance, Act::Kill)).ok();
         join_all(self.live_instances().into_iter().filter_map(stop)).await;
+    }
+
+    /// Resolves if it tries to reach what the user has not allowed.
+    pub(super) async fn refusal(&self) -> EngineError {
+        tokio::select! {
+            broker = self.bypassed_to.wait() => {
+                let what = format!("it connected to the broker at {broker} without its proxy, and was killed");
+                let hint = "check the topics and groups that it uses, and make it read KAFKA_BOOTSTRAP_SERVERS or {bootstrap}";
+                failed(&self.spec, format!("{what}\n  {hint}"), false)
+            }
+            topic = self.denied_write.wait() => {
+                let what = format!("its write to the existing topic `{topic}` was denied");
+                let hint = "to allow that, add --allow-writes; to give the run a topic of that name, move it from `existing-topics` to a [[topic]]";
+                failed(&self.spec, format!("{what}\n  {hint}"), true)
+            }
+        }
+    }
+
+    /// Does not wait for the instances to exit.
+    pub(super) fn kill_all(self: &Arc<Self>) {
+        self.is_ending.store(true, Ordering::Relaxed);
+        for instance in self.live_instances() {
+            // It fails only if the instance is exiting.
+            let _ = Arc::clone(self).act(instance, Act::Kill);
+        }
     }
 
     pub(super) fn size(&self) -> u32 {

@@ -4,6 +4,7 @@
 
 mod actions;
 mod app;
+mod bypass;
 pub(super) mod output;
 mod outside_state;
 pub(super) mod process;
@@ -19,7 +20,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::{BoxFuture, join_all, select_all};
 use tokio::sync::mpsc;
 
 use self::actions::RuleExecutor;
@@ -38,7 +39,7 @@ use crate::clock::{Clock, Moment};
 use crate::cluster::compose::{Definition, Project, Unusable};
 use crate::cluster::daemon::Daemon;
 use crate::cluster::proxy::name_server::{DNS_PORT, NameServer};
-use crate::cluster::proxy::{KafkaProxy, PrivateResolver, ProxyConfig, check_dns_faults};
+use crate::cluster::proxy::{KafkaProxy, Launcher, PrivateResolver, ProxyConfig, check_dns_faults};
 use crate::cluster::runtime::Capability;
 use crate::cluster::{GuestHost, RunId, bootstrap};
 use crate::ids::{BrokerId, HostPort};
@@ -102,6 +103,11 @@ fn unusable(spec: &AppSpec, why: Unusable) -> EngineError {
     }
 }
 
+/// Resolves once an application has tried to reach what the user has not allowed. Its results would then say nothing about it.
+async fn first_refusal(apps: &[Arc<App>]) -> EngineError {
+    select_all(apps.iter().map(|app| Box::pin(app.refusal()))).await.0
+}
+
 /// Starts the application's name server, and makes its processes or containers use it.
 async fn serve_names(spec: &AppSpec, run: &RunId, env: &mut LaunchEnv) -> std::io::Result<Arc<NameServer>> {
     if let Some(names) = env.project.as_ref().and_then(|project| project.names.clone()) {
@@ -112,7 +118,7 @@ async fn serve_names(spec: &AppSpec, run: &RunId, env: &mut LaunchEnv) -> std::i
         env.guests = Some(guests.resolving_with(Some(names.address)));
     } else {
         let directory = spec.program.directory.as_ref().map_or_else(|| ".".into(), |directory| env.directory.join(directory));
-        env.resolver = Some(PrivateResolver::start(Some(run), names.address.ip(), &directory).await?);
+        env.resolver = Some(PrivateResolver::start(Some(run), names.address.ip(), &directory, &env.launcher).await?);
     }
     Ok(Arc::new(names))
 }
@@ -125,11 +131,9 @@ impl Apps<'_> {
         // Read it again: the project of an earlier application may now use its mounts.
         let definition = Definition::read(Some(host.daemon()), &run, compose, &self.plan.directory()).await;
         let definition = definition.map_err(|why| unusable(spec, why))?;
-        // On an existing cluster, a schema registry among the services must not reach the topic of the real one.
-        let namespace = Some(self.plan.prefix()).filter(|prefix| !prefix.is_empty());
         let password = definition.variable_of_any(&compose.with, security::PASSWORD);
         let start_proxy = |subnet| {
-            let config = program_proxy::config(context, format!("a service beside `{}`", spec.name), "", 0);
+            let config = program_proxy::config(self.plan, context, format!("a service beside `{}`", spec.name), "");
             let mut config = ProxyConfig { subnet, allows_plaintext: true, ..config };
             let mut access = ProgramAccess::default();
             if let Some(security) = &spec.security {
@@ -138,7 +142,7 @@ impl Apps<'_> {
                 access = ProgramAccess::of_proxy((spec, security), context.run, false, &self.plan.directory(), &own, &mut config)
                     .map_err(std::io::Error::other)?;
             }
-            Ok((KafkaProxy::unobserved(config, namespace.clone(), context.clock)?, Box::new(access) as _))
+            Ok((KafkaProxy::unobserved(config, context.clock)?, Box::new(access) as _))
         };
         let host = GuestHost::new(host.daemon().clone(), run.clone());
         let project = Project::create(host, &run, (compose, definition), spec.listen.is_some(), &start_proxy).await;
@@ -147,6 +151,14 @@ impl Apps<'_> {
             project.serve_names().await.map_err(|reason| failed(spec, reason, false))?;
         }
         Ok(Some(project))
+    }
+
+    /// The listeners that applications must not reach without their proxies. A cluster that chaos has started has none.
+    fn existing_brokers(&self, context: SetupContext<'_>) -> Vec<HostPort> {
+        if self.plan.existing.is_none() {
+            return Vec::new();
+        }
+        context.cluster.nodes().iter().filter_map(|node| node.client_listener.clone()).collect()
     }
 
     fn launched(&self) -> &[Arc<App>] {
@@ -164,17 +176,22 @@ impl Apps<'_> {
         let rules: Vec<_> = self.plan.rules.iter().filter(|rule| rule.app == spec.name).cloned().collect();
         // The trials of a hunt have a namespace. Those without rules show where rules can fire.
         let follows_rules = !rules.is_empty() || self.plan.namespace.is_some();
+        let denied_write = Arc::default();
         let (triggers, triggered) = mpsc::unbounded_channel();
         let mut config = ProxyConfig {
             subnet: project.as_ref().and_then(|project| project.subnet),
             port: spec.listen,
-            namespace: self.plan.namespace.clone(),
             rules: traffic::proxy_rules(&rules).ok_or_else(|| failed(spec, "one of its rules is invalid".to_owned(), true))?,
             triggers: Some(triggers),
             follows_rules,
-            ..program_proxy::config(context, format!("`{}`", spec.name), &spec.name, self.plan.seed)
+            ..program_proxy::config_of_app(self.plan, context, &spec.name, Arc::clone(&denied_write))
         };
         let mut env = LaunchEnv { guests, project, ..LaunchEnv::of(self.plan, context) };
+        let blocked_ports = bypass::blockable_ports(spec, &self.existing_brokers(context));
+        if !blocked_ports.is_empty() {
+            let not_blocked = |error| failed(spec, format!("cannot block the brokers' ports for it: {error}"), false);
+            env.launcher = Launcher::blocking(blocked_ports).await.map_err(not_blocked)?;
+        }
         if self.plan.access_of(&spec.name).uses_names {
             config.names = Some(serve_names(spec, context.run, &mut env).await.map_err(|error| failed(spec, error.to_string(), false))?);
         }
@@ -196,19 +213,18 @@ impl Apps<'_> {
             );
             env.access = access.map_err(|reason| failed(spec, reason, false))?;
         }
-        let namespace = self.plan.namespace.as_deref().unwrap_or_default();
         let settings = Settings {
             is_job: spec.is_job,
             writes_irregularly: spec.writes_irregularly,
             grace: spec.grace,
-            ignored_topics: spec.ignored_topics.iter().map(|topic| format!("{namespace}{topic}").as_str().into()).collect(),
+            ignored_topics: spec.ignored_topics.iter().map(|topic| env.namespace.qualified(topic)).collect(),
             rules: follows_rules.then(|| rules.clone()),
             ..Settings::default()
         };
         let wire = Wire::of_app(config, settings, context.folder, clock)?;
         // Failing to bind an address is an error of the run, not a crash of the application.
         wire.bootstrap(Some(0))?;
-        let app = Arc::new(App::new(spec.clone(), wire, env, output, clock, &thread.runtime));
+        let app = Arc::new(App::new(spec.clone(), wire, env, output, denied_write, clock, &thread.runtime));
         let executor = RuleExecutor {
             app: Arc::clone(&app),
             rules,
@@ -257,6 +273,13 @@ impl Workload for Apps<'_> {
         Box::pin(async move {
             let mut remarks = Remarks::default();
             for spec in &self.plan.apps {
+                if self.plan.existing.is_some() {
+                    remarks.notes.push(program_proxy::reach(self.plan, &format!("`{}`", spec.name)));
+                    if spec.is_container() || !Launcher::can_block() {
+                        let name = &spec.name;
+                        remarks.notes.push(format!("`{name}` cannot be kept from the brokers' own addresses, so it must not have them."));
+                    }
+                }
                 if self.plan.access_of(&spec.name).uses_names {
                     let allowed = if spec.is_container() { NameServer::on_loopback(DNS_PORT).map(drop) } else { check_dns_faults().await };
                     allowed.map_err(|error| failed(spec, error.to_string(), false))?;
@@ -332,7 +355,13 @@ impl Workload for Apps<'_> {
                 finished.cancelled().await;
                 driven.iter().for_each(|app| app.wire.apply(Input::DriversFinished));
             });
-            join_all(apps.iter().map(App::start_all)).await;
+            if self.plan.existing.is_some() {
+                thread.runtime.spawn(bypass::watch(apps.clone(), self.existing_brokers(context)));
+            }
+            tokio::select! {
+                _ = join_all(apps.iter().map(App::start_all)) => {}
+                error = first_refusal(&apps) => return Err(error),
+            }
             self.launched.get_or_init(|| apps);
             *lock(&self.thread) = Some(thread);
             Ok(())
@@ -406,6 +435,11 @@ struct RunningApps {
 impl GroupHandle for RunningApps {
     /// An application has no schedule. It gets SIGTERM in the drain, after its drivers have ended and it has settled.
     fn stop_sending(&self, _: Moment) {}
+
+    fn failed(&self) -> BoxFuture<'static, EngineError> {
+        let apps = self.apps.clone();
+        Box::pin(async move { first_refusal(&apps).await })
+    }
 
     fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
         Box::pin(async move {

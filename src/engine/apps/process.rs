@@ -22,10 +22,12 @@ use super::security::ProgramAccess;
 use crate::cluster::GuestHost;
 use crate::cluster::compose::Project;
 use crate::cluster::guest::{Guest, GuestEnd, GuestOutput, GuestRequest};
-use crate::cluster::proxy::PrivateResolver;
+use crate::cluster::proxy::{Launcher, PrivateResolver};
 use crate::digits::joined;
+use crate::engine::program_proxy;
 use crate::engine::workload::SetupContext;
 use crate::ids::HostPort;
+use crate::kafka::proxy::NamespaceSpec;
 use crate::masking::{self, Masker};
 use crate::member::control::Act;
 use crate::member::launch::{exit_code_of, has_changed_state, pid_of};
@@ -44,9 +46,8 @@ const TOPICS_MAX: usize = 500;
 #[derive(Debug, Default)]
 pub(in crate::engine) struct LaunchEnv {
     pub(in crate::engine) run: String,
-    pub(in crate::engine) prefix: String,
-    /// The proxy adds this to the topics that the program names.
-    pub(in crate::engine) namespace: String,
+    /// How the proxy renames the topics that the program names.
+    pub(in crate::engine) namespace: NamespaceSpec,
     /// The plan's topics, joined with commas.
     pub(in crate::engine) topics: String,
     /// Where the plan's relative paths start.
@@ -60,16 +61,16 @@ pub(in crate::engine) struct LaunchEnv {
     pub(in crate::engine) access: ProgramAccess,
     /// For a process with DNS faults.
     pub(in crate::engine) resolver: Option<PrivateResolver>,
+    pub(in crate::engine) launcher: Launcher,
 }
 
 impl LaunchEnv {
-    pub(in crate::engine) fn of(plan: &Scenario, SetupContext { cluster, run, .. }: SetupContext<'_>) -> Self {
-        let hidden = plan.namespace.as_deref().unwrap_or_default();
-        let topics = plan.topics.iter().take(TOPICS_MAX).filter_map(|topic| topic.name.as_str().strip_prefix(hidden));
+    pub(in crate::engine) fn of(plan: &Scenario, context: SetupContext<'_>) -> Self {
+        let (SetupContext { cluster, run, .. }, prefix) = (context, plan.prefix());
+        let topics = plan.topics.iter().take(TOPICS_MAX).filter_map(|topic| topic.name.as_str().strip_prefix(&prefix));
         Self {
             run: run.to_string(),
-            prefix: if hidden.is_empty() { plan.prefix() } else { String::new() },
-            namespace: hidden.to_owned(),
+            namespace: program_proxy::namespace(plan, context).unwrap_or_default(),
             topics: joined(topics, ","),
             directory: plan.directory(),
             project_name: plan.apps.iter().position(|app| app.compose.is_some()).map(|index| Project::name(run, index)),
@@ -128,9 +129,7 @@ pub(in crate::engine) fn check_program(spec: &Program, plan_directory: &Path) ->
 fn substituter<'a>(env: &'a LaunchEnv, instance: u32, bootstrap: &[HostPort]) -> impl Fn(&str) -> String + use<'a> {
     let servers = joined(bootstrap, ",");
     let instance = instance.to_string();
-    move |text| {
-        env.access.substitute(text.replace("{bootstrap}", &servers).replace("{instance}", &instance).replace("{prefix}", &env.prefix))
-    }
+    move |text| env.access.substitute(text.replace("{bootstrap}", &servers).replace("{instance}", &instance).replace("{prefix}", ""))
 }
 
 /// The variables of an instance, and its command, with the placeholders filled in.
@@ -141,7 +140,7 @@ fn invocation(spec: &Program, env: &LaunchEnv, instance: u32, bootstrap: &[HostP
     let mut own = vec![("CHAOS_INSTANCE", instance.as_str()), ("CHAOS_RUN_ID", &env.run)];
     own.extend((!bootstrap.is_empty()).then_some(("KAFKA_BOOTSTRAP_SERVERS", servers.as_str())));
     own.extend(env.project_name.as_deref().map(|name| ("COMPOSE_PROJECT_NAME", name)));
-    own.extend([("CHAOS_PREFIX", env.prefix.as_str()), ("CHAOS_TOPICS", &env.topics)]);
+    own.extend([("CHAOS_PREFIX", ""), ("CHAOS_TOPICS", &env.topics)]);
     let of_access = Vec::from_iter(env.access.variables());
     if !bootstrap.is_empty() {
         own.extend(of_access.iter().map(|(name, value)| (*name, value.as_str())));
@@ -194,7 +193,8 @@ impl AppProcess {
         if let Some(directory) = &spec.directory {
             command.current_dir(env.directory.join(directory));
         }
-        let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = env.launcher.spawn(command).await?;
         let (out, err) = child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
         let out = ReaderStream::with_capacity(out, 32 << 10).map(|chunk| chunk.map(GuestOutput::Out));
         let output = until_error(select(out, ReaderStream::new(err).map(|chunk| chunk.map(GuestOutput::Err))));
@@ -278,7 +278,7 @@ mod tests {
         let script = "sleep 600 & echo \"$1 $KAFKA_BOOTSTRAP_SERVERS $SERVERS\"; wait";
         let mut spec = spec(&["sh", "-c", script, "sh", "$(id);{instance}"]);
         spec.env.insert("SERVERS".to_owned(), "kafka://{bootstrap}".to_owned());
-        let env = LaunchEnv { run: "run".to_owned(), prefix: "p-".to_owned(), topics: "p-t".to_owned(), ..LaunchEnv::default() };
+        let env = LaunchEnv { run: "run".to_owned(), topics: "t".to_owned(), ..LaunchEnv::default() };
         let spec = AppSpec { program: spec, ..AppSpec::default() };
         let AppProcess { mut output, mut handle } =
             AppProcess::launch(&spec, &env, (3, 0), &[HostPort::new("127.0.0.1", 1)]).await.unwrap();

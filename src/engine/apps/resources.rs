@@ -31,14 +31,14 @@ pub(super) async fn sample(apps: Vec<Arc<App>>, finds_outside_state: bool) {
 
 /// The processes of this machine, which include those in its containers.
 #[derive(Default)]
-struct Processes {
+pub(super) struct Processes {
     all: BTreeMap<i32, Stat>,
     children: BTreeMap<i32, Vec<i32>>,
     sockets: Option<Sockets>,
 }
 
 impl Processes {
-    fn read() -> Self {
+    pub(super) fn read() -> Self {
         let mut this = Self::default();
         let pids = fs::read_dir("/proc").into_iter().flatten().filter_map(|entry| entry.ok()?.file_name().to_str()?.parse::<i32>().ok());
         for stat in pids.filter_map(|pid| Stat::from_file(format!("/proc/{pid}/stat")).ok()) {
@@ -48,12 +48,21 @@ impl Processes {
         this
     }
 
+    /// The process, and all that descend from it.
+    pub(super) fn descendants(&self, root: i32) -> Vec<i32> {
+        let (mut found, mut pending) = (Vec::new(), vec![root]);
+        while let Some(pid) = pending.pop() {
+            found.push(pid);
+            pending.extend(self.children.get(&pid).into_iter().flatten().filter(|child| **child != root));
+        }
+        found
+    }
+
     /// `None` if the process has ended.
     fn tree_of(&self, root: i32) -> Option<Resources> {
         self.all.get(&root).filter(|stat| stat.state != 'Z')?;
         let mut used = Resources { open_files: Some(0), ..Resources::default() };
-        let mut pending = vec![root];
-        while let Some(stat) = pending.pop().and_then(|pid| self.all.get(&pid)) {
+        for stat in self.descendants(root).iter().filter_map(|pid| self.all.get(pid)) {
             let ticks = stat.utime + stat.stime + stat.cutime.unsigned_abs() + stat.cstime.unsigned_abs();
             used.cpu_us += ticks * 1_000_000 / rustix::param::clock_ticks_per_second();
             used.cpu_wait_us = used.cpu_wait_us.into_iter().chain(cpu_waits_us(stat.pid)).reduce(u64::saturating_add);
@@ -61,7 +70,6 @@ impl Processes {
             used.threads += stat.num_threads.unsigned_abs();
             used.open_files = used.open_files.zip(open_files(stat.pid)).map(|(sum, own)| sum + own);
             used.has_outside_state = used.has_outside_state.max(self.sockets.as_ref().map(|sockets| sockets.has_outside_state(stat.pid)));
-            pending.extend(self.children.get(&stat.pid).into_iter().flatten().filter(|child| **child != root));
         }
         Some(used)
     }

@@ -5,6 +5,7 @@ use serde::Deserialize;
 use crate::clock::Moment;
 use crate::engine::traffic::Wire;
 use crate::ids::{PartitionIndex, TopicName, TopicPartition};
+use crate::kafka::proxy::NamespaceSpec;
 
 /// More records than one poll returns. A longer range is ignored, since it would cost memory.
 const RANGE_MAX: u64 = 10_000_000;
@@ -27,9 +28,9 @@ struct Consumed {
 }
 
 /// The topics get the names that they have in the cluster.
-fn parse(line: &str, namespace: &str) -> Option<VerifiableEvent> {
+fn parse(line: &str, namespace: &NamespaceSpec) -> Option<VerifiableEvent> {
     let mut event = serde_json::from_str(Some(line).filter(|line| line.starts_with('{'))?).ok()?;
-    let qualify = |topic: &mut TopicName| *topic = format!("{namespace}{topic}").as_str().into();
+    let qualify = |topic: &mut TopicName| *topic = namespace.qualified(topic.as_str());
     match &mut event {
         VerifiableEvent::ProducerSendSuccess { topic, .. } | VerifiableEvent::ProducerSendError { topic, .. } => qualify(topic),
         VerifiableEvent::RecordsConsumed { partitions } => partitions.iter_mut().for_each(|one| qualify(&mut one.topic)),
@@ -42,7 +43,7 @@ pub(super) fn is_event(line: &str) -> bool {
     line.starts_with('{') && ["\"producer_send_success\"", "\"records_consumed\""].iter().any(|name| line.contains(name))
 }
 
-pub(super) fn read(line: &str, namespace: &str, (at, instance): (Moment, u32), wire: &Wire) {
+pub(super) fn read(line: &str, namespace: &NamespaceSpec, (at, instance): (Moment, u32), wire: &Wire) {
     match parse(line, namespace) {
         Some(VerifiableEvent::ProducerSendSuccess { topic, value }) => wire.tracker().report(at, instance, (topic, value.as_deref()), true),
         Some(VerifiableEvent::ProducerSendError { topic, value }) => wire.tracker().report(at, instance, (topic, value.as_deref()), false),
@@ -64,14 +65,15 @@ mod tests {
 
     #[test]
     fn only_the_events_of_the_verifiable_clients_are_read() {
+        let own = NamespaceSpec::with_prefix("own-");
         let sent = r#"{"timestamp":1,"name":"producer_send_success","key":null,"value":"7","offset":3,"topic":"t","partition":0}"#;
-        assert_eq!(parse(sent, "own-"), Some(VerifiableEvent::ProducerSendSuccess { topic: "own-t".into(), value: Some("7".to_owned()) }));
+        assert_eq!(parse(sent, &own), Some(VerifiableEvent::ProducerSendSuccess { topic: "own-t".into(), value: Some("7".to_owned()) }));
         let read =
             r#"{"name":"records_consumed","count":2,"partitions":[{"topic":"t","partition":1,"count":2,"minOffset":4,"maxOffset":5}]}"#;
         let partitions = vec![Consumed { topic: "own-t".into(), partition: PartitionIndex(1), min_offset: 4, max_offset: 5 }];
-        assert_eq!(parse(read, "own-"), Some(VerifiableEvent::RecordsConsumed { partitions }));
+        assert_eq!(parse(read, &own), Some(VerifiableEvent::RecordsConsumed { partitions }));
         for line in ["", "started", "{", r#"{"name":"startup_complete"}"#, r#"{"level":"info"}"#] {
-            assert_eq!(parse(line, ""), None, "{line}");
+            assert_eq!(parse(line, &own), None, "{line}");
         }
     }
 }

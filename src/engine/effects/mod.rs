@@ -123,13 +123,11 @@ impl<'a> FlowWorkload<'a> {
         }
     }
 
-    /// On an existing cluster, a schema registry among the helpers must not reach the topic of the real one.
     fn helper_proxy(&self, context: SetupContext<'_>) -> std::io::Result<Option<KafkaProxy>> {
         if !self.plan.effects.helpers.iter().any(|spec| uses_kafka(&spec.program)) {
             return Ok(None);
         }
-        let namespace = Some(self.plan.prefix()).filter(|prefix| !prefix.is_empty());
-        KafkaProxy::unobserved(program_proxy::config(context, "a helper".to_owned(), "", 0), namespace, context.clock).map(Some)
+        KafkaProxy::unobserved(program_proxy::config(self.plan, context, "a helper".to_owned(), ""), context.clock).map(Some)
     }
 
     fn source_flow(&self, spec: &FlowSpec) -> Option<SourceFlow> {
@@ -170,8 +168,8 @@ impl<'a> FlowWorkload<'a> {
 
     /// The check reaches the cluster as an application does, so it needs no certificates.
     async fn run_check(&self, spec: &CheckSpec, commands: &CommandContext, context: SetupContext<'_>) -> CommandResult {
-        let config = program_proxy::config(context, format!("`{}`", spec.name), &spec.name, 0);
-        let proxy = KafkaProxy::unobserved(config, self.plan.namespace.clone(), context.clock);
+        let config = program_proxy::config(self.plan, context, format!("`{}`", spec.name), &spec.name);
+        let proxy = KafkaProxy::unobserved(config, context.clock);
         let proxy = proxy.and_then(|proxy| Ok((proxy.bootstrap(None)?, proxy)));
         let (bootstrap, _proxy) = match proxy {
             Ok(proxy) => proxy,
@@ -179,7 +177,7 @@ impl<'a> FlowWorkload<'a> {
         };
         let command = Command { bootstrap, ..commands.command(&spec.name, &spec.program) };
         let readings = lock(&self.shared.readings).clone();
-        let namespace = self.plan.namespace.as_deref().unwrap_or_default();
+        let namespace = &commands.env.namespace.prefix;
         checks::run(
             spec,
             command,

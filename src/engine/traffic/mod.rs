@@ -86,7 +86,11 @@ impl Wire {
     fn with(config: ProxyConfig, role: Role, settings: Settings, history: Option<&Path>, clock: &Clock) -> io::Result<Self> {
         let (name, now) = (config.group.clone(), clock.now());
         let config = ProxyConfig { seed: config.seed ^ u64::from(crate::load::seed::group_hash(&name)), ..config };
-        let settings = Settings { name: name.clone(), unix_us: clock.unix_us_of(now), namespace: config.namespace.clone(), ..settings };
+        let mut settings = Settings { name: name.clone(), unix_us: clock.unix_us_of(now), ..settings };
+        if let Some(namespace) = &config.namespace {
+            settings.namespace = Some(namespace.prefix.clone());
+            settings.existing_topics = namespace.existing_topics.clone();
+        }
         let tracker = Arc::new(Mutex::new(Tracker::new(settings, role, now, history.is_some())));
         let history = history.map(|path| HistoryWriter::start(path, Arc::clone(&tracker))).transpose()?;
         let proxy = Arc::new(KafkaProxy::start(config, Arc::clone(&tracker) as _, clock)?);

@@ -116,6 +116,12 @@ fn the_assignments_of_a_classic_group_lack_the_prefix_of_its_namespace() {
 }
 
 #[test]
+fn an_existing_topic_in_the_assignments_of_a_classic_group_gets_no_prefix() {
+    let settings = Settings { namespace: Some("run-".to_owned()), existing_topics: ["orders".into()].into(), ..service() };
+    assert!(!hangs_with(&settings, |script: &mut Script, ms| script.describe(ms, "billing", &[(OTHER, Some(orders(1)))])));
+}
+
+#[test]
 fn the_outage_of_a_killed_application_lasts_until_another_member_takes_its_partition() {
     let outcome = Script::member(Some(vec![orders(0)])).run(60_000, |script, ms| {
         script.poll_leader(ms, 1, input(ms));

@@ -32,6 +32,7 @@ pub(crate) use self::fault::Fault;
 pub(crate) use self::framer::Framer;
 pub(crate) use self::login::{Login, LoginPolicy};
 pub(crate) use self::model::*;
+pub(crate) use self::namespace::{Denial, NamespaceSpec};
 pub(crate) use self::rules::{Rule, Rules};
 pub(crate) use self::tap::{CloseReason, Tap, TapContext};
 use crate::clock::Moment;
@@ -45,7 +46,8 @@ pub fn fuzz(data: &[u8]) -> usize {
     let [choice, stream @ ..] = data else { return 0 };
     let mut rng = ChaCha12Rng::seed_from_u64(0);
     let mut tap = Tap::default();
-    let namespace = (*choice >= 128).then(|| "fuzz-".to_owned());
+    let namespace =
+        (*choice >= 128).then(|| NamespaceSpec { existing_topics: ["orders".into()].into(), ..NamespaceSpec::with_prefix("fuzz-") });
     let mut view = ProxyView::new(ProxyHost::default(), namespace, None, true);
     let mut rules = Rules::new(fault::samples().nth(usize::from(*choice % 64)).map(Rule::always).as_slice());
     let mut context = TapContext {

@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 use super::errors::{Effect, Reaction, broker_error};
 use super::fault::Fault;
-use super::namespace::Namespace;
+use super::namespace::{Denial, Namespace, NamespaceSpec};
 use crate::clock::{Moment, as_micros};
 use crate::ids::{AccessEvent, BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, Precondition, TopicId, TopicName, TopicPartition};
 pub(crate) use crate::kafka::wire::batch_header::BatchHeader;
@@ -33,8 +33,7 @@ pub(crate) struct ConnectionSource {
 
 /// The run in which a user's program has a proxy. Called on the proxy's thread.
 pub(crate) trait ProxyOwner: std::fmt::Debug + Send + Sync {
-    /// The namespace has denied a request. `what` is an API, with the resource if only that was denied.
-    fn denied(&self, _what: &str) {}
+    fn denied(&self, _denial: &Denial) {}
 
     /// A broker has returned this authorization error.
     fn unauthorized(&self, _api: i16, _code: ErrorCode) {}
@@ -378,14 +377,14 @@ impl ProxyHost {
 }
 
 impl ProxyView {
-    pub(crate) fn new(host: ProxyHost, namespace: Option<String>, owner: Option<Arc<dyn ProxyOwner>>, follows_rules: bool) -> Self {
-        let namespace = namespace.map(|prefix| Namespace::new(prefix, owner.clone().unwrap_or_else(|| Arc::new(()))));
+    pub(crate) fn new(host: ProxyHost, namespace: Option<NamespaceSpec>, owner: Option<Arc<dyn ProxyOwner>>, follows_rules: bool) -> Self {
+        let namespace = namespace.map(|spec| Namespace::new(spec, owner.clone().unwrap_or_else(|| Arc::new(()))));
         Self { host, namespace, owner, follows_rules, ..Self::default() }
     }
 
     /// A topic in a subscription or an assignment, which the namespace has not renamed.
     pub(super) fn embedded_topic(&self, name: &str) -> TopicName {
-        self.namespace.as_ref().map_or_else(|| name.into(), |namespace| namespace.qualified(name).as_str().into())
+        self.namespace.as_ref().map_or_else(|| name.into(), |namespace| namespace.spec.qualified(name))
     }
 
     /// Newer versions name a topic by its ID.

@@ -289,7 +289,7 @@ impl Rewrite<'_, '_> {
             response.brokers = view.brokers.values().cloned().collect();
         }
         for topic in &mut response.topics {
-            let Some(leaders) = topic.name.as_ref().and_then(|name| view.leaders.get(&name.as_str().into())) else { continue };
+            let Some(leaders) = topic.name.as_ref().and_then(|name| view.leaders.get(name.as_str())) else { continue };
             topic.partitions.retain_mut(|one| {
                 let Some(leader) = leaders.get(&PartitionIndex(one.partition_index)) else { return false };
                 (one.leader_id.0, one.leader_epoch) = leader.to_wire();

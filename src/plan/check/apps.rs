@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::consumers;
 use super::group_names::GroupNames;
 use super::security::reject_unless;
 use crate::grammar::problem::Problem;
@@ -9,6 +10,7 @@ use crate::grammar::raw::{At, Fields};
 use crate::grammar::words;
 use crate::model::{AppSecurity, AppSpec, ClientAccess, ComposeService, Program, secret};
 use crate::ordering::CollectTree;
+use crate::plan::Scenario;
 use crate::step::scene::Scene;
 
 /// The command under this key, with the table's `env` and `directory`.
@@ -65,6 +67,7 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
             .filter_map(|topic| words::name(topic, "ignore-topics", fields.problems))
             .map(str::to_owned)
             .collect(),
+        existing_topics: consumers::existing_topics(fields),
         grace: fields.duration("grace").unwrap_or_default(),
     }
 }
@@ -106,6 +109,17 @@ pub(super) fn check_ports(apps: &[AppSpec], sections: &[Fields<'_>]) {
             fields.reject("listen", format!("`{}` already listens on this port", other.name), "choose another port");
         }
     }
+}
+
+/// Adds the applications' existing topics to those of the plan.
+pub(super) fn add_existing_topics(plan: &mut Scenario, sections: &[Fields<'_>]) {
+    for (app, fields) in plan.apps.iter().zip(sections) {
+        if let Some(topic) = app.existing_topics.iter().find(|topic| plan.has_own_topic(topic.as_str())) {
+            let hint = "remove it here to use the run's topic, or remove its [[topic]] and flows to use the cluster's";
+            fields.reject("existing-topics", format!("`{topic}` is also a topic of the run"), hint);
+        }
+    }
+    plan.existing_topics.extend(plan.apps.iter().flat_map(|app| app.existing_topics.clone()));
 }
 
 /// The names of the groups that opt in to the proxy, which identifies their clients by client ID.

@@ -1,4 +1,4 @@
-//! `[[consumers]]`, and the `existing-topics` of consumers and producers.
+//! `[[consumers]]`, and the `existing-topics` of consumers, producers and applications.
 
 use std::collections::BTreeSet;
 

@@ -162,6 +162,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         own_directory: None,
     };
     consumers::complete(&mut plan, &producer_fields, &consumer_fields);
+    apps::add_existing_topics(&mut plan, &app_fields);
     security::check(&plan.cluster, &cluster_fields);
     ramps::check(&plan, &producer_fields, root.problems);
     plan

@@ -22,7 +22,7 @@ pub(super) static APPS: Table = arguments(
             Kind::List(&TEXT),
             Optional,
             "command = [\"python\", \"service.py\", \"{bootstrap}\"]",
-            "Program and arguments, without a shell. `{bootstrap}`, `{instance}` and `{prefix}` are replaced.",
+            "Program and arguments, without a shell. `{bootstrap}` and `{instance}` are replaced.",
         ),
         key("image", TEXT, Optional, "image = \"service:1.4\"", "Local container image. `command` replaces its entry point."),
         key(
@@ -62,6 +62,13 @@ pub(super) static APPS: Table = arguments(
             &["regular", "irregular"],
             "writes = \"irregular\"",
             "An `irregular` writer may fall silent after it has written regularly.",
+        ),
+        key(
+            "existing-topics",
+            Kind::List(&NAME),
+            Optional,
+            "existing-topics = [\"customers\"]",
+            "Topics of the cluster of `--bootstrap` that it may read. Writing to them requires `--allow-writes`.",
         ),
         key(
             "ignore-topics",
@@ -128,13 +135,7 @@ static COMPOSE: Table = arguments(
         key("with", Kind::List(&NAME), Optional, "with = [\"postgres\"]", "Other services to start first. By default, there are none."),
         key("kafka-host", NAME, Default("kafka"), "kafka-host = \"broker\"", "Host name that leads to `listen` in the container."),
         key("private-mounts", Kind::List(&PATH), Optional, "private-mounts = [\"./pgdata\"]", "Bind mounts to replace with new volumes."),
-        key(
-            "shared-mounts",
-            Kind::List(&PATH),
-            Optional,
-            "shared-mounts = [\"./src\"]",
-            "Bind mounts that the run may write to while a running container uses them.",
-        ),
+        key("shared-mounts", Kind::List(&PATH), Optional, "shared-mounts = [\"./src\"]", "Bind mounts that the run may write to."),
     ],
     &[],
 );

@@ -71,7 +71,7 @@ pub(in super::super) static PLAN: Table = Table {
             Kind::Text { what: "a prefix in quotes", pattern: "^[A-Za-z0-9][A-Za-z0-9_-]{0,31}$" },
             Optional,
             "namespace = \"trial-7-\"",
-            "Prefix of the run's topics, groups and transactional IDs. The proxy hides it from applications. On an existing cluster, the run's prefix replaces it.",
+            "Prefix of the run's topics, groups and transactional IDs. The proxy hides it from applications. An existing cluster always gets one, the run's prefix.",
         ),
         key("cluster", Kind::Table(&CLUSTER), Optional, "[cluster]", "The cluster to start."),
         key("topic", Kind::Tables(&TOPIC), Optional, "[[topic]]", "Topics to create before the load starts."),

@@ -88,6 +88,19 @@ async fn one_command_at_a_time_changes_the_brokers_and_undoes_its_fault_if_anoth
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_application_reaches_only_the_existing_topics_that_the_user_names() {
+    let _turn = support::alone().await;
+    let project = Project::for_guards(None).await;
+    project.until_in_sync().await;
+    let listeners = &[0, 1, 2].map(|node| project.listener(node, "OPEN"));
+    let fault_options = &format!("--allow-faults --compose {}", project.name);
+    let chaos = &|arguments: &str| project.chaos(arguments);
+    let cluster = matrix::Cluster { state: State::Healthy, listeners, folder: project.folder.path(), fault_options, chaos };
+    cluster.check_applications_with_the_users_names().await;
+    cluster.check_applications_with_an_existing_topic().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn no_command_fills_a_small_disk_whether_its_broker_is_there_or_not() {
     let _turn = support::alone().await;
     let project = Project::for_guards(Some("64m")).await;

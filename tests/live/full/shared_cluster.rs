@@ -24,12 +24,9 @@ async fn no_command_changes_what_the_user_has() {
     let known = project.populate().await;
     let before = project.whole_state().await;
     let input = "topic = [{ name = 'input', partitions = 2, replication = 1 }]";
-    project.write(
-        "app.toml",
-        &format!("name = 'app'\nnamespace = 'app-'\nphases = {{ warmup = '1s', steady = '20s', recovery = '0s' }}\n{input}"),
-    );
+    project.write("app.toml", &format!("name = 'app'\nphases = {{ warmup = '1s', steady = '20s', recovery = '0s' }}\n{input}"));
     assert!(project.sweep_under("run app.toml --security PLAINTEXT", &known).await.contains("the namespace denied"));
-    project.assert_whole_state(&before, "a run in a namespace").await;
+    project.assert_whole_state(&before, "a run").await;
 
     project.write("p.toml", &plan(&format!("[[consumer-groups]]\nname = 'billing'\ntopics = ['orders']\n{EXPECT}")));
     for command in [
@@ -39,7 +36,7 @@ async fn no_command_changes_what_the_user_has() {
         "capacity p.toml --to 40",
         "compare p.toml --vary producers.*.count=1,2 --repeat 1",
         "watch --for 3s",
-        &format!("suite --security PLAINTEXT --faults election,drop-ack -- exec {PYTHON} {EXAMPLES}/producer.py {{prefix}}orders"),
+        &format!("suite --security PLAINTEXT --faults election,drop-ack -- exec {PYTHON} {EXAMPLES}/producer.py orders"),
         &format!("hunt --security PLAINTEXT --feed orders --for 40s -- exec {PYTHON} {EXAMPLES}/consumer.py orders billing"),
         "clean --all",
     ] {

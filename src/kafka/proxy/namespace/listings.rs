@@ -6,7 +6,7 @@ use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{ApiKey, DescribeTopicPartitionsRequest, ListGroupsRequest, MetadataRequest, TopicName};
 use kafka_protocol::protocol::{Encodable, Request};
 
-use super::{FOREIGN_ID, Namespace, denial};
+use super::{FOREIGN_ID, Namespace, denial, outside};
 use crate::kafka::proxy::model::{Body, Call};
 use crate::kafka::proxy::request::decode;
 use crate::kafka::wire::frame::{decode_response, encode_response, request_body, with_length};
@@ -19,14 +19,14 @@ impl Namespace {
         if !request.topics.is_empty() || request.cursor.as_ref().is_some_and(|cursor| !cursor.topic_name.is_empty()) {
             return Ok(frame);
         }
-        request.cursor = Some(Cursor::default().with_topic_name(TopicName(self.prefix.clone().into())));
+        request.cursor = Some(Cursor::default().with_topic_name(TopicName(self.spec.prefix.clone().into())));
         let mut content = frame[4..frame.len() - request_body(&frame.slice(4..), API, version)?.len()].to_vec();
         request.encode(&mut content, version).map_err(|error| error.to_string())?;
         Ok(with_length(&content))
     }
 
     pub(super) fn without_foreign(&self, frame: &Bytes, api: ApiKey, call: &Call) -> Result<Bytes, String> {
-        let is_foreign = |name: Option<&TopicName>| name.is_some_and(|name| !name.is_empty() && !name.starts_with(&self.prefix));
+        let is_foreign = |name: Option<&TopicName>| name.is_some_and(|name| !name.is_empty() && !self.spec.is_visible(name.as_bytes()));
         match api {
             ApiKey::Metadata => edit::<MetadataRequest>(frame, call, |response| {
                 if !matches!(call.body, Body::Metadata(Some(1..))) {
@@ -34,7 +34,7 @@ impl Namespace {
                 }
                 // Metadata accepts any ID, because a member of a group can get an ID before the name.
                 for topic in response.topics.iter_mut().filter(|topic| is_foreign(topic.name.as_ref())) {
-                    self.deny(call.api, FOREIGN_ID);
+                    self.owner.denied(&outside(api, FOREIGN_ID));
                     *topic = MetadataResponseTopic::default().with_name(None).with_topic_id(topic.topic_id).with_error_code(denial::TOPIC);
                 }
             }),
@@ -42,9 +42,9 @@ impl Namespace {
                 response.topics.retain(|topic| !is_foreign(topic.name.as_ref()));
                 response.next_cursor.take_if(|cursor| is_foreign(Some(&cursor.topic_name)));
             }),
-            ApiKey::ListGroups => {
-                edit::<ListGroupsRequest>(frame, call, |response| response.groups.retain(|group| group.group_id.starts_with(&self.prefix)))
-            }
+            ApiKey::ListGroups => edit::<ListGroupsRequest>(frame, call, |response| {
+                response.groups.retain(|group| group.group_id.starts_with(&self.spec.prefix))
+            }),
             _ => Err(format!("the proxy cannot filter a {api:?} response")),
         }
     }

@@ -1,5 +1,7 @@
 //! Transparently gives an application its own topics, groups and transactional IDs, and denies it everything else.
 //!
+//! The existing topics that the user has named keep their names. The application can read them, and write to them if that is allowed.
+//!
 //! Requests get a prefix before anything else reads them, and responses lose it last, so the rest of the crate sees the brokers' names.
 //! The subscriptions and assignments inside JoinGroup and SyncGroup stay as they are.
 //!
@@ -8,20 +10,23 @@
 
 mod apis;
 mod denial;
+mod existing;
 mod listings;
 mod pattern;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use bytes::{BufMut, Bytes};
 use kafka_protocol::messages::ApiKey;
-use rustc_hash::FxHashSet;
+use rustc_hash::FxHashMap;
 
 use self::apis::{Access, Names, Response};
+use self::existing::TopicUse;
 use super::model::{Call, ProxyOwner};
 use super::request::Header;
+use crate::ids::TopicName;
 use crate::kafka::wire::field_reader::FieldReader;
 use crate::kafka::wire::names::api_name;
 use crate::kafka::wire::validate::{FieldKind, Span, is_flexible, request_spans, response_spans};
@@ -42,13 +47,55 @@ const PLACEHOLDER_ID: &[u8; 8] = b"chaos\0\0\0";
 const FOREIGN_ID: &str = "a topic ID outside the namespace";
 const DENIED_MESSAGE: &str = "chaos denies access outside the namespace of this run";
 
+/// What a program can reach.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct NamespaceSpec {
+    /// It has only letters, digits, `-` and `_`, so it matches itself in a regular expression.
+    pub(crate) prefix: String,
+    /// These get no prefix.
+    pub(crate) existing_topics: BTreeSet<TopicName>,
+    /// Whether the program may add records to the existing topics.
+    pub(crate) allows_writes: bool,
+}
+
+impl NamespaceSpec {
+    pub(crate) fn with_prefix(prefix: &str) -> Self {
+        Self { prefix: prefix.to_owned(), ..Self::default() }
+    }
+
+    /// A topic's name on the brokers.
+    pub(crate) fn qualified(&self, topic: &str) -> TopicName {
+        if self.existing_topics.contains(topic) { topic.into() } else { format!("{}{topic}", self.prefix).as_str().into() }
+    }
+
+    /// Kafka's own topics stay out of reach, even if the user names them.
+    fn existing_topic(&self, name: &[u8]) -> Option<&TopicName> {
+        self.existing_topics.get(str::from_utf8(name).ok()?).filter(|topic| !INTERNAL.contains(&topic.as_str()))
+    }
+
+    /// Whether the program may know of the topic with this name on the brokers.
+    fn is_visible(&self, name: &[u8]) -> bool {
+        name.starts_with(self.prefix.as_bytes()) || self.existing_topic(name).is_some()
+    }
+}
+
+/// A request, or a part of one, that the namespace does not pass on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Denial {
+    /// An API, with the resource if only that was denied.
+    OutsideNamespace(String),
+    /// Adding records to this existing topic, without `--allow-writes`.
+    Write(TopicName),
+    /// Deleting or changing an existing topic, with this API.
+    Change(i16, TopicName),
+}
+
 #[derive(Debug)]
 pub(super) struct Namespace {
-    /// It has only letters, digits, `-` and `_`, so it matches itself in a regular expression.
-    prefix: String,
+    pub(super) spec: NamespaceSpec,
     owner: Arc<dyn ProxyOwner>,
-    /// The IDs that brokers have reported for topics with the prefix.
-    topic_ids: FxHashSet<Vec<u8>>,
+    /// The IDs that brokers have reported for the visible topics, with the names on the brokers.
+    topic_ids: FxHashMap<Vec<u8>, Vec<u8>>,
 }
 
 /// The denied resources of one request. Maps each placeholder to the field that it replaces, and to the error code for it.
@@ -71,13 +118,13 @@ pub(super) enum Admission {
 enum Decision {
     Keep,
     Rename(Vec<u8>),
-    /// With a description of the resource, and the error code.
-    Deny(String, i16),
+    /// With the error code.
+    Deny(Denial, i16),
 }
 
 impl Namespace {
-    pub(super) fn new(prefix: String, owner: Arc<dyn ProxyOwner>) -> Self {
-        Self { prefix, owner, topic_ids: FxHashSet::default() }
+    pub(super) fn new(spec: NamespaceSpec, owner: Arc<dyn ProxyOwner>) -> Self {
+        Self { spec, owner, topic_ids: FxHashMap::default() }
     }
 
     /// Returns `None` if the API is not offered.
@@ -85,25 +132,16 @@ impl Namespace {
         apis::entry(api).map(|(versions, _)| versions)
     }
 
-    /// A topic's name on the brokers.
-    pub(super) fn qualified(&self, topic: &str) -> String {
-        format!("{}{topic}", self.prefix)
-    }
-
-    fn deny(&self, api: i16, resource: &str) {
-        self.owner.denied(&format!("{} on {resource}", api_name(api)));
-    }
-
     pub(super) fn request(&self, frame: Bytes, header: &Header) -> Result<Admission, String> {
         let Header { api, version, .. } = *header;
         let entry = apis::entry(api).filter(|(versions, _)| versions.contains(&version));
         let Some((key, (_, access))) = ApiKey::try_from(api).ok().zip(entry) else {
-            self.owner.denied(&format!("version {version} of {}", api_name(api)));
+            self.owner.denied(&Denial::OutsideNamespace(format!("version {version} of {}", api_name(api))));
             return Err("the proxy does not offer it in a namespace".to_owned());
         };
         match access {
             Access::Denied(respond) => {
-                self.owner.denied(&api_name(api));
+                self.owner.denied(&Denial::OutsideNamespace(api_name(api).to_string()));
                 let body = FieldReader::new(header.rest.clone(), is_flexible(key, version));
                 body.and_then(|mut body| respond(header, &mut body)).map(Admission::Respond).ok_or_else(|| "it is truncated".to_owned())
             }
@@ -123,16 +161,17 @@ impl Namespace {
 
     fn confined(&self, frame: &Bytes, api: ApiKey, version: i16) -> Result<(Bytes, Placeholders), String> {
         let (body, mut placeholders) = (&frame[4..], Placeholders::default());
-        let frame = replaced(frame, &request_spans(body, api, version)?, |span| match self.decide(span, body) {
+        let frame = replaced(frame, &request_spans(body, api, version)?, |span| match self.decide(api, span, body) {
             Decision::Keep => Ok(None),
             Decision::Rename(name) => encoded(span, body[span.field.start], &name).map(Some),
-            Decision::Deny(resource, code) => {
-                self.deny(api as i16, &resource);
-                let number = placeholders.0.len() as u64;
-                let placeholder = match span.kind {
-                    FieldKind::TopicId => [*PLACEHOLDER_ID, number.to_be_bytes()].concat(),
-                    // The parenthesis makes it invalid, both as a name and as a regular expression.
-                    _ => format!("{}(denied-{number}", self.prefix).into_bytes(),
+            Decision::Deny(denial, code) => {
+                self.owner.denied(&denial);
+                let (prefix, number) = (&self.spec.prefix, placeholders.0.len() as u64);
+                // The parenthesis makes a name invalid. If it is not closed, that also holds for a regular expression.
+                let placeholder = match (span.kind, denial) {
+                    (FieldKind::TopicId, _) => [*PLACEHOLDER_ID, number.to_be_bytes()].concat(),
+                    (_, Denial::Write(topic) | Denial::Change(_, topic)) => format!("{prefix}{topic}(denied)").into_bytes(),
+                    (_, Denial::OutsideNamespace(_)) => format!("{prefix}(denied-{number}").into_bytes(),
                 };
                 let field = encoded(span, TOPIC, &placeholder);
                 placeholders.0.insert(placeholder, (body[span.field.clone()].to_vec(), code));
@@ -142,30 +181,46 @@ impl Namespace {
         Ok((frame, placeholders))
     }
 
-    fn decide(&self, span: &Span, body: &[u8]) -> Decision {
-        let value = &body[span.value.clone()];
-        let own = || Decision::Rename([self.prefix.as_bytes(), value].concat());
-        let topic = || match INTERNAL.iter().find(|internal| internal.as_bytes() == value) {
-            Some(internal) => Decision::Deny(format!("the internal topic {internal}"), denial::TOPIC),
-            None => own(),
-        };
-        let is_removed_later = || self.owner.will_remove_group_config(&self.qualified(&String::from_utf8_lossy(value)));
+    fn decide(&self, api: ApiKey, span: &Span, body: &[u8]) -> Decision {
+        let (prefix, value) = (&self.spec.prefix, &body[span.value.clone()]);
+        let own = || Decision::Rename([prefix.as_bytes(), value].concat());
+        let deny = |resource: &str, code| Decision::Deny(outside(api, resource), code);
+        let is_removed_later = || self.owner.will_remove_group_config(&format!("{prefix}{}", String::from_utf8_lossy(value)));
         match (span.kind, body[span.field.start]) {
             (FieldKind::Name | FieldKind::TransactionalId | FieldKind::Pattern, _) if value.is_empty() => Decision::Keep,
-            (FieldKind::Name, _) | (FieldKind::Resource | FieldKind::ChangedResource, TOPIC) => topic(),
+            (FieldKind::Name, _) | (FieldKind::Resource | FieldKind::ChangedResource, TOPIC) => {
+                match INTERNAL.iter().find(|internal| internal.as_bytes() == value) {
+                    Some(internal) => deny(&format!("the internal topic {internal}"), denial::TOPIC),
+                    None => self.decide_if_existing(api, value).unwrap_or_else(own),
+                }
+            }
             (FieldKind::Group | FieldKind::TransactionalId, _) | (FieldKind::Resource, GROUP) => own(),
-            (FieldKind::TopicId, _) if value == [0; 16] || self.topic_ids.contains(value) => Decision::Keep,
-            (FieldKind::TopicId, _) => Decision::Deny(FOREIGN_ID.to_owned(), denial::TOPIC),
-            (FieldKind::Pattern, _) => match pattern::confined(&self.prefix, value) {
+            (FieldKind::TopicId, _) if value == [0; 16] => Decision::Keep,
+            (FieldKind::TopicId, _) => match self.topic_ids.get(value) {
+                Some(name) => self.decide_if_existing(api, name).unwrap_or(Decision::Keep),
+                None => deny(FOREIGN_ID, denial::TOPIC),
+            },
+            (FieldKind::Pattern, _) => match pattern::confined(&self.spec, value) {
                 Some(pattern) => Decision::Rename(pattern.into_bytes()),
-                None => Decision::Deny("a regular expression that the proxy cannot parse".to_owned(), denial::TOPIC),
+                None => deny("a regular expression that the proxy cannot parse", denial::TOPIC),
             },
             // Kafka Streams and Connect read the brokers' defaults.
             (FieldKind::Resource, BROKER) => Decision::Keep,
             (FieldKind::ChangedResource, GROUP) if is_removed_later() => own(),
-            (FieldKind::ChangedResource, GROUP) => Decision::Deny("a group that the journal cannot record".to_owned(), denial::GROUP),
-            _ => Decision::Deny("the cluster's configuration".to_owned(), denial::CLUSTER),
+            (FieldKind::ChangedResource, GROUP) => deny("a group that the journal cannot record", denial::GROUP),
+            _ => deny("the cluster's configuration", denial::CLUSTER),
         }
+    }
+
+    /// `None` unless it is one of the existing topics.
+    fn decide_if_existing(&self, api: ApiKey, name: &[u8]) -> Option<Decision> {
+        let topic = self.spec.existing_topic(name)?;
+        Some(match TopicUse::of(api) {
+            TopicUse::Read => Decision::Keep,
+            TopicUse::Write if self.spec.allows_writes => Decision::Keep,
+            TopicUse::Write => Decision::Deny(Denial::Write(topic.clone()), denial::TOPIC),
+            TopicUse::Change => Decision::Deny(Denial::Change(api as i16, topic.clone()), denial::TOPIC),
+        })
     }
 
     /// The broker's response without what others own, and with authorization errors for the placeholders. From now on, the
@@ -200,7 +255,7 @@ impl Namespace {
             if let Some((original, _)) = placeholders.0.get(value) {
                 return Ok(Some(original.clone()));
             }
-            match (span.kind, value.strip_prefix(self.prefix.as_bytes())) {
+            match (span.kind, value.strip_prefix(self.spec.prefix.as_bytes())) {
                 (FieldKind::Name | FieldKind::Resource, Some(name)) => encoded(span, body[span.field.start], name).map(Some),
                 _ => Ok(None),
             }
@@ -210,19 +265,28 @@ impl Namespace {
     /// A topic with an error proves nothing, because a broker then repeats whichever name and ID the request had.
     fn learn_topic_ids(&mut self, spans: &[Span], body: &[u8]) {
         for fields in spans.chunk_by(|one, next| one.parent == next.parent) {
-            let (mut is_own, mut is_found, mut id) = (false, false, None);
+            let (mut name, mut is_found, mut id) = (None, false, None);
             for Span { kind, value, .. } in fields {
                 let value = &body[value.clone()];
                 match kind {
-                    FieldKind::Name => is_own = value.starts_with(self.prefix.as_bytes()),
+                    FieldKind::Name => name = Some(value),
                     FieldKind::Code => is_found = value == [0, 0],
                     FieldKind::TopicId => id = Some(value),
                     _ => {}
                 }
             }
-            self.topic_ids.extend(id.filter(|_| is_own && is_found).map(<[u8]>::to_vec));
+            if let (Some(name), Some(id)) = (name, id)
+                && is_found
+                && self.spec.is_visible(name)
+            {
+                self.topic_ids.insert(id.to_vec(), name.to_vec());
+            }
         }
     }
+}
+
+fn outside(api: ApiKey, resource: &str) -> Denial {
+    Denial::OutsideNamespace(format!("{} on {resource}", api_name(api as i16)))
 }
 
 /// `None` if the response stays as it is.

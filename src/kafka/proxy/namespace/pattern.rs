@@ -1,15 +1,26 @@
 //! Confines a subscription's regular expression to the topics of a namespace.
 
+use regex::RegexBuilder;
 use regex_syntax::ast::{self, AssertionKind, Ast};
 
+use super::NamespaceSpec;
+
 /// `None` if the pattern cannot be parsed. One such as `a)|(.*` would leave the group that follows the prefix.
-pub(super) fn confined(prefix: &str, pattern: &[u8]) -> Option<String> {
+pub(super) fn confined(namespace: &NamespaceSpec, pattern: &[u8]) -> Option<String> {
     let mut text = without_quotes(str::from_utf8(pattern).ok()?);
     let tree = ast::parse::ParserBuilder::new().octal(true).build().parse(&text).ok()?;
     // Anchors match nothing after the prefix, and a broker matches whole names anyway.
     let Ok(anchors) = ast::visit(&tree, StartAnchors(Vec::new()));
     anchors.iter().rev().for_each(|span| text.replace_range(span.start.offset..span.end.offset, "(?:)"));
-    Some(format!("{prefix}(?:{text})"))
+    let mut confined = format!("{}(?:{text})", namespace.prefix);
+    if !namespace.existing_topics.is_empty() {
+        let whole_name = RegexBuilder::new(&format!("^(?:{text})$")).octal(true).build().ok()?;
+        for topic in namespace.existing_topics.iter().filter(|topic| whole_name.is_match(topic.as_str())) {
+            confined.push('|');
+            regex_syntax::escape_into(topic.as_str(), &mut confined);
+        }
+    }
+    Some(confined)
 }
 
 /// Replaces `\Q...\E`, which brokers accept and the parser does not, with escaped characters.

@@ -1,6 +1,7 @@
 //! A proxied connection without sockets. The codec crate encodes what goes in and decodes what comes out.
 
 mod coordination;
+mod existing_topics;
 mod faults;
 mod forwarding;
 mod malformed;

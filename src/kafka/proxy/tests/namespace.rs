@@ -9,7 +9,9 @@ use kafka_protocol::protocol::{Decodable, Request, StrBytes};
 use uuid::Uuid;
 
 use super::samples::*;
-use super::{Body, Connection, Content, Fault, ProxyOwner, ProxyView, Rule, assert_violation, contains, decoded, versions};
+use super::{
+    Body, Connection, Content, Denial, Fault, NamespaceSpec, ProxyOwner, ProxyView, Rule, assert_violation, contains, decoded, versions,
+};
 use crate::kafka::proxy::namespace::Namespace;
 use crate::kafka::proxy::request;
 use crate::kafka::wire::error::ErrorCode;
@@ -21,23 +23,24 @@ const PREFIX: &str = "t7-";
 struct Owner(Mutex<Vec<String>>);
 
 impl ProxyOwner for Owner {
-    fn denied(&self, what: &str) {
-        self.0.lock().unwrap().push(what.to_owned());
+    fn denied(&self, denial: &Denial) {
+        let Denial::OutsideNamespace(what) = denial else { panic!("{denial:?}") };
+        self.0.lock().unwrap().push(what.clone());
     }
 
     fn unauthorized(&self, api: i16, code: ErrorCode) {
-        self.denied(&format!("{api}: {}", code.0));
+        self.0.lock().unwrap().push(format!("{api}: {}", code.0));
     }
 
     fn will_remove_group_config(&self, group: &str) -> bool {
-        self.denied(&format!("remove {group}"));
+        self.0.lock().unwrap().push(format!("remove {group}"));
         true
     }
 }
 
 fn owned() -> (Connection, Arc<Owner>) {
     let owner = Arc::<Owner>::default();
-    let view = ProxyView::new(Default::default(), Some(PREFIX.to_owned()), Some(Arc::clone(&owner) as _), true);
+    let view = ProxyView::new(Default::default(), Some(NamespaceSpec::with_prefix(PREFIX)), Some(Arc::clone(&owner) as _), true);
     (Connection { view, ..Connection::new() }, owner)
 }
 
@@ -45,7 +48,7 @@ fn connection() -> Connection {
     owned().0
 }
 
-fn name<T: From<StrBytes>>(text: &str) -> T {
+pub(super) fn name<T: From<StrBytes>>(text: &str) -> T {
     StrBytes::from(text.to_owned()).into()
 }
 
@@ -53,7 +56,7 @@ fn forwarded<R: Request>(version: i16, request: &R) -> R {
     forwarded_by(&mut connection(), version, request)
 }
 
-fn forwarded_by<R: Request>(connection: &mut Connection, version: i16, request: &R) -> R {
+pub(super) fn forwarded_by<R: Request>(connection: &mut Connection, version: i16, request: &R) -> R {
     let frame = connection.send(&request_frame(7, version, request)).unwrap().unwrap();
     assert_eq!(frame[..4], u32::try_from(frame.len() - 4).unwrap().to_be_bytes());
     let mut body = request_body(&frame.slice(4..), ApiKey::try_from(R::KEY).unwrap(), version).unwrap();
@@ -150,7 +153,7 @@ fn an_empty_group_and_one_with_the_name_of_an_internal_topic_get_the_prefix() {
 }
 
 /// The client's response, if the broker makes its own from the request that it gets.
-fn echoed<R: Request>(connection: &mut Connection, version: i16, request: &R, broker: impl Fn(R) -> R::Response) -> R::Response {
+pub(super) fn echoed<R: Request>(connection: &mut Connection, version: i16, request: &R, broker: impl Fn(R) -> R::Response) -> R::Response {
     let response = broker(forwarded_by(connection, version, request));
     decoded::<R>(&connection.receive(Some(response_frame(7, version, &response))).unwrap().unwrap(), version)
 }
