@@ -196,7 +196,8 @@ pub(super) const RULES: &[Rule] = &[
         proofs: &[Pause(Cause::MemberSessionTimeout)],
         trial: of_clients::member_session_timeout,
         setting: Client { idea: "session timeout", name: Some((Librdkafka, "session.timeout.ms")) },
-        change: "Lower it to reassign a failed member's partitions sooner.",
+        change: "Lower it to reassign a failed member's partitions sooner, but not below the brokers' group.min.session.timeout.ms (6 s by \
+                 default).",
         trade_off: "A pause or network delay longer than the timeout causes a rebalance.",
         experiments: &[("crashed", "session.timeout.ms")],
     },
@@ -205,7 +206,8 @@ pub(super) const RULES: &[Rule] = &[
         trial: of_cluster::group_session_timeout,
         setting: Common,
         change: "Lower it on the brokers, together with group.consumer.min.session.timeout.ms, to reassign a failed member's partitions \
-                 sooner.",
+                 sooner. Keep it above group.consumer.heartbeat.interval.ms (5 s by default), or the brokers do not start. The group \
+                 property consumer.session.timeout.ms sets it for one group, down to that minimum.",
         trade_off: "A pause or network delay longer than the timeout causes a rebalance.",
         experiments: &[("kip848", "group.consumer.session.timeout.ms")],
     },
@@ -230,7 +232,8 @@ pub(super) const RULES: &[Rule] = &[
         trial: of_clients::cooperative_assignor,
         setting: Client { idea: "assignor", name: Some((Librdkafka, "partition.assignment.strategy")) },
         change: "Use the cooperative-sticky assignor so that members keep the partitions that do not move.",
-        trade_off: "A partition that moves waits for a second rebalance.",
+        trade_off: "A partition that moves waits for a second rebalance. librdkafka cannot mix it with an eager assignor, so stop all \
+                    members for the change.",
         experiments: &[("stateful", "partition.assignment.strategy")],
     },
     Rule {
