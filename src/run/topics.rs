@@ -73,8 +73,8 @@ pub(super) async fn create(admin: &Admin, nodes: &[Node], plan: &Scenario, surve
     let mut idle = survey.broker_ids();
     idle.retain(|broker| partitions().all(|partition| partition.leader != Some(*broker)));
     if plan.watch.is_some() && !idle.is_empty() && partitions().count() >= survey.brokers.len() {
-        warnings
-            .push(format!("the watch writes nothing to broker {}: the cluster made others the leaders of its partitions", listed(&idle)));
+        let noun = if idle.len() == 1 { "broker" } else { "brokers" };
+        warnings.push(format!("the watch writes nothing to {noun} {}, because the cluster chose other leaders", listed(&idle)));
     }
     Ok(Created { unapplied: step::unapplied(admin, &view, &new).await, warnings })
 }

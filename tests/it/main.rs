@@ -47,6 +47,7 @@ mod proofs;
 mod released;
 mod repository;
 mod seams;
+mod services;
 mod shell;
 mod structure;
 mod trace;

@@ -35,13 +35,13 @@ pub(super) fn is_usable(run: &RunMetrics) -> bool {
 /// All warnings, in a fixed order.
 pub(super) fn warnings(variants: &[VariantRuns]) -> Vec<String> {
     let mut warnings = alerts(variants);
-    warnings.extend(variants.iter().filter(|variant| !variant.is_control).flat_map(runs));
-    for setting in variants.iter().flat_map(|variant| &variant.runs).filter(|run| is_usable(run)).flat_map(|run| &run.unapplied) {
+    for setting in variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.unapplied) {
         let warning = setting.summary();
         if !warnings.contains(&warning) {
             warnings.push(warning);
         }
     }
+    warnings.extend(variants.iter().filter(|variant| !variant.is_control).flat_map(runs));
     warnings.extend(controls(variants));
     warnings.extend(plans(variants));
     warnings.extend(differing_properties(variants, "version of", |run| &run.versions));
@@ -90,8 +90,14 @@ fn runs(variant: &VariantRuns) -> Vec<String> {
     let (all, name) = (variant.runs.len(), &variant.name);
     let mut warnings = Vec::new();
     if excluded > 0 {
-        let unconfirmed = excluded - unknown - interrupted;
-        let why = list_counts(&[(unknown, "UNKNOWN"), (interrupted, "INTERRUPTED"), (unconfirmed, "with an unconfirmed step")]);
+        let unapplied = count(&|run| run.is_variant_unapplied && !matches!(run.verdict, Verdict::Unknown | Verdict::Interrupted));
+        let unconfirmed = excluded - unknown - interrupted - unapplied;
+        let why = list_counts(&[
+            (unknown, "UNKNOWN"),
+            (interrupted, "INTERRUPTED"),
+            (unconfirmed, "with an unconfirmed step"),
+            (unapplied, "without the variant's value"),
+        ]);
         let names: Vec<&str> = variant.runs.iter().filter(|run| !is_usable(run)).map(|run| run.name.as_str()).collect();
         warnings.push(format!("{excluded} of {all} runs of {name} are excluded: {why} ({})", list_names(&names)));
     }

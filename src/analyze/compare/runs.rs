@@ -49,6 +49,9 @@ pub struct RunMetrics {
     /// The settings of its topics that the cluster did not apply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unapplied: Vec<Unapplied>,
+    /// Whether one of those is a value that distinguishes its variant.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_variant_unapplied: bool,
     /// Every metric, most important first. Names are unique.
     pub figures: Vec<RunMetric>,
     /// Per-second series, used when a variant has a single run. May be empty.
@@ -173,6 +176,7 @@ impl RunMetrics {
             verdict: Verdict::Pass,
             unconfirmed: None,
             unapplied: Vec::new(),
+            is_variant_unapplied: false,
             figures: metrics,
             series: Vec::new(),
             latencies: Vec::new(),

@@ -130,3 +130,37 @@ impl Marker<'_> {
         self.mapping.mismatch(node, "belongs to another cluster with the same ID: it lacks a topic that was just created")
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::existing::control::RuntimeClients;
+    use crate::cluster::fixtures::endpoint;
+    use crate::kafka::admin::fake::one_broker;
+    use crate::model::{NodeAction, NodeControl, NodeMap};
+
+    #[tokio::test]
+    async fn the_marker_obeys_a_policy_that_the_plan_obeys_and_a_dry_run_predicts_it() {
+        let output = r"cat >/dev/null; printf 'directory=/d\ncluster.id=fake\nnode.id=1\nmarked=true\ncomplete=true\n'";
+        let shell = ["sh", "-c", output].map(str::to_owned).into();
+        let control = NodeControl::Commands { commands: BTreeMap::new(), shell, secrets: Vec::new() };
+        let map = NodeMap { nodes: [(BrokerId(1), control)].into(), ..NodeMap::default() };
+        let placement = Placement::Counted { partitions: 1, replication_factor: 2 };
+        let first_topic = Some(NewTopic { name: "t".into(), placement, config: BTreeMap::new() });
+        let needs = ClusterNeeds { faults: [(BrokerId(1), NodeAction::Pause)].into(), first_topic, ..ClusterNeeds::default() };
+        // The policy accepts an assignment, the marker's own counts, the plan's, or nothing.
+        for (required_factor, is_accepted) in [(None, true), (Some(1), true), (Some(2), true), (Some(3), false)] {
+            let (state, broker) = one_broker().await;
+            state.lock().unwrap().required_factor = required_factor;
+            let endpoint = endpoint(vec![broker.host_port()]);
+            let survey = endpoint.survey().await.unwrap();
+            let mapping = Mapping::resolve(&map, RuntimeClients::default(), &endpoint, &survey, &needs.targets()).await.unwrap();
+            let marker =
+                Marker { endpoint: &endpoint, survey: &survey, mapping: &mapping, needs: &needs, run: &RunId::new("run-1").unwrap() };
+            for outcome in [marker.validate().await, marker.verify_identity().await] {
+                assert_eq!(outcome.is_ok(), is_accepted, "{required_factor:?}: {outcome:?}");
+            }
+            assert!(state.lock().unwrap().topics.is_empty());
+        }
+    }
+}

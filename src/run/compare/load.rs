@@ -81,6 +81,7 @@ pub(super) fn run_metrics(folder: &Path, order: u32, common_plan_sha256: Option<
         verdict: replay.findings().verdict,
         unconfirmed: unconfirmed(&replay.findings().checks),
         unapplied: run.unapplied.clone(),
+        is_variant_unapplied: false,
         figures: metrics,
         series: Vec::new(),
         latencies,
@@ -105,6 +106,7 @@ fn exclude_unapplied(variants: &mut [VariantRuns]) {
         let is_varied = |planned| by_variant.iter().any(|settings| !settings.contains(planned));
         if let Some(setting) = run.unapplied.iter().find(|setting| setting.is_certain() && is_varied(&setting.planned)) {
             run.unconfirmed = Some(setting.summary());
+            run.is_variant_unapplied = true;
         }
     }
 }
@@ -145,6 +147,31 @@ mod tests {
         renumber_by_start(variants.iter_mut().flat_map(|variant| &mut variant.runs));
         let orders: Vec<u32> = variants.iter().flat_map(|variant| &variant.runs).map(|run| run.order).collect();
         assert_eq!(orders, [1, 2, 4, 3]);
+    }
+
+    #[test]
+    fn only_an_ignored_value_that_distinguishes_a_variant_excludes_its_runs() {
+        use crate::record::unapplied::{Found, Unapplied};
+        let ignored = |factor| (TopicSetting::Replication(factor), Found::Other(TopicSetting::Replication(3)));
+        let unknown = |factor| (TopicSetting::Replication(factor), Found::Unknown("no ACL".to_owned()));
+        for (settings, expected) in [
+            ([None, Some(ignored(1))], vec!["2"]),
+            ([Some(ignored(1)), Some(ignored(2))], vec!["1", "2"]),
+            ([Some(ignored(1)), Some(ignored(1))], vec![]),
+            ([Some(unknown(1)), Some(unknown(2))], vec![]),
+        ] {
+            let mut variants = Vec::new();
+            for (order, setting) in (1..).zip(settings) {
+                let unapplied = Vec::from_iter(setting.map(|(planned, found)| Unapplied { topics: vec!["t".into()], planned, found }));
+                let runs = vec![RunMetrics { unapplied, ..RunMetrics::sample(order, Vec::new()) }];
+                variants.push(VariantRuns { name: order.to_string(), settings: Vec::new(), is_control: false, runs });
+            }
+            exclude_unapplied(&mut variants);
+            let mut warnings = crate::analyze::compare::compare(&variants, Default::default()).warnings;
+            warnings.retain(|warning| warning.contains("excluded"));
+            let exclusion = |name| format!("1 of 1 runs of {name} are excluded: 1 without the variant's value (run-00{name})");
+            assert_eq!(warnings, Vec::from_iter(expected.into_iter().map(exclusion)));
+        }
     }
 
     #[test]
