@@ -112,7 +112,11 @@ impl fmt::Display for Undo {
 
 /// The active faults. Outlives the [`super::StepRunner`] that fills it, which may be dropped mid-step.
 #[derive(Debug, Default)]
-pub struct Guards(Mutex<Vec<Undo>>);
+pub struct Guards {
+    held: Mutex<Vec<Undo>>,
+    /// Held while the faults are undone, so that two callers do not both undo one, and both report its failure.
+    undoing: tokio::sync::Mutex<()>,
+}
 
 impl Guards {
     /// The actions that would undo the active faults, latest fault first.
@@ -130,6 +134,7 @@ impl Guards {
 
     /// Like [`Self::heal_all`], but also returns the failures that have no `Heal`.
     pub(crate) async fn undo_all(&self, cluster: &dyn Cluster, clock: &Clock, is_kept: bool) -> Vec<(Undo, HealFailure)> {
+        let _one_at_a_time = self.undoing.lock().await;
         let mut failed = Vec::new();
         // Release each fault only after undoing it, so that a cancelled caller can call again and resume.
         while let Some(undo) = self.latest() {
@@ -156,6 +161,6 @@ impl Guards {
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<Undo>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -231,6 +231,10 @@ impl Run<'_> {
             self.screen.stage(if self.is_existing { "restoring the cluster" } else { "removing the cluster" });
         }
         let down = cluster.teardown().await.err();
+        // The teardown repeats every repair that is still in the journal, so an earlier warning is no longer true.
+        if self.is_existing && down.is_none() && !self.is_healed.load(Ordering::Relaxed) {
+            self.screen.note(Tone::Warning, "the second attempt has succeeded: all nodes and broker properties are restored");
+        }
         // Only one error can be returned.
         if let (Some(error), Some(_)) = (&left_workers, &down) {
             self.screen.error(&error.to_string());

@@ -28,7 +28,7 @@ impl Run<'_> {
         let mut measuring = Box::pin(self.measure(cluster));
         let reason = tokio::select! {
             biased;
-            Some(danger) = cluster.until_unsafe() => format!("{danger}, so the run undid its faults and stopped"),
+            Some(danger) = cluster.until_unsafe() => format!("{danger}, so the run ended early to undo its faults"),
             Some(reason) = self.until_suspended() => reason,
             Some(reason) = disk::watch(plan, &self.contents, &**cluster, (self.options.site, &self.disk), self.clock) => reason,
             Some(reason) = cluster.until_lost() => reason,
@@ -54,7 +54,8 @@ impl Run<'_> {
     pub(super) async fn undo_faults(&self, cluster: &dyn Deployment, stays: bool) {
         for (undo, failure) in self.guards.undo_all(cluster, self.clock, stays).await {
             self.is_healed.store(false, Ordering::Relaxed);
-            self.screen.note(Tone::Warning, &format!("cannot {undo}: {failure}"));
+            let retry = if self.is_existing { "; chaos will try again at the end of the run" } else { "" };
+            self.screen.note(Tone::Warning, &format!("cannot {undo}: {failure}{retry}"));
         }
     }
 
