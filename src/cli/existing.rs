@@ -96,7 +96,15 @@ impl ObservedArgs {
         let config = ClusterConfig { racks: racks.unwrap_or_default(), ..survey.config.clone() };
         let additions = Additions { cluster, config, ..Additions::default() };
         let (kubernetes, disk_budget) = (KubeTarget::default(), DiskBudget::default());
-        Ok(Some(Existing { endpoint, survey, additions, kubernetes, disk_budget, skips_disk_estimate: self.no_disk_estimate }))
+        Ok(Some(Existing {
+            endpoint,
+            survey,
+            additions,
+            kubernetes,
+            disk_budget,
+            skips_disk_estimate: self.no_disk_estimate,
+            has_one_run: false,
+        }))
     }
 }
 

@@ -16,7 +16,7 @@ use crate::cluster::existing::Topology;
 use crate::cluster::kubernetes::KubeTarget;
 use crate::plan::Parsed;
 use crate::report::junit::{document, unfinished};
-use crate::run::{DryRun, Ended, Prepared, RunOptions, Stop, run_at};
+use crate::run::{DryRun, Ended, Existing, Prepared, RunOptions, Stop, run_at};
 use crate::ui::colour::Tone;
 use crate::worker::Workers;
 
@@ -79,15 +79,19 @@ pub(super) struct OutputArgs {
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let Arguments { plan, keep, reuse, request_log, output, .. } = &arguments;
     let workers = plan.workers(arguments.dry_run)?;
+    let load = async {
+        let prepared = plan.load(&[]).await?;
+        anyhow::Ok(Prepared { existing: prepared.existing.map(Existing::for_one_run), ..prepared })
+    };
     if !arguments.dry_run {
         let adjust = |options: &mut RunOptions<'_>| {
             options.keep = *keep;
             options.reuse = *reuse;
             options.request_log = *request_log;
         };
-        return execute(&plan.plan.display().to_string(), plan.load(&[]), output, workers.as_ref(), adjust, globals).await;
+        return execute(&plan.plan.display().to_string(), load, output, workers.as_ref(), adjust, globals).await;
     }
-    let prepared = plan.load(&[]).await?;
+    let prepared = load.await?;
     if !output.quiet {
         super::plan::print_notes(&prepared.checked.warnings);
     }

@@ -42,7 +42,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         let existing = arguments.cluster.connect().await?.ok_or_else(|| UsageError("--bootstrap is required".to_owned()))?;
         let text = canary::text(existing.survey.brokers.len(), existing.canary_replication().await?, arguments.lasts);
         let checked = plan::read(NAME, &existing.additions.apply(&text)).map_err(PlanError::from)?;
-        anyhow::Ok(Prepared { checked, existing: Some(existing), permissions: Permissions::default() })
+        anyhow::Ok(Prepared { checked, existing: Some(existing.for_one_run()), permissions: Permissions::default() })
     };
     if arguments.dry_run {
         let prepared = prepare.await?;

@@ -125,6 +125,11 @@ impl Workload {
         self.records.is_some() || self.backlog_bytes.is_some() || self.producers == 0
     }
 
+    /// Whether it leaves nothing to search for.
+    pub(crate) fn is_one_run(&self) -> bool {
+        self.ends_with_its_work() || matches!(self.rate, Some(TotalRate::PerSecond(_)))
+    }
+
     /// The warm-up and the measured time of the plan.
     pub(crate) fn phases(&self) -> [Duration; 2] {
         match self.rate {

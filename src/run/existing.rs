@@ -1,6 +1,6 @@
 //! Runs on a cluster that chaos did not start: what the user has allowed there, what a plan needs, and each run's prefix.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::conductor::{ClusterSource, run_on};
 use super::disk::DiskBudget;
@@ -11,9 +11,9 @@ use crate::cluster::runtime::{self, Capability};
 use crate::cluster::{ClusterError, RunId, kubernetes};
 use crate::engine::workload;
 use crate::fault::operation::{Operation, Timed, Work, flatten};
-use crate::ids::BrokerId;
+use crate::ids::{BrokerId, TopicName};
 use crate::model::{EngineKind, GroupSpec, NodeAction, NodeControl, ProducerSpec, PropertyChange, Target};
-use crate::ordering::{CollectTree, Tree};
+use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 use crate::plan::existing::{Additions, with_prefix};
 use crate::record::course::{Effect, Subject};
@@ -33,6 +33,8 @@ pub(crate) struct Existing {
     pub(crate) disk_budget: DiskBudget,
     /// The user knows that the brokers do not keep the records on the disks that they report.
     pub(crate) skips_disk_estimate: bool,
+    /// Only a command that makes one run may leave its topics on a cluster that does not delete any.
+    pub(crate) has_one_run: bool,
 }
 
 /// Runs a plan on the existing cluster, or else on one that it starts.
@@ -75,8 +77,14 @@ pub(super) async fn run_on_existing(
 }
 
 fn uses(plan: &Scenario) -> Vec<ApiUse> {
-    let kinds = BTreeMap::of(flatten(&plan.steps).iter().map(|step| (step.operation.kind.name, step.operation.kind.footprint.apis)));
-    let of_steps = kinds.into_iter().map(|(name, apis)| ApiUse::Step { name, apis });
+    let steps = flatten(&plan.steps);
+    let kinds = steps.iter().map(|step| step.operation.kind);
+    let mut of_steps = Vec::new();
+    for api_use in kinds.map(|kind| ApiUse::Step { name: kind.name, apis: kind.footprint.apis }) {
+        if !of_steps.contains(&api_use) {
+            of_steps.push(api_use);
+        }
+    }
     let of_clients = [
         (ApiUse::Topics, !scope::topics(plan).is_empty()),
         (ApiUse::Idempotence, plan.producers.iter().any(ProducerSpec::is_idempotent)),
@@ -90,7 +98,13 @@ fn uses(plan: &Scenario) -> Vec<ApiUse> {
 
 fn step_access(Timed { line, operation, .. }: &Timed) -> StepAccess {
     let topic = if let Subject::Topic { name, .. } = &operation.subject { Some(name.clone()) } else { None };
-    StepAccess { line: *line, name: operation.kind.name, apis: operation.kind.footprint.apis, topic }
+    let deletes_topic = operation.subject.deleted_topic().is_some();
+    StepAccess { line: *line, name: operation.kind.name, apis: operation.kind.footprint.apis, topic, deletes_topic }
+}
+
+/// Those of `topics` that the plan lists in `existing-topics`.
+fn existing_among<'a>(plan: &Scenario, topics: impl Iterator<Item = &'a TopicName>) -> BTreeSet<TopicName> {
+    topics.filter(|topic| plan.existing_topics.contains(*topic)).cloned().collect_tree()
 }
 
 /// Rejects a plan that cannot run where it is meant to, or not with the permissions that were given.
@@ -123,6 +137,10 @@ fn check_steps(plan: &Scenario) -> Result<(), ClusterError> {
 }
 
 impl Existing {
+    pub(crate) fn for_one_run(self) -> Self {
+        Self { has_one_run: true, ..self }
+    }
+
     pub(super) fn run_id(&self) -> Result<RunId, ClusterError> {
         existing::with_checksum(&RunId::fresh(&self.endpoint.clock), &self.survey.cluster_id)
     }
@@ -149,6 +167,8 @@ impl Existing {
             return Err(ClusterError::misuse("the plan's topics cannot be given the run's prefix; remove its [existing] table".to_owned()));
         }
         let deletes_topic = flatten(&plan.steps).iter().any(|step| step.operation.subject.deleted_topic().is_some());
+        let transactional_groups = plan.groups.iter().filter(|group| group.transaction.is_some()).map(|group| &group.name);
+        let read = plan.consumers.iter().flat_map(|group| &group.topics).chain(plan.groups.iter().flat_map(|group| &group.topics));
         let needs = ClusterNeeds {
             faults: self.faults(&plan),
             overlaps: overlaps::of(&plan.steps, &self.survey.broker_ids()),
@@ -158,7 +178,12 @@ impl Existing {
             is_watch: plan.watch.is_some(),
             keeps_topics: !plan.topics.is_empty() && !deletes_topic,
             groups: plan.groups.iter().map(|group| format!("{prefix}{}", group.name)).collect(),
-            has_groups: !plan.groups.is_empty() || !plan.apps.is_empty() || plan.effects.programs().next().is_some(),
+            transactional_ids: plan.transactions.keys().chain(transactional_groups).map(|name| format!("{prefix}{name}")).collect(),
+            read_topics: existing_among(&plan, read),
+            written_topics: existing_among(&plan, plan.producers.iter().flat_map(|group| &group.topics)),
+            has_apps: !plan.apps.is_empty(),
+            has_programs: !plan.apps.is_empty() || plan.effects.programs().next().is_some(),
+            is_only_run: self.has_one_run,
             has_client_containers: workload::of(&plan).iter().flatten().any(|one| one.needs().contains(&Capability::ClientContainers)),
             uses: uses(&plan),
             steps: flatten(&plan.steps).into_iter().map(step_access).collect(),
@@ -288,6 +313,7 @@ mod tests {
             kubernetes: Default::default(),
             disk_budget: Default::default(),
             skips_disk_estimate: false,
+            has_one_run: true,
         }
     }
 

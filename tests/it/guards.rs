@@ -3,9 +3,11 @@
 mod applications;
 mod cluster;
 mod groups;
+mod lease;
 mod load;
 #[path = "../support/guards/mod.rs"]
 mod matrix;
+mod rules;
 mod secrets;
 
 use std::process::Command;
@@ -153,7 +155,7 @@ fn an_error_in_a_file_for_librdkafka_names_its_own_property() {
 fn a_run_and_its_dry_run_name_the_acl_that_a_step_lacks() {
     let fake = Fake::start(State::Healthy);
     matrix::write_plans(fake.folder.path());
-    std::fs::write(fake.folder.path().join("no-alter"), "").unwrap();
+    std::fs::write(fake.folder.path().join("acls"), "topic:Create topic:Describe topic:Write topic:Read topic:Delete").unwrap();
     for (command, expected) in [("run grow.toml", "Alter on the topic"), ("run config.toml --allow-faults", "AlterConfigs on the cluster")]
     {
         for command in [command, &format!("{command} --dry-run")] {

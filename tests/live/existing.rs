@@ -75,7 +75,7 @@ fn mistakes_are_named(project: &Project) {
     for (properties, expected) in [
         (Project::properties("app", "wrong-pencil", "truststore.jks"), "rejected the credentials"),
         (Project::properties("app", "pencil", "client.pem"), "not signed by a trusted CA"),
-        (Project::properties("stranger", "pencil", "truststore.jks"), "an ACL is missing: Describe, Write, Read, Delete on the topic"),
+        (Project::properties("stranger", "pencil", "truststore.jks"), "an ACL is missing: Create, Describe, Write, Read, Delete on"),
         (String::new(), "the listener is not plaintext"),
     ] {
         project.write("client.properties", &properties);

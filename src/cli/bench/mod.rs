@@ -85,7 +85,10 @@ pub(super) struct Arguments {
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let (workload, mut warnings) = arguments.workload.workload()?;
     let workers = arguments.workers.workers(arguments.cluster.kubernetes.target(), arguments.cluster.is_given() || arguments.dry_run)?;
-    let existing = arguments.cluster.connect().await?;
+    let mut existing = arguments.cluster.connect().await?;
+    if workload.is_one_run() && arguments.broker_down.is_none() {
+        existing = existing.map(Existing::for_one_run);
+    }
     let site = Site { existing: existing.as_ref(), workers: workers.as_ref() };
     let metrics = metrics_endpoints(&arguments.broker_metrics, site.existing)?;
     let sets = arguments.kafka.iter().map(|version| format!("cluster.kafka={version}")).chain(arguments.set.clone()).collect();

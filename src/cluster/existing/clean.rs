@@ -3,16 +3,19 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use futures_util::future::join_all;
+
+use super::RETRY_TIMEOUT;
 use super::journal::Journal;
-use super::lease::Lease;
+use super::lease::{Lease, PING_TIMEOUT, Signals};
 use super::ownership::{has_checksum, run_of};
 use super::repair::repair_nodes;
-use super::restore::{Leftovers, Restorer};
+use super::restore::{Leftovers, Remains, Restorer};
 use super::survey::ClusterEndpoint;
 use crate::cluster::ClusterError;
 use crate::cluster::owner::Liveness;
 use crate::ids::HostPort;
-use crate::kafka::admin::ClusterView;
+use crate::kafka::admin::{ClusterView, rejects_placement};
 use crate::ordering::Tree;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -91,7 +94,8 @@ pub(crate) async fn clean(
     let endpoint = &connect(endpoint, &mut journals, scope, report).await?;
     let view = Restorer::new(endpoint).view().await?;
     let addresses = Vec::from_iter(endpoint.bootstrap.iter().chain(view.brokers.iter().map(|broker| &broker.listener)).cloned());
-    let mut doubted = Vec::new();
+    let mut doubted = running_holders(endpoint, &view, &journals, scope, report).await?;
+    journals.retain(|journal| !doubted.contains(&journal.run));
     journals.retain(|journal| {
         is_of_cluster(journal, &view, &addresses, scope).unwrap_or_else(|why| {
             report(format!("{}: {why}", journal.run));
@@ -125,6 +129,55 @@ pub(crate) async fn clean(
         }
     }
     outcome.map_err(|error| with_remains(error, journals.iter().filter(|journal| scope.skips(journal.liveness()).is_none())))
+}
+
+/// The runs that hold a lease and answer a ping, among those that would be cleaned although their process cannot be checked from here.
+async fn running_holders(
+    endpoint: &ClusterEndpoint,
+    view: &ClusterView,
+    journals: &[Journal],
+    scope: CleanScope<'_>,
+    report: Report<'_>,
+) -> Result<Vec<String>, ClusterError> {
+    let admin = endpoint.admin(endpoint.bootstrap.clone()).with_patience(RETRY_TIMEOUT);
+    let leases = Lease::all_in(view);
+    let mut asked = Vec::new();
+    for lease in leases.iter().filter(|lease| scope.accepts_doubt() && scope.selects(lease.run())) {
+        let journal = journals.iter().find(|journal| journal.run == lease.run());
+        if journal.is_none_or(|journal| journal.liveness() == Liveness::Unknown) {
+            let (verb, seconds) = (scope.verb("waiting", "would first wait"), PING_TIMEOUT.as_secs());
+            report(format!("{}: {verb} up to {seconds} s for a sign that its process is running", lease.run()));
+            asked.push(Signals { admin: &admin, lease, config: journal.and_then(|journal| journal.lease_config.as_ref()) });
+        }
+    }
+    if scope.dry_run {
+        return Ok(Vec::new());
+    }
+    let answers = join_all(asked.iter().map(|signals| signals.ping(view, &endpoint.clock))).await;
+    let mut running = Vec::new();
+    for (Signals { lease, .. }, answer) in asked.iter().zip(answers) {
+        let run = lease.run();
+        match answer {
+            Ok(false) => {}
+            Ok(true) => {
+                report(format!("{run}: its process is running; skipped"));
+                report(format!("  lease of {lease}"));
+                running.push(run.to_owned());
+            }
+            // Otherwise a user who may only delete, or a stricter topic policy, would leave the cluster locked.
+            Err(error) if error.code().is_some_and(|code| code.is_authorization() || rejects_placement(code)) => {
+                let cannot_ask = format!("{run}: cannot create the topic that asks whether its process is running: {error}");
+                if scope.run.is_some() {
+                    report(format!("{cannot_ask}; relying on --run"));
+                } else {
+                    report(format!("{cannot_ask}; skipped (if it has ended, use --run {run})"));
+                    running.push(run.to_owned());
+                }
+            }
+            Err(error) => return Err(ClusterError::unusable(format!("cannot ask whether {lease} is running: {error}"))),
+        }
+    }
+    Ok(running)
 }
 
 fn with_remains<'a>(error: ClusterError, journals: impl Iterator<Item = &'a Journal>) -> ClusterError {
@@ -166,8 +219,11 @@ async fn with_all_brokers(endpoint: &ClusterEndpoint) -> Result<Result<ClusterEn
 }
 
 fn report_names(Leftovers { topics, groups }: &Leftovers, report: Report<'_>) {
-    for topic in BTreeSet::of(topics) {
-        report(Lease::of_topic(topic).map_or_else(|| format!("  topic {topic}"), |lease| format!("  lease of {lease}")));
+    for lease in Lease::all_among(topics) {
+        report(format!("  lease of {lease}"));
+    }
+    for topic in BTreeSet::of(topics.iter().filter(|topic| !Lease::includes(topic))) {
+        report(format!("  topic {topic}"));
     }
     groups.iter().for_each(|(group, _)| report(format!("  group {}", group.escape_debug())));
 }
@@ -187,18 +243,24 @@ async fn remove(
         }
         report(format!("  property {name}: {}", value.map_or_else(|| "unset".to_owned(), |value| format!("set to {value}"))));
     }
-    let (topics, groups) = (leftovers.topics.iter().filter(|topic| Lease::of_topic(topic).is_none()).count(), leftovers.groups.len());
+    let (topics, groups) = (leftovers.topics.iter().filter(|topic| !Lease::includes(topic)).count(), leftovers.groups.len());
     report(format!("{run}: {} {topics} topics and {groups} groups", scope.verb("deleting", "would delete")));
     report_names(leftovers, report);
     for group in journal.iter().flat_map(|journal| &journal.configured_groups) {
         report(format!("  configuration of the group {}", group.escape_debug()));
     }
-    let report_wait = |wait| report(format!("{run}: waiting {wait}"));
-    match journal {
-        _ if scope.dry_run => Ok(()),
-        Some(journal) => Restorer::new(endpoint).finish(journal, report_wait).await,
-        None => Restorer::new(endpoint).delete(run, true, false, report_wait).await.map(drop),
+    if scope.dry_run {
+        return Ok(());
     }
+    let report_wait = |wait| report(format!("{run}: waiting {wait}"));
+    let remains = match journal {
+        Some(journal) => Restorer::new(endpoint).finish(journal, report_wait).await?,
+        None => Restorer::new(endpoint).delete(run, None, report_wait).await?,
+    };
+    if remains == Remains::Topics {
+        report(format!("{run}: its topics stay, because the cluster does not delete topics; it holds no lease now"));
+    }
+    Ok(())
 }
 
 async fn undo_faults(

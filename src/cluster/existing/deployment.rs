@@ -9,18 +9,19 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::contact::Contact;
 use super::guard::SafetyCheck;
 use super::journal::{ConfigRestore, FaultStage, Journal, NodeFault};
-use super::lease::{Claimant, Lease};
+use super::lease::{Claimant, answer_pings};
 use super::mapping::Mapping;
 use super::marker::Marker;
 use super::repair::{REPEAT_INTERVAL, check_rejoined, repair_nodes};
-use super::restore::Restorer;
+use super::restore::{Remains, Restorer};
 use super::survey::{ClusterEndpoint, Survey};
 use super::tolerance::Candidate;
-use super::{ClusterNeeds, prefix_of};
+use super::{Admission, ClusterNeeds, RETRY_TIMEOUT, prefix_of};
 use crate::clock::Moment;
 use crate::cluster::kubernetes::brokers::RESTART_TIMEOUT;
 use crate::cluster::runtime::{Capability, Deployment, Operation};
@@ -41,12 +42,13 @@ pub(super) struct ExistingCluster {
     contact: Contact,
     needs: ClusterNeeds,
     run: RunId,
-    /// `None` unless the run changes brokers.
-    lease: Option<Lease>,
+    admission: Admission,
+    /// Answers the lease's pings, from the claim until the teardown has ended.
+    answering: Mutex<Option<AbortOnDropHandle<()>>>,
     nodes: Vec<Node>,
     proxy: Option<LinkProxy>,
     /// Held while the guard decides, so that simultaneous faults see each other.
-    admission: tokio::sync::Mutex<()>,
+    deciding: tokio::sync::Mutex<()>,
     /// Held during an action on the node, so that a repair waits for the fault to complete.
     node_locks: BTreeMap<BrokerId, Arc<tokio::sync::Mutex<()>>>,
     shared: Arc<ActionContext>,
@@ -135,7 +137,7 @@ impl ExistingCluster {
         run: RunId,
         mapping: Mapping,
         proxy: Option<LinkProxy>,
-        (journal, lease): (Journal, Option<Lease>),
+        (journal, admission): (Journal, Admission),
         progress: Arc<ProgressFn>,
     ) -> Self {
         let node_locks = mapping.controls.keys().map(|node| (*node, Arc::default())).collect_tree();
@@ -150,9 +152,10 @@ impl ExistingCluster {
             survey,
             needs,
             run,
-            lease,
+            admission,
+            answering: Mutex::default(),
             proxy,
-            admission: tokio::sync::Mutex::default(),
+            deciding: tokio::sync::Mutex::default(),
             node_locks,
             shared,
         }
@@ -177,7 +180,7 @@ impl ExistingCluster {
     }
 
     async fn admit(&self, node: BrokerId, action: NodeAction) -> Result<(), ClusterError> {
-        let _one_at_a_time = self.admission.lock().await;
+        let _one_at_a_time = self.deciding.lock().await;
         let faults = || {
             let state = self.shared.state();
             (state.down(), state.journal.faults.iter().any(|fault| fault.stage == FaultStage::Repairing))
@@ -210,7 +213,11 @@ impl ExistingCluster {
             Err(why) => Err(ClusterError::unusable(format!("cannot restore the cluster: {why}"))),
         };
         self.shared.state().journal = journal;
-        repaired.and(restored).and(removed)
+        self.answering.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if repaired.and(restored)? == Remains::Topics && !self.survey.is_deletion_disabled {
+            return Err(ClusterError::unusable("the run's topics stay, because the cluster has stopped deleting topics".to_owned()));
+        }
+        removed
     }
 }
 
@@ -338,7 +345,7 @@ impl Deployment for ExistingCluster {
     }
 
     fn warnings(&self) -> Vec<String> {
-        super::warnings(&self.shared.mapping, &self.survey, &self.needs)
+        [super::warnings(&self.shared.mapping, &self.survey, &self.needs), self.admission.warnings.clone()].concat()
     }
 
     fn topology(&self) -> Vec<String> {
@@ -346,14 +353,17 @@ impl Deployment for ExistingCluster {
     }
 
     fn needs_lease(&self) -> bool {
-        self.lease.is_some()
+        self.admission.claim.is_some()
     }
 
     fn take_lease(&self) -> Operation<'_, ()> {
         Box::pin(async {
-            let Some(own) = &self.lease else { return Ok(()) };
+            let Some(claim) = &self.admission.claim else { return Ok(()) };
+            let admin = self.endpoint.admin(self.survey.listeners()).with_patience(RETRY_TIMEOUT);
+            let answering = AbortOnDropHandle::new(tokio::spawn(answer_pings(admin, claim.clone())));
+            *self.answering.lock().unwrap_or_else(PoisonError::into_inner) = Some(answering);
             let journals = self.shared.state().journal.folder();
-            Claimant { endpoint: &self.endpoint, survey: &self.survey, journals: &journals, own }.take().await
+            Claimant { endpoint: &self.endpoint, survey: &self.survey, journals: &journals, run: self.run.as_str() }.take(claim).await
         })
     }
 

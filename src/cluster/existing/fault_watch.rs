@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::lease::Lease;
 use crate::clock::Moment;
-use crate::ids::{BrokerId, TopicName};
+use crate::ids::BrokerId;
 use crate::kafka::admin::ClusterView;
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -23,7 +24,7 @@ pub(super) enum Danger {
     Unlisted(BrokerId),
     #[display("controller {_0} stopped running during a fault of this run")]
     ControllerDown(BrokerId),
-    #[display("the run's lease on changing the brokers was deleted, as by `chaos clean` elsewhere")]
+    #[display("the run's lease on changing the brokers was removed, as by `chaos clean` elsewhere")]
     LeaseLost,
 }
 
@@ -33,14 +34,14 @@ pub(super) struct Poll {
     pub(super) began: Moment,
     /// Whether the run has a node down, or a broker property changed.
     pub(super) has_fault: bool,
-    /// Each broker's metadata of the lease's topic. `None`: it did not respond.
+    /// Each broker's metadata of the lease's topics. `None`: it did not respond.
     pub(super) views: BTreeMap<BrokerId, Option<ClusterView>>,
     /// The dedicated controllers whose containers were running earlier, and are not now.
     pub(super) stopped_controllers: BTreeSet<BrokerId>,
 }
 
 impl Poll {
-    fn dangers(&self, lease: &TopicName) -> Vec<Danger> {
+    fn dangers(&self, lease: &Lease) -> Vec<Danger> {
         let views = || self.views.iter().filter_map(|(broker, view)| Some((*broker, view.as_ref()?)));
         let of_broker = |(broker, view): (&BrokerId, &Option<ClusterView>)| {
             // A broker that is cut off from the controller still lists itself.
@@ -49,7 +50,7 @@ impl Poll {
             if view.is_none() { Some(Danger::Silent(*broker)) } else { is_unlisted.then_some(Danger::Unlisted(*broker)) }
         };
         let of_nodes = self.views.iter().filter_map(of_broker).chain(self.stopped_controllers.iter().copied().map(Danger::ControllerDown));
-        let is_lost = views().next().is_some() && views().all(|(_, view)| view.topic(lease).is_none());
+        let is_lost = views().next().is_some() && views().all(|(_, view)| !lease.is_held_in(view));
         of_nodes.filter(|_| self.has_fault).chain(is_lost.then_some(Danger::LeaseLost)).collect()
     }
 }
@@ -61,7 +62,7 @@ pub(super) struct FaultWatch {
 
 impl FaultWatch {
     /// A danger counts from its second poll on, because a suspension of this process lets one poll time out.
-    pub(super) fn observe(&mut self, poll: &Poll, lease: &TopicName) -> Option<Danger> {
+    pub(super) fn observe(&mut self, poll: &Poll, lease: &Lease) -> Option<Danger> {
         let earlier = std::mem::take(&mut self.since);
         self.since.extend(poll.dangers(lease).into_iter().map(|danger| (danger, earlier.get(&danger).copied().unwrap_or(poll.began))));
         let limit = |danger: &Danger| if matches!(danger, Danger::Unlisted(_) | Danger::LeaseLost) { STALE_MAX } else { SILENCE_MAX };
@@ -75,9 +76,13 @@ mod tests {
     use crate::ids::HostPort;
     use crate::kafka::admin::{BrokerView, TopicView};
 
+    fn lease() -> Lease {
+        Lease::of_this_process("1a2b3c4d")
+    }
+
     fn view(listed: &[i32], has_lease: bool) -> Option<ClusterView> {
         let broker = |id: &i32| BrokerView { id: BrokerId(*id), listener: HostPort::new("k", 1), rack: None, is_fenced: false };
-        let topics = Vec::from_iter(has_lease.then(|| TopicView::orders(Vec::new())));
+        let topics = Vec::from_iter(has_lease.then(|| TopicView { name: lease().topic(), ..TopicView::orders(Vec::new()) }));
         Some(ClusterView { brokers: listed.iter().map(broker).collect(), topics, ..ClusterView::default() })
     }
 
@@ -87,7 +92,7 @@ mod tests {
         (0..10_000).step_by(500).find_map(|ms| {
             let views = [1, 3].map(BrokerId).into_iter().zip(views_at(ms)).collect();
             let poll = Poll { began: Moment(ms * 1_000), has_fault, views, stopped_controllers: BTreeSet::new() };
-            Some((watch.observe(&poll, &"orders".into())?, ms))
+            Some((watch.observe(&poll, &lease())?, ms))
         })
     }
 
@@ -106,5 +111,12 @@ mod tests {
         assert_eq!(first(false, |_| [view(&[1, 3], false), view(&[1, 3], true)]), None);
         assert_eq!(first(false, |_| [view(&[1, 3], false), None]), Some((Danger::LeaseLost, 3_000)));
         assert_eq!(first(false, |_| [None, None]), None);
+    }
+
+    #[test]
+    fn the_lease_is_lost_once_it_is_released() {
+        let topics = Vec::from(lease().deciding_topics().map(|name| TopicView { name, ..TopicView::orders(Vec::new()) }));
+        let released = || Some(ClusterView { topics: topics.clone(), ..view(&[1, 3], false)? });
+        assert_eq!(first(false, |_| [released(), released()]), Some((Danger::LeaseLost, 3_000)));
     }
 }

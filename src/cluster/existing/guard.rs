@@ -10,6 +10,7 @@ use futures_util::future::try_join_all;
 use kafka_protocol::messages::ApiKey;
 
 use super::lease::Lease;
+use super::ownership::{has_checksum, run_of};
 use super::survey::{ClusterEndpoint, Survey};
 use super::tolerance::{Blocker, Candidate, Health};
 use crate::cluster::ClusterError;
@@ -122,7 +123,10 @@ async fn health(SafetyCheck { endpoint, survey, prefix }: SafetyCheck<'_>, down:
     }
     view.brokers.retain(|broker| !down.contains(&broker.id));
     check_visibility(&admin, &view, prefix).await?;
-    view.topics.retain(|topic| !topic.name.as_str().starts_with(prefix) && Lease::of_topic(&topic.name).is_none());
+    // Where topics cannot be deleted, one with a single replica that an earlier run has left would block the faults for good.
+    let is_leftover =
+        |name: &TopicName| survey.is_deletion_disabled && run_of(name.as_str()).is_some_and(|run| has_checksum(run, &survey.cluster_id));
+    view.topics.retain(|topic| !topic.name.as_str().starts_with(prefix) && !Lease::includes(&topic.name) && !is_leftover(&topic.name));
     if view.topics.is_empty() || is_only_broker {
         return Ok(Health::default());
     }

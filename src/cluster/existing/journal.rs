@@ -40,6 +40,9 @@ pub(super) struct Journal {
     /// The run's groups whose configuration a program has changed. Deleting a group does not remove that.
     #[serde(default)]
     pub(super) configured_groups: BTreeSet<String>,
+    /// The properties of the lease's topic. The topic that releases it needs the same, and the user may be unable to read them.
+    #[serde(default)]
+    pub(super) lease_config: Option<BTreeMap<String, String>>,
     /// The brokers that have a fault. In older journals, also those whose repair was not confirmed.
     pub(super) disturbed: BTreeSet<BrokerId>,
     /// Time since the file was last written.

@@ -98,6 +98,9 @@ impl Marker<'_> {
         let admin = self.admin();
         self.submit(&admin, false).await?;
         try_join_all(self.needs.targets().into_iter().map(|node| self.find_on(node, &admin))).await?;
+        if self.survey.is_deletion_disabled {
+            return Ok(());
+        }
         admin.delete_topics(&[self.name()]).await.map_err(|error| self.failed("delete", &error))
     }
 

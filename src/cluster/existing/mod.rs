@@ -11,6 +11,7 @@ mod acls;
 mod clean;
 mod contact;
 mod control;
+mod deletion;
 mod deployment;
 mod fault_watch;
 mod guard;
@@ -30,7 +31,9 @@ mod versions;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
+use self::acls::AclCheck;
 pub(crate) use self::acls::{StepAccess, missing_acl};
 pub(crate) use self::clean::{CleanScope, clean, unfinished};
 use self::control::RuntimeClients;
@@ -40,7 +43,7 @@ use self::guard::SafetyCheck;
 pub(crate) use self::guard::Waiting;
 use self::journal::Journal;
 pub(crate) use self::journal::directory as journal_directory;
-use self::lease::{Claimant, Lease};
+use self::lease::{Claim, Claimant, Lease};
 use self::mapping::Mapping;
 pub(crate) use self::mapping::Topology;
 use self::marker::Marker;
@@ -57,6 +60,9 @@ use crate::kafka::admin::NewTopic;
 use crate::model::describe::join;
 use crate::model::{ClusterConfig, NodeAction, NodeControl, NodeMap, PropertyChange};
 use crate::ordering::CollectTree;
+
+/// For a check whose request meets a change of the controller.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClusterNeeds {
@@ -75,8 +81,16 @@ pub(crate) struct ClusterNeeds {
     pub(crate) keeps_topics: bool,
     /// The IDs of its `[[consumer-groups]]`.
     pub(crate) groups: Vec<String>,
-    /// Also true if one of its programs could create a group.
-    pub(crate) has_groups: bool,
+    /// One for each of its transactional producer groups and consumer groups.
+    pub(crate) transactional_ids: Vec<String>,
+    /// The `existing-topics` that its own consumers read, and those that its own producers write to.
+    pub(crate) read_topics: BTreeSet<TopicName>,
+    pub(crate) written_topics: BTreeSet<TopicName>,
+    pub(crate) has_apps: bool,
+    /// Applications, checks, helpers or the commands of flows. They can create topics and groups.
+    pub(crate) has_programs: bool,
+    /// Whether its command makes no other run.
+    pub(crate) is_only_run: bool,
     pub(crate) has_client_containers: bool,
     pub(crate) uses: Vec<ApiUse>,
     pub(crate) steps: Vec<StepAccess>,
@@ -85,6 +99,14 @@ pub(crate) struct ClusterNeeds {
 impl ClusterNeeds {
     fn changes_brokers(&self) -> bool {
         !self.faults.is_empty() || !self.property_changes.is_empty()
+    }
+
+    fn creates_topics(&self) -> bool {
+        !self.topics.is_empty() || self.has_programs || self.changes_brokers()
+    }
+
+    fn has_groups(&self) -> bool {
+        !self.groups.is_empty() || self.has_programs
     }
 
     fn targets(&self) -> BTreeSet<BrokerId> {
@@ -98,6 +120,14 @@ impl ClusterNeeds {
             .chain(self.overlaps.iter().map(|(node, down)| Candidate { also_down: down.clone(), ..Candidate::new(*node, false) }))
             .collect()
     }
+}
+
+/// The result of checking what the cluster lets this user do.
+#[derive(Debug)]
+struct Admission {
+    /// `None` unless the run changes brokers.
+    claim: Option<Claim>,
+    warnings: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -185,19 +215,17 @@ impl ExistingRuntime<'_> {
         Ok(RuntimeClients { daemon, pods })
     }
 
-    fn claimant<'b>(&'b self, survey: &'b Survey, own: &'b Lease) -> Claimant<'b> {
-        Claimant { endpoint: self.endpoint, survey, journals: &self.journals, own }
+    fn claimant<'b>(&'b self, survey: &'b Survey, run: &'b RunId) -> Claimant<'b> {
+        Claimant { endpoint: self.endpoint, survey, journals: &self.journals, run: run.as_str() }
     }
 
     /// What the loss or reconfiguration of a broker would do cannot be checked beside another such run, or on a broker that is missing.
-    async fn check_may_change_brokers(&self, survey: &Survey, lease: Option<&Lease>) -> Result<(), ClusterError> {
-        let Some(lease) = lease else { return Ok(()) };
+    async fn check_may_change_brokers(&self, survey: &Survey, run: &RunId) -> Result<(), ClusterError> {
+        if !self.needs.changes_brokers() {
+            return Ok(());
+        }
         survey.require_all_brokers("node faults and changes of broker properties are refused")?;
-        self.claimant(survey, lease).check_free().await
-    }
-
-    fn lease(&self, run: &RunId) -> Option<Lease> {
-        self.needs.changes_brokers().then(|| Lease::of_this_process(run.as_str()))
+        self.claimant(survey, run).check_free().await
     }
 
     /// With `waiting`, replicas get time to catch up.
@@ -218,22 +246,30 @@ impl ExistingRuntime<'_> {
         }
     }
 
-    async fn check_access(&self, survey: &Survey, lease: Option<&Lease>) -> Result<(), ClusterError> {
-        let missing = versions::missing(self.needs.uses.iter().copied(), &survey.versions);
+    /// Adds to `survey` whether the cluster deletes topics.
+    async fn check_access(&self, survey: &mut Survey, run: &RunId) -> Result<Admission, ClusterError> {
+        let needs = &self.needs;
+        let uses = needs.uses.iter().copied().chain(needs.changes_brokers().then_some(ApiUse::Lease));
+        let missing = versions::missing(uses, &survey.versions);
         if !missing.is_empty() {
             let lines = missing.join("\n  ");
             return Err(ClusterError::unusable(format!(
                 "the cluster lacks what this plan needs:\n  {lines}\n  remove those parts of the plan"
             )));
         }
-        let admin = self.endpoint.admin(survey.listeners());
-        acls::check_topics(&admin, &Vec::from_iter(self.needs.topics.iter().cloned().chain(lease.map(Lease::topic)))).await?;
-        acls::check_steps(&admin, &survey.brokers[0], &self.needs.steps).await?;
-        thread_pools::check(&admin, &survey.brokers, &self.needs.property_changes).await?;
-        for group in &self.needs.groups {
-            acls::check_group(&admin, &survey.brokers[0].listener, group).await?;
+        let admin = self.endpoint.admin(survey.listeners()).with_patience(RETRY_TIMEOUT);
+        survey.is_deletion_disabled = needs.creates_topics() && deletion::is_disabled(&admin, run).await?;
+        let mut warnings = Vec::new();
+        if survey.is_deletion_disabled {
+            warnings.push(deletion::admit(needs)?);
         }
-        Ok(())
+        warnings.extend(AclCheck { admin: &admin, survey, needs, run }.check().await?);
+        thread_pools::check(&admin, &survey.brokers, &needs.property_changes).await?;
+        let mut claim = None;
+        if needs.changes_brokers() {
+            claim = Some(self.claimant(survey, run).choose(needs.first_topic.as_ref()).await?);
+        }
+        Ok(Admission { claim, warnings })
     }
 
     async fn map(&self, clients: RuntimeClients, survey: &Survey) -> Result<Mapping, ClusterError> {
@@ -245,22 +281,18 @@ impl ExistingRuntime<'_> {
     /// Runs the startup checks. A dry run has no `waiting`. For it, missing access to containers or pods is only a warning, since it prints
     /// the Role for that.
     pub(crate) async fn preflight(&self, run: &RunId, waiting: Option<Waiting<'_>>) -> Preflight {
-        let survey = self.expected;
+        let survey = &mut self.expected.clone();
         let mut mapping = Mapping::default();
         let mut warnings = Vec::new();
-        let lease = self.lease(run);
         let checks = async {
-            self.check_may_change_brokers(survey, lease.as_ref()).await?;
+            self.check_may_change_brokers(survey, run).await?;
             match self.clients().await {
                 Ok(clients) => mapping = self.map(clients, survey).await?,
                 Err(error) if waiting.is_some() => return Err(error),
                 Err(error) => warnings.push(format!("the node mapping was not checked: {error}")),
             }
             warnings.extend(self::warnings(&mapping, survey, &self.needs));
-            self.check_access(survey, lease.as_ref()).await?;
-            if let Some(lease) = &lease {
-                self.claimant(survey, lease).validate().await?;
-            }
+            warnings.extend(self.check_access(survey, run).await?.warnings);
             Marker { endpoint: self.endpoint, survey, mapping: &mapping, needs: &self.needs, run }.validate().await?;
             self.check_faults(survey, &mapping, run, waiting).await
         };
@@ -271,7 +303,7 @@ impl ExistingRuntime<'_> {
     /// Checks the cluster and opens the journal. Changes nothing in the cluster.
     async fn connect(&self, spec: &ClusterConfig, run: &RunId, options: &UpOptions) -> Result<ExistingCluster, ClusterError> {
         let Self { endpoint, expected, needs, journals, .. } = self;
-        let survey = endpoint.survey().await?;
+        let mut survey = endpoint.survey().await?;
         let left = Vec::from_iter(expected.broker_ids().into_iter().filter(|id| !survey.broker_ids().contains(id)));
         if survey.cluster_id == expected.cluster_id && !left.is_empty() {
             return Err(survey.refused_without(&left, "the cluster's brokers have changed since the plan was checked"));
@@ -279,22 +311,28 @@ impl ExistingRuntime<'_> {
         if (&survey.cluster_id, survey.broker_ids()) != (&expected.cluster_id, expected.broker_ids()) {
             return Err(ClusterError::unusable("the cluster's brokers have changed since the plan was checked; run it again".to_owned()));
         }
-        let lease = self.lease(run);
-        self.check_may_change_brokers(&survey, lease.as_ref()).await?;
+        self.check_may_change_brokers(&survey, run).await?;
         let mapping = self.map(self.clients().await?, &survey).await?;
-        self.check_access(&survey, lease.as_ref()).await?;
+        let admission = self.check_access(&mut survey, run).await?;
+        // A marker that is rejected only after the claim would leave the lease's topics where none can be deleted.
+        if survey.is_deletion_disabled {
+            Marker { endpoint, survey: &survey, mapping: &mapping, needs, run }.validate().await?;
+        }
         self.check_faults(&survey, &mapping, run, Some(&|missing| (options.progress)(Progress::Waiting { missing }))).await?;
         let proxy = spec.links.clients.then(|| LinkProxy::start(&[], &endpoint.clock, options.seed)).transpose();
         let proxy = proxy.map_err(|source| ClusterError::Relay { source })?;
         let addresses = [endpoint.bootstrap.clone(), survey.listeners()].concat();
-        let journal = Journal::begin(journals, run, &survey.cluster_id, &addresses, needs.has_groups)?;
+        let mut journal = Journal::begin(journals, run, &survey.cluster_id, &addresses, needs.has_groups())?;
+        if let Some(claim) = &admission.claim {
+            journal.note(|journal| journal.lease_config = Some(claim.topic.config.clone()));
+        }
         Ok(ExistingCluster::new(
             ((*endpoint).clone(), survey),
             needs.clone(),
             run.clone(),
             mapping,
             proxy,
-            (journal, lease),
+            (journal, admission),
             Arc::clone(&options.progress),
         ))
     }

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::journal::{ConfigRestore, Journal};
-use super::lease::Lease;
-use super::ownership::{prefix_of, run_of};
+use super::lease::{Lease, Signals, refuses_deletion};
+use super::ownership::{PREFIX_START, prefix_of, run_of};
 use super::repair::{RESTORE_TIMEOUT, check_rejoined};
 use super::survey::ClusterEndpoint;
 use crate::clock::Moment;
 use crate::cluster::ClusterError;
 use crate::ids::{BrokerId, HostPort, TopicName};
-use crate::kafka::admin::{Admin, AdminError, ClusterView, ConfigChange, RpcError, THROTTLE_MAX};
+use crate::kafka::admin::{Admin, AdminError, ClusterView, ConfigChange, ErrorCode, RpcError, THROTTLE_MAX, rejects_placement};
 use crate::ordering::{CollectTree, Tree};
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(500);
@@ -26,12 +26,23 @@ pub(super) struct Leftovers {
     pub(super) groups: Vec<(String, HostPort)>,
 }
 
+/// What is still on the cluster after a run's topics and groups were deleted as far as possible.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Remains {
+    Nothing,
+    /// The brokers have yet to be restored.
+    Lease,
+    /// The cluster does not delete topics.
+    Topics,
+}
+
+/// The reason, and whether another attempt can succeed.
 struct Failure(String, bool);
 
 impl From<AdminError> for Failure {
     fn from(error: AdminError) -> Self {
-        // TOPIC_DELETION_DISABLED, and THROTTLING_QUOTA_EXCEEDED, which comes only after the admin client's longest wait.
-        let is_final = error.is_authorization() || error.code().is_some_and(|code| matches!(code.0, 73 | 89));
+        // THROTTLING_QUOTA_EXCEEDED comes only after the admin client's longest wait.
+        let is_final = error.is_authorization() || error.code() == Some(ErrorCode::THROTTLING_QUOTA_EXCEEDED);
         Self(error.to_string(), !is_final)
     }
 }
@@ -70,16 +81,20 @@ impl<'a> Restorer<'a> {
 
     /// Waits for the repaired brokers, restores broker properties and deletes the run's groups and topics. Each is tried even if another
     /// fails. The lease stays until the brokers are restored, and the journal until all has succeeded.
-    pub(super) async fn finish(&self, journal: &mut Journal, report_wait: impl FnMut(String)) -> Result<(), ClusterError> {
+    pub(super) async fn finish(&self, journal: &mut Journal, report_wait: impl FnMut(String)) -> Result<Remains, ClusterError> {
         let mut outcome = self.retry("confirm that the repaired brokers are back", || self.check_all_rejoined(journal)).await;
         for broker in BTreeSet::of(journal.configs.iter().map(|restore| restore.broker)) {
             outcome = outcome.and(self.restore_properties(journal, broker).await);
         }
         outcome = outcome.and(self.remove_group_configs(journal).await);
         journal.note(|journal| journal.has_topics = false);
-        let deleted = self.delete(&journal.run, journal.has_groups, journal.has_changed_brokers(), report_wait).await;
-        outcome.and(deleted.map(|has_lease| journal.is_deleted = !has_lease))?;
-        if journal.faults.is_empty() { journal.remove() } else { Ok(()) }
+        let deleted = self.delete(&journal.run, Some(journal), report_wait).await;
+        journal.is_deleted = matches!(deleted, Ok(Remains::Nothing));
+        let remains = outcome.and(deleted)?;
+        if journal.faults.is_empty() {
+            journal.remove()?;
+        }
+        Ok(remains)
     }
 
     async fn remove_group_configs(&self, journal: &mut Journal) -> Result<(), ClusterError> {
@@ -139,36 +154,64 @@ impl<'a> Restorer<'a> {
         Ok((runs, errors))
     }
 
-    /// Deletes a run's topics and groups, until the cluster lists none. Returns whether its lease was kept.
+    /// Deletes a run's topics and groups, until the cluster lists none that it would delete.
     pub(super) async fn delete(
         &self,
         run: &str,
-        with_groups: bool,
-        keeps_lease: bool,
+        journal: Option<&Journal>,
         report_wait: impl FnMut(String),
-    ) -> Result<bool, ClusterError> {
+    ) -> Result<Remains, ClusterError> {
         let attempt = || async {
-            let (mut runs, mut errors) = self.list(with_groups).await?;
-            let Leftovers { topics, groups } = runs.remove(run).unwrap_or_default();
-            let (kept, topics): (Vec<_>, Vec<_>) = topics.into_iter().partition(|topic| keeps_lease && Lease::of_topic(topic).is_some());
-            if topics.is_empty() && groups.is_empty() {
-                return errors.pop().map_or(Ok(!kept.is_empty()), |(_, error)| Err(error.into()));
+            let (mut runs, mut errors) = self.list(journal.is_none_or(|journal| journal.has_groups)).await?;
+            let Leftovers { mut topics, groups } = runs.remove(run).unwrap_or_default();
+            let keeps_lease = journal.is_some_and(Journal::has_changed_brokers) && topics.iter().any(Lease::includes);
+            if keeps_lease {
+                topics.retain(|topic| !Lease::includes(topic));
             }
-            self.admin.delete_topics(&topics).await?;
+            let are_topics_final = topics.is_empty() || self.delete_topics(&topics, journal).await?;
             for (group, coordinator) in &groups {
                 self.admin.delete_group(coordinator, group).await?;
             }
-            Err(Failure("the cluster still lists them".to_owned(), true))
+            if !are_topics_final || !groups.is_empty() {
+                return Err(Failure("the cluster still lists them".to_owned(), true));
+            }
+            match errors.pop() {
+                Some((_, error)) => Err(error.into()),
+                None if keeps_lease => Ok(Remains::Lease),
+                None if topics.is_empty() => Ok(Remains::Nothing),
+                None => Ok(Remains::Topics),
+            }
         };
         let doing = format!("delete the topics and groups that begin with {}", prefix_of(run));
         self.admin.reporting_throttling(self.retry(&doing, attempt), report_wait).await
     }
+
+    /// Releases a lease among them whose deletion is refused. Returns whether nothing has changed, because the cluster deletes no topics.
+    async fn delete_topics(&self, topics: &[TopicName], journal: Option<&Journal>) -> Result<bool, Failure> {
+        let Err(error) = self.admin.delete_topics(topics).await else { return Ok(false) };
+        let AdminError::Topics { failed } = &error else { return Err(error.into()) };
+        let mut held = Lease::all_among(topics);
+        held.retain(|lease| failed.iter().any(|failure| failure.topic == lease.topic() && refuses_deletion(failure.code)));
+        for lease in &held {
+            let signals = Signals { admin: &self.admin, lease, config: journal.and_then(|journal| journal.lease_config.as_ref()) };
+            signals.release().await.map_err(|failure| unreleased(&error, &failure))?;
+        }
+        if error.code() == Some(ErrorCode::TOPIC_DELETION_DISABLED) { Ok(held.is_empty()) } else { Err(error.into()) }
+    }
+}
+
+fn unreleased(deletion: &AdminError, release: &AdminError) -> Failure {
+    let is_rejected = release.code().is_some_and(|code| code.is_authorization() || rejects_placement(code));
+    let reason = format!(
+        "{deletion}\n  nor can the topic be created that releases the lease instead: {release}\n  that needs Create on the topics with the \
+         prefix `{PREFIX_START}`, and DescribeConfigs if a topic policy requires properties"
+    );
+    Failure(reason, !is_rejected)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kafka::admin::ErrorCode;
 
     #[test]
     fn an_exhausted_wait_for_the_quota_is_not_repeated() {

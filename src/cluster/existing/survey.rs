@@ -71,6 +71,8 @@ pub(crate) struct Survey {
     pub(crate) versions: BTreeMap<BrokerId, BrokerVersions>,
     /// The time that the slowest broker took to accept and authenticate a connection.
     pub(crate) connect_time: Duration,
+    /// Only the checks before a run that creates topics find this out.
+    pub(crate) is_deletion_disabled: bool,
     /// The topics that the controller has since said it would create.
     pub(crate) validated: ValidatedTopics,
 }

@@ -14,6 +14,8 @@ use crate::kafka::wire::versions::BrokerVersions;
 pub(crate) enum ApiUse {
     #[error("creating, auditing and deleting topics")]
     Topics,
+    #[error("the lease on changing the brokers")]
+    Lease,
     #[error("idempotent producers")]
     Idempotence,
     #[error("transactions")]
@@ -33,6 +35,7 @@ impl ApiUse {
         use ApiKey::*;
         match self {
             Self::Topics => &[(CreateTopics, 2), (DeleteTopics, 1), (Produce, 3), (Fetch, 4), (ListOffsets, 2)],
+            Self::Lease => &[(CreateTopics, 2), (DeleteTopics, 1)],
             Self::Idempotence => &[(InitProducerId, 0)],
             Self::Transactions => &[(FindCoordinator, 1), (InitProducerId, 0), (AddPartitionsToTxn, 0), (EndTxn, 0)],
             Self::Groups => {

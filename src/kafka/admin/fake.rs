@@ -78,6 +78,7 @@ pub(crate) struct FakeState {
     /// A topic policy requires this replication factor, and so rejects assignments.
     pub(crate) required_factor: Option<i16>,
     pub(crate) ignores_validate_only: bool,
+    pub(crate) is_deletion_disabled: bool,
     /// The highest version of DescribeLogDirs, whose response is always empty. `None`: it is not supported.
     pub(crate) log_dirs_version: Option<i16>,
     pub(crate) api_versions_max: i16,
@@ -353,6 +354,9 @@ fn create_topics(id: i32, request: CreateTopicsRequest, state: &mut FakeState) -
 
 fn delete_topics(request: DeleteTopicsRequest, state: &mut FakeState) -> DeleteTopicsResponse {
     let results = request.topics.into_iter().map(|topic| {
+        if state.is_deletion_disabled {
+            return DeletableTopicResult::default().with_name(topic.name).with_error_code(73);
+        }
         let removed = state.topics.remove(topic.name.as_ref().unwrap().as_str());
         let id = state.topic_ids.remove(topic.name.as_ref().unwrap().as_str()).map_or(uuid::Uuid::nil(), uuid::Uuid::from_u128);
         DeletableTopicResult::default().with_topic_id(id).with_name(topic.name).with_error_code(if removed.is_some() { 0 } else { 3 })

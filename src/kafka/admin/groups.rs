@@ -8,8 +8,8 @@ use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
-    ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DescribeGroupsRequest, FindCoordinatorRequest,
-    GroupId, LeaveGroupRequest, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
+    ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DescribeGroupsRequest, EndTxnRequest,
+    FindCoordinatorRequest, GroupId, HeartbeatRequest, LeaveGroupRequest, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use serde::{Deserialize, Serialize};
@@ -130,6 +130,19 @@ impl Admin {
         let request = DeleteGroupsRequest::default().with_groups_names(vec![id(group)]);
         let code = only("DeleteGroups", self.send(coordinator, &request).await?.results)?.error_code;
         if code == GROUP_ID_NOT_FOUND { Ok(()) } else { check("DeleteGroups", code) }
+    }
+
+    /// The heartbeat of a member that does not exist. It changes nothing, and its error shows whether the user may read the group.
+    pub(crate) async fn probe_heartbeat(&self, broker: &HostPort, group: &str) -> Result<(), AdminError> {
+        let request = HeartbeatRequest::default().with_group_id(id(group)).with_member_id(StrBytes::from_static_str("absent"));
+        check("Heartbeat", self.send(broker, &request).await?.error_code)
+    }
+
+    /// Aborts the transaction of a producer that does not exist. It changes nothing, and its error shows whether the user may write with
+    /// this ID. FindCoordinator would check only Describe, and could create the transaction log.
+    pub(crate) async fn probe_transaction(&self, broker: &HostPort, transactional_id: &str) -> Result<(), AdminError> {
+        let request = EndTxnRequest::default().with_transactional_id(StrBytes::from(transactional_id.to_owned()).into());
+        check("EndTxn", self.send(broker, &request.with_producer_id((-1).into())).await?.error_code)
     }
 
     /// Ends a member's session, as its timeout would. One that is gone counts as removed.

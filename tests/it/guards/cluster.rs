@@ -1,6 +1,6 @@
 //! Three fake brokers that keep topics and count the bytes written to them. A broker is down while the file `down-ID` exists.
-//! The user has no ACL for Alter and AlterConfigs while the file `no-alter` exists, and may not describe the quorum with `no-quorum`,
-//! or the log directories with `no-log-dirs`.
+//! The user may not describe the quorum while the file `no-quorum` exists, or the log directories with `no-log-dirs`. `fail-next-alter`
+//! makes one change of properties fail.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -9,9 +9,11 @@ use std::sync::{Arc, Mutex};
 use kafka_chaos::ids::HostPort;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
+use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
+use kafka_protocol::messages::describe_groups_response::DescribedGroup;
 use kafka_protocol::messages::describe_log_dirs_response::{DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic};
 use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
 use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
@@ -21,17 +23,24 @@ use kafka_protocol::messages::*;
 
 use super::groups::Groups;
 use super::matrix::{PROPERTY, SMALL_DISK_BYTES, State};
+use super::rules::Rules;
 use crate::fake_broker::messages::{self, text};
 use crate::fake_broker::{Call, Reply, listen_on_thread};
 
 const CONTROLLER: BrokerId = BrokerId(9);
 const UNKNOWN_TOPIC: i16 = 3;
+const UNKNOWN_SERVER_ERROR: i16 = -1;
+const NOT_COORDINATOR: i16 = 16;
+const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
+const GROUP_AUTHORIZATION_FAILED: i16 = 30;
 const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
+const TOPIC_ALREADY_EXISTS: i16 = 36;
+const POLICY_VIOLATION: i16 = 44;
+const TRANSACTIONAL_ID_AUTHORIZATION_FAILED: i16 = 53;
+const TOPIC_DELETION_DISABLED: i16 = 73;
 const TOPIC_RESOURCE: i8 = 2;
 const DYNAMIC_BROKER_SOURCE: i8 = 2;
 const DEFAULT_SOURCE: i8 = 5;
-/// The bits of Alter and AlterConfigs in a resource's authorized operations.
-const ALTER_OPERATIONS: i32 = 1 << 7 | 1 << 11;
 
 struct Partition {
     replicas: Vec<i32>,
@@ -46,12 +55,14 @@ struct Cluster {
     /// The dynamic value of [`PROPERTY`].
     property: Option<String>,
     groups: Groups,
+    rules: Rules,
 }
 
 /// Returns the listeners.
 pub(super) fn start(state: State, folder: PathBuf) -> Vec<HostPort> {
     let topics = [("orders".to_owned(), vec![Partition { replicas: vec![0, 1, 2], bytes: 0 }])].into();
-    let cluster = Arc::new(Mutex::new(Cluster { state, folder, ports: Vec::new(), topics, property: None, groups: Groups::new() }));
+    let rules = Rules { state, folder: folder.clone() };
+    let cluster = Arc::new(Mutex::new(Cluster { state, folder, ports: Vec::new(), topics, property: None, groups: Groups::new(), rules }));
     let listen = |id| {
         let cluster = Arc::clone(&cluster);
         listen_on_thread(move || {
@@ -69,8 +80,13 @@ impl Cluster {
         self.state.live().contains(&broker) && !self.folder.join(format!("down-{broker}")).exists()
     }
 
-    fn may_alter(&self) -> bool {
-        !self.folder.join("no-alter").exists()
+    /// For a request that only a coordinator would serve.
+    fn coordinator_error(&self, resource: &str, operation: &str) -> i16 {
+        match resource {
+            _ if self.rules.allows(resource, operation) => NOT_COORDINATOR,
+            "group" => GROUP_AUTHORIZATION_FAILED,
+            _ => TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+        }
     }
 
     fn registered(&self) -> std::ops::Range<i32> {
@@ -91,7 +107,7 @@ impl Cluster {
                 call.reply(&DescribeQuorumResponse::default().with_error_code(CLUSTER_AUTHORIZATION_FAILED))
             }
             ApiKey::DescribeQuorum => call.respond::<DescribeQuorumRequest>(|_| quorum()),
-            ApiKey::DescribeLogDirs if self.folder.join("no-log-dirs").exists() => {
+            ApiKey::DescribeLogDirs if self.folder.join("no-log-dirs").exists() && call.client_id.as_str() != "test" => {
                 call.reply(&DescribeLogDirsResponse::default().with_error_code(CLUSTER_AUTHORIZATION_FAILED))
             }
             ApiKey::DescribeLogDirs => call.respond::<DescribeLogDirsRequest>(|_| self.log_dirs(broker)),
@@ -105,6 +121,16 @@ impl Cluster {
             }
             ApiKey::ListPartitionReassignments => call.reply(&self.reassignments()),
             ApiKey::ListGroups => call.reply(&self.groups.list()),
+            ApiKey::DescribeGroups => {
+                let group = DescribedGroup::default().with_error_code(self.coordinator_error("group", "Describe"));
+                call.reply(&DescribeGroupsResponse::default().with_groups(vec![group]))
+            }
+            ApiKey::Heartbeat => call.reply(&HeartbeatResponse::default().with_error_code(self.coordinator_error("group", "Read"))),
+            ApiKey::EndTxn => call.reply(&EndTxnResponse::default().with_error_code(self.coordinator_error("transaction", "Write"))),
+            ApiKey::DeleteGroups if !self.rules.allows("group", "Delete") => {
+                let result = DeletableGroupResult::default().with_error_code(GROUP_AUTHORIZATION_FAILED);
+                call.reply(&DeleteGroupsResponse::default().with_results(vec![result]))
+            }
             ApiKey::DeleteGroups => call.respond(|request| self.groups.delete(request)),
             ApiKey::OffsetCommit => call.respond(|request| self.groups.commit(request)),
             ApiKey::FindCoordinator => {
@@ -137,6 +163,10 @@ impl Cluster {
             (ApiKey::ListPartitionReassignments, 0, 0),
             (ApiKey::ListGroups, 0, 4),
             (ApiKey::DeleteGroups, 0, 2),
+            (ApiKey::DescribeGroups, 0, 5),
+            (ApiKey::Heartbeat, 0, 4),
+            (ApiKey::AddPartitionsToTxn, 0, 3),
+            (ApiKey::EndTxn, 0, 3),
             (ApiKey::FindCoordinator, 0, 3),
             (ApiKey::OffsetCommit, 2, 8),
             (ApiKey::OffsetFetch, 2, 8),
@@ -158,8 +188,8 @@ impl Cluster {
             };
             messages::topic(name).with_partitions(partitions.iter().zip(0..).map(partition).collect())
         };
-        let topic = |name| match request.include_topic_authorized_operations && !self.may_alter() {
-            true => topic(name).with_topic_authorized_operations(i32::MAX & !ALTER_OPERATIONS),
+        let topic = |name: &String| match request.include_topic_authorized_operations {
+            true => topic(name).with_topic_authorized_operations(self.rules.operations_on_topic(name)),
             false => topic(name),
         };
         let brokers = self.registered().filter(|id| self.is_up(*id)).map(|id| messages::broker(id, "127.0.0.1", self.port(id)));
@@ -208,17 +238,36 @@ impl Cluster {
     }
 
     fn create(&mut self, request: CreateTopicsRequest) -> CreateTopicsResponse {
-        for topic in request.topics.iter().filter(|_| !request.validate_only) {
-            let partitions = self.place(topic).into_iter().map(|replicas| Partition { replicas, bytes: 0 }).collect();
-            self.topics.insert(topic.name.to_string(), partitions);
+        let mut response = CreateTopicsResponse::default();
+        for topic in request.topics {
+            let code = if !self.rules.allows("topic", "Create") && !self.rules.allows("cluster", "Create") {
+                TOPIC_AUTHORIZATION_FAILED
+            } else if self.topics.contains_key(topic.name.as_str()) {
+                TOPIC_ALREADY_EXISTS
+            } else if !self.rules.accepts(&topic) {
+                POLICY_VIOLATION
+            } else {
+                0
+            };
+            if code == 0 && !request.validate_only {
+                let partitions = self.place(&topic).into_iter().map(|replicas| Partition { replicas, bytes: 0 }).collect();
+                self.topics.insert(topic.name.to_string(), partitions);
+            }
+            response.topics.push(CreatableTopicResult::default().with_name(topic.name).with_error_code(code));
         }
-        let results = request.topics.into_iter().map(|topic| CreatableTopicResult::default().with_name(topic.name));
-        CreateTopicsResponse::default().with_topics(results.collect())
+        response
     }
 
     fn delete(&mut self, request: DeleteTopicsRequest) -> DeleteTopicsResponse {
         let results = request.topics.into_iter().map(|topic| {
-            let code = self.topics.remove(topic.name.as_ref().unwrap().as_str()).map_or(UNKNOWN_TOPIC, |_| 0);
+            let name = topic.name.as_ref().unwrap().as_str();
+            let code = if !self.rules.deletes_topics() {
+                TOPIC_DELETION_DISABLED
+            } else if !self.rules.allows_on_topic(name, "Delete") {
+                TOPIC_AUTHORIZATION_FAILED
+            } else {
+                self.topics.remove(name).map_or(UNKNOWN_TOPIC, |_| 0)
+            };
             DeletableTopicResult::default().with_name(topic.name).with_error_code(code)
         });
         DeleteTopicsResponse::default().with_responses(results.collect())
@@ -241,14 +290,21 @@ impl Cluster {
     }
 
     fn alter(&mut self, request: IncrementalAlterConfigsRequest) -> IncrementalAlterConfigsResponse {
+        let code = if !self.rules.allows("cluster", "AlterConfigs") {
+            CLUSTER_AUTHORIZATION_FAILED
+        } else if std::fs::remove_file(self.folder.join("fail-next-alter")).is_ok() {
+            UNKNOWN_SERVER_ERROR
+        } else {
+            0
+        };
         let responses = request.resources.into_iter().map(|resource| {
-            for config in resource.configs.iter().filter(|config| config.name.as_str() == PROPERTY && !request.validate_only) {
+            for config in resource.configs.iter().filter(|config| config.name.as_str() == PROPERTY && code == 0 && !request.validate_only) {
                 self.property = config.value.as_ref().filter(|_| config.config_operation == 0).map(ToString::to_string);
             }
             AlterConfigsResourceResponse::default()
                 .with_resource_type(resource.resource_type)
                 .with_resource_name(resource.resource_name)
-                .with_error_code(if self.may_alter() { 0 } else { CLUSTER_AUTHORIZATION_FAILED })
+                .with_error_code(code)
         });
         IncrementalAlterConfigsResponse::default().with_responses(responses.collect())
     }

@@ -82,6 +82,7 @@ async fn one_command_at_a_time_changes_the_brokers_and_undoes_its_fault_if_anoth
     let cluster = matrix::Cluster { state: State::Healthy, listeners, folder: project.folder.path(), fault_options, chaos };
     cluster.check_simultaneous_commands().await;
     cluster.check_beside_another_command().await;
+    cluster.check_lease_from_another_machine().await;
     cluster
         .check_failure_during_a_fault(&|is_running| _ = docker(&[if is_running { "start" } else { "kill" }, &project.container(1)]))
         .await;
@@ -98,6 +99,18 @@ async fn an_application_reaches_only_the_existing_topics_that_the_user_names() {
     let cluster = matrix::Cluster { state: State::Healthy, listeners, folder: project.folder.path(), fault_options, chaos };
     cluster.check_applications_with_the_users_names().await;
     cluster.check_applications_with_an_existing_topic().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_that_deletes_no_topics_is_not_locked_by_a_lease() {
+    let _turn = support::alone().await;
+    let project = Project::with_config(3, &[("delete.topic.enable", "false")]).await;
+    project.commit_start_of_orders(matrix::GROUP).await;
+    let listeners = &[0, 1, 2].map(|node| project.listener(node, "OPEN"));
+    let chaos = &|arguments: &str| project.chaos(arguments);
+    let cluster = matrix::Cluster { state: State::DeletionDisabled, listeners, folder: project.folder.path(), fault_options: "", chaos };
+    cluster.check_simultaneous_commands().await;
+    cluster.check_lease_from_another_machine().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

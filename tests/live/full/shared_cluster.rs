@@ -113,11 +113,13 @@ async fn readers_wait_for_a_quota_and_missing_acls_and_a_dead_cluster_are_named(
         0,
         "(the user lacks the Describe ACL on the cluster), and is not watched while that lasts; the run writes about 20.0 MB",
     );
-    let missing = "a run needs Describe, Read and Delete on groups with the prefix `chaos-`";
+    let missing = "an ACL is missing: Describe, Read, Delete on the groups with the prefix `chaos-`";
     project.write("group.toml", &plan("[[consumer-groups]]\nname = 'billing'\ntopics = ['orders']"));
     project.assert_ends("run group.toml", 3, missing);
     let hunt = format!("hunt --security PLAINTEXT --feed orders -- exec {PYTHON} {EXAMPLES}/consumer.py orders billing");
-    project.assert_ends(&hunt, 4, &format!("GROUP_AUTHORIZATION_FAILED to `app` for FindCoordinator; an ACL is missing, and {missing}"));
+    project.assert_ends(&hunt, 3, missing);
+    project.write("atomic.toml", &load("replication = 1", "rate = '10/s'\nengine = 'librdkafka'\ntransaction = {}", "5s"));
+    project.assert_ends("run atomic.toml --dry-run", 3, "an ACL is missing: Write on the transactional IDs");
 
     let mut running = project.spawn("run p.toml --set phases.steady=1h --set producers.g.rate=1/s");
     running.wait_for("steady: ");

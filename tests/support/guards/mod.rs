@@ -8,6 +8,7 @@
 #![allow(dead_code, reason = "only the fake cluster has every state")]
 
 mod applications;
+mod lease;
 mod output;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,6 +58,12 @@ pub(crate) enum State {
     Reassigning,
     SmallDisk,
     FencedWithSmallDisk,
+    /// `delete.topic.enable` is false.
+    DeletionDisabled,
+    /// A topic policy rejects assignments, and names with a dot.
+    TopicPolicy,
+    /// The user has only the ACLs that the manual lists for every run, for node faults and for a broker's `config`, and may use `orders`.
+    MinimalAcls,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,6 +75,10 @@ enum Need {
     NewReplicas,
     /// It can write 80 MB or more to `orders`.
     LargeWrite,
+    /// It creates topics in each of several runs.
+    RepeatedTopics,
+    AlterTopic,
+    Application,
 }
 
 /// When a command that was admitted has shown enough, and is interrupted.
@@ -75,25 +86,30 @@ enum Need {
 enum Until {
     Load,
     Fault,
+    PropertyChange,
     Exit,
 }
 
 /// `{faults}` stands for the options that allow and map node faults. The last two come last, because the cluster must recover from them.
 const CASES: [(&str, &[Need], Until); 15] = [
     ("run load.toml", &[], Until::Load),
-    ("run grow.toml", &[Need::NewReplicas], Until::Load),
+    ("run grow.toml", &[Need::NewReplicas, Need::AlterTopic], Until::Load),
     ("run config.toml --allow-faults", &[Need::BrokerConfig], Until::Load),
     ("run write.toml --allow-writes", &[Need::LargeWrite], Until::Load),
     ("bench --rate 100 --for 1m --consumers 0", &[], Until::Load),
     ("bench --topic orders --allow-writes --rate 100 --records 800 --size 100kB --consumers 0", &[Need::LargeWrite], Until::Load),
     ("capacity write.toml --allow-writes --from 1 --to 100", &[Need::LargeWrite], Until::Load),
     ("compare write.toml --allow-writes --vary producers.*.rate=1/s,2/s,3/s,100/s --repeat 1", &[Need::LargeWrite], Until::Load),
-    ("compare restart.toml {faults} --vary phases.steady=1m,2m --repeat 1", &[Need::NodeFault], Until::Load),
+    ("compare restart.toml {faults} --vary phases.steady=1m,2m --repeat 1", &[Need::NodeFault, Need::RepeatedTopics], Until::Load),
     ("watch --for 1m", &[], Until::Load),
-    ("suite --faults kill --feed orders {faults} -- sleep 600", &[Need::NodeFault, Need::NewReplicas], Until::Load),
-    ("hunt --feed orders -- sleep 600", &[Need::NewReplicas], Until::Load),
+    (
+        "suite --faults kill --feed orders {faults} -- sleep 600",
+        &[Need::NodeFault, Need::NewReplicas, Need::RepeatedTopics, Need::Application],
+        Until::Load,
+    ),
+    ("hunt --feed orders -- sleep 600", &[Need::NewReplicas, Need::RepeatedTopics, Need::Application], Until::Load),
     ("clean --all", &[], Until::Exit),
-    ("bench --broker-down 0 --size 100 --consumers 0 {faults}", &[Need::NodeFault], Until::Load),
+    ("bench --broker-down 0 --size 100 --consumers 0 {faults}", &[Need::NodeFault, Need::RepeatedTopics], Until::Load),
     ("run restart.toml {faults}", &[Need::NodeFault], Until::Fault),
 ];
 
@@ -101,9 +117,9 @@ impl State {
     /// The brokers that respond.
     pub(crate) fn live(self) -> &'static [i32] {
         match self {
-            Self::Healthy | Self::FencedWithoutReplicas | Self::Leased | Self::Reassigning | Self::SmallDisk => &[0, 1, 2],
             Self::Stopped | Self::Fenced | Self::FencedWithSmallDisk => &[0, 1],
             Self::AllButOneDown => &[0],
+            _ => &[0, 1, 2],
         }
     }
 
@@ -119,7 +135,10 @@ impl State {
             (Self::Leased, Need::NodeFault | Need::BrokerConfig) => Some("holds the lease"),
             (Self::Reassigning, Need::NodeFault) => Some("a reassignment is adding broker 2"),
             (Self::SmallDisk, Need::LargeWrite) => Some(" fill the "),
-            (Self::Healthy | Self::FencedWithoutReplicas | Self::Leased | Self::Reassigning | Self::SmallDisk, _) => None,
+            (Self::DeletionDisabled, Need::RepeatedTopics) => Some("would leave topics for good"),
+            (Self::MinimalAcls, Need::AlterTopic) => Some("an ACL is missing: Alter on the topics"),
+            (Self::MinimalAcls, Need::Application) => Some("an ACL is missing: Describe, Read, Delete on the groups"),
+            _ => None,
         }
     }
 }
@@ -159,7 +178,7 @@ pub(crate) struct Cluster<'a> {
 }
 
 #[derive(Debug, Default)]
-struct Observation {
+pub(crate) struct Observation {
     responding: BTreeSet<i32>,
     topics: BTreeSet<String>,
     property: Option<String>,
@@ -317,22 +336,32 @@ impl Cluster<'_> {
         assert!(!self.observe().await.differs_from(&before), "{}", run.output());
     }
 
-    async fn prepare(&self) -> Observation {
+    pub(crate) async fn prepare(&self) -> Observation {
         write_plans(self.folder);
         self.observe().await
     }
 
-    fn start(&self, command: &str) -> Started {
+    pub(crate) fn start(&self, command: &str) -> Started {
         Started::of((self.chaos)(&command.replace("{faults}", self.fault_options)))
     }
 
-    async fn until_property_is_changed(&self) {
+    pub(crate) async fn until_property_is_changed(&self) {
         until("the other command's change", async || self.observe().await.property.as_deref() == Some("30000")).await;
     }
 
     /// Brokers apply a deletion a moment after the controller.
-    async fn until_restored(&self, before: &Observation) {
-        until(&format!("{:?} as it was: {before:?}", self.state), async || !self.observe().await.differs_from(before)).await;
+    pub(crate) async fn until_restored(&self, before: &Observation) {
+        let is_restored = async || {
+            let mut now = self.observe().await;
+            if self.state == State::DeletionDisabled {
+                // What a run has created stays, but must hold no lease.
+                let created = &now.topics - &before.topics;
+                let is_released = |name: &String| created.contains(&name.replace("-lease-", "-ended-"));
+                now.topics.retain(|name| before.topics.contains(name) || !name.starts_with("chaos-") || !is_released(name));
+            }
+            !now.differs_from(before)
+        };
+        until(&format!("{:?} as it was: {before:?}", self.state), is_restored).await;
     }
 
     pub(crate) async fn check_every_command(&self) {
@@ -345,12 +374,21 @@ impl Cluster<'_> {
         }
     }
 
-    async fn assert_refused(&self, command: &str, expected: &str) {
+    pub(crate) async fn assert_refused(&self, command: &str, expected: &str) {
+        let before = self.observe().await;
         for command in [&dry(command), command] {
             let (code, output, has_written) = self.run(command, Until::Load).await;
             assert!(!has_written, "{:?}: `{command}` put load on the cluster\n{output}", self.state);
             assert!(code == Some(3) && output.contains(expected), "{:?}: `{command}` ended with {code:?}\n{output}", self.state);
         }
+        if self.state == State::DeletionDisabled {
+            assert_eq!(self.observe().await.topics, before.topics, "`{command}`");
+        }
+    }
+
+    /// The run must last until it is interrupted.
+    pub(crate) async fn assert_changes_property(&self, command: &str) {
+        self.assert_admitted(command, Until::PropertyChange).await;
     }
 
     async fn assert_admitted(&self, command: &str, until: Until) {
@@ -371,7 +409,12 @@ impl Cluster<'_> {
             has_written |= now.written_bytes > before.written_bytes;
             let is_worse = now.offline > before.offline || now.below_min_isr > before.below_min_isr;
             let is_full = self.state.has_small_disk() && now.bytes_for_broker_2 > SMALL_DISK_BYTES - RESERVE_BYTES;
-            let is_reached = if until == Until::Fault { !now.responding.contains(&0) } else { until == Until::Load && has_written };
+            let is_reached = match until {
+                Until::Load => has_written,
+                Until::Fault => !now.responding.contains(&0),
+                Until::PropertyChange => now.property != before.property,
+                Until::Exit => false,
+            };
             harm = harm.or_else(|| (is_worse || is_full).then(|| format!("{before:?} became {now:?}")));
             match status {
                 Some(status) => break status,

@@ -163,6 +163,39 @@ async fn a_name_is_deleted_only_with_a_checksum_a_journal_or_the_users_word() {
     assert_eq!(cluster.topics(), [&copied, "20261229"].map(topic));
 }
 
+/// Release 1.2.0 names its lease like this, and answers no ping.
+#[tokio::test(start_paused = true)]
+async fn a_lease_without_a_journal_is_overcome_also_where_it_cannot_be_deleted() {
+    let run = with_checksum(&RunId::new(RUN).unwrap(), "fake").unwrap().to_string();
+    let topic = |role: &str| format!("chaos-{run}-{role}-{run}-ann.host.77");
+    for (is_deletion_disabled, expected) in [(false, Vec::new()), (true, Vec::from(["ended", "lease", "ping0"].map(topic)))] {
+        let (cluster, journals) = (Cluster::start().await, tempfile::tempdir().unwrap());
+        cluster.state.lock().unwrap().is_deletion_disabled = is_deletion_disabled;
+        cluster.add_topics(&[&topic("lease")]);
+        let clean = async |scope| clean_at(cluster.broker.host_port(), &journals, scope).await.unwrap();
+        clean(CleanScope::default()).await;
+        clean(CleanScope { dry_run: true, ..ALL }).await;
+        assert_eq!(cluster.topics(), [topic("lease")]);
+        for _ in 0..2 {
+            clean(CleanScope { run: Some(&run), ..CleanScope::default() }).await;
+            assert_eq!(cluster.topics(), expected);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lease_whose_holder_cannot_be_asked_is_removed_only_by_its_run_id() {
+    const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
+    let (cluster, journals) = (Cluster::start().await, tempfile::tempdir().unwrap());
+    let run = with_checksum(&RunId::new(RUN).unwrap(), "fake").unwrap().to_string();
+    cluster.add_topics(&[&format!("chaos-{run}-lease-{run}")]);
+    for (scope, topics_left) in [(ALL, 1), (CleanScope { run: Some(&run), ..ALL }, 0)] {
+        cluster.state.lock().unwrap().errors.push_back(TOPIC_AUTHORIZATION_FAILED);
+        let report = clean_at(cluster.broker.host_port(), &journals, scope).await.unwrap();
+        assert!(cluster.topics().len() == topics_left && report.contains("cannot create the topic that asks"), "{report}");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_dry_run_names_everything_while_the_bootstrap_server_is_down() {
     let cluster = Cluster::start().await;

@@ -13,14 +13,15 @@ use crate::ordering::CollectTree;
 impl ExistingCluster {
     /// Returns the first danger. `None`: the run changes no broker.
     pub(super) async fn watch_faults(&self) -> Option<String> {
-        let (lease, admin) = ([self.lease.as_ref()?.topic()], self.endpoint.admin(Vec::new()));
+        let lease = &self.admission.claim.as_ref()?.lease;
+        let (topics, admin) = (lease.deciding_topics(), self.endpoint.admin(Vec::new()));
         let (mut watch, mut seen_running) = (FaultWatch::default(), BTreeSet::new());
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
             let (began, before) = (self.endpoint.clock.now(), self.shared.state().down());
             let others = || self.nodes.iter().filter(|node| !before.contains(&node.id));
             let brokers = others().filter_map(|node| Some((node.id, node.client_listener.as_ref()?)));
-            let view = async |(broker, listener)| (broker, admin.metadata_of(listener, Some(&lease)).await.ok());
+            let view = async |(broker, listener)| (broker, admin.metadata_of(listener, Some(&topics)).await.ok());
             let mut views = join_all(Vec::from_iter(brokers.map(view))).await;
             let mut stopped_controllers = BTreeSet::new();
             for controller in Vec::from_iter(others().filter(|node| !node.is_broker && self.observes_process(node.id)).map(|node| node.id))
@@ -39,7 +40,7 @@ impl ExistingCluster {
             let has_fault =
                 !state.journal.configs.is_empty() || state.journal.faults.iter().any(|fault| fault.stage != FaultStage::Repairing);
             if let Some(danger) =
-                watch.observe(&Poll { began, has_fault, views: views.into_iter().collect_tree(), stopped_controllers }, &lease[0])
+                watch.observe(&Poll { began, has_fault, views: views.into_iter().collect_tree(), stopped_controllers }, lease)
             {
                 return Some(danger.to_string());
             }
