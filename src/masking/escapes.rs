@@ -10,36 +10,53 @@ const ENTITIES: [(&str, char); 8] =
 
 pub(super) struct Unescaped {
     pub(super) text: String,
-    /// For each byte and for the end, the offset in the original text.
-    offsets: Vec<usize>,
+    /// For each layer from the outermost on, the ends of its escapes: the offset without them, and the offset with them.
+    escape_ends: Vec<Vec<(usize, usize)>>,
 }
 
 impl Unescaped {
     /// The text with one more layer of escapes removed each time.
     pub(super) fn layers(text: &str) -> impl Iterator<Item = Self> {
         let next = |outer: &Self| {
-            let Self { text, offsets } = Self::of(&outer.text)?;
-            Some(Self { text, offsets: offsets.into_iter().map(|at| outer.offsets[at]).collect() })
+            let Self { text, escape_ends } = Self::of(&outer.text)?;
+            Some(Self { text, escape_ends: [&outer.escape_ends[..], &escape_ends].concat() })
         };
         std::iter::successors(Self::of(text), next).take(LAYERS_MAX)
     }
 
     pub(super) fn original(&self, range: &Range<usize>) -> Range<usize> {
-        self.offsets[range.start]..self.offsets[range.end]
+        self.original_offset(range.start)..self.original_offset(range.end)
+    }
+
+    fn original_offset(&self, mut offset: usize) -> usize {
+        for ends in self.escape_ends.iter().rev() {
+            let earlier = &ends[..ends.partition_point(|(plain, _)| *plain <= offset)];
+            if let Some((plain, escaped)) = earlier.last() {
+                offset += escaped - plain;
+            }
+        }
+        offset
     }
 
     /// `None` if it has no escapes.
     fn of(escaped: &str) -> Option<Self> {
-        memchr::memchr3(b'\\', b'%', b'&', escaped.as_bytes())?;
-        let (mut text, mut offsets, mut at) = (String::new(), Vec::new(), 0);
-        while let Some(first) = escaped[at..].chars().next() {
-            let (character, length) = escape(&escaped[at..]).unwrap_or((first, first.len_utf8()));
-            text.push(character);
-            offsets.resize(text.len(), at);
-            at += length;
+        let (mut text, mut ends) = (String::new(), Vec::new());
+        let mut copied = 0;
+        for start in memchr::memchr3_iter(b'\\', b'%', b'&', escaped.as_bytes()) {
+            if start >= copied
+                && let Some((character, length)) = escape(&escaped[start..])
+            {
+                text.push_str(&escaped[copied..start]);
+                text.push(character);
+                copied = start + length;
+                ends.push((text.len(), copied));
+            }
         }
-        offsets.push(at);
-        (text.len() < escaped.len()).then_some(Self { text, offsets })
+        if ends.is_empty() {
+            return None;
+        }
+        text.push_str(&escaped[copied..]);
+        Some(Self { text, escape_ends: vec![ends] })
     }
 }
 

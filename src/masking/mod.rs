@@ -2,29 +2,47 @@
 //!
 //! Such text becomes [`Masked`] where it enters, and events and reports hold only that type. A secret is recognised by its form (`forms`),
 //! and by its value if chaos has handed it over. Both also work through JSON, URL and XML escapes (`escapes`).
+//! Every line that a process prints is masked, so the time must be linear in the length of the text (`pattern`).
 
+mod addresses;
 mod escapes;
+mod fields;
 mod forms;
+mod keys;
 pub(crate) mod names;
+mod options;
+mod pattern;
+mod prose;
 #[cfg(test)]
 mod tests;
 mod values;
+mod words;
 
+use std::borrow::Cow;
 use std::ops::{Deref, Range};
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
+use memchr::memmem::Finder;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use self::escapes::Unescaped;
 use self::forms::Scanner;
+use self::options::Options;
 use crate::ordering::Order;
 
 /// Replaces a value whose length need not be preserved.
 pub(crate) const MASK: &str = "********";
 
+/// Only its owner can read a saved log, because it can hold a secret in a form that is not recognised.
+pub(crate) const LOG_MODE: u32 = 0o600;
+
 /// A shorter value is masked only where it is a whole word.
 const VALUE_BYTES_MIN: usize = 4;
+
+/// The default passwords of common servers are no secrets, and logs have the same words as the names of hosts and users.
+const DEFAULT_PASSWORDS: [&str; 12] =
+    ["admin", "guest", "root", "test", "postgres", "mysql", "mongo", "redis", "rabbitmq", "elastic", "cassandra", "kafka"];
 
 /// A shorter piece of Base64 can occur by chance.
 const BASE64_CHARS_MIN: usize = 7;
@@ -89,7 +107,7 @@ pub(crate) fn read_masked<'de, D: Deserializer<'de>>(from: D) -> Result<String, 
 #[debug("Masker")]
 pub(crate) struct Masker {
     /// The secrets that the source was given, and their encodings.
-    values: Vec<String>,
+    values: Vec<Finder<'static>>,
     scanner: Scanner,
 }
 
@@ -97,44 +115,55 @@ impl Masker {
     pub(crate) fn new(secrets: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         let mut values = Vec::new();
         for secret in secrets {
-            for line in secret.as_ref().lines().map(str::trim).filter(|line| !line.is_empty()) {
+            for line in secret.as_ref().lines().map(str::trim).filter(|line| !line.is_empty() && !DEFAULT_PASSWORDS.contains(line)) {
                 values.extend([line.to_owned(), line.replace(' ', "+")]);
                 values.extend((0..3).map(|offset| in_base64(line, offset)).filter(|encoded| encoded.len() >= BASE64_CHARS_MIN));
             }
         }
         values.order_by(String::cmp);
         values.dedup();
-        Self { values, scanner: Scanner::default() }
+        Self { values: values.iter().map(|value| Finder::new(value).into_owned()).collect(), scanner: Scanner::default() }
     }
 
     /// Takes whole lines.
     pub(crate) fn mask(&mut self, text: &str) -> Masked {
-        let text = console::strip_ansi_codes(text);
-        let mut ranges = self.scanner.secrets_in(&text);
+        let text = if text.contains('\x1b') { console::strip_ansi_codes(text) } else { Cow::Borrowed(text) };
+        let mut ranges = in_escapes(&text, |plain| [self.scanner.clone().secrets_in(plain), self.values_in(plain)].concat());
+        ranges.extend(self.scanner.secrets_in(&text));
         ranges.extend(self.values_in(&text));
-        ranges.extend(in_escapes(&text, |plain| [Scanner::default().secrets_in(plain), self.values_in(plain)].concat()));
         Masked(replaced(&text, ranges))
     }
 
-    /// The text as it was written, apart from the secrets that the source was given.
-    pub(crate) fn without_values(&self, text: &str) -> String {
-        let mut ranges = self.values_in(text);
-        if !self.values.is_empty() {
-            ranges.extend(in_escapes(text, |plain| self.values_in(plain)));
-        }
-        replaced(text, ranges)
-    }
-
     fn values_in(&self, text: &str) -> Vec<Range<usize>> {
-        let is_word =
-            |at: &Range<usize>| !text[..at.start].ends_with(char::is_alphanumeric) && !text[at.end..].starts_with(char::is_alphanumeric);
-        let found = self.values.iter().flat_map(|value| text.match_indices(value.as_str())).map(|(at, value)| at..at + value.len());
-        found.filter(|at| at.len() >= VALUE_BYTES_MIN || is_word(at)).collect()
+        let mut ranges = Vec::new();
+        for value in &self.values {
+            for start in value.find_iter(text.as_bytes()) {
+                let end = start + value.needle().len();
+                let is_word = !text[..start].ends_with(char::is_alphanumeric) && !text[end..].starts_with(char::is_alphanumeric);
+                if is_word || end - start >= VALUE_BYTES_MIN {
+                    ranges.push(start..end);
+                }
+            }
+        }
+        ranges
+    }
+}
+
+/// Reads the arguments of a command in order. Whether one is a secret can depend on the program, and on the option before it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Arguments(Options);
+
+impl Arguments {
+    /// Where the next argument has secrets, in order.
+    pub(crate) fn secrets_in(&mut self, argument: &str) -> Vec<Range<usize>> {
+        let mut ranges = secrets_in(argument);
+        self.0.scan_argument(argument, &mut ranges);
+        merged(ranges)
     }
 }
 
 /// Where a text has secrets by their form, in order.
-pub(crate) fn secrets_in(text: &str) -> Vec<Range<usize>> {
+fn secrets_in(text: &str) -> Vec<Range<usize>> {
     let of_form = |text: &str| Scanner::default().secrets_in(text);
     merged([of_form(text), in_escapes(text, of_form)].concat())
 }
@@ -143,8 +172,9 @@ pub(crate) fn secrets_in(text: &str) -> Vec<Range<usize>> {
 pub(crate) fn secrets_of<'a>(variables: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<String> {
     let mut all = Vec::new();
     for (name, value) in variables {
-        let is_whole = names::extent_of(name).is_some() && !values::is_ordinary(name, value) && value.len() >= VALUE_BYTES_MIN;
-        all.extend(is_whole.then(|| value.to_owned()));
+        if value.len() >= VALUE_BYTES_MIN && names::kind_of(name).is_some_and(|kind| !prose::is_harmless(name, kind, value)) {
+            all.push(value.to_owned());
+        }
         all.extend(secrets_in(value).into_iter().map(|range| value[range].to_owned()));
     }
     all

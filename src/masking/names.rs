@@ -1,65 +1,92 @@
 //! The names under which programs keep secrets.
 
-/// How far an unquoted value can reach.
+use std::ops::Range;
+
+use super::pattern::{Pattern, tail};
+
+/// What a name says about its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Extent {
-    /// At most this many words.
-    Words(usize),
+pub(super) enum Kind {
+    /// A person can have chosen it, so it can be a number, a plain word or several words.
+    Password,
+    /// A program has generated it, as one word.
+    Token,
+    /// A token, which can follow a scheme such as `Bearer`.
+    Authorization,
+    /// It takes the rest of the line.
     Line,
 }
 
-const WORD: Extent = Extent::Words(1);
+/// The name of a secret in a line.
+pub(super) struct Name {
+    pub(super) kind: Kind,
+    pub(super) range: Range<usize>,
+}
 
-/// A password can have spaces.
-const PHRASE: Extent = Extent::Words(usize::MAX);
+/// A word that can be in the tables below.
+static CANDIDATE: Pattern = Pattern::new(
+    r"(?i) [\w.-]* (?: pass | pw | secret | token | cred | auth | jaas | key | user | jwt | bearer | sig | cookie | identified ) [\w.-]*",
+);
+
+/// The tokens of parsers, of paging and of locks give no access.
+static OTHER_TOKEN: Pattern = Pattern::new(
+    r"(?i) (?: expected | unrecogni[sz]ed | page | next | resume | continuation | fencing | cancellation ) [\x20_.-]? token $",
+);
+
+static SQL_PASSWORD: Pattern = Pattern::new(r"(?i) ^ identified \x20 (?: with \x20 \w+ \x20 )? by \b");
 
 /// Without separators. Programs and broker plugins define their own names, so a list of full names is not enough.
-const ENDINGS: [(&str, Extent); 23] = [
-    ("authorization", Extent::Words(2)),
-    ("sshpass", PHRASE),
-    ("password", PHRASE),
-    ("passwd", PHRASE),
-    ("passphrase", PHRASE),
-    ("secret", PHRASE),
-    ("token", WORD),
-    ("credentials", WORD),
-    ("jaasconfig", Extent::Line),
-    ("keypem", WORD),
-    ("keystorekey", WORD),
-    ("secretkey", WORD),
-    ("masterkey", WORD),
-    ("privatekey", WORD),
-    ("accesskey", WORD),
-    ("accountkey", WORD),
-    ("apikey", WORD),
-    ("authkey", WORD),
-    ("signingkey", WORD),
-    ("encryptionkey", WORD),
-    ("licensekey", WORD),
-    ("sharedkey", WORD),
-    ("userinfo", WORD),
+const ENDINGS: [(&str, Kind); 27] = [
+    ("authorization", Kind::Authorization),
+    ("sshpass", Kind::Password),
+    ("storepass", Kind::Password),
+    ("keypass", Kind::Password),
+    ("requirepass", Kind::Password),
+    ("masterauth", Kind::Password),
+    ("password", Kind::Password),
+    ("passwd", Kind::Password),
+    ("passphrase", Kind::Password),
+    ("secret", Kind::Password),
+    ("token", Kind::Token),
+    ("credentials", Kind::Token),
+    ("jaasconfig", Kind::Line),
+    ("keypem", Kind::Token),
+    ("keystorekey", Kind::Token),
+    ("secretkey", Kind::Token),
+    ("masterkey", Kind::Token),
+    ("privatekey", Kind::Token),
+    ("accesskey", Kind::Token),
+    ("accountkey", Kind::Token),
+    ("apikey", Kind::Token),
+    ("authkey", Kind::Token),
+    ("signingkey", Kind::Token),
+    ("encryptionkey", Kind::Token),
+    ("licensekey", Kind::Token),
+    ("sharedkey", Kind::Token),
+    ("userinfo", Kind::Token),
 ];
 
 /// These are too short or too ambiguous for an ending, and count only as the last word of a name.
-const LAST_WORDS: [(&str, Extent); 14] = [
-    ("pass", PHRASE),
-    ("pwd", PHRASE),
-    ("pw", PHRASE),
-    ("passcode", PHRASE),
-    ("passwords", PHRASE),
-    ("secrets", WORD),
-    ("auth", WORD),
-    ("credential", WORD),
-    ("creds", WORD),
-    ("jwt", WORD),
-    ("bearer", WORD),
-    ("sig", WORD),
-    ("signature", WORD),
-    ("cookie", Extent::Line),
+const LAST_WORDS: [(&str, Kind); 14] = [
+    ("pass", Kind::Password),
+    ("pwd", Kind::Password),
+    ("pw", Kind::Password),
+    ("passcode", Kind::Password),
+    ("passwords", Kind::Password),
+    ("secrets", Kind::Token),
+    ("auth", Kind::Token),
+    ("credential", Kind::Token),
+    ("creds", Kind::Token),
+    ("jwt", Kind::Token),
+    ("bearer", Kind::Token),
+    ("sig", Kind::Token),
+    ("signature", Kind::Token),
+    ("cookie", Kind::Line),
 ];
 
 /// These can follow the name of a secret, as in `passwordHash`.
-const SUFFIXES: [&str; 9] = ["value", "hash", "plain", "text", "string", "raw", "base", "b", "bytes"];
+const SUFFIXES: [&str; 14] =
+    ["value", "hash", "plain", "text", "string", "raw", "base", "b", "bytes", "old", "new", "confirmation", "prod", "dev"];
 
 /// In lower case, and without separators.
 pub(super) fn letters(name: &str) -> String {
@@ -86,7 +113,7 @@ fn split_last_word(name: &str) -> (&str, &str) {
 }
 
 /// `None` unless a value of this name is a secret.
-pub(super) fn extent_of(name: &str) -> Option<Extent> {
+pub(super) fn kind_of(name: &str) -> Option<Kind> {
     // Test runners print this word before the name of a test. A number after a separator is that of a partition or a host.
     if name == "PASS" || name.trim_end_matches(|letter: char| letter.is_ascii_digit()).ends_with('-') {
         return None;
@@ -98,11 +125,41 @@ pub(super) fn extent_of(name: &str) -> Option<Extent> {
     let name = &name[..start.len() + last.len()];
     let reversed = || name.bytes().rev().filter(u8::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase());
     let by_ending = ENDINGS.iter().find(|(ending, _)| reversed().take(ending.len()).eq(ending.bytes().rev()));
-    by_ending.or_else(|| LAST_WORDS.iter().find(|(word, _)| last.eq_ignore_ascii_case(word))).map(|(_, extent)| *extent)
+    by_ending.or_else(|| LAST_WORDS.iter().find(|(word, _)| last.eq_ignore_ascii_case(word))).map(|(_, kind)| *kind)
 }
 
-/// Whether a sentence can have the value after this name, as in "wrong password hunter2".
-pub(super) fn is_noun_of_value(name: &str) -> bool {
-    let name = letters(name);
-    ["password", "passwd", "passphrase", "secret", "token", "key", "bearer"].iter().any(|ending| name.ends_with(ending))
+/// The first name of a secret from this offset on.
+pub(super) fn find(line: &str, mut at: usize, is_in_login_module: bool) -> Option<Name> {
+    while let Some(word) = CANDIDATE.find(line, at) {
+        at = word.end;
+        let text = line[word.clone()].trim_end_matches(['.', '-']);
+        let mut range = word.start..word.start + text.len();
+        let kind = if text.eq_ignore_ascii_case("key") {
+            // As in "API key".
+            let previous = tail(&line[..word.start]).strip_suffix(' ').and_then(|before| before.rsplit(' ').next());
+            previous.and_then(|previous| kind_of(&format!("{previous}key")))
+        } else if is_in_login_module && text.starts_with("user_") {
+            Some(Kind::Token)
+        } else if text.eq_ignore_ascii_case("identified")
+            && let Some(rest) = SQL_PASSWORD.strip_from(&line[word.start..])
+        {
+            range.end = line.len() - rest.len();
+            Some(Kind::Password)
+        } else {
+            kind_of(text)
+        };
+        if let Some(kind) = kind
+            && !OTHER_TOKEN.is_in_tail(&line[..range.end])
+        {
+            return Some(Name { kind, range });
+        }
+    }
+    None
+}
+
+#[test]
+fn every_name_of_the_tables_is_found() {
+    for (name, kind) in ENDINGS.iter().chain(&LAST_WORDS) {
+        assert_eq!(find(&format!("a db_{name}=b"), 0, false).map(|name| name.kind), Some(*kind), "{name}");
+    }
 }

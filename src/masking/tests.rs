@@ -1,9 +1,14 @@
+use std::cell::Cell;
+
 use proptest::prelude::*;
 
 use super::*;
 
 /// One line for each way to print a secret.
 const FORMS: &str = include_str!("../../tests/support/secret_forms.txt");
+
+/// Lines without a secret that have the name of one.
+const ORDINARY: &str = include_str!("../../tests/support/ordinary_lines.txt");
 
 fn forms() -> impl Iterator<Item = String> {
     FORMS.lines().filter(|line| !line.starts_with('#')).map(|line| line.replace("<newline>", "\n"))
@@ -22,30 +27,99 @@ fn only_the_secret_is_masked() {
         r#"{"msg":"password={}","level":"error"}"#,
         "cannot reach postgres://billing:{}@localhost/shop: refused",
         "curl -u app:{} https://registry",
+        "Password for user app: {}",
+        "sshpass -p {} ssh -p 22 host",
+        "login with password={} was refused: SASL_AUTHENTICATION_FAILED",
+        "amqp://a:{}@one,amqp://b:{}@two",
+        "Property: shop.password\n    Value: \"{}\"\n    Reason: size must be at least 32",
+        "  '--password',\n  '{}',\n  'shop'",
     ] {
         assert_eq!(Masked::new(&text.replace("{}", "made-up")).0, text.replace("{}", MASK));
     }
 }
 
 #[test]
-fn ordinary_lines_stay_as_they_are() {
-    for text in [
-        "FATAL: password authentication failed for user \"billing\"",
-        "Access denied for user 'app'@'localhost' (using password: YES)",
-        "Authentication failed during authentication due to invalid credentials with SASL mechanism SCRAM-SHA-256",
-        "Topic authorization failed for topics [orders]; principal User:app@EXAMPLE.COM",
-        "Expiring 3 record(s) for tokens-0:120000 ms has passed since batch creation",
-        "Cancelled RequestHeader(apiKey=LIST_OFFSETS, apiVersion=9) and api_key=3",
-        "\tssl.key.password = null\n\tsasl.jaas.config = [hidden]\n\tssl.client.auth = none",
-        "invoiced key=customer-7 from orders:3@120 and topic:orders[0]@12",
-        "\tat com.acme.Vault.getPassword(Vault.java:12)",
-        "at run (file:///app/node_modules/@scope/x.js:1:2) via https://host:8080/users?mail=a@b.org",
-        "SyntaxError: Unexpected token '<' in secret::parse",
-        "--- PASS: TestOrders (0.2s) in PWD=/srv/app, 100% done & saved",
-        "KAFKA_SASL_PASSWORD_FILE=/run/password: the token has expired",
-        "Post \"https://idp/oauth/token\": connection refused",
+fn error_names_status_codes_and_prose_stay_as_they_are() {
+    let mut masker = Masker::default();
+    let changed = Vec::from_iter(ORDINARY.lines().map(|line| (masker.mask(line), line)).filter(|(masked, line)| masked != line));
+    assert!(changed.is_empty(), "{changed:#?}");
+}
+
+#[test]
+fn every_kafka_error_stays_after_a_name() {
+    for error in (1..=120).filter_map(kafka_protocol::ResponseError::try_from_code) {
+        let mut constant = String::new();
+        for letter in format!("{error:?}").chars() {
+            if letter.is_uppercase() && !constant.is_empty() {
+                constant.push('_');
+            }
+            constant.push(letter.to_ascii_uppercase());
+        }
+        for text in [format!("topic user-auth: {constant}"), format!("{{reset-password={constant}, a=b}}")] {
+            assert_eq!(Masked::new(&text).0, text);
+        }
+    }
+}
+
+#[test]
+fn a_private_key_that_is_cut_off_hides_no_later_error() {
+    let body = "Ab0+".repeat(16);
+    let text = format!("db | -----BEGIN RSA PRIVATE KEY-----\ndb | {body}\ndb | {body}\ndb | FATAL giving up\n");
+    assert_eq!(Masked::new(&text).0, text.replace(&body, MASK));
+}
+
+#[test]
+fn a_default_password_is_masked_only_after_a_name() {
+    let mut masker = Masker::new(secrets_of([("POSTGRES_PASSWORD", "postgres")]));
+    assert_eq!(masker.mask("postgres:5432 refused password=postgres"), "postgres:5432 refused password=********");
+}
+
+#[test]
+fn the_program_decides_which_argument_is_a_password() {
+    let secrets = |command: &[&'static str]| {
+        let mut arguments = Arguments::default();
+        Vec::from_iter(command.iter().flat_map(|word| arguments.secrets_in(word).into_iter().map(|range| &word[range])))
+    };
+    assert_eq!(secrets(&["/usr/bin/mysql", "-uapp", "-pone", "shop"]), ["one"]);
+    assert_eq!(secrets(&["sshpass", "-p", "one two", "ssh", "-p", "22"]), ["one two"]);
+    assert_eq!(secrets(&["kcat", "-p", "3", "-P", "-a", "x"]), [""; 0]);
+}
+
+thread_local! {
+    static SEARCHED_BYTES: Cell<usize> = const { Cell::new(0) };
+}
+
+pub(super) fn count_searched(bytes: usize) {
+    SEARCHED_BYTES.set(SEARCHED_BYTES.get() + bytes);
+}
+
+#[test]
+fn twice_the_text_takes_twice_the_work() {
+    let searched = |part: &str, bytes: usize| {
+        SEARCHED_BYTES.set(0);
+        Masked::new(&part.repeat(bytes / part.len()));
+        SEARCHED_BYTES.get()
+    };
+    for part in [
+        "token=[none ",
+        "token=\"null ",
+        "token: the ",
+        "password=a b ",
+        "password ",
+        "secret 'a",
+        "('token', ",
+        "/a/token: ",
+        "--password -",
+        "mysql -u 'a ",
+        "a:b@c://",
+        "Basic ",
+        "-----BEGIN PRIVATE KEY----- ",
+        "token=\\\"%5C%22",
+        "password:\n",
     ] {
-        assert_eq!(Masked::new(text).0, text);
+        // The windows at the end of the text are shorter, so the ratio is a little over 2. A quadratic search makes it nearly 4.
+        let (once, twice) = (searched(part, 4_000), searched(part, 8_000));
+        assert!(twice * 10 < once * 22, "{part:?}: {once} and {twice} bytes");
     }
 }
 
@@ -60,9 +134,8 @@ fn a_value_that_was_handed_over_is_masked_in_any_encoding() {
         ("ab is absent", "******** is absent"),
         ("sent YXBwOnBlbiJjaWwgw7wm", "sent YXBwOn********"),
     ] {
-        assert_eq!((&*masker.mask(text), &*masker.without_values(text)), (expected, expected));
+        assert_eq!(masker.mask(text), expected);
     }
-    assert_eq!(masker.without_values("\x1b[1mpassword=other"), "\x1b[1mpassword=other");
 }
 
 #[test]
@@ -112,7 +185,7 @@ proptest! {
 
     #[test]
     fn any_text_can_be_masked(
-        text in r#"(password|Bearer|Basic|-u|value|x|=|:| |"|'|\\|\n|%|C3|u00|ü|\[|\)|://|@|<|>|-----BEGIN PRIVATE KEY-----|-----END){0,24}"#
+        text in r#"(password|Bearer|Basic|-u|mysql|-p|key|value|for|x|,|\t|=|:| |"|'|\\|\n|%|C3|u00|ü|\[|\)|://|@|<|>|-----BEGIN PRIVATE KEY-----|-----END){0,24}"#
     ) {
         prop_assert_eq!(Masker::new(["ü"]).mask(&text).matches('\n').count(), text.matches('\n').count());
     }

@@ -2,112 +2,106 @@
 
 use std::ops::Range;
 
-use kafka_protocol::messages::ApiKey;
-
-use super::names::{Extent, letters};
+use super::names::Kind;
+use super::pattern::{Pattern, head};
+use super::words;
 
 pub(super) const QUOTES: [char; 3] = ['"', '\'', '`'];
-pub(super) const BLANKS: [char; 2] = [' ', '\t'];
 
-/// What can follow the last character of a field's value.
-const CLOSERS: [char; 7] = [')', ']', '}', '"', '\'', ',', ';'];
-const CLOSERS_MAX: usize = 16;
+static QUOTE_OR_ESCAPE: Pattern = Pattern::new(r#"["'`] | \\ [\\"'`]"#);
 
-/// These stand for an absent or hidden value, or continue a sentence about a secret.
-const ORDINARY: &str = "null nil none undefined true false yes no empty hidden redacted masked required requested optional missing not \
-                        invalid incorrect wrong expired failed error authentication auth token file from for and";
+/// Not every program escapes a quote within a value, so one of these must follow the closing quote.
+static AFTER_LITERAL: Pattern = Pattern::new(r#"^ (?: $ | [\s,;:.)\]}>/"\\<] )"#);
 
-pub(super) fn is_name(character: char) -> bool {
-    character.is_ascii_alphanumeric() || "._-".contains(character)
+static DELIMITER: Pattern = Pattern::new(r#"\s+ | [()\[\]{}"'`,;<]"#);
+
+/// The punctuation that ends a field, an object or an element.
+static FIELD_END: Pattern = Pattern::new(r#"^ (?: </ | [)\]}"',;]+ (?: \s | $ ) | [)\]}"']* , [{\[]* " | " [)\]}]* , )"#);
+
+/// The name of another field, an option, or the next cell of a table. Base64 also ends with equals signs.
+static NEXT_FIELD: Pattern = Pattern::new(r#"^ (?: [-|] | │ | ["'`]? [\w.-]+ ["'`]? (?: : | = [^=\s] | \x20 = \x20 ) )"#);
+
+static WORD: Pattern = Pattern::new(r"^ [\w.']*");
+
+pub(super) struct Literal {
+    pub(super) content: Range<usize>,
+    /// Including the quotes.
+    pub(super) length: usize,
 }
 
-/// Whether a whole value, or its first word, is known to be no secret.
-pub(super) fn is_ordinary(name: &str, value: &str) -> bool {
-    let word = value.trim_matches(|one: char| "*.,;:[]<>(){}\"' ".contains(one));
-    let is_api = || word.parse::<u8>().is_ok() || ApiKey::iter().any(|api| letters(&format!("{api:?}")) == letters(word));
-    word.is_empty()
-        || value.starts_with(super::MASK)
-        || ORDINARY.split(' ').any(|ordinary| word.eq_ignore_ascii_case(ordinary))
-        || (name == "PWD" && value.starts_with('/'))
-        // Kafka's requests have an API key too.
-        || (letters(name).ends_with("apikey") && is_api())
-}
-
-/// The content of the string literal that begins the text, and the length of the literal. An unclosed one takes the rest.
-fn literal(text: &str) -> Option<(Range<usize>, usize)> {
+/// The string literal that begins the text. An unclosed one takes the rest.
+pub(super) fn literal(text: &str) -> Option<Literal> {
     let quote = text.chars().next().filter(|first| QUOTES.contains(first))?;
-    let mut characters = text.char_indices().skip(1);
-    while let Some((at, character)) = characters.next() {
-        if character == '\\' {
-            characters.next();
-        // Not every program escapes a quote within a value, so a field must end here.
-        } else if character == quote
-            && text[at + 1..].chars().next().is_none_or(|next| next.is_whitespace() || ",;:.)]}>/\"\\".contains(next))
-        {
-            return Some((1..at, at + 1));
+    let mut at = 1;
+    while let Some(found) = QUOTE_OR_ESCAPE.find(text, at) {
+        at = found.end;
+        if text[found.clone()].starts_with(quote) && AFTER_LITERAL.is_in_head(&text[at..]) {
+            return Some(Literal { content: 1..found.start, length: at });
         }
     }
-    Some((1..text.len(), text.len()))
+    Some(Literal { content: 1..text.len(), length: text.len() })
 }
 
-/// Whether the text begins with the name of another field.
-fn is_next_field(text: &str) -> bool {
-    let name = text.trim_start_matches(QUOTES);
-    let after = name.trim_start_matches(is_name);
-    let separator = after.trim_start_matches(QUOTES);
-    // Base64 ends with equals signs.
-    let has_value = separator.strip_prefix('=').is_some_and(|value| value.starts_with(|next: char| next != '=' && !next.is_whitespace()));
-    text.starts_with(['-', '|']) || (after.len() < name.len() && (has_value || separator.starts_with(':')))
+pub(super) fn starts_with_field(text: &str) -> bool {
+    NEXT_FIELD.is_in_head(text)
 }
 
-/// Whether the text begins with the punctuation that ends a field.
-fn is_end_of_field(text: &str) -> bool {
-    let (closers, rest) = text.split_at(text.chars().take(CLOSERS_MAX).take_while(|one| CLOSERS.contains(one)).count());
-    let is_before_json_key = closers.contains(',') && closers.contains('"');
-    text.starts_with("</") || (!closers.is_empty() && (is_before_json_key || rest.chars().next().is_none_or(char::is_whitespace)))
-}
-
-/// The secret at the start of the rest of a line, and whether it continues on the following lines.
-pub(super) fn secret_at(name: &str, value: &str, extent: Extent) -> (Range<usize>, bool) {
-    if let Some((content, _)) = literal(value) {
-        return (if is_ordinary(name, &value[content.clone()]) { 0..0 } else { content }, false);
+/// The content of the literal or the first word of a value, and the text after it. Reads only a window.
+pub(super) fn first_word(value: &str) -> (&str, &str) {
+    let window = head(value);
+    match literal(window) {
+        Some(literal) => (&value[literal.content], &value[literal.length..]),
+        None => value.split_at(window[..unquoted_length(window, false)].trim_end_matches([':', '.', '!', '?']).len()),
     }
-    // YAML has the value on the next lines.
-    if value.trim_end().trim_start_matches(['|', '>', '-']).is_empty() {
-        return (0..0, true);
-    }
-    let (length, is_open) = unquoted_length(value, extent);
-    let first_word = value[..length].split_whitespace().next().unwrap_or_default();
-    // A bracket and a space can come before the value.
-    let is_ordinary = is_ordinary(name, if first_word.ends_with(['{', '[', '(']) { &value[..length] } else { first_word });
-    (0..if is_ordinary { 0 } else { length }, is_open)
 }
 
-/// Also returns whether a bracket is still open at the end of the line.
-fn unquoted_length(value: &str, extent: Extent) -> (usize, bool) {
-    let Extent::Words(mut words) = extent else { return (value.trim_end().len(), false) };
-    let (mut at, mut depth) = (0, 0_usize);
-    while let Some(character) = value[at..].chars().next() {
-        let (before, rest) = value.split_at(at);
-        if depth == 0 && is_end_of_field(rest) {
-            break;
+/// The range of the value at the start of the rest of a line.
+pub(super) fn extent(value: &str, kind: Kind) -> Range<usize> {
+    match literal(value) {
+        Some(literal) => literal.content,
+        None if kind == Kind::Line => 0..value.len(),
+        None => 0..unquoted_length(value, kind == Kind::Password),
+    }
+}
+
+fn unquoted_length(value: &str, may_have_spaces: bool) -> usize {
+    let mut at = 0;
+    let mut open_brackets = 0_usize;
+    while let Some(delimiter) = DELIMITER.find(value, at) {
+        let (before, rest) = value.split_at(delimiter.start);
+        at = delimiter.end;
+        if open_brackets == 0 && FIELD_END.is_in_head(rest) {
+            return before.len();
         }
-        // Debug output can have the type in parentheses before the value.
-        if depth == 0 && character.is_whitespace() && !before.ends_with(char::is_whitespace) {
-            let next = rest.trim_start();
-            words -= usize::from(!(before.ends_with(')') && next.starts_with(['(', '"'])));
-            if words == 0 || next.is_empty() || before.ends_with(':') || is_next_field(next) {
-                break;
+        match rest.as_bytes()[0] {
+            b'(' | b'[' | b'{' => open_brackets += 1,
+            b')' | b']' | b'}' => open_brackets = open_brackets.saturating_sub(1),
+            // Python has a letter before some literals.
+            b'"' | b'\'' | b'`' if open_brackets > 0 || before.len() == 1 || before.ends_with(' ') => {
+                at = before.len() + literal(rest).map_or(1, |literal| literal.length);
             }
-        }
-        match character {
-            '(' | '[' | '{' => depth += 1,
-            ')' | ']' | '}' => depth = depth.saturating_sub(1),
+            space if space.is_ascii_whitespace() && open_brackets == 0 => {
+                let next = &value[at..];
+                // Debug output can have the type in parentheses before the value.
+                let is_after_type = before.ends_with(')') && next.starts_with(['(', '"']);
+                if !is_after_type && !(may_have_spaces && continues_phrase(before, next)) {
+                    return before.len();
+                }
+            }
             _ => {}
         }
-        // Python has a letter before some literals.
-        let starts_literal = depth > 0 || at == 1 || before.ends_with(' ');
-        at += literal(rest).filter(|_| starts_literal).map_or(character.len_utf8(), |(_, length)| length);
     }
-    (at, depth > 0)
+    value.len()
+}
+
+/// Whether the next word can be a part of a password.
+fn continues_phrase(before: &str, next: &str) -> bool {
+    let word = &next[..WORD.find(head(next), 0).map_or(0, |word| word.end)];
+    if next.is_empty() || before.ends_with(':') || starts_with_field(next) || words::is_error_name(word) {
+        return false;
+    }
+    // A passphrase has common words too, but only among other plain ones.
+    let last_word = super::pattern::tail(before).rsplit(' ').next().unwrap_or_default();
+    let is_prose = words::is_common(word) || words::is_english(word) || next.starts_with(['(', '[']);
+    !is_prose || words::is_plain(last_word)
 }

@@ -12,7 +12,7 @@ use toml::de::{DeTable, DeValue};
 use super::NodeAction;
 use crate::digits::counted;
 use crate::masking::names::has_secret_ending;
-use crate::masking::{self, MASK, Masked, Masker};
+use crate::masking::{self, Arguments, MASK, Masked, Masker};
 use crate::ordering::{CollectTree, Order};
 
 const SECRETS: [&str; 6] = ["jaas.config", "password", "passphrase", "keystore.key", "client.secret", ".key.pem"];
@@ -74,43 +74,41 @@ fn is_secret_option(word: &str) -> bool {
     word.starts_with('-') && !word.contains('=') && is_secret(word)
 }
 
-/// The secrets that an argument has by its form, also as the value of the option before it.
-fn in_argument(previous: &str, word: &str) -> Vec<Range<usize>> {
-    let option = if previous.starts_with('-') && !previous.contains('=') { format!("{previous} ") } else { String::new() };
-    let found = masking::secrets_in(&[&option, word].concat()).into_iter();
-    found.filter_map(|range| Some(range.start.checked_sub(option.len())?..range.end - option.len())).collect()
-}
-
 /// Masks an argument or a variable from its first secret on. Byte offsets are preserved.
-fn mask_argument(previous: &str, word: &str) -> String {
+fn mask_argument(arguments: &mut Arguments, word: &str) -> String {
     let masked = mask_text(word);
     // A literal in a plan must not end with half an escape.
-    let Some(start) = in_argument(previous, word).first().map(|first| word[..first.start].trim_end_matches('\\').len()) else {
+    let Some(start) = arguments.secrets_in(word).first().map(|first| word[..first.start].trim_end_matches('\\').len()) else {
         return masked;
     };
     [&masked[..start], &stars(&masked[start..])].concat()
 }
 
 /// Each word with the one before it.
-fn arguments(command: &[String]) -> impl Iterator<Item = (&str, &str)> {
+fn with_previous(command: &[String]) -> impl Iterator<Item = (&str, &str)> {
     let words = command.iter().map(String::as_str);
     std::iter::once("").chain(words.clone()).zip(words)
 }
 
 /// A command as it may be printed.
 pub(crate) fn mask_command(command: &[String]) -> Vec<String> {
-    arguments(command)
-        .map(|(previous, word)| if is_secret_option(previous) { MASK.to_owned() } else { mask_argument(previous, word) })
-        .collect()
+    let mut arguments = Arguments::default();
+    let mut words = Vec::new();
+    for (previous, word) in with_previous(command) {
+        let masked = mask_argument(&mut arguments, word);
+        words.push(if is_secret_option(previous) { MASK.to_owned() } else { masked });
+    }
+    words
 }
 
 /// The secrets in a command and its environment.
 pub(crate) fn of_invocation(command: &[String], env: &BTreeMap<String, String>) -> Vec<String> {
     let mut all = Vec::new();
-    for (previous, word) in arguments(command) {
+    let mut arguments = Arguments::default();
+    for (previous, word) in with_previous(command) {
         all.extend(is_secret_option(previous).then_some(word));
         // In a shell script, the value ends with its first word.
-        let values = in_argument(previous, word).into_iter().map(|range| &word[range]);
+        let values = arguments.secrets_in(word).into_iter().map(|range| &word[range]);
         all.extend(values.flat_map(|value| [Some(value), value.split_whitespace().next().filter(|first| *first != "Bearer")]).flatten());
     }
     all.extend(env.iter().filter(|(name, _)| is_secret(name)).map(|(_, value)| value.as_str()));
@@ -124,7 +122,9 @@ pub(crate) fn of_invocation(command: &[String], env: &BTreeMap<String, String>) 
 pub(crate) fn mask_properties(config: &BTreeMap<String, String>) -> BTreeMap<&str, String> {
     config
         .iter()
-        .map(|(name, value)| (name.as_str(), if is_secret(name) { MASK.to_owned() } else { mask_argument("", value) }))
+        .map(|(name, value)| {
+            (name.as_str(), if is_secret(name) { MASK.to_owned() } else { mask_argument(&mut Arguments::default(), value) })
+        })
         .collect_tree()
 }
 
@@ -141,9 +141,9 @@ pub(crate) fn mask_comments(text: &str) -> String {
 /// `None` if the text is not valid TOML.
 fn mask_toml(text: &str, with_values: bool) -> Option<String> {
     let mut masked = String::new();
-    for Scalar { span, is_selected, previous } in scalars(text, |path| is_secret(path) || is_node_command(path))? {
+    for Scalar { span, is_selected, arguments } in scalars(text, |path| is_secret(path) || is_node_command(path))? {
         masked += &mask_between_values(&text[masked.len()..span.start]);
-        masked += &if with_values { mask_scalar(&text[span], is_selected, previous.as_deref()) } else { text[span].to_owned() };
+        masked += &if with_values { mask_scalar(&text[span], is_selected, arguments) } else { text[span].to_owned() };
     }
     masked += &mask_between_values(&text[masked.len()..]);
     Some(masked)
@@ -152,8 +152,8 @@ fn mask_toml(text: &str, with_values: bool) -> Option<String> {
 struct Scalar {
     span: Range<usize>,
     is_selected: bool,
-    /// For an item of a list, the item before it. Empty for the first one, and for a variable.
-    previous: Option<String>,
+    /// For an item of a list, it has read the items before it. For a variable, it has read nothing.
+    arguments: Option<Arguments>,
 }
 
 /// Each value, in order, and whether its path is selected. `None` if the text is not valid TOML.
@@ -167,7 +167,7 @@ fn scalars(text: &str, is_selected: fn(&str) -> bool) -> Option<Vec<Scalar>> {
 }
 
 fn collect_scalars(
-    (path, previous): (&str, Option<&str>),
+    (path, arguments): (&str, Option<&Arguments>),
     value: &Spanned<DeValue<'_>>,
     is_selected: fn(&str) -> bool,
     scalars: &mut Vec<Scalar>,
@@ -175,29 +175,32 @@ fn collect_scalars(
     let path = if path.len() > PATH_BYTES_MAX { SECRETS[0] } else { path };
     match value.get_ref() {
         DeValue::Table(table) => {
-            let previous = path.ends_with(".env").then_some("");
-            table
-                .iter()
-                .for_each(|(key, value)| collect_scalars((&format!("{path}.{}", key.get_ref()), previous), value, is_selected, scalars));
-        }
-        DeValue::Array(items) => {
-            let previous = std::iter::once("").chain(items.iter().map(|item| item.get_ref().as_str().unwrap_or_default()));
-            for (item, previous) in items.iter().zip(previous) {
-                let path = if !is_selected(path) && is_secret_option(previous) { previous } else { path };
-                collect_scalars((path, Some(previous)), item, is_selected, scalars);
+            let arguments = path.ends_with(".env").then(Arguments::default);
+            for (key, value) in table {
+                collect_scalars((&format!("{path}.{}", key.get_ref()), arguments.as_ref()), value, is_selected, scalars);
             }
         }
-        _ => scalars.push(Scalar { span: value.span(), is_selected: is_selected(path), previous: previous.map(str::to_owned) }),
+        DeValue::Array(items) => {
+            let mut arguments = Arguments::default();
+            let mut previous = "";
+            for item in items {
+                let path = if !is_selected(path) && is_secret_option(previous) { previous } else { path };
+                collect_scalars((path, Some(&arguments)), item, is_selected, scalars);
+                previous = item.get_ref().as_str().unwrap_or_default();
+                arguments.secrets_in(previous);
+            }
+        }
+        _ => scalars.push(Scalar { span: value.span(), is_selected: is_selected(path), arguments: arguments.cloned() }),
     }
 }
 
-fn mask_scalar(source: &str, is_secret: bool, previous: Option<&str>) -> String {
+fn mask_scalar(source: &str, is_secret: bool, arguments: Option<Arguments>) -> String {
     match opening_quote(source) {
         Some(quote) => {
             let content = &source[quote.len()..source.len() - quote.len()];
-            let masked = match previous {
+            let masked = match arguments {
                 _ if is_secret => stars(content),
-                Some(previous) => mask_argument(previous, content),
+                Some(mut arguments) => mask_argument(&mut arguments, content),
                 None => mask_text(content),
             };
             format!("{quote}{masked}{quote}")
@@ -357,6 +360,15 @@ mod tests {
         let command = ["env", "MYSQL_PWD=one", "curl", "-u", "me:two", "sh", "-c", "curl -u me:three x"].map(str::to_owned);
         assert_eq!(of_invocation(&command, &BTreeMap::new()), ["one", "two", "three"]);
         let masked = ["env", "MYSQL_PWD=***", "curl", "-u", "me:***", "sh", "-c", "curl -u me:*******"];
+        assert_eq!(mask_command(&command), masked);
+        assert_eq!(mask_plan(&format!("command = {command:?}")), format!("command = {masked:?}"));
+    }
+
+    #[test]
+    fn a_short_option_is_a_password_only_for_some_programs() {
+        let command = ["sshpass", "-p", "one", "ssh", "-p", "22", "db", "mysql", "-uapp", "-ptwo"].map(str::to_owned);
+        assert_eq!(of_invocation(&command, &BTreeMap::new()), ["one", "two"]);
+        let masked = ["sshpass", "-p", "***", "ssh", "-p", "22", "db", "mysql", "-uapp", "-p***"];
         assert_eq!(mask_command(&command), masked);
         assert_eq!(mask_plan(&format!("command = {command:?}")), format!("command = {masked:?}"));
     }

@@ -7,13 +7,14 @@ use std::time::Duration;
 use bollard::query_parameters::LogsOptionsBuilder;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
+use tokio::io::AsyncWriteExt;
 
 use super::DockerCluster;
 use super::requests::{RequestCounter, RequestCounts};
 use crate::cluster::daemon::{engine_error, with_timeout};
 use crate::cluster::{Cluster, ClusterError, Node};
 use crate::ids::BrokerId;
-use crate::masking::Masked;
+use crate::masking::{LOG_MODE, Masked};
 
 /// Maximum bytes read of one node's log. The engine keeps no more than this (see `container`).
 pub(super) const LOG_BYTES_MAX: usize = 256 << 20;
@@ -60,6 +61,12 @@ fn write_error(path: &Path) -> impl FnOnce(std::io::Error) -> ClusterError + use
     move |source| ClusterError::File { path, source }
 }
 
+async fn write_log(path: &Path, text: &str) -> std::io::Result<()> {
+    let mut file = tokio::fs::File::options().write(true).create(true).truncate(true).mode(LOG_MODE).open(path).await?;
+    file.write_all(text.as_bytes()).await?;
+    file.flush().await
+}
+
 impl DockerCluster {
     /// Saves each node's log to a directory, creating it if needed: `broker-1.log`, or `controller-4.log` for a dedicated controller. Only
     /// the tail of a long log is saved. If one log is unavailable, for example because its container is gone, the others are still saved.
@@ -81,7 +88,7 @@ impl DockerCluster {
     async fn save_log(&self, node: &Node, path: PathBuf) -> Result<SavedLog, ClusterError> {
         let log = self.read_log(node.id, LogRange::Last { bytes: SAVED_BYTES_MAX }).await?;
         let note = if log.bytes_cut > 0 { format!("[chaos: {} earlier bytes omitted]\n", log.bytes_cut) } else { String::new() };
-        tokio::fs::write(&path, note + &log.masked()).await.map_err(write_error(&path))?;
+        write_log(&path, &(note + &log.masked())).await.map_err(write_error(&path))?;
         Ok(SavedLog { node: node.id, path, bytes_cut: log.bytes_cut, requests: log.requests.finish().filter(|_| !self.is_reused()) })
     }
 

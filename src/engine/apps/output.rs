@@ -1,8 +1,9 @@
-//! Saves what a process prints, with a size limit, and masks each line before anything else is derived from it.
+//! Saves what a process prints, with a size limit, and masks each line before it is saved or anything is derived from it.
 
 use std::collections::VecDeque;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -11,7 +12,7 @@ use crate::clock::Moment;
 use crate::cluster::guest::GuestOutput;
 use crate::engine::recorder::lock;
 use crate::engine::traffic::Printed;
-use crate::masking::{Masked, Masker};
+use crate::masking::{LOG_MODE, Masked, Masker};
 use crate::record::apps::QUOTED_LINES;
 use crate::record::evidence::log;
 
@@ -55,7 +56,7 @@ pub(in crate::engine) struct OutputLog {
     /// The first line of the last series of errors, and when that series ended.
     logged_error: Option<(Masked, Moment)>,
     written_at: Moment,
-    /// Gets each line of an application. Only such a file keeps the secrets that chaos has not given to the process.
+    /// Gets each line of an application.
     pub(in crate::engine) printed: Option<Arc<Mutex<Printed>>>,
 }
 
@@ -88,11 +89,12 @@ impl OutputLog {
             let partial = &mut self.partial[stream];
             partial.extend_from_slice(&part[..part.len().min(LINE_BYTES_MAX - partial.len())]);
             if part.ends_with(b"\n") {
-                let line = String::from_utf8_lossy(&std::mem::take(partial)).into_owned();
+                let bytes = std::mem::take(partial);
+                let line = String::from_utf8_lossy(&bytes);
                 if stream == 0 {
                     on_line(&line);
                 }
-                text += &self.process_line(stream, &line);
+                self.process_line(stream, &line, &mut text);
             }
         }
         self.save(&text);
@@ -100,7 +102,8 @@ impl OutputLog {
 
     /// Adds a line of chaos's own.
     pub(in crate::engine) fn note(&mut self, line: &str) {
-        let text = self.process_line(1, line);
+        let mut text = String::new();
+        self.process_line(1, line, &mut text);
         self.save(&text);
     }
 
@@ -120,19 +123,21 @@ impl OutputLog {
 
     /// Returns the last lines.
     pub(in crate::engine) fn finish(mut self) -> Vec<Masked> {
+        let mut text = String::new();
         for (stream, partial) in std::mem::take(&mut self.partial).iter().enumerate().filter(|(_, partial)| !partial.is_empty()) {
-            let text = self.process_line(stream, &String::from_utf8_lossy(partial));
-            self.save(&text);
+            self.process_line(stream, &String::from_utf8_lossy(partial), &mut text);
         }
+        self.save(&text);
         let incomplete = self.error.as_ref().map(|error| Masked::new(&format!("chaos: the saved output is incomplete: {error}")));
         self.last_lines().into_iter().chain(incomplete).collect()
     }
 
-    /// Returns the line to save.
-    fn process_line(&mut self, stream: usize, line: &str) -> String {
-        let (masker, line) = (&mut self.maskers[stream], line.trim_end_matches(['\r', '\n']));
-        let masked = masker.mask(line);
-        let saved = if self.printed.is_some() { masker.without_values(line) } else { masked.to_string() };
+    /// Appends the masked line to `to_save`.
+    fn process_line(&mut self, stream: usize, line: &str, to_save: &mut String) {
+        let line = line.trim_end_matches(['\r', '\n']);
+        let masked = self.maskers[stream].mask(line);
+        to_save.push_str(&masked);
+        to_save.push('\n');
         if !masked.trim().is_empty() && !super::verifiable::is_event(line) {
             let mark = error_marker(&masked);
             if let Some(printed) = &self.printed {
@@ -145,7 +150,6 @@ impl OutputLog {
             self.last.push_back(masked);
             self.last.drain(..self.last.len().saturating_sub(LAST_LINES));
         }
-        saved + "\n"
     }
 
     fn save(&mut self, text: &str) {
@@ -161,7 +165,7 @@ impl OutputLog {
         }
         let file = match &mut self.file {
             Some(file) => file,
-            none => none.insert(OpenOptions::new().create(true).append(true).open(&self.path)?),
+            none => none.insert(OpenOptions::new().create(true).append(true).mode(LOG_MODE).open(&self.path)?),
         };
         file.write_all(text.as_bytes())
     }
@@ -169,6 +173,8 @@ impl OutputLog {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::MetadataExt;
+
     use super::*;
 
     #[test]
@@ -215,21 +221,23 @@ mod tests {
     }
 
     #[test]
-    fn only_the_file_of_an_application_keeps_its_own_secrets() {
+    fn the_file_of_an_application_is_masked_across_chunks_and_lines() {
         let folder = tempfile::tempdir().unwrap();
-        for (is_app, saved) in [(true, "ERROR password=admin-secret\n"), (false, "ERROR password=********\n")] {
-            let (path, printed) = (folder.path().join(is_app.to_string()), Arc::default());
-            let mut output = OutputLog::new(path.clone(), Masker::default());
-            output.printed = is_app.then(|| Arc::clone(&printed));
-            output.write(Moment(0), &GuestOutput::Err("ERROR password=admin-secret\n".into()), |_| {});
-            let derived = format!("{:?} {:?} {:?}", lock(&printed).take("app", 0), output.logged_error(), output.finish());
-            assert!(derived.contains("ERROR password") && !derived.contains("admin"), "{derived}");
-            assert_eq!(std::fs::read_to_string(path).unwrap(), saved);
+        let (path, printed) = (folder.path().join("app-0.log"), Arc::default());
+        let mut output = OutputLog::new(path.clone(), Masker::default());
+        output.printed = Some(Arc::clone(&printed));
+        for chunk in ["ERROR password=made-", "up\nProperty: db.password\n", "Value: made-up\n"] {
+            output.write(Moment(0), &GuestOutput::Err(chunk.into()), |_| {});
+            output.write(Moment(0), &GuestOutput::Out("tick\n".into()), |_| {});
         }
+        let derived = format!("{:?} {:?} {:?}", lock(&printed).take("app", 0), output.logged_error(), output.finish());
+        assert!(derived.contains("ERROR password") && !derived.contains("made"), "{derived}");
+        let saved = "tick\nERROR password=********\nProperty: db.password\ntick\nValue: ********\ntick\n";
+        assert_eq!(std::fs::read_to_string(path).unwrap(), saved);
     }
 
     #[test]
-    fn output_is_bounded_masked_and_keeps_its_end() {
+    fn output_is_bounded_masked_private_and_keeps_its_end() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("app-0.log");
         let mut output = OutputLog::new(path.clone(), Masker::new(["hunter2"]));
@@ -244,5 +252,8 @@ mod tests {
         assert!(std::fs::read_to_string(&path).unwrap().ends_with("password ********\nno line end\n"));
         let sizes: Vec<u64> = std::fs::read_dir(folder.path()).unwrap().map(|file| file.unwrap().metadata().unwrap().len()).collect();
         assert!(sizes.len() == 2 && sizes.iter().all(|size| *size <= FILE_BYTES_MAX), "{sizes:?}");
+        for file in [path.with_extension("log.1"), path] {
+            assert_eq!(file.metadata().unwrap().mode() & 0o777, 0o600);
+        }
     }
 }

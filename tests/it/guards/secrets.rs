@@ -1,4 +1,7 @@
-//! An application prints secrets in every known form. Only its own log file may keep them.
+//! Programs print secrets in every known form. No file of a result may keep them, and only its owner may read it.
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -24,7 +27,7 @@ fn planted(seed: u64) -> (String, Vec<String>) {
     (lines.concat(), secrets)
 }
 
-fn readable(path: &std::path::Path, bytes: &[u8]) -> String {
+fn readable(path: &Path, bytes: &[u8]) -> String {
     let mut plain = Vec::new();
     if path.extension().is_some_and(|end| end == "gz") {
         std::io::copy(&mut flate2::read::MultiGzDecoder::new(bytes), &mut plain).unwrap();
@@ -32,27 +35,42 @@ fn readable(path: &std::path::Path, bytes: &[u8]) -> String {
     String::from_utf8_lossy(&[bytes, &plain].concat()).into_owned()
 }
 
+fn mode(path: &Path) -> u32 {
+    path.metadata().unwrap().permissions().mode() & 0o777
+}
+
 #[test]
-fn no_output_of_a_run_a_suite_or_a_hunt_has_a_secret_that_the_application_printed() {
+fn no_output_of_a_run_a_suite_or_a_hunt_has_a_secret_that_a_program_printed() {
     const GIVEN: &str = "handed-over-by-chaos";
     let first: u64 = std::env::var("PROPTEST_RNG_SEED").map_or_else(|_| std::process::id().into(), |seed| seed.parse().unwrap());
     let commands = ["run app.toml --allow-exec", "suite --faults app-kill --feed orders", "hunt --for 20s --feed orders"];
-    for (seed, command) in (first..).zip(commands.iter().cycle().take(6)) {
+    let commands = commands.iter().cycle().take(6).chain(&["run commands.toml --allow-exec"]);
+    for (seed, command) in (first..).zip(commands) {
         let (fake, (lines, secrets)) = (Fake::start(State::Healthy), planted(seed));
         let write = |name: &str, text: &str| std::fs::write(fake.folder.path().join(name), text).unwrap();
         write("lines", &lines);
-        write("app.sh", "echo ERROR tried $DB_PASSWORD; sleep 2; cat lines; exit 1");
+        write("apps.sh", "echo ERROR tried $DB_PASSWORD; sleep 2; cat lines; exit 1");
+        write("helper.sh", "echo ERROR tried $DB_PASSWORD; cat lines >&2");
+        write("check.sh", "echo ERROR tried $DB_PASSWORD; cat lines; exit 1");
         let head = "name = 'p'\nphases = { warmup = '0s', steady = '4s', recovery = '0s' }\n";
-        write("app.toml", &format!("{head}[[apps]]\nname = 'app'\ncommand = ['sh', 'app.sh']\n"));
-        let script = if command.starts_with("run") { "" } else { " -- sh app.sh" };
+        let [app, helper, check] =
+            ["apps", "helper", "check"].map(|kind| format!("[[{kind}]]\nname = '{kind}'\ncommand = ['sh', '{kind}.sh']\n"));
+        write("app.toml", &format!("{head}{app}"));
+        let load = "[[topic]]\nname = 't'\npartitions = 1\nreplication = 1\n[[producers]]\nname = 'g'\ntopics = ['t']\nrate = '20/s'\n";
+        write("commands.toml", &format!("{}{load}{helper}{check}", head.replace("4s", "1s")));
+        let script = if command.starts_with("run") { "" } else { " -- sh apps.sh" };
         let printed = text(&fake.chaos(&format!("{command} --out out{script}")).env("DB_PASSWORD", GIVEN).output().unwrap());
         let outputs = files(&fake.folder.path().join("out")).into_iter().map(|(path, bytes)| (readable(&path, &bytes), path));
-        let (logs, mut others): (Vec<_>, Vec<_>) =
-            outputs.partition(|(_, path)| path.parent().unwrap().ends_with("apps") && path.extension().is_some_and(|end| end == "log"));
-        assert!(logs.iter().any(|(log, _)| secrets.iter().all(|secret| log.contains(secret)) && !log.contains(GIVEN)), "{printed}");
+        let (logs, mut others): (Vec<_>, Vec<_>) = outputs.partition(|(_, path)| path.extension().is_some_and(|end| end == "log"));
+        let whole_logs = logs.iter().filter(|(log, _)| log.matches("planted").count() >= secrets.len()).count();
+        assert!(whole_logs >= if command.contains("commands.toml") { 2 } else { 1 }, "`{command}` saved {whole_logs} logs: {printed}");
         assert!(others.iter().any(|(text, _)| text.contains("planted")), "`{command}` quotes no line: {printed}");
+        assert_eq!(mode(&fake.folder.path().join("out")), 0o700, "{command}");
+        for (_, path) in &logs {
+            assert_eq!(mode(path), 0o600, "{}", path.display());
+        }
         others.push((printed, "the terminal".into()));
-        for (text, path) in others {
+        for (text, path) in others.into_iter().chain(logs) {
             let leaked = secrets.iter().map(String::as_str).chain([GIVEN]).find(|secret| text.contains(secret));
             assert_eq!(leaked, None, "`{command}`, seed {seed}: {}", path.display());
         }

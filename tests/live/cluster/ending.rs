@@ -39,7 +39,9 @@ async fn a_node_that_exits_during_startup_is_reported_with_its_last_output() {
     let error = DockerCluster::up(&spec, &run, &options).await.unwrap_err();
     assert!(matches!(error, ClusterError::NodeEnded { node: BrokerId(1), .. }), "{error}");
     assert!(error.to_string().contains("num.io.threads"), "{error}");
-    assert!(std::fs::read_to_string(folder.path().join("broker-1.log")).unwrap().contains("num.io.threads"));
+    let log = folder.path().join("broker-1.log");
+    assert!(std::fs::read_to_string(&log).unwrap().contains("num.io.threads"));
+    assert_eq!(std::os::unix::fs::MetadataExt::mode(&log.metadata().unwrap()) & 0o777, 0o600);
     assert_nothing_left(run.as_str()).await;
 }
 
