@@ -111,7 +111,7 @@ pub(crate) struct FlowFinding {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Example {
     /// `None`: an output that has none.
-    pub(crate) id: Option<String>,
+    pub(crate) id: Option<Masked>,
     /// `TOPIC/PARTITION@OFFSET`, or `line N` of a command's output.
     pub(crate) place: String,
 }

@@ -126,7 +126,7 @@ fn merged(spans: impl IntoIterator<Item = FindingSpan>, gap_ms: i64) -> Vec<Find
 pub(crate) struct PendingExamples {
     pub(super) inputs: Inputs,
     pub(super) source: IdSource,
-    pub(super) seed: u64,
+    pub(super) printer: ids::IdPrinter,
     pub(super) wanted: ExampleSlots,
 }
 
@@ -137,9 +137,9 @@ impl PendingExamples {
 
     /// Processes an input during the second read. Ends the read when every example is complete.
     pub(crate) fn input(&mut self, partition: &TopicPartition, entry: &RecordEntry<'_>, findings: &mut [FlowFinding]) -> ControlFlow<()> {
-        let slot = ids::of_input(&self.source, self.seed, partition, entry).and_then(|id| self.inputs.find(id));
+        let slot = ids::of_input(&self.source, self.printer.seed, partition, entry).and_then(|id| self.inputs.find(id));
         for finding in slot.and_then(|slot| self.wanted.remove(&slot)).unwrap_or_default() {
-            let id = ids::text(&self.source, self.seed, partition, entry);
+            let id = self.printer.record(&self.source, partition, entry);
             findings[finding].examples.push(Example { id, place: location(partition, entry) });
         }
         if self.is_empty() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
@@ -149,7 +149,7 @@ impl PendingExamples {
     pub(crate) fn input_line(&mut self, number: u64, line: &[u8], findings: &mut [FlowFinding]) {
         let slot = ids::of_input_line(&self.source, line).and_then(|id| self.inputs.find(id));
         for finding in slot.and_then(|slot| self.wanted.remove(&slot)).unwrap_or_default() {
-            findings[finding].examples.push(Example { id: ids::text_of_line(&self.source, line), place: format!("line {number}") });
+            findings[finding].examples.push(Example { id: self.printer.line(&self.source, line), place: format!("line {number}") });
         }
     }
 }

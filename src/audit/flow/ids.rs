@@ -11,6 +11,8 @@ use crate::kafka::wire::log::RecordEntry;
 use crate::load::content::{FRAMING_BYTES, Written};
 use crate::load::id::{ID_HEADER, RecordId};
 use crate::load::payload;
+use crate::masking::names::has_secret_ending;
+use crate::masking::{MASK, Masked, Masker};
 use crate::model::IdSource;
 
 const TEXT_CHARS_MAX: usize = 100;
@@ -136,21 +138,44 @@ pub(crate) fn stale_ids(source: &IdSource, seed: u64, line: &[u8], named: &mut F
     is_stale
 }
 
-pub(super) fn text(source: &IdSource, seed: u64, partition: &TopicPartition, entry: &RecordEntry<'_>) -> Option<String> {
-    if *source == IdSource::Generated {
-        return generated_id(seed, entry).map(|id| id.to_string());
-    }
-    named(source, partition, entry).as_deref().map(printable)
+/// Turns IDs into the text that a result keeps. An ID can be the whole value of a record, so it is masked before it is shortened.
+#[derive(Debug)]
+pub(super) struct IdPrinter {
+    pub(super) seed: u64,
+    pub(super) masker: Masker,
 }
 
-pub(super) fn text_of_line(source: &IdSource, line: &[u8]) -> Option<String> {
-    if *source == IdSource::Generated {
-        return RecordId::all_in(line).next().map(|id| id.to_string());
+impl IdPrinter {
+    pub(super) fn record(&self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) -> Option<Masked> {
+        if *source == IdSource::Generated {
+            return generated_id(self.seed, entry).map(|id| Masked::new(&id.to_string()));
+        }
+        named(source, partition, entry).map(|id| self.named(source, &id))
     }
-    named_in_line(source, line).as_deref().map(printable)
+
+    pub(super) fn line(&self, source: &IdSource, line: &[u8]) -> Option<Masked> {
+        if *source == IdSource::Generated {
+            return RecordId::all_in(line).next().map(|id| Masked::new(&id.to_string()));
+        }
+        named_in_line(source, line).map(|id| self.named(source, &id))
+    }
+
+    fn named(&self, source: &IdSource, id: &[u8]) -> Masked {
+        if let IdSource::Header(name) | IdSource::Pointer(name) = source
+            && has_secret_ending(name)
+        {
+            return Masked::new(MASK);
+        }
+        let masked = self.masker.clone().mask(&String::from_utf8_lossy(id));
+        let printable = |character: char| if character.is_control() { char::REPLACEMENT_CHARACTER } else { character };
+        Masked::new(&String::from_iter(masked.chars().take(TEXT_CHARS_MAX).map(printable)))
+    }
 }
 
-fn printable(id: &[u8]) -> String {
-    let printable = |character: char| if character.is_control() { char::REPLACEMENT_CHARACTER } else { character };
-    String::from_utf8_lossy(id).chars().take(TEXT_CHARS_MAX).map(printable).collect()
+#[test]
+fn an_example_has_no_secret() {
+    let printer = IdPrinter { seed: 0, masker: Masker::new(["handed-over"]) };
+    let text = |source| printer.line(&source, br#"{"user":"ann","password":"made-up","note":"handed-over"}"#).unwrap();
+    assert_eq!(text(IdSource::Value), r#"{"user":"ann","password":"********","note":"********"}"#);
+    assert_eq!([text(IdSource::Pointer("/user".into())), text(IdSource::Pointer("/password".into()))], ["ann", MASK]);
 }

@@ -26,7 +26,7 @@ use crate::digits::counted;
 use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::wire::log::RecordEntry;
 use crate::kafka::wire::step_marker::StepMarker;
-use crate::masking::Masked;
+use crate::masking::{Masked, Masker};
 use crate::model::{FlowSpec, IdSource, InputCondition};
 use crate::record::effects::{Example, FindingKind, FlowCounts, FlowLatency, FlowOutcome};
 use crate::record::histogram::LatencyHistogram;
@@ -45,6 +45,7 @@ pub(crate) struct FlowSetup {
 #[derive(Debug)]
 pub(crate) struct FlowCheck {
     setup: FlowSetup,
+    printer: ids::IdPrinter,
     inputs: Inputs,
     findings: FlowFindings,
     tally: FlowTally,
@@ -82,6 +83,7 @@ fn location(partition: &TopicPartition, entry: &RecordEntry<'_>) -> String {
 impl FlowCheck {
     pub(crate) fn new(setup: FlowSetup) -> Self {
         Self {
+            printer: ids::IdPrinter { seed: setup.seed, masker: Masker::default() },
             setup,
             inputs: Inputs::default(),
             findings: FlowFindings::default(),
@@ -166,7 +168,7 @@ impl FlowCheck {
         let at_ms = self.time_ms(entry);
         if self.named.is_empty() {
             self.tally.without_input += 1;
-            let example = || Example { id: ids::text(source, self.setup.seed, partition, entry), place: location(partition, entry) };
+            let example = || Example { id: self.printer.record(source, partition, entry), place: location(partition, entry) };
             self.findings.add_output(Some(at_ms), example);
         }
         for &slot in &self.named {
@@ -245,7 +247,7 @@ impl FlowCheck {
         let max_ms = self.latency.max_us() / 1_000;
         let latency = latency.map(|(p50_ms, p99_ms)| FlowLatency { p50_ms: p50_ms.min(max_ms), p99_ms: p99_ms.min(max_ms), max_ms });
         let (findings, wanted) = self.findings.finish();
-        let examples = PendingExamples { inputs: self.inputs, source: self.setup.spec.input_id, seed: self.setup.seed, wanted };
+        let examples = PendingExamples { inputs: self.inputs, source: self.setup.spec.input_id, printer: self.printer, wanted };
         (FlowOutcome { counts, latency, findings, unknown }, examples)
     }
 

@@ -96,7 +96,10 @@ const FOUR: &str = "a #0; a #1; b #2; a #3";
 fn each_outcome_of_an_input_is_counted_once() {
     let outcome = check(setup("generated", committed(3)), FOUR, "#0 #0; x invoice-#0; x none", "x #2");
     assert_eq!(counts(&outcome), "dead_lettered=1 delivered=1 duplicated=1 missing=1 surplus_outputs=1 unread=1 without_input=1");
-    let examples = outcome.findings.iter().map(|of| (of.kind, of.first_ms, of.examples[0].id.clone(), of.examples[0].place.as_str()));
+    let examples = outcome
+        .findings
+        .iter()
+        .map(|of| (of.kind, of.first_ms, of.examples[0].id.clone().map(String::from), of.examples[0].place.as_str()));
     let expected = [
         (FindingKind::Missing, Some(100), Some(id(1)), "in/0@1"),
         (FindingKind::Duplicated, Some(0), Some(id(0)), "in/0@0"),
@@ -267,5 +270,5 @@ fn the_lines_of_a_command_are_inputs_without_a_time() {
     (1..).zip(lines).for_each(|(number, line)| examples.input_line(number, line.as_bytes(), &mut outcome.findings));
     assert_eq!(counts(&outcome), "delivered=2 duplicated=1 missing=1 out_of_order=null surplus_outputs=1");
     assert_eq!((outcome.latency, outcome.findings[0].first_ms), (None, None));
-    assert_eq!(outcome.findings[0].examples, [Example { id: Some("3".to_owned()), place: "line 4".to_owned() }]);
+    assert_eq!(outcome.findings[0].examples, [Example { id: Some("3".into()), place: "line 4".to_owned() }]);
 }
