@@ -40,6 +40,8 @@ pub(crate) struct FlowSetup {
     pub(crate) readers: Readers,
     /// The hashes of the named IDs that a command printed before the run.
     pub(crate) stale: FxHashSet<u64>,
+    /// Knows the secrets that the applications were given, which their records can hold.
+    pub(crate) masker: Masker,
 }
 
 #[derive(Debug)]
@@ -83,7 +85,7 @@ fn location(partition: &TopicPartition, entry: &RecordEntry<'_>) -> String {
 impl FlowCheck {
     pub(crate) fn new(setup: FlowSetup) -> Self {
         Self {
-            printer: ids::IdPrinter { seed: setup.seed, masker: Masker::default() },
+            printer: ids::IdPrinter { seed: setup.seed, masker: setup.masker.clone() },
             setup,
             inputs: Inputs::default(),
             findings: FlowFindings::default(),

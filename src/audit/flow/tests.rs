@@ -64,7 +64,7 @@ fn setup(source: &str, position: Option<ReadPosition>) -> FlowSetup {
         within: Duration::ZERO,
     };
     let readers = Readers { positions: BTreeMap::from_iter(position.map(|position| (partition("in"), position))), ..Readers::default() };
-    FlowSetup { spec, seed: SEED, origin_ms: 0, readers, stale: FxHashSet::default() }
+    FlowSetup { spec, seed: SEED, origin_ms: 0, readers, stale: FxHashSet::default(), masker: Masker::default() }
 }
 
 fn committed(offset: i64) -> Option<ReadPosition> {

@@ -156,7 +156,9 @@ impl<'a> FlowWorkload<'a> {
         let began = commands.clock.now();
         let origin_ms = commands.clock.unix_us_of(events.origin()) / 1_000;
         let stale = lock(&self.stale).remove(&spec.name).unwrap_or_default();
-        let setup = FlowSetup { spec: spec.clone(), seed: self.plan.seed, origin_ms, readers, stale };
+        let secrets = self.plan.apps.iter().flat_map(|app| app.program.secrets.iter().cloned()).collect();
+        let masker = commands.env.masker(&Program { secrets, ..Program::default() });
+        let setup = FlowSetup { spec: spec.clone(), seed: self.plan.seed, origin_ms, readers, stale, masker };
         let sink = spec.to.command().map(|program| commands.command(&spec.name, program));
         let reader = CommittedReader { stall_timeout: spec.within, ..commands.reader.clone() };
         let source = lock(&self.sources).remove(&spec.name);

@@ -69,8 +69,14 @@ impl SourceFlow {
 
     /// The number of inputs that still need an output.
     async fn without_output(&self, inputs: &SourceLines) -> Option<u64> {
-        let setup =
-            FlowSetup { spec: self.spec.clone(), seed: self.seed, origin_ms: 0, readers: Readers::default(), stale: Default::default() };
+        let setup = FlowSetup {
+            spec: self.spec.clone(),
+            seed: self.seed,
+            origin_ms: 0,
+            readers: Readers::default(),
+            stale: Default::default(),
+            masker: Default::default(),
+        };
         let counts = flows::check(setup, Some(inputs), &self.reader, self.sink.as_ref(), &|_| {}).await.counts;
         // `missing` is unknown only if none was found.
         Some(counts.missing.unwrap_or(0) + counts.unconfirmed? + counts.unread?)
