@@ -10,8 +10,6 @@ use crate::model::units;
 use crate::plan::{self, PlanError, canary};
 use crate::run::{DryRun, Permissions, Prepared};
 
-const NAME: &str = "chaos watch";
-
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("bootstrap", |bootstrap| bootstrap.required(true)), after_help = "\
 Examples:
@@ -40,8 +38,8 @@ fn length(text: &str) -> Result<Duration, &'static str> {
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let prepare = async {
         let existing = arguments.cluster.connect().await?.ok_or_else(|| UsageError("--bootstrap is required".to_owned()))?;
-        let text = canary::text(existing.survey.brokers.len(), existing.canary_replication().await?, arguments.lasts);
-        let checked = plan::read(NAME, &existing.additions.apply(&text)).map_err(PlanError::from)?;
+        let text = canary::text(existing.survey.brokers.len(), arguments.lasts);
+        let checked = plan::read(canary::PATH, &existing.additions.apply(&text)).map_err(PlanError::from)?;
         anyhow::Ok(Prepared { checked, existing: Some(existing.for_one_run()), permissions: Permissions::default() })
     };
     if arguments.dry_run {
@@ -49,5 +47,5 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         let found = DryRun::of(&prepared.checked.plan, prepared.site(None), prepared.permissions).await?;
         return print_dry_run(None, &KubeTarget::default(), &prepared, found, arguments.output.json, globals);
     }
-    execute(NAME, prepare, &arguments.output, None, |_| {}, globals).await
+    execute(canary::PATH, prepare, &arguments.output, None, |_| {}, globals).await
 }

@@ -2,10 +2,21 @@
 
 use std::time::Duration;
 
+use super::Scenario;
+
+/// It stands where other plans have the path of their file.
+pub(crate) const PATH: &str = "chaos watch";
+
 const RECORDS_PER_PARTITION_SECOND: usize = 10;
+const REPLICAS: usize = 3;
+
+pub(crate) fn is_its_plan(plan: &Scenario) -> bool {
+    plan.source.path == PATH && plan.watch.is_some()
+}
 
 /// The run of a watch spreads the leaders over the brokers. `duration` is `None` for a watch that ends with a signal.
-pub(crate) fn text(brokers: usize, replication: u16, duration: Option<Duration>) -> String {
+pub(crate) fn text(brokers: usize, duration: Option<Duration>) -> String {
+    let replication = REPLICAS.min(brokers);
     let duration = duration.map(|duration| format!("for = \"{}\"\n", super::units::show_duration(duration))).unwrap_or_default();
     let rate = RECORDS_PER_PARTITION_SECOND * brokers;
     let expectations = ["records.failed", "records.indeterminate", "records.lost", "outage.hang"];
@@ -43,8 +54,9 @@ mod tests {
 
     #[test]
     fn there_is_a_partition_for_every_broker() {
-        let plan = crate::plan::read("watch", &text(3, 2, Some(Duration::from_secs(90)))).unwrap().plan;
+        let plan = crate::plan::read(PATH, &text(2, Some(Duration::from_secs(90)))).unwrap().plan;
         assert_eq!(plan.watch.unwrap().lasts, Some(Duration::from_secs(90)));
-        assert_eq!((plan.topics[0].partitions, plan.topics[0].replication.count()), (3, 2));
+        assert_eq!((plan.topics[0].partitions, plan.topics[0].replication.count()), (2, 2));
+        assert!(is_its_plan(&plan));
     }
 }

@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
+use super::RunError;
 use super::error::TopicsError;
-use super::{Existing, RunError};
-use crate::cluster::existing::{Survey, prefix_of};
+use crate::cluster::existing::Survey;
 use crate::cluster::{ClusterError, Node, RunId};
 use crate::digits::listed;
 use crate::fault::operation;
@@ -21,7 +21,7 @@ use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, End, NewTopic, Placement, rejects_placement};
 use crate::model::TopicSpec;
 use crate::ordering::{CollectTree, Tree};
-use crate::plan::Scenario;
+use crate::plan::{Scenario, canary};
 use crate::record::course::{Subject, TopicChange};
 use crate::record::unapplied::Unapplied;
 use crate::step::{self, new_topic};
@@ -32,8 +32,6 @@ const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(60);
 const TIMEOUT_PER_PARTITION: Duration = Duration::from_millis(20);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-const CANARY_REPLICAS: usize = 3;
 
 /// How the new topics of an existing cluster differ from what was asked for.
 #[derive(Debug, Default)]
@@ -54,7 +52,9 @@ pub(super) async fn create(admin: &Admin, nodes: &[Node], plan: &Scenario, surve
     let new = new_topics(plan, survey);
     let listeners = listeners(nodes);
     if let Err(error) = admin.create_topics(&new).await {
-        return Err(rejection(admin, &new, listeners.len(), error).await);
+        let replication_factor = canary_factor(plan, rejection(admin, &new, listeners.len(), error).await)?;
+        let placement = Placement::Counted { partitions: plan.topics[0].partitions, replication_factor };
+        admin.create_topics(&[NewTopic { placement, ..new[0].clone() }]).await.map_err(TopicsError::from)?;
     }
     let absent = survey.map(Survey::absent_brokers).unwrap_or_default();
     until_served(admin, &listeners, &plan.topics, &absent).await?;
@@ -127,7 +127,7 @@ pub(super) async fn validate(admin: &Admin, plan: &Scenario, survey: &Survey, ru
             }
         }
         if let Err(error) = survey.validated.validate(admin, run.as_str(), topic).await {
-            return Err(rejection(admin, std::slice::from_ref(topic), survey.brokers.len(), error).await);
+            canary_factor(plan, rejection(admin, std::slice::from_ref(topic), survey.brokers.len(), error).await)?;
         }
     }
     if !rejects_assignments {
@@ -137,28 +137,8 @@ pub(super) async fn validate(admin: &Admin, plan: &Scenario, survey: &Survey, ru
     Ok(vec![format!("the cluster accepts no assignment, and the run is refused if the controller places a replica on broker {absent}")])
 }
 
-impl Existing {
-    /// Three replicas, or as many as a topic policy requires. If it accepts no number, the creation of the canary reports why.
-    pub(crate) async fn canary_replication(&self) -> Result<u16, RunError> {
-        let (admin, brokers) = (self.endpoint.admin(self.survey.listeners()), self.survey.brokers.len());
-        let replication_factor = brokers.min(CANARY_REPLICAS) as u16;
-        // The quota is charged for each partition of a validation.
-        let placement = Placement::Counted { partitions: 1, replication_factor };
-        let name = format!("{}canary", prefix_of(self.run_id()?.as_str()));
-        let topic = NewTopic { name: name.as_str().into(), placement, config: BTreeMap::new() };
-        match admin.validate_topic(&topic).await {
-            Err(error) if error.code().is_some_and(rejects_placement) => {
-                Ok(admin.accepted_replication(&topic, brokers).await.unwrap_or(replication_factor))
-            }
-            Err(error @ AdminError::CreatedByValidation { .. }) => Err(TopicsError::from(error).into()),
-            // The checks of the run explain any other error better.
-            _ => Ok(replication_factor),
-        }
-    }
-}
-
 /// Finds out whether the replicas of the first rejected topic are to blame.
-async fn rejection(admin: &Admin, topics: &[NewTopic], brokers: usize, source: AdminError) -> RunError {
+async fn rejection(admin: &Admin, topics: &[NewTopic], brokers: usize, source: AdminError) -> TopicsError {
     let mut accepted_factor = None;
     let mut is_assigned = false;
     if let AdminError::Topics { failed } = &source
@@ -168,7 +148,15 @@ async fn rejection(admin: &Admin, topics: &[NewTopic], brokers: usize, source: A
         accepted_factor = admin.accepted_replication(topic, brokers).await;
         is_assigned = matches!(topic.placement, Placement::Assigned(_));
     }
-    TopicsError { source, accepted_factor, is_assigned }.into()
+    TopicsError { source, accepted_factor, is_assigned }
+}
+
+/// The user cannot change the plan of `chaos watch`, so its topic takes the replication factor that the cluster accepts.
+fn canary_factor(plan: &Scenario, rejection: TopicsError) -> Result<u16, TopicsError> {
+    match rejection.accepted_factor {
+        Some(factor) if canary::is_its_plan(plan) => Ok(factor),
+        _ => Err(rejection),
+    }
 }
 
 /// Rejects a plan whose `existing-topics` do not exist, before a producer can make the brokers create them.

@@ -164,7 +164,7 @@ fn no_load_goes_to_a_topic_that_the_controller_has_placed_on_a_missing_broker() 
 fn a_watch_obeys_a_policy_and_writes_to_every_broker() {
     let fake = Fake::start(Service { required_factor: Some(2), ..Service::default() }, COUNTED);
     let [_, output] = fake.both("watch --for 1s", 0);
-    assert!(!output.contains("writes nothing") && !output.contains("did not apply"), "{output}");
+    assert!(!output.contains("writes nothing") && output.contains("and uses replication=2"), "{output}");
     let canary = fake.cluster().deleted.pop().unwrap();
     let written = canary.partitions.iter().filter(|partition| partition.end > 0);
     assert_eq!(Vec::from_iter(written.map(|partition| partition.replicas.clone())), [[0, 1], [1, 2], [2, 0]]);

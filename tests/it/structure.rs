@@ -52,6 +52,7 @@ const ALLOWED: [(&str, &[&str]); 35] = [
             "fault",
             "cluster",
             "record::course",
+            "record::unapplied",
             "kafka::admin",
             "kafka::proxy",
             "kafka::wire::names",
