@@ -29,6 +29,8 @@ pub(crate) enum Purpose {
     Maximum,
     /// The maximum rate without a suspected limit.
     Trial(LimitKind),
+    /// The maximum rate with smaller batches, which shows whether larger ones could be faster.
+    SmallBatches,
     /// A fixed rate with the starting settings.
     Search,
     /// A percentage of the rate that the starting settings sustain.
@@ -248,9 +250,9 @@ pub(crate) struct Bench {
     pub(crate) topic_properties: Vec<String>,
     /// The assignments that set `acks=1`. Empty if the producers wait for no follower, or write to an existing topic.
     pub(crate) leader_acks: Vec<String>,
-    /// Whether a trial may drop `acks=all` or a default of the brokers, to show that this is the limit. Such a load is faster than any that
-    /// the user asked for, and can outrun the followers, so it needs a cluster without other users.
-    pub(crate) may_lift_limits: bool,
+    /// It is an existing cluster. No trial then drops `acks=all` or a default of the brokers: such a load is faster than any that the user
+    /// asked for, and can outrun the followers.
+    pub(crate) has_other_users: bool,
     /// The records of one run that fit on the brokers' disks.
     pub(crate) record_limit: Option<u64>,
     /// A run can start while the load of the one before it is on.

@@ -21,7 +21,7 @@ fn bench() -> Bench {
         ],
         topic_properties: Vec::new(),
         leader_acks: Vec::new(),
-        may_lift_limits: true,
+        has_other_users: false,
         record_limit: None,
         can_overlap: true,
         broker_down: None,
@@ -29,9 +29,13 @@ fn bench() -> Bench {
     }
 }
 
-/// One producer sends 10,000 records/s, or three times that with large batches.
+/// One producer sends 10,000 records/s, three times that with large batches, and a quarter with small ones.
 fn of_clients(variation: &Variation) -> f64 {
-    let factor = |change: &String| change.strip_prefix("producers.p.count=").map_or(3.0, |count| count.parse().unwrap());
+    let factor = |change: &String| match change.strip_prefix("producers.p.count=") {
+        Some(count) => count.parse().unwrap(),
+        None if change.ends_with("=4096") => 0.25,
+        None => 3.0,
+    };
     10_000.0 * variation.changes.iter().filter(|change| change.starts_with("producers")).map(factor).product::<f64>()
 }
 
@@ -155,12 +159,24 @@ fn replication_is_the_limit_only_if_the_leader_alone_is_faster() {
 }
 
 #[test]
+fn a_cluster_with_other_users_gets_more_bytes_in_flight_only_if_fewer_are_slower() {
+    // Small batches reach 2,500 records/s, which is two thirds of 3,750.
+    for (capacity, is_tuned) in [(2_000.0, false), (3_700.0, false), (3_800.0, true), (100_000.0, true)] {
+        let bench = simulate(Bench { has_other_users: true, ..bench() }, |_, _| capacity, |_| {});
+        assert_eq!(describe_changes(&bench.runs[1].variation.changes), "batch.size=4096");
+        assert_eq!(bench.runs[2..].iter().any(|run| !run.variation.changes.is_empty()), is_tuned, "{capacity}");
+        assert_eq!(bench.results().dropped.is_empty(), is_tuned, "{capacity}");
+        assert!((0.94..=0.95).contains(&(rates(&bench)[0].unwrap() as f64 / capacity)), "{capacity}: {:?}", rates(&bench));
+    }
+}
+
+#[test]
 fn no_trial_lifts_a_limit_of_a_cluster_with_other_users() {
     let flush = Limit { changes: vec!["topic.t.config.flush.messages=1000".to_owned()], ..Limit::of(LimitKind::Flush, String::new()) };
     for limit in [Limit::of(LimitKind::Unknown, String::new()), flush] {
-        let has_trial = [true, false].map(|may_lift_limits| {
+        let has_trial = [false, true].map(|has_other_users| {
             let bench = simulate(
-                Bench { leader_acks: vec!["acks=1".to_owned()], may_lift_limits, ..bench() },
+                Bench { leader_acks: vec!["acks=1".to_owned()], has_other_users, ..bench() },
                 |_, _| 1_000.0,
                 |run| run.load_test.as_mut().unwrap().limit = Some(limit.clone()),
             );

@@ -154,7 +154,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         tunings: if goal == Goal::Run { Vec::new() } else { plans.tunings(&first) },
         topic_properties: first.plan.topics.iter().take(1).flat_map(|topic| topic.config.keys().cloned()).collect(),
         leader_acks: plans.leader_acks(&first.plan),
-        may_lift_limits: existing.is_none(),
+        has_other_users: existing.is_some(),
         record_limit: fitting,
         // Each run would undo the steps of the next, or read its records.
         can_overlap: first.plan.steps.is_empty()

@@ -38,7 +38,7 @@ async fn run_command(command: &str, series: &Series<'_>, folder: &Path) -> anyho
                 tunings: vec![],
                 topic_properties: vec![],
                 leader_acks: vec![],
-                may_lift_limits: true,
+                has_other_users: false,
                 record_limit: None,
                 can_overlap: false,
                 broker_down: None,

@@ -59,7 +59,7 @@ impl<'a> Search<'a> {
     fn with_replication_tested(&mut self, limit: Limit, test: &LoadTest) -> Step<'a, Limit> {
         let (written, changes) = (|test: &LoadTest| test.written_per_second.unwrap_or(0.0), &self.bench.leader_acks);
         let is_open = matches!(limit.kind, LimitKind::Broker | LimitKind::Unknown) && !limit.is_confirmed && limit.broker.is_none();
-        if !self.bench.may_lift_limits || !is_open || changes.is_empty() || written(test) >= CHANGE * rate_of(test) {
+        if self.bench.has_other_users || !is_open || changes.is_empty() || written(test) >= CHANGE * rate_of(test) {
             return Ok(limit);
         }
         let Some((is_faster, rates)) = self.compare_with_trial(test, LimitKind::Replication, changes, written)? else { return Ok(limit) };
@@ -86,7 +86,7 @@ impl<'a> Search<'a> {
 
     fn can_try_without(&self, limit: &Limit) -> bool {
         let is_given = |change: &String| self.bench.topic_properties.iter().any(|name| Assignment::of(change).property() == Some(name));
-        self.bench.may_lift_limits
+        !self.bench.has_other_users
             && matches!(limit.kind, LimitKind::Recompression | LimitKind::Flush)
             && !limit.changes.is_empty()
             && !limit.changes.iter().any(is_given)

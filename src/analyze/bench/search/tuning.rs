@@ -13,6 +13,11 @@ const LAST_TRIAL_SECOND: i64 = 65;
 /// A trial's clients may use this fraction of a broker's connections. Two runs overlap, and half are left for probes and other users.
 const CONNECTIONS_DIVISOR: u64 = 4;
 
+/// A quarter of the default.
+const SMALL_BATCH_BYTES: u64 = DEFAULT_BATCH_BYTES / 4;
+/// Small batches reach this share of the rate only if five sixths of a request's time depend on its bytes. Larger ones then gain under 20 %.
+const SATURATED_SHARE: f64 = 2.0 / 3.0;
+
 fn has_table(changes: &[String], table: &str) -> bool {
     changes.iter().any(|change| Assignment::of(change).table() == table)
 }
@@ -25,6 +30,10 @@ fn amount(changes: &[String]) -> u64 {
 impl<'a> Search<'a> {
     /// Raises the client settings in turn, until none gains. It stops at a quota, which more client IDs would only multiply.
     pub(super) fn tune(&mut self, first: &'a LoadTest) -> Step<'a> {
+        if let Some(reason) = self.reason_against_more_load(first)? {
+            self.results.dropped.push(format!("the benchmark did not try larger batches, or more clients or partitions: {reason}"));
+            return Ok(());
+        }
         let mut open = VecDeque::from_iter(self.bench.tunings.iter().map(|tuning| (tuning.kind, &tuning.values[..])));
         let (mut best, mut without_gain, mut postponed) = (first, Vec::new(), None);
         while let Some((kind, values)) = open.pop_front()
@@ -70,6 +79,33 @@ impl<'a> Search<'a> {
         self.has_enough_consumers =
             without_gain.iter().any(|(kind, values)| *kind == LimitKind::Generator && has_table(&values[0], "consumers"));
         Ok(())
+    }
+
+    /// Every trial puts more bytes in flight. If the cluster cannot take them any faster, they only queue, ahead of the records of its
+    /// other users. A run with fewer bytes in flight shows that without any harm.
+    fn reason_against_more_load(&mut self, first: &LoadTest) -> Step<'a, Option<String>> {
+        let batch_sizes = self.bench.tunings.iter().find(|tuning| tuning.kind == LimitKind::Batching);
+        let Some(larger) = batch_sizes.and_then(|tuning| tuning.values.first()?.first()) else { return Ok(None) };
+        let has_other_limit = first.is_throttled
+            || first.written_per_second >= Some(GAIN * rate_of(first))
+            || first.limit.as_ref().is_some_and(|limit| limit.kind == LimitKind::Generator);
+        // A batch has at least one record, so it would hardly shrink.
+        let has_large_records = first.value_bytes.is_some_and(|bytes| bytes > SMALL_BATCH_BYTES as f64);
+        if !self.bench.has_other_users || has_other_limit || has_large_records {
+            return Ok(None);
+        }
+        let smaller = [format!("{}={SMALL_BATCH_BYTES}", Assignment::of(larger).path)];
+        let run = self.run(variation(Purpose::SmallBatches, None, &smaller, Measurement::Maximum(MAXIMUM_SECONDS)))?;
+        if run.is_problem_of_cluster {
+            return Err(Stop::GivesUp(Failure::Unusable(run)));
+        }
+        let changes = describe_changes(&smaller);
+        let Some(test) = run.clean_result() else { return Ok(Some(format!("the run with {changes} failed: {}", run.why_unusable()))) };
+        if rate_of(test) < SATURATED_SHARE * rate_of(first) {
+            return Ok(None);
+        }
+        let [small, usual] = [test, first].map(|test| grouped(rate_of(test).round() as u64));
+        Ok(Some(format!("even {changes} reached {small} of {usual} records/s, so they would only make the cluster's other clients wait")))
     }
 
     /// The changes, with a batch size that the topic accepts. The error says why nothing is left to try.
