@@ -1,6 +1,7 @@
 //! The proxy of a user's program: an application, a Compose service, a helper or a check. What it is denied becomes a warning.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::SetOnce;
 
@@ -24,6 +25,7 @@ struct Program {
     /// `None`: chaos has started the cluster, so only a step revokes an ACL, and nothing has to be restored.
     journal: Option<GroupJournal>,
     denied_write: Arc<DeniedWrite>,
+    produced_bytes: Arc<AtomicU64>,
 }
 
 impl ProxyOwner for Program {
@@ -51,6 +53,10 @@ impl ProxyOwner for Program {
         }
     }
 
+    fn produced(&self, bytes: usize) {
+        self.produced_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
     fn will_remove_group_config(&self, group: &str) -> bool {
         self.journal.as_ref().is_none_or(|journal| journal.add(group))
     }
@@ -61,7 +67,12 @@ pub(super) fn namespace(plan: &Scenario, context: SetupContext<'_>) -> Option<Na
     if plan.existing.is_none() && plan.namespace.is_none() {
         return None;
     }
-    Some(NamespaceSpec { prefix: plan.prefix(), existing_topics: plan.existing_topics_of_programs(), allows_writes: context.allows_writes })
+    Some(NamespaceSpec {
+        prefix: plan.prefix(),
+        existing_topics: plan.existing_topics_of_programs(),
+        allows_writes: context.allows_writes,
+        is_known_to_clients: false,
+    })
 }
 
 /// Tells the user what a program can reach on an existing cluster.
@@ -92,7 +103,12 @@ fn config_with(plan: &Scenario, context: SetupContext<'_>, title: String, group:
     if config.security.uses_token_endpoint() {
         config.security = config.security.without_sasl();
     }
-    config.owner =
-        Some(Arc::new(Program { title, warnings: context.warnings.clone(), journal: context.cluster.group_journal(), denied_write }));
+    config.owner = Some(Arc::new(Program {
+        title,
+        warnings: context.warnings.clone(),
+        journal: context.cluster.group_journal(),
+        denied_write,
+        produced_bytes: Arc::clone(context.produced_bytes),
+    }));
     config
 }

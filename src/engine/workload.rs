@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::path::Path;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -46,6 +47,8 @@ pub(crate) struct SetupContext<'a> {
     /// Runs group members, if the run has workers.
     pub(crate) workers: Option<&'a Arc<dyn Remote>>,
     pub(crate) warnings: &'a Warnings,
+    /// The bytes of the programs' Produce requests so far.
+    pub(crate) produced_bytes: &'a Arc<AtomicU64>,
     /// Whether programs may write to the plan's `existing-topics`.
     pub(crate) allows_writes: bool,
 }

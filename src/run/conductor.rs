@@ -13,7 +13,7 @@ mod logs;
 pub(super) mod tests;
 
 use std::panic::AssertUnwindSafe;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -151,6 +151,7 @@ pub(super) async fn run_on(
         fleet,
         warnings,
         program_warnings: Warnings::default(),
+        program_bytes: Arc::default(),
         unapplied: OnceLock::new(),
         metrics,
         folder,
@@ -198,6 +199,7 @@ struct Run<'a> {
     fleet: Option<Fleet>,
     warnings: Vec<String>,
     program_warnings: Warnings,
+    program_bytes: Arc<AtomicU64>,
     /// Known once the topics exist.
     unapplied: OnceLock<Vec<Unapplied>>,
     metrics: Option<MetricsEndpoint>,
@@ -397,6 +399,7 @@ impl Run<'_> {
             folder: self.folder.path(),
             workers: None,
             warnings: &self.program_warnings,
+            produced_bytes: &self.program_bytes,
             allows_writes: self.options.permissions.writes,
         }
     }

@@ -16,7 +16,7 @@ use super::listeners::Listener;
 use super::pipe::{Due, StreamEnd};
 use crate::clock::Moment;
 use crate::ids::AccessEvent;
-use crate::kafka::proxy::{CloseReason, ConnectionSource, Fault, Framer, Login, ProxyEvent, Rules, Tap, TapContext};
+use crate::kafka::proxy::{Body, CloseReason, ConnectionSource, Fault, Framer, Login, ProxyEvent, Rules, Tap, TapContext};
 use crate::kafka::wire::frame::FRAME_BYTES_MAX;
 
 /// The default of the brokers' `socket.request.max.bytes`.
@@ -184,6 +184,11 @@ impl Decoder {
             match observation {
                 ProxyEvent::Injected(_) => _ = faults.hits.fetch_add(1, Ordering::Relaxed),
                 ProxyEvent::Access(event) if is_observed => faults.count(event),
+                ProxyEvent::Request(call) if matches!(call.body, Body::Produce(_)) => {
+                    if let Some(owner) = &config.owner {
+                        owner.produced(call.bytes);
+                    }
+                }
                 _ => {}
             }
             if is_observed {

@@ -38,6 +38,9 @@ pub(crate) trait ProxyOwner: std::fmt::Debug + Send + Sync {
     /// A broker has returned this authorization error.
     fn unauthorized(&self, _api: i16, _code: ErrorCode) {}
 
+    /// A client has sent a Produce request of this size.
+    fn produced(&self, _bytes: usize) {}
+
     /// The configuration of a group outlives the group. Returns whether it will be removed; if not, the namespace denies the change.
     fn will_remove_group_config(&self, _group: &str) -> bool {
         false

@@ -31,6 +31,7 @@ impl Run<'_> {
             Some(danger) = cluster.until_unsafe() => format!("{danger}, so the run ended early to undo its faults"),
             Some(reason) = self.until_suspended() => reason,
             Some(reason) = disk::watch(plan, &self.contents, &**cluster, (self.options.site, &self.disk), self.clock) => reason,
+            Some(reason) = self.disk.watch_programs(&self.program_bytes) => reason,
             Some(reason) = cluster.until_lost() => reason,
             measured = &mut measuring => return measured,
         };

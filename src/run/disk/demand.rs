@@ -83,6 +83,7 @@ pub(super) struct Estimate {
     pub(super) has_backlog: bool,
     /// The first such group.
     pub(super) unbounded: Option<(String, Unbounded)>,
+    pub(super) has_programs: bool,
     /// Programs or consumer groups write an unknown amount.
     pub(super) has_other_writers: bool,
     /// The topics that the run may write, with their numbers of partitions.
@@ -145,8 +146,11 @@ fn number(config: &BTreeMap<String, String>, name: &str) -> Option<f64> {
 impl Estimate {
     pub(super) fn of(plan: &Scenario, contents: &Contents, cluster: &ClusterLayout) -> Self {
         let has_programs = !plan.apps.is_empty() || plan.effects.programs().next().is_some();
-        let mut this =
-            Self { has_other_writers: has_programs || plan.groups.iter().any(|group| group.output.is_some()), ..Self::default() };
+        let mut this = Self {
+            has_programs,
+            has_other_writers: has_programs || plan.groups.iter().any(|group| group.output.is_some()),
+            ..Self::default()
+        };
         let mut loads = BTreeMap::new();
         // A watch takes the place of the steps, so the timeline lacks its time.
         let watched = plan.watch.and_then(|watch| watch.lasts).unwrap_or_default();

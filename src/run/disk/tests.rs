@@ -129,6 +129,19 @@ fn unknown_space_admits_only_a_load_with_a_bound() {
     }
 }
 
+/// Runs in virtual time.
+#[tokio::test(start_paused = true)]
+async fn with_unknown_space_programs_may_write_a_gigabyte_more_than_the_producers() {
+    let group = format!("{LOAD}\n[[apps]]\nname = 'a'\ncommand = ['sh']");
+    for (free, needs_bound, produced, is_stopped) in
+        [(0, true, 37 * GB, false), (0, true, 37 * GB + 1, true), (0, false, 99 * GB, false), (99 * GB, true, 99 * GB, false)]
+    {
+        let disk = DiskUse { needs_bound, ..disk(TOPIC, &group, [99 * GB, free, 99 * GB]) };
+        let reason = tokio::time::timeout(Duration::from_secs(1), disk.watch_programs(&produced.into())).await;
+        assert_eq!(reason.is_ok_and(|reason| reason.is_some()), is_stopped, "{free} {needs_bound} {produced}");
+    }
+}
+
 #[test]
 fn the_time_of_a_watch_counts() {
     // 10 hours of phases, and one of watching.

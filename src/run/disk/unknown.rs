@@ -1,9 +1,17 @@
-//! What may be written to brokers whose free space is unknown: only a load with a bound. Pure.
+//! What may be written to brokers whose free space is unknown: only a load with a bound.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use super::DiskUse;
 use super::demand::{Estimate, Unbounded};
 use crate::cluster::ClusterError;
 use crate::digits::{bytes, listed};
+
+/// No plan bounds what programs write, so they may write this much more than its producers do. An ordinary test needs a few megabytes.
+const PROGRAM_BYTES_MAX: u64 = 1_000_000_000;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl DiskUse {
     /// Names those brokers, and says why. `None` if there are none.
@@ -42,6 +50,24 @@ impl DiskUse {
         )))
     }
 
+    /// `None` if the disks are watched, or the user has waived that.
+    fn program_bytes_max(&self) -> Option<u64> {
+        let is_limited = self.needs_bound && self.estimate.has_programs && self.describe_unknown_space().is_some();
+        is_limited.then(|| PROGRAM_BYTES_MAX.saturating_add(self.estimate.sent_bytes as u64))
+    }
+
+    /// Returns why the load must stop. `None`: the programs have no limit.
+    pub(in crate::run) async fn watch_programs(&self, produced_bytes: &AtomicU64) -> Option<String> {
+        let (limit, unknown) = self.program_bytes_max().zip(self.describe_unknown_space())?;
+        while produced_bytes.load(Ordering::Relaxed) <= limit {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Some(format!(
+            "the load was stopped, because its programs have written {}, and {unknown}\n  let them write less\n  {HOW_TO_ALLOW}",
+            bytes(limit)
+        ))
+    }
+
     pub(super) fn warning_of_unknown_space(&self) -> Option<String> {
         let unknown = self.describe_unknown_space().filter(|_| !self.depends_on_watch())?;
         let Estimate { sent_bytes, has_backlog, has_other_writers, .. } = self.estimate;
@@ -53,7 +79,9 @@ impl DiskUse {
         if has_backlog {
             amount += ", and more until its backlog is drained";
         }
-        if has_other_writers {
+        if let Some(limit) = self.program_bytes_max() {
+            amount += &format!(", and stops when its programs have written {}", bytes(limit));
+        } else if has_other_writers {
             amount += ", and its programs an unknown amount";
         }
         Some(format!("{unknown}, and is not watched while that lasts; the run writes {amount}"))

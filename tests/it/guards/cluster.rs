@@ -1,5 +1,6 @@
 //! Three fake brokers that keep topics and count the bytes written to them. A broker is down while the file `down-ID` exists.
-//! The user may not describe the quorum while the file `no-quorum` exists, or the log directories with `no-log-dirs`. `fail-next-alter`
+//! The user may not describe the quorum while the file `no-quorum` exists, or the log directories with `no-log-dirs`, which
+//! the test's own client still may. `fail-next-alter`
 //! makes one change of properties fail.
 
 use std::collections::BTreeMap;

@@ -23,6 +23,28 @@ async fn results_that_cannot_be_written_delay_neither_abort_if_nor_the_clean_up(
     with_cluster(State::Healthy, async |cluster| cluster.check_stalled_results().await).await;
 }
 
+fn hide_disk_space(cluster: matrix::Cluster<'_>) {
+    std::fs::write(cluster.folder.join("no-log-dirs"), "").unwrap();
+}
+
+#[tokio::test]
+async fn unknown_disk_space() {
+    with_cluster(State::Healthy, async |cluster| {
+        cluster.check_disk_space_that_becomes_unknown(&|| hide_disk_space(cluster)).await;
+        cluster.check_unknown_disk_space().await;
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn unknown_disk_space_and_an_application_that_writes_without_end() {
+    with_cluster(State::Healthy, async |cluster| {
+        hide_disk_space(cluster);
+        cluster.check_application_that_writes_without_end().await;
+    })
+    .await;
+}
+
 /// Ctrl-Z also suspends whatever reads standard error, such as `tee`. A file stands for that.
 #[tokio::test]
 async fn ctrl_z_in_a_pipeline_is_answered_on_the_terminal() {

@@ -114,6 +114,18 @@ async fn a_cluster_that_deletes_no_topics_is_not_locked_by_a_lease() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn no_command_waits_for_its_terminal() {
+    let _turn = support::alone().await;
+    let project = Project::for_guards(None).await;
+    project.until_in_sync().await;
+    let listeners = &[0, 1, 2].map(|node| project.listener(node, "OPEN"));
+    let fault_options = &format!("--allow-faults --compose {}", project.name);
+    let chaos = &|arguments: &str| project.chaos(arguments);
+    let cluster = matrix::Cluster { state: State::Healthy, listeners, folder: project.folder.path(), fault_options, chaos };
+    cluster.check_stalled_terminal().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn no_command_fills_a_small_disk_whether_its_broker_is_there_or_not() {
     let _turn = support::alone().await;
     let project = Project::for_guards(Some("64m")).await;

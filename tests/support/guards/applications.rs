@@ -2,7 +2,7 @@
 //!
 //! The application only writes its bootstrap servers into a file, and the test sends its requests.
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use kafka_chaos::clock::Clock;
 use kafka_chaos::ids::HostPort;
 use kafka_chaos::kafka::admin::Traffic;
@@ -36,7 +36,7 @@ fn orders() -> TopicName {
     TopicName("orders".into())
 }
 
-fn one_record() -> ProduceRequest {
+fn one_record(value: Bytes) -> ProduceRequest {
     let record = Record {
         transactional: false,
         control: false,
@@ -49,7 +49,7 @@ fn one_record() -> ProduceRequest {
         sequence: -1,
         timestamp: 1,
         key: None,
-        value: Some("of the application".into()),
+        value: Some(value),
         headers: Default::default(),
     };
     let mut batch = BytesMut::new();
@@ -79,7 +79,7 @@ impl Client {
             let topic = MetadataRequestTopic::default().with_name(Some(orders()));
             let metadata = MetadataRequest::default().with_topics(Some(vec![topic])).with_allow_auto_topic_creation(false);
             let Ok(metadata) = rpc.call(&metadata, TIMEOUT).await else { continue };
-            let mut request = one_record();
+            let mut request = one_record("of the application".into());
             request.topic_data[0].topic_id = metadata.topics[0].topic_id;
             if rpc.call(&request, TIMEOUT).await.is_ok_and(|response| response.responses[0].partition_responses[0].error_code == 0) {
                 return true;
@@ -159,6 +159,25 @@ impl Cluster<'_> {
             self.until_restored(&before).await;
             assert_eq!(self.bytes_in_orders().await, bytes, "`{command}`");
         }
+    }
+
+    /// The brokers do not report their free space, and take a request of any size.
+    pub(crate) async fn check_application_that_writes_without_end(&self) {
+        const REQUEST_BYTES: usize = 4_000_000;
+        self.write_plans_with_applications();
+        let before = self.observe().await;
+        let (mut started, mut client) = self.start_with_client("run own.toml --allow-exec --set phases.steady=1h").await;
+        until("a write", async || client.write().await).await;
+        let (request, mut written) = (one_record(vec![0; REQUEST_BYTES].into()), 0);
+        while client.0[0].call(&request, TIMEOUT).await.is_ok() {
+            written += REQUEST_BYTES;
+            if written > 1_010_000_000 {
+                break;
+            }
+        }
+        assert!(written >= 1_000_000_000 - REQUEST_BYTES, "{written}\n{}", started.output());
+        started.assert_end(Some(3), "its programs have written 1.0 GB").await;
+        self.until_restored(&before).await;
     }
 
     pub(crate) async fn check_applications_with_an_existing_topic(&self) {

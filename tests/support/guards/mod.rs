@@ -8,6 +8,7 @@
 #![allow(dead_code, reason = "only the fake cluster has every state")]
 
 mod applications;
+mod disk_space;
 mod lease;
 mod output;
 
@@ -261,7 +262,9 @@ impl Started {
     pub(crate) async fn assert_end(&mut self, code: Option<i32>, expected: &str) {
         until("the end of chaos", async || self.has_ended()).await;
         let (found, output) = (self.child.wait().unwrap().code(), self.output());
-        assert!(found == code && output.contains(expected), "it ended with {found:?}\n{output}");
+        // Long lines are wrapped.
+        let words = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
+        assert!(found == code && words(&output).contains(&words(expected)), "it ended with {found:?}\n{output}");
     }
 }
 
