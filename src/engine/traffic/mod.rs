@@ -26,7 +26,7 @@ use crate::cluster::proxy::{KafkaProxy, Observer, ProxyConfig};
 use crate::ids::{AccessEvent, BrokerId, ClientPhase, HostPort};
 use crate::judge::history::path_of;
 use crate::judge::{Input, Role, Settings, Tracker};
-use crate::kafka::proxy::{ConnectionSource, ProxyEvent};
+use crate::kafka::proxy::{ConnectionSource, NamespaceSpec, ProxyEvent};
 use crate::member::control::Control;
 use crate::model::EngineKind;
 use crate::plan::Scenario;
@@ -63,10 +63,17 @@ impl Wire {
         plan: &Scenario,
         (name, engine): (&str, EngineKind),
         role: Role,
-        SetupContext { cluster, clock, .. }: SetupContext<'_>,
+        SetupContext { cluster, clock, allows_writes, .. }: SetupContext<'_>,
     ) -> Result<(Self, Access), EngineError> {
         let start = || {
             let mut config = ProxyConfig::of(cluster, name, plan.seed);
+            // Any local process can use the proxy, and with it the run's credentials.
+            config.namespace = plan.existing.as_ref().map(|existing| NamespaceSpec {
+                prefix: existing.prefix.clone(),
+                existing_topics: plan.existing_topics.clone(),
+                allows_writes,
+                is_known_to_clients: true,
+            });
             let access = access::set_up(&mut config, &cluster.access(), plan.access_of(name), engine)?;
             Ok((Self::with(config, role, Settings::default(), None, clock)?, access))
         };
@@ -87,7 +94,7 @@ impl Wire {
         let (name, now) = (config.group.clone(), clock.now());
         let config = ProxyConfig { seed: config.seed ^ u64::from(crate::load::seed::group_hash(&name)), ..config };
         let mut settings = Settings { name: name.clone(), unix_us: clock.unix_us_of(now), ..settings };
-        if let Some(namespace) = &config.namespace {
+        if let Some(namespace) = config.namespace.as_ref().filter(|namespace| !namespace.is_known_to_clients) {
             settings.namespace = Some(namespace.prefix.clone());
             settings.existing_topics = namespace.existing_topics.clone();
         }

@@ -56,6 +56,8 @@ pub(crate) struct NamespaceSpec {
     pub(crate) existing_topics: BTreeSet<TopicName>,
     /// Whether the program may add records to the existing topics.
     pub(crate) allows_writes: bool,
+    /// The clients are built in, and use the names on the brokers.
+    pub(crate) is_known_to_clients: bool,
 }
 
 impl NamespaceSpec {
@@ -65,7 +67,15 @@ impl NamespaceSpec {
 
     /// A topic's name on the brokers.
     pub(crate) fn qualified(&self, topic: &str) -> TopicName {
-        if self.existing_topics.contains(topic) { topic.into() } else { format!("{}{topic}", self.prefix).as_str().into() }
+        if self.existing_topics.contains(topic) || self.is_qualified(topic.as_bytes()) {
+            return topic.into();
+        }
+        format!("{}{topic}", self.prefix).as_str().into()
+    }
+
+    /// Whether a client has added the prefix itself.
+    fn is_qualified(&self, name: &[u8]) -> bool {
+        self.is_known_to_clients && name.starts_with(self.prefix.as_bytes())
     }
 
     /// Kafka's own topics stay out of reach, even if the user names them.
@@ -183,7 +193,7 @@ impl Namespace {
 
     fn decide(&self, api: ApiKey, span: &Span, body: &[u8]) -> Decision {
         let (prefix, value) = (&self.spec.prefix, &body[span.value.clone()]);
-        let own = || Decision::Rename([prefix.as_bytes(), value].concat());
+        let own = || if self.spec.is_qualified(value) { Decision::Keep } else { Decision::Rename([prefix.as_bytes(), value].concat()) };
         let deny = |resource: &str, code| Decision::Deny(outside(api, resource), code);
         let is_removed_later = || self.owner.will_remove_group_config(&format!("{prefix}{}", String::from_utf8_lossy(value)));
         match (span.kind, body[span.field.start]) {
@@ -256,7 +266,9 @@ impl Namespace {
                 return Ok(Some(original.clone()));
             }
             match (span.kind, value.strip_prefix(self.spec.prefix.as_bytes())) {
-                (FieldKind::Name | FieldKind::Resource, Some(name)) => encoded(span, body[span.field.start], name).map(Some),
+                (FieldKind::Name | FieldKind::Resource, Some(name)) if !self.spec.is_known_to_clients => {
+                    encoded(span, body[span.field.start], name).map(Some)
+                }
                 _ => Ok(None),
             }
         })

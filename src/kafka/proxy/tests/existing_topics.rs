@@ -23,7 +23,8 @@ impl ProxyOwner for Owner {
 /// Its client has listed all topics, and got the returned names.
 fn connection(allows_writes: bool) -> (Connection, Arc<Owner>, Vec<String>) {
     let existing_topics = ["customers", "eu.rates", "__consumer_offsets"].map(Into::into).into();
-    let (spec, owner) = (NamespaceSpec { prefix: "t7-".to_owned(), existing_topics, allows_writes }, Arc::<Owner>::default());
+    let spec = NamespaceSpec { existing_topics, allows_writes, ..NamespaceSpec::with_prefix("t7-") };
+    let owner = Arc::<Owner>::default();
     let view = ProxyView::new(Default::default(), Some(spec), Some(Arc::clone(&owner) as _), true);
     let mut connection = Connection { view, ..Connection::new() };
     let topics = [("t7-orders", Uuid::from_u128(1)), ("customers", CUSTOMERS_ID), ("customers2", Uuid::from_u128(2))]

@@ -159,6 +159,25 @@ pub(super) fn echoed<R: Request>(connection: &mut Connection, version: i16, requ
 }
 
 #[test]
+fn a_built_in_client_keeps_its_names_and_no_other_client_of_its_proxy_leaves_the_namespace() {
+    let spec = NamespaceSpec { is_known_to_clients: true, ..NamespaceSpec::with_prefix(PREFIX) };
+    let mut connection = Connection { view: ProxyView::new(Default::default(), Some(spec), None, true), ..Connection::new() };
+    let commit = |group, topic| {
+        let topic = offset_commit_request::OffsetCommitRequestTopic::default().with_name(name(topic));
+        OffsetCommitRequest::default().with_group_id(name(group)).with_topics(vec![topic])
+    };
+    let own = commit("t7-billing", "t7-orders");
+    for request in [own.clone(), commit("billing", "orders")] {
+        let response = echoed(&mut connection, 8, &request, |forwarded| {
+            assert_eq!(forwarded, own);
+            let topic = offset_commit_response::OffsetCommitResponseTopic::default().with_name(name("t7-orders"));
+            OffsetCommitResponse::default().with_topics(vec![topic])
+        });
+        assert_eq!(response.topics[0].name.as_str(), "t7-orders");
+    }
+}
+
+#[test]
 fn only_own_topics_and_groups_can_be_reconfigured() {
     let (mut connection, owner) = owned();
     // The last four are a broker, all brokers, a broker's loggers, and client metrics.
