@@ -88,8 +88,9 @@ pub(crate) enum Signal {
 }
 
 /// Where a connection failed, the most specific first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, derive_more::Display)]
 #[serde(rename_all = "snake_case")]
+#[display(rename_all = "snake_case")]
 pub(crate) enum Stage {
     Lookup,
     Tls,

@@ -179,20 +179,22 @@ impl Signals {
     }
 
     fn of_record(&mut self, time_us: i64, change: &ControllerChange) {
-        let description = match change {
+        let (property, description) = match change {
             ControllerChange::Config { kind, name, key, value } => {
                 let owner = if name.is_empty() { format!("every {kind}") } else { format!("{kind} {name}") };
-                match value {
+                let description = match value {
                     // Runs before 1.1.0 stored every value.
                     Some(value) => format!("{owner} got {key}={}", server_config::shown(key, value)),
                     None => format!("{key} of {owner} changed"),
-                }
+                };
+                (key, description)
             }
-            ControllerChange::FeatureLevel { feature, level } => format!("the feature {feature} went to level {level}"),
+            ControllerChange::FeatureLevel { feature, level } => (feature, format!("the feature {feature} went to level {level}")),
             _ => return,
         };
         if self.moments.len() < MOMENTS_MAX {
-            self.moments.push(Change::of_cluster(ChangeKind::Config, &[], millis(time_us)..millis(time_us), one_line(&description).into()));
+            let change = Change::of_cluster(ChangeKind::Config, &[], millis(time_us)..millis(time_us), one_line(&description).into());
+            self.moments.push(Change { code: Some(property.to_string()), ..change });
         }
     }
 }

@@ -70,6 +70,14 @@ pub(super) fn kind(what: &What) -> ChangeKind {
     }
 }
 
+fn code(what: &What) -> Option<String> {
+    match what {
+        What::Error(code, _) => Some(ErrorCode(*code).name().to_string()),
+        What::Failed(stage) => Some(stage.to_string()),
+        _ => None,
+    }
+}
+
 /// `broker 2`, `brokers 1 and 2`, or the number of many. `None` without any.
 fn brokers(nodes: &[BrokerId]) -> Option<String> {
     match nodes {
@@ -116,6 +124,7 @@ pub(super) fn change(client: Option<&str>, all: &[Found]) -> Change {
     let statement = if first.kind == ChangeKind::Stopped { stopped(&subject, all) } else { statement(&subject, &sum) };
     Change {
         kind: first.kind,
+        code: code(&first.what),
         client: client.map(str::to_owned),
         nodes: nodes.iter().map(|node| node.0).collect(),
         start_ms: millis(from_us),

@@ -107,6 +107,9 @@ pub(crate) fn stated_ms(breakdown: &[CauseSegment], causes: &[Cause]) -> i64 {
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Change {
     pub(crate) kind: ChangeKind,
+    /// The name of the error or property, or the stage at which connections failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) code: Option<String>,
     /// The producer group, consumer, consumer group or application that saw it. `None`: the cluster.
     pub(crate) client: Option<String>,
     pub(crate) nodes: Vec<i32>,
@@ -151,7 +154,7 @@ impl ChangeKind {
 impl Change {
     pub(in crate::analyze) fn of_cluster(kind: ChangeKind, nodes: &[BrokerId], during_ms: Range<i64>, description: String) -> Self {
         let nodes = nodes.iter().map(|node| node.0).collect();
-        Self { kind, client: None, nodes, start_ms: during_ms.start, end_ms: during_ms.end, description }
+        Self { kind, code: None, client: None, nodes, start_ms: during_ms.start, end_ms: during_ms.end, description }
     }
 
     /// `3.0 to 12.0 s`, or `at 3.0 s`.

@@ -17,9 +17,8 @@ pub(crate) struct Condition {
     pub(crate) is_harmless: bool,
     #[serde(default)]
     pub(crate) is_permanent: bool,
-    /// A sentence that is no measurement must have one of these phrases.
-    #[serde(default)]
-    pub(crate) true_phrases: Vec<String>,
+    /// The broker that it takes down.
+    pub(crate) down: Option<i64>,
     #[serde(default)]
     pub(crate) fixes: Vec<String>,
     plan: Table,
@@ -43,10 +42,22 @@ pub(crate) struct Cell {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Observation {
     pub(crate) kind: String,
-    /// A part of the description, in any letter case.
-    #[serde(default)]
-    pub(crate) word: String,
+    pub(crate) code: Option<String>,
+    /// What the client itself has logged.
+    pub(crate) quote: Option<String>,
     pub(crate) node: Option<i64>,
+}
+
+impl Cell {
+    /// Whether a report may give the client this cause, at this node.
+    pub(crate) fn allows(&self, cause: &str, node: Option<i64>) -> bool {
+        let is_listed = |codes: &[String]| codes.iter().any(|code| code == cause);
+        let is_right_node = node.is_none() || self.node.is_none() || node == self.node;
+        cause == "unknown"
+            || is_listed(&self.descriptions)
+            || (is_listed(&self.causes) && is_right_node)
+            || self.damage.as_deref() == Some(cause)
+    }
 }
 
 pub(crate) fn all() -> Vec<Condition> {
@@ -59,6 +70,10 @@ impl Condition {
         let found: Vec<_> = self.cells.iter().filter(|(names, _)| names.split(' ').any(|name| name == client)).collect();
         assert_eq!(found.len(), 1, "{} must have one cell for {client}", self.name);
         found[0].1
+    }
+
+    pub(crate) fn cells(&self) -> impl Iterator<Item = &Cell> {
+        self.cells.values()
     }
 
     pub(crate) fn plan_text(&self) -> String {

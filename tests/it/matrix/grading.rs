@@ -32,9 +32,8 @@ pub(crate) fn grade(condition: &Condition, folder: &Path) -> Vec<Row> {
         Row { is_right, text: format!("{:<20} {column:<17} {mark}  {found}", condition.name) }
     };
     let mut rows: Vec<Row> = CLIENTS.into_iter().map(|client| row(client, grade_cell(condition.cell(client), client, &run))).collect();
-    let statements = statements(&run);
-    let false_ones = Vec::from_iter(statements.iter().filter(|statement| !is_true(statement, condition)));
-    rows.push(row("sentences", (false_ones.is_empty(), format!("{} graded; false: {false_ones:?}", statements.len()))));
+    rows.push(row("all causes", grade_all_causes(condition, &run)));
+    rows.push(row("partitions", grade_partitions(condition, &run)));
     let incidents = items(&run["incidents"]);
     let advised =
         incidents.iter().chain(incidents.iter().flat_map(|incident| items(&incident["consumer_groups"]))).chain(items(&run["damage"]));
@@ -44,7 +43,7 @@ pub(crate) fn grade(condition: &Condition, folder: &Path) -> Vec<Row> {
         assert!(run["incidents"][0].is_object(), "without an incident, nothing was compared");
         // The steps really set this property.
         let mut changes = all_changes(&run);
-        changes.retain(|change| change["kind"] != "config" || !text(&change["description"]).contains("retention.ms"));
+        changes.retain(|change| change["code"] != "retention.ms");
         changes.extend(items(&run["other_changes"]));
         rows.push(row("changes", (changes.is_empty(), json!(changes).to_string())));
     }
@@ -131,35 +130,41 @@ fn grade_cell(cell: &Cell, client: &str, run: &Value) -> (bool, String) {
     (is_right, format!("{cause}, node {node}, {length_ms} ms; first {} {}", first["kind"], first["description"]))
 }
 
-/// The sentences that explain each client's outages and damage, without the messages that they quote.
-fn statements(run: &Value) -> Vec<&str> {
+/// The causes of every incident, of each of its clients, and of all damage.
+fn grade_all_causes(condition: &Condition, run: &Value) -> (bool, String) {
+    let incidents = items(&run["incidents"]);
+    let of_clients = incidents.iter().flat_map(|incident| items(&incident["clients"])).map(|entry| (&entry["name"], entry));
+    let of_incidents = incidents.iter().map(|incident| (&incident["group"], incident));
+    let of_damage = items(&run["damage"]).iter().map(|damage| (&damage["group"], damage));
+    // An incident without an outage has the cause `none`.
+    let has_cause = |entry: &Value| entry["cause"].as_str().is_some_and(|cause| cause != "none");
+    let (mut graded, mut wrong) = (0, Vec::new());
+    for (client, entry) in of_clients.chain(of_incidents).chain(of_damage).filter(|(_, entry)| has_cause(entry)) {
+        let (cause, node) = (text(&entry["cause"]), entry["node"].as_i64());
+        let is_right = match client.as_str().filter(|client| CLIENTS.contains(client)) {
+            Some(client) => condition.cell(client).allows(cause, node),
+            // The feed has no cell of its own.
+            None => condition.cells().any(|cell| cell.allows(cause, node)),
+        };
+        graded += 1;
+        if !is_right {
+            wrong.push(format!("{client}: {cause}, node {node:?}"));
+        }
+    }
+    (wrong.is_empty(), format!("{graded} graded; wrong: {wrong:?}"))
+}
+
+/// The sentences that give the state of a partition have no code, so their brokers are compared with the plan.
+fn grade_partitions(condition: &Condition, run: &Value) -> (bool, String) {
     let clients = items(&run["incidents"]).iter().flat_map(|incident| items(&incident["clients"]));
     let explanations = clients.chain(items(&run["damage"])).filter_map(|entry| entry["explanation"].as_str());
-    explanations.filter_map(|all| all.split(" The message was: ").next()).flat_map(|all| all.trim_end_matches('.').split(". ")).collect()
+    let sentences = explanations.flat_map(|all| all.trim_end_matches('.').split(". "));
+    let states = Vec::from_iter(sentences.filter_map(|sentence| sentence.strip_prefix("At that time, ")));
+    let wrong = Vec::from_iter(states.iter().filter(|state| !is_partition_right(state, condition)));
+    (wrong.is_empty(), format!("{} graded; wrong: {wrong:?}", states.len()))
 }
 
-fn is_true(statement: &str, condition: &Condition) -> bool {
-    // The tests of the figures compare these with the CSV files.
-    const MEASUREMENTS: [&str; 8] = [
-        "No partition of",
-        "Rebalances: ",
-        "Catching up took",
-        "The group never caught up",
-        "Skipped records: ",
-        "Reprocessed records: ",
-        "In the window of step",
-        "That was during incident",
-    ];
-    if let Some(partition) = statement.strip_prefix("At that time, ") {
-        return is_partition_right(partition, condition);
-    }
-    let is_only_a_length = statement.ends_with(" s") && !statement.contains([',', ';']) && !statement.contains("because");
-    is_only_a_length
-        || MEASUREMENTS.iter().any(|start| statement.starts_with(start))
-        || condition.true_phrases.iter().any(|phrase| statement.contains(phrase))
-}
-
-/// `output/0 had leader 1 and the ISR 1 2`, against the replicas of the plan.
+/// `output/0 had leader 1 and the ISR 1 2; broker 1 was down`.
 fn is_partition_right(statement: &str, condition: &Condition) -> bool {
     let (name, state) = statement.split_once(" had leader ").unwrap();
     let (topic, partition) = name.split_once('/').unwrap();
@@ -169,12 +174,13 @@ fn is_partition_right(statement: &str, condition: &Condition) -> bool {
     let (brokers, down) = state.split_once("; ").map_or((state, None), |(brokers, down)| (brokers, Some(down)));
     let mut brokers = brokers.split(' ').filter_map(|word| word.parse::<i64>().ok());
     brokers.all(|broker| replicas.contains(&broker.into()))
-        && down.is_none_or(|down| condition.true_phrases.iter().any(|phrase| down.contains(phrase)))
+        && down.is_none_or(|down| condition.down.is_some_and(|broker| down == format!("broker {broker} was down")))
 }
 
 fn is_observed(observation: &Observation, change: &Value) -> bool {
     change["kind"] == observation.kind.as_str()
-        && text(&change["description"]).to_lowercase().contains(&observation.word.to_lowercase())
+        && observation.code.as_deref().is_none_or(|code| change["code"] == code)
+        && observation.quote.as_deref().is_none_or(|quote| text(&change["description"]).contains(quote))
         && observation.node.is_none_or(|node| items(&change["nodes"]).contains(&json!(node)))
 }
 

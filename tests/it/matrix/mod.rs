@@ -56,3 +56,14 @@ fn each_condition_has_a_valid_plan_and_one_kind_of_result_for_each_client() {
         assert!(output.status.success(), "{}: {}", condition.name, text(&output));
     }
 }
+
+/// The grading itself must be able to fail.
+#[test]
+fn a_recording_of_another_condition_is_graded_wrong() {
+    let all = conditions::all();
+    let named = |name: &str| all.iter().find(|condition| condition.name == name).unwrap();
+    let folder = unpack(&named("size-limit").recording());
+    let wrong = grade(named("min-isr"), folder.path()).into_iter().filter(|row| !row.is_right).count();
+    // The four writers, and the row of all causes.
+    assert_eq!(wrong, 5);
+}

@@ -81,7 +81,8 @@ fn repeated_advice_appears_once_and_stays_text() {
 #[test]
 fn changes_stay_text_and_start_collapsed_without_a_stall() {
     let description = "logged <img>".to_owned();
-    let change = Change { kind: ChangeKind::Logged, client: None, nodes: vec![2], start_ms: 3_000, end_ms: 12_000, description };
+    let change =
+        Change { kind: ChangeKind::Logged, code: None, client: None, nodes: vec![2], start_ms: 3_000, end_ms: 12_000, description };
     let page = page_of_copies(3, |incidents| {
         (incidents[0].changes, incidents[1].changes) = (vec![change.clone(); 2], vec![change]);
         incidents[1].longest_outage_ms = 0;
