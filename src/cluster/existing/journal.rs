@@ -248,6 +248,14 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_journal_of_version_1_2_has_what_its_run_must_restore() {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/released/e4750a79");
+        let journal = Journal::all(&folder).unwrap().remove(0);
+        let restore = ConfigRestore { broker: BrokerId(1), set: BTreeMap::new(), unset: ["num.io.threads".to_owned()].into() };
+        assert_eq!((journal.run.as_str(), journal.configs, journal.lease_config), ("28b2bbebgvkkpm", vec![restore], None));
+    }
+
+    #[test]
     fn a_journal_is_private_and_is_read_back_until_it_is_removed() {
         let folder = tempfile::tempdir().unwrap();
         let mut journal = Journal::begin(folder.path(), &RunId::new("1a2b3c4d").unwrap(), "id", &[HostPort::new("k", 1)], false).unwrap();

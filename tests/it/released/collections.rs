@@ -11,14 +11,14 @@ use crate::program::text;
 #[test]
 fn a_suite_gives_the_same_scorecard() {
     const FILES: [&str; 3] = ["scorecard.json", "scorecard.md", "scorecard.xml"];
-    // The first application has a client bug, and the second breaks a flow.
-    for archive in ["0c850cb/suite", "0cbd7b34/suite"] {
+    // The first application has a client bug, the second breaks a flow, and the third is healthy.
+    for (archive, code) in [("0c850cb/suite", 1), ("0cbd7b34/suite", 1), ("e4750a79/suite", 0)] {
         let (stored, folder) = (unpack(archive), unpack(archive));
         for file in FILES {
             fs::remove_file(folder.path().join(file)).unwrap();
         }
         let output = chaos_in(folder.path(), &["suite", "--report", "."]);
-        assert_eq!(output.status.code(), Some(1), "{}", text(&output));
+        assert_eq!(output.status.code(), Some(code), "{}", text(&output));
         for file in FILES {
             assert_stored(&format!("{archive}/{file}"), &stored.path().join(file), fs::read(folder.path().join(file)).unwrap());
         }
@@ -59,6 +59,13 @@ fn a_finished_comparison_resumes_with_the_same_results() {
         assert_eq!(without_throughput(&folder.path().join(file)), without_throughput(&stored.path().join(file)), "{file}");
     }
     assert_stored("comparison.json", &stored.path().join("comparison.json"), fs::read(folder.path().join("comparison.json")).unwrap());
+}
+
+#[test]
+fn a_comparison_of_the_seventh_release_gives_the_same_results() {
+    let folder = unpack("e4750a79/comparison");
+    let expected = read_json(&folder.path().join("compare.json"));
+    assert_superset("compare.json", &expected, &printed_json(folder.path(), &["compare", ".", "--json"]), &[]);
 }
 
 /// The cells of a CSV file, except for the rows and columns of that metric.

@@ -13,6 +13,7 @@ use super::{CORRECTED, assert_stored, assert_superset, chaos_in, comparable, rea
 const THIRD_RELEASE: &str = "0cbd7b34";
 const FIFTH_RELEASE: &str = "bd2a6543";
 const SIXTH_RELEASE: &str = "c5fd12c2";
+const SEVENTH_RELEASE: &str = "e4750a79";
 
 /// Text and its parts, which the reports show.
 const PROSE: [&str; 7] = ["summary", "explanation", "in_words", "remarks", "warnings", "breakdown", "waterfall/segments"];
@@ -35,7 +36,7 @@ const OUTAGES: [&str; 6] = ["incidents", "longest_outage_ms", "metrics", "outage
 
 /// The release whose reports are stored for an archive or a file in it, unless that is `0c850cb`.
 fn later_release(name: &str) -> Option<&'static str> {
-    [THIRD_RELEASE, "5fcbe246", FIFTH_RELEASE, SIXTH_RELEASE].into_iter().find(|release| name.starts_with(release))
+    [THIRD_RELEASE, "5fcbe246", FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE].into_iter().find(|release| name.starts_with(release))
 }
 
 /// How the explanations differ from the stored ones, run by run.
@@ -286,6 +287,28 @@ fn a_benchmark_and_a_hunt_of_the_fifth_release() {
 fn a_benchmark_of_the_sixth_release() {
     assert_reports("c5fd12c2/bench", 1);
     assert_files("c5fd12c2/bench");
+}
+
+#[test]
+fn runs_of_the_seventh_release() {
+    for (name, count) in [("bench", 1), ("unconfined", 1), ("comparison", 4), ("suite", 1), ("hunt", 4)] {
+        let archive = format!("{SEVENTH_RELEASE}/{name}");
+        assert_reports(&archive, count);
+        assert_files(&archive);
+    }
+    for (archive, plan) in [("e4750a79/bench", "plan.toml"), ("e4750a79/hunt", "unconfirmed-1.toml")] {
+        assert!(chaos_in(unpack(archive).path(), &["plan", "check", plan]).status.success());
+    }
+}
+
+/// docs/upgrading.md relies on this. The names are those in the application's script.
+#[test]
+fn a_report_names_the_real_topics_and_group_that_an_application_of_the_seventh_release_used() {
+    let output = chaos_in(unpack("e4750a79/unconfined").path(), &["report", ".", "--details"]);
+    let printed = crate::program::text(&output);
+    for resource in ["the topic \"orders\"", "the topic \"invoices\"", "the group \"billing\""] {
+        assert!(printed.contains(&format!("`app` used {resource}, which is not the run's")), "{printed}");
+    }
 }
 
 #[test]
