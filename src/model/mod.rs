@@ -1,6 +1,4 @@
 //! The parts of a validated plan, with defaults applied and names resolved. `plan::Scenario` combines them.
-//!
-//! Public types are released API and cannot change.
 
 mod apps;
 mod bootstrap;

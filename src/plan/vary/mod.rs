@@ -5,7 +5,7 @@
 //! --along PATH=V1,V2  -> path, value  > axes -> variants: patch the text, parse and check it like any other plan
 //! ```
 //!
-//! Pure. Each variant (a "cell" in the released API) is a complete plan, whose text is stored with its runs.
+//! Pure. Each variant (a "cell" in stored results) is a complete plan, whose text is stored with its runs.
 
 mod patch;
 mod path;
