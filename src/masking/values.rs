@@ -84,7 +84,8 @@ fn unquoted_length(value: &str, may_have_spaces: bool) -> usize {
                 let next = &value[at..];
                 // Debug output can have the type in parentheses before the value.
                 let is_after_type = before.ends_with(')') && next.starts_with(['(', '"']);
-                if !is_after_type && !(may_have_spaces && continues_phrase(before, next)) {
+                let is_in_phrase = may_have_spaces && continues_phrase(before, next);
+                if !is_after_type && !is_in_phrase {
                     return before.len();
                 }
             }

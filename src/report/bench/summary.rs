@@ -8,6 +8,7 @@ use crate::analyze::bench::{BenchRun, Capacity, CatchUp, DEFAULT_BATCH_BYTES, Go
 use crate::analyze::load_test::model::{LimitKind, LoadTest};
 use crate::digits::{counted, grouped, listed};
 use crate::ordering::Tree;
+use crate::record::unapplied::Unapplied;
 use crate::report::headline::{HeadlineRow, traffic};
 use crate::report::summary::{labelled, limit_lines};
 use crate::report::text::format::span_us;
@@ -164,7 +165,7 @@ impl Report<'_> {
 
     pub(super) fn all_warnings(&self) -> Vec<String> {
         let (bench, results) = (self.bench, &self.results);
-        let mut warnings = Vec::from_iter(self.first.unapplied.iter().map(|setting| setting.summary()));
+        let mut warnings = Vec::from_iter(self.first.unapplied.iter().map(Unapplied::summary));
         let levels = || results.tuned_levels().into_iter().chain(results.starting().levels());
         let shown = || levels().flat_map(|(_, runs)| runs).copied().chain(bench.runs.first().filter(|_| bench.goal == Goal::Run));
         for (text, runs) in [

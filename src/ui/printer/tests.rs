@@ -5,7 +5,7 @@ use std::io::{PipeReader, Read};
 use super::*;
 
 /// More than a pipe holds.
-const FILLER: [u8; 1 << 20] = [b'.'; 1 << 20];
+static FILLER: [u8; 1 << 20] = [b'.'; 1 << 20];
 
 pub(in crate::ui) fn piped() -> (Printer, PipeReader) {
     let (reader, writer) = io::pipe().unwrap();

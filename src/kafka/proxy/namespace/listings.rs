@@ -43,7 +43,7 @@ impl Namespace {
                 response.next_cursor.take_if(|cursor| is_foreign(Some(&cursor.topic_name)));
             }),
             ApiKey::ListGroups => edit::<ListGroupsRequest>(frame, call, |response| {
-                response.groups.retain(|group| group.group_id.starts_with(&self.spec.prefix))
+                response.groups.retain(|group| group.group_id.starts_with(&self.spec.prefix));
             }),
             _ => Err(format!("the proxy cannot filter a {api:?} response")),
         }
