@@ -482,5 +482,8 @@ impl Observation {
 }
 
 fn dry(command: &str) -> String {
-    command.replacen(' ', " --dry-run ", 1)
+    match command.split_once(' ') {
+        Some((name, arguments)) => format!("{name} --dry-run {arguments}"),
+        None => format!("{command} --dry-run"),
+    }
 }
