@@ -46,6 +46,12 @@ pub(super) struct PrivateKeys {
 }
 
 impl PrivateKeys {
+    /// Continues after a gap. Any PEM section that has begun in it is taken for a key.
+    pub(super) fn resume(&mut self, ends_in_pem: Option<bool>) {
+        let is_in_key = ends_in_pem.unwrap_or(self.other_lines_left.is_some());
+        self.other_lines_left = is_in_key.then_some(OTHER_LINES_MAX);
+    }
+
     pub(super) fn scan(&mut self, line: &str, found: &mut Vec<Range<usize>>) {
         if let Some(lines_left) = self.other_lines_left {
             let end = KEY_END.find(line, 0);

@@ -2,12 +2,13 @@
 //!
 //! Such text becomes [`Masked`] where it enters, and events and reports hold only that type. A secret is recognised by its form (`forms`),
 //! and by its value if chaos has handed it over. Both also work through JSON, URL and XML escapes (`escapes`).
-//! Every line that a process prints is masked, so the time must be linear in the length of the text (`pattern`).
+//! Nearly every line that a process prints is masked, so the time must be linear in the length of the text (`pattern`).
 
 mod addresses;
 mod escapes;
 mod fields;
 mod forms;
+mod gaps;
 mod keys;
 pub(crate) mod names;
 mod options;
@@ -28,6 +29,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use self::escapes::Unescaped;
 use self::forms::Scanner;
+pub(crate) use self::gaps::Skipped;
 use self::options::Options;
 use crate::ordering::Order;
 
@@ -132,6 +134,12 @@ impl Masker {
         ranges.extend(self.scanner.secrets_in(&text));
         ranges.extend(self.values_in(&text));
         Masked(replaced(&text, ranges))
+    }
+
+    /// Continues after lines that are neither masked nor kept.
+    pub(crate) fn skip(&mut self, skipped: &Skipped) {
+        let last_line = String::from_utf8_lossy(&skipped.last_line);
+        self.scanner.resume(console::strip_ansi_codes(&last_line).trim_end(), skipped.ends_in_pem);
     }
 
     fn values_in(&self, text: &str) -> Vec<Range<usize>> {

@@ -190,3 +190,51 @@ proptest! {
         prop_assert_eq!(Masker::new(["ü"]).mask(&text).matches('\n').count(), text.matches('\n').count());
     }
 }
+
+/// The lines outside the gap, as they are saved.
+fn masked_around(lines: &[&str], gap: Range<usize>) -> Vec<Masked> {
+    let mut masker = Masker::default();
+    let mut saved = Vec::from_iter(lines[..gap.start].iter().map(|line| masker.mask(line)));
+    let mut skipped = Skipped::default();
+    for line in &lines[gap.clone()] {
+        skipped.add(format!("{line}\n").as_bytes());
+    }
+    masker.skip(&skipped);
+    saved.extend(lines[gap.end..].iter().map(|line| masker.mask(line)));
+    saved
+}
+
+#[test]
+fn no_gap_uncovers_a_secret() {
+    let secret = "Zq7xK2mW9vTb4LpR";
+    let body = secret.repeat(4);
+    let longer = [
+        format!("-----BEGIN PRIVATE KEY-----\n{body}\n{body}\n{secret}\n-----END PRIVATE KEY-----"),
+        format!("INFO ------BEGIN RSA PRIVATE KEY-----\nINFO {body}\nINFO {body}\nINFO -----END RSA PRIVATE KEY-----"),
+        format!("db:\n  password: |\n    {secret}\n    {secret}\n    {secret}\n  host: db"),
+        format!("a.PlainLoginModule required\n  serviceName=kafka\n  user_ann=\"{secret}\"\n  user_bob=\"{secret}\";"),
+        format!("redis-cli \\\n-h cache \\\n-n 1 \\\n-a {secret}"),
+        format!("command:\n- redis-cli\n- --tls\n- -a\n- {secret}"),
+    ];
+    let mut gaps = 0;
+    for text in forms().map(|form| form.replace("{}", secret)).chain(longer) {
+        let text = format!("starting\n{text}");
+        let lines = Vec::from_iter(text.lines());
+        assert!(!Masked::new(&text).contains(secret), "{text}");
+        for end in 1..lines.len() {
+            for start in 0..end {
+                let saved = masked_around(&lines, start..end);
+                assert!(saved.iter().all(|line| !line.contains(secret)), "without lines {start}..{end}: {saved:?}");
+                gaps += 1;
+            }
+        }
+    }
+    assert!(gaps > 100, "{gaps}");
+}
+
+#[test]
+fn ordinary_lines_after_a_gap_stay_readable() {
+    let lines = ["-----BEGIN PRIVATE KEY-----", "-----END PRIVATE KEY-----", "ERROR no leader", "\tat a.B", "{\"a\":1}", "\tat c.D"];
+    assert_eq!(masked_around(&lines, 1..3)[1..], ["\t********", "{\"a\":1}", "\tat c.D"]);
+    assert_eq!(masked_around(&[" INFO sent", " INFO done"], 0..1), [" INFO done"]);
+}

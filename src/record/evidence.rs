@@ -133,9 +133,14 @@ impl Observations {
 
     /// Adds a line of a log, if it is a warning or an error.
     pub(crate) fn add_line(&mut self, line: &Masked) {
-        if let Some(message) = log::warning(line) {
-            self.add(Signal::Logged { kind: log::kind(&message) }, None, 1, Duration::ZERO, || message);
+        if let Some(warning) = log::warning(line) {
+            self.add_warning(warning);
         }
+    }
+
+    /// Adds what [`log::warning`] has found in a masked line.
+    pub(crate) fn add_warning(&mut self, warning: String) {
+        self.add(Signal::Logged { kind: log::kind(&warning) }, None, 1, Duration::ZERO, || warning);
     }
 
     pub(crate) fn add_all(&mut self, all: impl IntoIterator<Item = Observation>) {

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::pin::pin;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -13,11 +14,11 @@ use tokio::runtime::Handle;
 use tokio::sync::{SetOnce, mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
-use super::output::OutputLog;
-use super::process::{AppProcess, LaunchEnv};
+use super::output::{LINE_BYTES_MAX, OutputLog};
+use super::process::{AppHandle, AppProcess, LaunchEnv};
 use super::{failed, verifiable};
 use crate::clock::{Clock, Moment};
-use crate::cluster::guest::GuestOutput;
+use crate::digits::counted;
 use crate::engine::EngineError;
 use crate::engine::program_proxy::DeniedWrite;
 use crate::engine::recorder::lock;
@@ -34,6 +35,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A process that has left the process group can keep the output open.
 const LAST_OUTPUT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long the exit of a process waits for all of its output to be saved. A step or a restart can be waiting too.
+const SAVE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The proxy sees the connections of a process close within this time of its end.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -58,6 +62,10 @@ pub(super) struct App {
     size: AtomicU32,
     launches: AtomicU32,
     is_ending: AtomicBool,
+    /// Of the logs of all its processes that have ended.
+    lines_left_out: AtomicU64,
+    /// A line of a verifiable client was too long to be counted.
+    has_cut_event: AtomicBool,
     /// Gets the group member that a restarted process has left behind.
     pub(super) abandoned_members: OnceLock<mpsc::UnboundedSender<Membership>>,
     /// The broker that it has connected to without its proxy.
@@ -87,6 +95,8 @@ impl App {
             pids: Mutex::default(),
             launches: AtomicU32::new(0),
             is_ending: AtomicBool::new(false),
+            lines_left_out: AtomicU64::new(0),
+            has_cut_event: AtomicBool::new(false),
             abandoned_members: OnceLock::new(),
             bypassed_to: SetOnce::new(),
             denied_write,
@@ -153,6 +163,22 @@ impl App {
         lock(&self.pids).clone()
     }
 
+    /// Warnings about the output that was not saved or not counted.
+    pub(super) fn output_warnings(&self) -> Vec<String> {
+        let name = &self.spec.name;
+        let mut warnings = Vec::new();
+        let left_out = self.lines_left_out.load(Ordering::Relaxed);
+        if left_out > 0 {
+            let lines = counted(left_out as usize, "line");
+            warnings.push(format!("`{name}` printed faster than its log could be saved, so {lines} of it were left out"));
+        }
+        if self.has_cut_event.load(Ordering::Relaxed) {
+            let limit_mib = LINE_BYTES_MAX >> 20;
+            warnings.push(format!("`{name}` printed a verifiable-client line of more than {limit_mib} MiB, which was not counted"));
+        }
+        warnings
+    }
+
     fn live_instances(&self) -> Vec<u32> {
         let instances: Vec<u32> = lock(&self.supervisors).keys().copied().collect();
         instances.into_iter().filter(|instance| self.wire.tracker().state(*instance) != ProcessState::Exited).collect()
@@ -188,8 +214,8 @@ impl App {
         if !delay.is_zero() {
             sleep(delay).await;
         }
-        let mut output =
-            OutputLog::new(self.output.join(format!("{}-{instance}.log", self.spec.name)), self.env.masker(&self.spec.program));
+        let path = self.output.join(format!("{}-{instance}.log", self.spec.name));
+        let log = OutputLog::new(path, self.env.masker(&self.spec.program), Some(Arc::clone(&self.wire.printed)));
         let mut on_exit = Vec::new();
         let launch = self.launches.fetch_add(1, Ordering::Relaxed);
         let launched = match self.wire.bootstrap(Some(instance)) {
@@ -202,17 +228,19 @@ impl App {
         let _ = started.send(launched.as_ref().map(|_| "the process has started".to_owned()).map_err(Clone::clone));
         let may_restart = self.spec.is_supervised && launched.is_ok();
         let code = match launched {
-            Ok(process) => self.monitor(instance, process, acts, &mut output, &mut on_exit).await,
+            Ok(process) => self.monitor(instance, process, acts, &log, &mut on_exit).await,
             Err(reason) => {
-                output.note(&format!("chaos: cannot start the application: {reason}"));
+                log.note(self.clock.now(), &format!("chaos: cannot start the application: {reason}"));
                 None
             }
         };
+        let output = log.finish(self.clock.now(), SAVE_TIMEOUT).await;
+        self.lines_left_out.fetch_add(output.lines_left_out, Ordering::Relaxed);
         let is_planned = self.wire.tracker().state(instance) == ProcessState::Stopping;
         let is_finished = (self.spec.is_job && code == Some(0)) || self.is_ending.load(Ordering::Relaxed);
         let is_restarted = may_restart && !is_planned && !is_finished;
-        let logged_error = output.hidden_error(self.clock.now()).filter(|_| !is_planned);
-        self.wire.apply(Input::Exited(Exit { instance, code, is_planned, is_restarted, last_output: output.finish(), logged_error }));
+        let logged_error = output.recent.hidden_error(self.clock.now()).filter(|_| !is_planned);
+        self.wire.apply(Input::Exited(Exit { instance, code, is_planned, is_restarted, last_output: output.last_lines(), logged_error }));
         if is_restarted {
             return self.restart(instance);
         }
@@ -254,29 +282,55 @@ impl App {
     async fn monitor(
         &self,
         instance: u32,
-        AppProcess { output: mut chunks, mut handle }: AppProcess,
-        mut acts: mpsc::Receiver<(Act, Reply)>,
-        output: &mut OutputLog,
+        AppProcess { output: mut chunks, handle }: AppProcess,
+        acts: mpsc::Receiver<(Act, Reply)>,
+        log: &OutputLog,
         on_exit: &mut Vec<Reply>,
     ) -> Option<i64> {
-        output.printed = Some(Arc::clone(&self.wire.printed));
-        let read = |output: &mut OutputLog, chunk: GuestOutput| {
-            output.write(self.clock.now(), &chunk, |line| {
-                verifiable::read(line, &self.env.namespace, (self.clock.now(), instance), &self.wire);
-            });
-        };
+        // The output is read while an action waits for the container engine, too.
+        let mut reading = pin!(async {
+            while let Some(chunk) = chunks.next().await {
+                let now = self.clock.now();
+                log.write(now, &chunk, |lines| {
+                    if !verifiable::read(lines, &self.env.namespace, (now, instance), &self.wire) {
+                        self.has_cut_event.store(true, Ordering::Relaxed);
+                    }
+                });
+                // More output can always be ready, and the steps of all applications share this thread.
+                tokio::task::yield_now().await;
+            }
+        });
+        let mut exit = pin!(self.control(instance, handle, acts, log, on_exit));
+        tokio::select! {
+            () = &mut reading => exit.await,
+            code = &mut exit => {
+                let _ = timeout(LAST_OUTPUT_TIMEOUT, reading).await;
+                code
+            }
+        }
+    }
+
+    /// Applies actions until the process exits, and returns the exit code. The rest of its process group ends with the handle.
+    async fn control(
+        &self,
+        instance: u32,
+        mut handle: AppHandle,
+        mut acts: mpsc::Receiver<(Act, Reply)>,
+        log: &OutputLog,
+        on_exit: &mut Vec<Reply>,
+    ) -> Option<i64> {
         let pid = handle.pid().await;
         lock(&self.pids).extend(pid.map(|pid| (instance, pid)));
         let mut kill_at = None;
         let mut grace_period = Duration::ZERO;
         let code = loop {
             tokio::select! {
-                Some(chunk) = chunks.next() => read(output, chunk),
                 code = handle.exit_code() => break code,
                 Some((act, reply)) = acts.recv() => {
                     if matches!(act, Act::Kill | Act::Stop(_)) {
-                        let (error, error_at) = output.logged_error().unzip();
-                        self.wire.apply(Input::Output { instance, lines: output.last_lines(), error, error_at });
+                        let recent = log.recent();
+                        let (error, error_at) = recent.logged_error().unzip();
+                        self.wire.apply(Input::Output { instance, lines: recent.last_lines(), error, error_at });
                     }
                     let applied = handle.apply(act).await;
                     if let Act::Stop(grace) = act {
@@ -294,8 +348,6 @@ impl App {
             }
         };
         lock(&self.pids).remove(&instance);
-        drop(handle);
-        let _ = timeout(LAST_OUTPUT_TIMEOUT, chunks.map(|chunk| read(output, chunk)).count()).await;
         code
     }
 }

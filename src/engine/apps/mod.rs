@@ -370,6 +370,9 @@ impl Workload for Apps<'_> {
 
     fn tear_down<'a>(&'a self, context: SetupContext<'a>) -> BoxFuture<'a, ()> {
         Box::pin(async move {
+            for warning in self.launched().iter().flat_map(|app| app.output_warnings()) {
+                context.warnings.add(warning);
+            }
             let projects = lock(&self.projects).clone();
             for (index, project) in projects {
                 let name = &self.plan.apps[index].name;

@@ -1,7 +1,9 @@
 //! The JSON lines of Kafka's verifiable producer and consumer. Any other output is only saved.
 
+use memchr::memmem;
 use serde::Deserialize;
 
+use super::output::LINE_BYTES_MAX;
 use crate::clock::Moment;
 use crate::engine::traffic::Wire;
 use crate::ids::{PartitionIndex, TopicName, TopicPartition};
@@ -9,6 +11,9 @@ use crate::kafka::proxy::NamespaceSpec;
 
 /// More records than one poll returns. A longer range is ignored, since it would cost memory.
 const RANGE_MAX: u64 = 10_000_000;
+
+/// The name of every event begins with one of these.
+const NAME_STARTS: [&str; 2] = ["\"producer_send_", "\"records_consumed\""];
 
 #[derive(Debug, PartialEq, Deserialize)]
 #[serde(tag = "name", rename_all = "snake_case")]
@@ -43,11 +48,32 @@ pub(super) fn is_event(line: &str) -> bool {
     line.starts_with('{') && ["\"producer_send_success\"", "\"records_consumed\""].iter().any(|name| line.contains(name))
 }
 
-pub(super) fn read(line: &str, namespace: &NamespaceSpec, (at, instance): (Moment, u32), wire: &Wire) {
-    match parse(line, namespace) {
-        Some(VerifiableEvent::ProducerSendSuccess { topic, value }) => wire.tracker().report(at, instance, (topic, value.as_deref()), true),
-        Some(VerifiableEvent::ProducerSendError { topic, value }) => wire.tracker().report(at, instance, (topic, value.as_deref()), false),
-        Some(VerifiableEvent::RecordsConsumed { partitions }) => {
+/// The lines that can be events. Parsing every line of JSON would hold up a process that logs a lot.
+fn event_lines(lines: &[u8]) -> Vec<&[u8]> {
+    let has_name = |text: &[u8]| NAME_STARTS.iter().any(|name| memmem::find(text, name.as_bytes()).is_some());
+    if !has_name(lines) {
+        return Vec::new();
+    }
+    lines.split(|byte| *byte == b'\n').filter(|line| line.starts_with(b"{") && has_name(line)).collect()
+}
+
+/// Counts the events in whole lines of standard output. Returns false if one of them was cut, and so could not be counted.
+pub(super) fn read(lines: &[u8], namespace: &NamespaceSpec, (at, instance): (Moment, u32), wire: &Wire) -> bool {
+    let mut is_complete = true;
+    for line in event_lines(lines) {
+        match parse(&String::from_utf8_lossy(line), namespace) {
+            Some(event) => count(event, (at, instance), wire),
+            None => is_complete &= line.len() < LINE_BYTES_MAX,
+        }
+    }
+    is_complete
+}
+
+fn count(event: VerifiableEvent, (at, instance): (Moment, u32), wire: &Wire) {
+    match event {
+        VerifiableEvent::ProducerSendSuccess { topic, value } => wire.tracker().report(at, instance, (topic, value.as_deref()), true),
+        VerifiableEvent::ProducerSendError { topic, value } => wire.tracker().report(at, instance, (topic, value.as_deref()), false),
+        VerifiableEvent::RecordsConsumed { partitions } => {
             let is_plausible = |one: &Consumed| one.max_offset.checked_sub(one.min_offset).is_some_and(|span| span < RANGE_MAX);
             for Consumed { topic, partition, min_offset, max_offset } in partitions.into_iter().filter(is_plausible) {
                 if let Some(claims) = &mut wire.tracker().claims {
@@ -55,7 +81,6 @@ pub(super) fn read(line: &str, namespace: &NamespaceSpec, (at, instance): (Momen
                 }
             }
         }
-        None => {}
     }
 }
 
@@ -72,6 +97,9 @@ mod tests {
             r#"{"name":"records_consumed","count":2,"partitions":[{"topic":"t","partition":1,"count":2,"minOffset":4,"maxOffset":5}]}"#;
         let partitions = vec![Consumed { topic: "own-t".into(), partition: PartitionIndex(1), min_offset: 4, max_offset: 5 }];
         assert_eq!(parse(read, &own), Some(VerifiableEvent::RecordsConsumed { partitions }));
+        let failed = r#"{"name": "producer_send_error", "topic": "t", "value": "8"}"#;
+        let lines = format!("started\n{sent}\n{{\"name\":\"shop\"}}\n{read}\n{failed}\n");
+        assert_eq!(event_lines(lines.as_bytes()), [sent, read, failed].map(str::as_bytes));
         for line in ["", "started", "{", r#"{"name":"startup_complete"}"#, r#"{"level":"info"}"#] {
             assert_eq!(parse(line, &own), None, "{line}");
         }

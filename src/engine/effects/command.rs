@@ -24,6 +24,9 @@ pub(super) const STOP_GRACE: Duration = Duration::from_secs(15);
 /// A process that has left the process group can keep the output open.
 const LAST_OUTPUT_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// How long the end of a program waits for all of its output to be saved.
+const SAVE_TIMEOUT: Duration = Duration::from_secs(2);
+
 const LINE_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug)]
@@ -63,12 +66,13 @@ impl CommandExit {
 impl Command {
     /// The program is killed after `within`, and gets SIGTERM when `stop` resolves.
     pub(super) async fn run(&self, within: Duration, stop: impl Future<Output = ()>, read: &mut ChunkReader<'_>) -> CommandExit {
-        let mut output = OutputLog::new(self.log.clone(), self.env.masker(&self.program));
+        let output = OutputLog::new(self.log.clone(), self.env.masker(&self.program), None);
         let (exit, was_stopped) = match AppProcess::launch_local(&self.program, &self.env, &self.bootstrap).await {
-            Ok(process) => self.monitor(process, within, stop, read, &mut output).await,
+            Ok(process) => self.monitor(process, within, stop, read, &output).await,
             Err(error) => (Err(format!("could not be started: {error}")), false),
         };
-        CommandExit { exit, was_stopped, last_output: output.finish() }
+        let last_output = output.finish(self.clock.now(), SAVE_TIMEOUT).await.last_lines();
+        CommandExit { exit, was_stopped, last_output }
     }
 
     async fn monitor(
@@ -77,7 +81,7 @@ impl Command {
         within: Duration,
         stop: impl Future<Output = ()>,
         read: &mut ChunkReader<'_>,
-        output: &mut OutputLog,
+        output: &OutputLog,
     ) -> (Result<i64, String>, bool) {
         let mut take = |chunk: GuestOutput| {
             if read(&chunk)? {
