@@ -14,7 +14,8 @@ use tokio::time::timeout;
 use super::state::ProbeState;
 use crate::clock::Moment;
 use crate::ids::{BrokerId, HostPort};
-use crate::kafka::admin::{AdminError, Caller, End, Identity, MetadataResult, Traffic};
+use crate::kafka::admin::{AdminError, Caller, End, Identity, MetadataResult, RpcError, Traffic};
+use crate::kafka::net::security::HandshakeError;
 
 const SILENT_AFTER: Duration = Duration::from_secs(1);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -34,10 +35,19 @@ pub(super) async fn watch(shared: Arc<ProbeState>, node: BrokerId, listener: Hos
     // Raw responses that are equivalent to the broker's latest one. There are several because a broker reports a random controller ID.
     let mut cache = VecDeque::new();
     loop {
+        // Neither a slow token endpoint nor a failing one says anything about the broker, so its last known state stands.
+        if !caller.prefetch_token().await {
+            shared.pause(shared.clock.now(), RETRY_BACKOFF).await;
+            continue;
+        }
         let began = shared.clock.now();
         let poll = BrokerPoll { shared: &shared, node, began };
         match poll.run(&mut caller, &mut cache).await {
             Ok(()) => shared.pause(began, Duration::ZERO).await,
+            // The token has expired since it was fetched.
+            Err(PollError::Silent(AdminError::Rpc(RpcError::Handshake { source: HandshakeError::Token(_), .. }))) => {
+                shared.pause(began, RETRY_BACKOFF).await;
+            }
             Err(PollError::Silent(error)) => {
                 shared.on_broker_silent(node, error.to_string(), began, false);
                 shared.pause(began, RETRY_BACKOFF).await;

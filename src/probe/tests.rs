@@ -118,6 +118,30 @@ async fn each_broker_is_polled_for_its_own_metadata() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_probe_without_a_token_does_not_report_the_broker_as_down() {
+    let state = cluster();
+    let clock = Clock::real();
+    let broker = FakeBroker::start(1, 0, &state).await;
+    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    // One fails at once, and the other after longer than a broker may take.
+    for url in ["file:///no/such/token".to_owned(), format!("http://{}", silent.local_addr().unwrap())] {
+        let properties = format!(
+            "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url={url}\n\
+             sasl.jaas.config=module required clientId='app' clientSecret='made-up';"
+        );
+        let clients = Security::of_client_properties(&properties, &|path: &str| std::fs::read(path)).unwrap();
+        let (events, mut source) = sink(&clock);
+        let config = ProbeConfig { clients, ..config(vec![node(1, Some(broker.host_port()))], events) };
+        let (prober, work) = Prober::split(config, Default::default(), &clock);
+        tokio::spawn(work);
+        tokio::time::sleep(Duration::from_secs(6)).await;
+        prober.finish().await;
+        let reports = Vec::from_iter(std::iter::from_fn(|| source.try_next()).filter_map(|timed| short(&timed.fact)));
+        assert!(reports.is_empty(), "{url}: {reports:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_unresponsive_broker_has_only_one_request_in_flight() {
     let state = cluster();
     let clock = Clock::real();

@@ -83,8 +83,8 @@ pub(super) async fn connect(target: HostPort, security: Security, clock: Clock) 
 
 /// Why the proxy's handshake with a broker has failed. A broker that is stopping closes connections, which says nothing about security.
 pub(super) fn failure_in(error: &io::Error) -> Option<(Handshake, String)> {
-    use HandshakeError::{Denied, MechanismRefused, SaslRefused, Scram};
+    use HandshakeError::{Denied, MechanismRefused, SaslRefused, Scram, Token};
     let failure = error.get_ref()?.downcast_ref::<HandshakeError>()?;
-    let is_sasl = matches!(failure, MechanismRefused { .. } | SaslRefused(_) | Denied(_) | Scram(_));
+    let is_sasl = matches!(failure, MechanismRefused { .. } | SaslRefused(_) | Denied(_) | Scram(_) | Token(_));
     failure.is_authentication().then(|| (if is_sasl { Handshake::Sasl } else { Handshake::Tls }, failure.to_string()))
 }

@@ -50,6 +50,11 @@ impl Caller {
         Ok(())
     }
 
+    /// Fetches the OAuth token, if a new connection needs one. Returns false if there is none.
+    pub(crate) async fn prefetch_token(&mut self) -> bool {
+        self.connection.as_mut().is_some_and(Rpc::is_usable) || self.identity.security.prefetch_token().await
+    }
+
     /// The node's own metadata for these topics, not yet decoded. The request does not auto-create topics.
     ///
     /// # Errors

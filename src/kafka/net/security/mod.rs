@@ -176,10 +176,11 @@ impl Security {
     }
 
     /// Fetches the OAuth token, if one is needed, so that a slow token endpoint is not mistaken for a slow broker. A failure is cached, and
-    /// reported by the connections that follow.
-    pub(crate) async fn prefetch_token(&self) {
-        if let Some(Sasl::OAuth(source)) = self.sasl.as_deref() {
-            let _ = source.first_message().await;
+    /// reported by the connections that follow. Returns false if they will fail for that reason.
+    pub(crate) async fn prefetch_token(&self) -> bool {
+        match self.sasl.as_deref() {
+            Some(Sasl::OAuth(source)) => source.first_message().await.is_ok(),
+            _ => true,
         }
     }
 }

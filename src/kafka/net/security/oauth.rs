@@ -1,7 +1,7 @@
 //! Obtains OAUTHBEARER tokens from a command, a file or the client credentials grant (RFC 6749, KIP-768), and shares them between
 //! connections.
 
-use std::sync::{Arc, Once, Weak};
+use std::sync::{Arc, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -20,13 +20,21 @@ use super::secret::Secret;
 use super::token_command::{self, Token, is_token, seconds};
 use crate::clock::{Clock, Moment};
 
+/// For a token request, including its retries.
 const TIMEOUT: Duration = Duration::from_secs(4);
-/// The share of its lifetime for which a token is reused: Java's default `sasl.login.refresh.window.factor`.
+/// Before the first retry of a request, and doubled for each further one: Java's default `sasl.login.retry.backoff.ms`.
+const REQUEST_BACKOFF: Duration = Duration::from_millis(100);
+/// The share of its lifetime after which a token must be replaced: Java's default `sasl.login.refresh.window.factor`.
 const LIFETIME_SHARE: f64 = 0.8;
-/// A command runs again after this share of the time for which its token is reused, so that no connection waits for it.
+/// A thread replaces it after this share of that time, so that no connection waits for it.
 const REFRESH_SHARE: f64 = 0.75;
-/// How long a failure, or a token without a known lifetime, is reused.
-const RETRY_AFTER: Duration = Duration::from_secs(5);
+/// A token states its expiry in whole seconds.
+const EXPIRY_MARGIN: Duration = Duration::from_secs(1);
+/// How long a token without a known lifetime is reused.
+const UNKNOWN_LIFETIME: Duration = Duration::from_secs(5);
+/// How long a failure is reused. The time doubles with each further one.
+const FAILURE_BACKOFF: Duration = Duration::from_secs(1);
+const FAILURE_BACKOFF_MAX: Duration = Duration::from_secs(5);
 /// The errors of RFC 6749. Any other text from the endpoint could echo the secret, so it is not shown.
 const ERRORS: [&str; 6] =
     ["invalid_request", "invalid_client", "invalid_grant", "unauthorized_client", "unsupported_grant_type", "invalid_scope"];
@@ -56,14 +64,77 @@ pub(super) struct TokenSource {
     /// SASL extensions (KIP-342), such as Confluent Cloud's `logicalCluster`.
     extensions: Vec<(String, Secret)>,
     clock: Clock,
-    /// The last outcome, and until when it is reused. Locked during a request, so that concurrent connections share it.
-    cached: Mutex<Option<(Moment, Result<Secret, String>)>>,
-    refresher: Once,
+    cache: std::sync::Mutex<Cache>,
+    /// Held during a fetch, so that concurrent connections share it.
+    fetching: Mutex<()>,
+    /// Whether the thread that replaces tokens has started.
+    has_refresher: OnceLock<bool>,
+}
+
+#[derive(Default)]
+struct Cache {
+    /// The last token. A failure to replace it does not discard it.
+    token: Option<CachedToken>,
+    /// Of the last fetch.
+    failure: Option<Failure>,
+}
+
+struct CachedToken {
+    secret: Secret,
+    replace_at: Moment,
+    /// `None`: only the broker knows.
+    expires_at: Option<Moment>,
+}
+
+struct Failure {
+    reason: String,
+    backoff: Duration,
+    retry_at: Moment,
+}
+
+impl Cache {
+    fn store(&mut self, began: Moment, now: Moment, fetched: Result<Token, String>) {
+        match fetched {
+            Ok((secret, lifetime)) => {
+                let replace_at = lifetime.map_or(now + UNKNOWN_LIFETIME, |lifetime| began + lifetime.mul_f64(LIFETIME_SHARE));
+                let expires_at = lifetime.map(|lifetime| replace_at.max(began + lifetime.saturating_sub(EXPIRY_MARGIN)));
+                self.token = Some(CachedToken { secret, replace_at, expires_at });
+                self.failure = None;
+            }
+            Err(reason) => {
+                let backoff = self.failure.as_ref().map_or(FAILURE_BACKOFF, |last| FAILURE_BACKOFF_MAX.min(2 * last.backoff));
+                self.failure = Some(Failure { reason, backoff, retry_at: now + backoff });
+            }
+        }
+    }
+
+    /// What a connection gets. `None`: it must fetch a token.
+    fn current(&self, now: Moment, has_refresher: bool) -> Option<Result<Secret, String>> {
+        let is_backing_off = self.failure.as_ref().is_some_and(|failure| now < failure.retry_at);
+        if let Some(token) = &self.token
+            && token.expires_at.is_none_or(|expires_at| now < expires_at)
+        {
+            let is_retried_elsewhere = has_refresher && self.failure.is_some();
+            let is_usable = now < token.replace_at || is_backing_off || is_retried_elsewhere;
+            return is_usable.then(|| Ok(token.secret.clone()));
+        }
+        let failure = self.failure.as_ref().filter(|_| is_backing_off)?;
+        Some(Err(failure.reason.clone()))
+    }
+
+    /// How long the refresher waits before its next fetch.
+    fn refresh_in(&self, now: Moment) -> Duration {
+        match (&self.failure, &self.token) {
+            (Some(failure), _) => failure.retry_at.since(now),
+            (None, Some(token)) => token.replace_at.since(now).max(UNKNOWN_LIFETIME).mul_f64(REFRESH_SHARE),
+            (None, None) => Duration::ZERO,
+        }
+    }
 }
 
 impl TokenSource {
     pub(super) fn new(origin: TokenOrigin, extensions: Vec<(String, Secret)>, clock: Clock) -> Self {
-        Self { origin, extensions, clock, cached: Mutex::new(None), refresher: Once::new() }
+        Self { origin, extensions, clock, cache: Default::default(), fetching: Mutex::new(()), has_refresher: OnceLock::new() }
     }
 
     pub(super) fn is_grant(&self) -> bool {
@@ -72,63 +143,97 @@ impl TokenSource {
 
     /// The client's first SASL message (RFC 7628), with a current token.
     pub(super) async fn first_message(self: &Arc<Self>) -> Result<Secret, HandshakeError> {
-        let mut cached = self.cached.lock().await;
-        let (until, outcome) = match cached.take_if(|(until, _)| self.clock.now() < *until) {
-            Some(current) => current,
-            None => self.fetch().await,
-        };
-        *cached = Some((until, outcome.clone()));
-        let token = outcome.map_err(HandshakeError::Token)?;
-        let reused_for = until.since(self.clock.now());
-        if matches!(self.origin, TokenOrigin::Command(_)) && reused_for > RETRY_AFTER {
-            self.refresher.call_once(|| start_refresher(Arc::downgrade(self), reused_for));
-        }
+        let token = self.token().await.map_err(HandshakeError::Token)?;
         let extensions = self.extensions.iter().map(|(name, value)| format!("{name}={}\u{1}", value.expose()));
         Ok(Secret::new(format!("n,,\u{1}auth=Bearer {}\u{1}{}\u{1}", token.expose(), extensions.collect::<String>())))
     }
 
-    async fn fetch(&self) -> (Moment, Result<Secret, String>) {
+    async fn token(self: &Arc<Self>) -> Result<Secret, String> {
+        if let Some(current) = self.current() {
+            return current;
+        }
+        let _fetching = self.fetching.lock().await;
+        // Another connection may have fetched one meanwhile.
+        if let Some(current) = self.current() {
+            return current;
+        }
+        match self.fetch().await {
+            Ok(token) => {
+                let refresh_in = self.cache().refresh_in(self.clock.now());
+                // Reading a file takes no time, and short-lived tokens would keep the thread fetching.
+                if !matches!(self.origin, TokenOrigin::File(_)) && refresh_in > UNKNOWN_LIFETIME.mul_f64(REFRESH_SHARE) {
+                    self.has_refresher.get_or_init(|| start_refresher(Arc::downgrade(self), refresh_in));
+                }
+                Ok(token)
+            }
+            Err(reason) => self.current().unwrap_or(Err(reason)),
+        }
+    }
+
+    fn current(&self) -> Option<Result<Secret, String>> {
+        self.cache().current(self.clock.now(), self.has_refresher.get() == Some(&true))
+    }
+
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Gets a new token, and caches the outcome.
+    async fn fetch(&self) -> Result<Secret, String> {
         let began = self.clock.now();
         let now = self.clock.wall_time_of(began).try_into().unwrap_or_default();
-        let token = match &self.origin {
+        let fetched = match &self.origin {
             TokenOrigin::Grant(grant) => grant.token().await,
             TokenOrigin::Command(script) => token_command::run(script, now).await.map_err(|reason| format!("the token command {reason}")),
             TokenOrigin::File(path) => token_command::read_file(path, now).map_err(|reason| format!("the token file {path} {reason}")),
         };
-        match token {
-            Ok((token, Some(lifetime))) => (began + lifetime.mul_f64(LIFETIME_SHARE), Ok(token)),
-            other => (self.clock.now() + RETRY_AFTER, other.map(|(token, _)| token)),
+        if let Err(reason) = &fetched {
+            tracing::info!(%reason, "no new OAuth token");
         }
+        self.cache().store(began, self.clock.now(), fetched.clone());
+        fetched.map(|(token, _)| token)
     }
 }
 
-/// Replaces the token before it is due, for as long as its source exists. It has a thread, because the source outlives any one runtime.
-/// If the refresh fails, the next connection that needs a new token tries it, and reports the error.
-fn start_refresher(source: Weak<TokenSource>, mut reused_for: Duration) {
+/// Replaces the token before it is due, and retries a failure, for as long as its source exists. It has a thread, because the source
+/// outlives any one runtime. Returns whether that has started.
+fn start_refresher(source: Weak<TokenSource>, mut refresh_in: Duration) -> bool {
     let refresh = async move {
         loop {
-            tokio::time::sleep(reused_for.max(RETRY_AFTER).mul_f64(REFRESH_SHARE)).await;
+            tokio::time::sleep(refresh_in).await;
             let Some(source) = source.upgrade() else { return };
-            let (until, outcome) = source.fetch().await;
-            reused_for = until.since(source.clock.now());
-            if outcome.is_ok() {
-                *source.cached.lock().await = Some((until, outcome));
-            }
+            // It does not take the connections' lock, so they keep using the old token however long this takes.
+            let _ = source.fetch().await;
+            refresh_in = source.cache().refresh_in(source.clock.now());
         }
     };
     let work = move || tokio::runtime::Builder::new_current_thread().enable_all().build().map(|runtime| runtime.block_on(refresh));
-    if let Err(error) = std::thread::Builder::new().name("chaos-tokens".to_owned()).spawn(work) {
-        tracing::warn!(%error, "tokens are refreshed only when a connection needs one");
-    }
+    let started = std::thread::Builder::new().name("chaos-tokens".to_owned()).spawn(work);
+    started.inspect_err(|error| tracing::warn!(%error, "tokens are refreshed only when a connection needs one")).is_ok()
 }
 
 impl Grant {
     async fn token(&self) -> Result<Token, String> {
-        let response = tokio::time::timeout(TIMEOUT, exchange(&self.url, self.tls.as_ref(), self.request())).await;
-        let response = response.unwrap_or_else(|_| Err(format!("did not respond within {TIMEOUT:?}")));
+        let mut outcome = Err(format!("did not respond within {TIMEOUT:?}"));
+        // After a timeout, the last response says more than the timeout itself.
+        let _ = tokio::time::timeout(TIMEOUT, self.request_with_retries(&mut outcome)).await;
         let authority = self.url.authority().map_or("", |authority| authority.as_str());
-        let failed = |reason| format!("the token endpoint {authority}{} {reason}", self.url.path());
-        response.and_then(|(status, body)| read_token(status, &body)).map_err(failed)
+        outcome.map_err(|reason| format!("the token endpoint {authority}{} {reason}", self.url.path()))
+    }
+
+    /// As in Java, a request is repeated while the endpoint is overloaded or failing. Has no time limit.
+    async fn request_with_retries(&self, outcome: &mut Result<Token, String>) {
+        let mut backoff = REQUEST_BACKOFF;
+        loop {
+            let response = exchange(&self.url, self.tls.as_ref(), self.request()).await;
+            let is_transient = matches!(&response, Ok((status, _)) if status.is_server_error() || *status == StatusCode::TOO_MANY_REQUESTS);
+            *outcome = response.and_then(|(status, body)| read_token(status, &body));
+            if !is_transient {
+                return;
+            }
+            tokio::time::sleep(backoff).await;
+            backoff *= 2;
+        }
     }
 
     fn request(&self) -> hyper::http::Result<Request<Full<Bytes>>> {
@@ -153,4 +258,26 @@ fn read_token(status: StatusCode, body: &[u8]) -> Result<Token, String> {
     }
     let token = json["access_token"].as_str().filter(|token| is_token(token)).ok_or("returned no valid `access_token`")?;
     Ok((Secret::new(token), seconds(&json["expires_in"])))
+}
+
+#[test]
+fn a_failed_refresh_leaves_the_token_in_use_until_it_expires() {
+    let second = |second: u64| Moment(second * 1_000_000);
+    let token = Some(Ok(Secret::new("t0ken")));
+    let mut cache = Cache::default();
+    cache.store(second(0), second(0), Ok((Secret::new("t0ken"), Some(Duration::from_secs(100)))));
+    assert_eq!(cache.refresh_in(second(0)), Duration::from_secs(60));
+    assert_eq!((cache.current(second(79), true), cache.current(second(80), true)), (token.clone(), None));
+
+    for (at, backoff) in [(80, 1), (81, 2), (83, 4), (87, 5), (92, 5)] {
+        cache.store(second(at), second(at), Err("HTTP 503".to_owned()));
+        assert_eq!(cache.refresh_in(second(at)), Duration::from_secs(backoff));
+        assert_eq!(cache.current(second(at), false), token);
+        // Only without a refresher does a connection try again.
+        assert_eq!(cache.current(second(at + backoff), false), None);
+        assert_eq!(cache.current(second(at + backoff), true), token);
+    }
+    cache.store(second(97), second(97), Err("HTTP 503".to_owned()));
+    assert_eq!(cache.current(second(99), true), Some(Err("HTTP 503".to_owned())));
+    assert_eq!(cache.current(second(102), true), None);
 }

@@ -12,6 +12,11 @@ const MESSAGE: &str = "n,,\u{1}auth=Bearer t0ken\u{1}logicalCluster=lkc-1\u{1}\u
 
 /// A client of an HTTPS endpoint that always gives this response, and the requests that the endpoint receives.
 async fn client_of(status: &'static str, body: String, more: &str) -> (Security, Arc<Mutex<Vec<String>>>) {
+    client_with_statuses(vec![status], body, more).await
+}
+
+/// The endpoint responds with each status in turn, and repeats the last.
+async fn client_with_statuses(mut statuses: Vec<&'static str>, body: String, more: &str) -> (Security, Arc<Mutex<Vec<String>>>) {
     crate::clock::loopback::pace_time();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let file = format!(
@@ -33,6 +38,7 @@ async fn client_of(status: &'static str, body: String, more: &str) -> (Security,
                 request.push(stream.read_u8().await.unwrap());
             }
             received.lock().unwrap().push(String::from_utf8(request).unwrap());
+            let status = if statuses.len() > 1 { statuses.remove(0) } else { statuses[0] };
             // The client may close early.
             let _ = stream.write_all(format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).as_bytes()).await;
             let _ = stream.shutdown().await;
@@ -59,6 +65,28 @@ async fn a_token_is_shared_until_most_of_its_lifetime_has_passed() {
         assert!(request.ends_with("\r\n\r\ngrant_type=client_credentials&scope=a+b"), "{request}");
         let shown = format!("{security:?}");
         assert!(!shown.contains("t0ken") && !shown.contains("pencil"), "{shown}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_is_repeated_while_the_endpoint_is_overloaded() {
+    let body = r#"{"access_token":"t0ken"}"#.to_owned();
+    let (security, requests) = client_with_statuses(vec!["503 No", "429 No", "200 OK"], body.clone(), "").await;
+    log_in(&security).await.unwrap();
+    assert_eq!(requests.lock().unwrap().len(), 3);
+
+    let (security, _) = client_of("503 No", body, "").await;
+    let error = log_in(&security).await.unwrap_err().to_string();
+    assert!(error.ends_with("/token returned HTTP 503 Service Unavailable"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_token_outlives_a_failed_refresh_but_not_its_expiry() {
+    let body = r#"{"access_token":"t0ken","expires_in":10000}"#.to_owned();
+    let (security, requests) = client_with_statuses(vec!["200 OK", "400 No", "400 No", "200 OK"], body, "").await;
+    for (seconds, is_logged_in, count) in [(0, true, 1), (8_100, true, 2), (1_800, true, 2), (200, false, 3), (10, true, 4)] {
+        tokio::time::advance(Duration::from_secs(seconds)).await;
+        assert_eq!((log_in(&security).await.is_ok(), requests.lock().unwrap().len()), (is_logged_in, count), "after {seconds} s");
     }
 }
 
