@@ -263,6 +263,13 @@ impl GuestRemover {
         self.host.daemon.client().kill_container(&self.name, Some(options)).await.map_err(engine_error(format!("signal {}", self.name)))
     }
 
+    /// Sends the signal that `docker stop` would: the image's `STOPSIGNAL`, Compose's `stop_signal`, or else SIGTERM.
+    pub(crate) async fn send_stop_signal(&self) -> Result<(), ClusterError> {
+        let container = self.host.daemon.inspect(&self.name).await?;
+        let own = container.config.and_then(|config| config.stop_signal).filter(|signal| !signal.is_empty());
+        self.signal(own.as_deref().unwrap_or("SIGTERM")).await
+    }
+
     /// The ID of its first process. `None` if it does not run, or the engine's process IDs are not those of this machine.
     pub(crate) async fn pid(&self) -> Option<i32> {
         let container = self.host.daemon.inspect(&self.name).await.ok()?;
@@ -328,6 +335,20 @@ mod tests {
         assert_eq!(requests.len(), 4, "{requests:?}");
         assert!(requests[0].ends_with("/json") && requests[1].starts_with("create?"), "{requests:?}");
         assert!(requests[2].contains("/attach") && is_removal(&requests[3], true), "{requests:?}");
+    }
+
+    #[tokio::test]
+    async fn a_container_gets_its_own_stop_signal() {
+        for (config, signal) in [(r#"{"StopSignal":"SIGINT"}"#, "SIGINT"), (r#"{"StopSignal":""}"#, "SIGTERM"), ("{}", "SIGTERM")] {
+            let engine = FakeEngine::start(move |path| match path.contains("/kill") {
+                true => Some(("204 No Content", String::new())),
+                false => Some(("200 OK", format!(r#"{{"Id":"c0","Config":{config}}}"#))),
+            });
+            let host = GuestHost::new(Daemon::connect_to(&engine.address()).await.unwrap(), RunId::new("r1").unwrap());
+            GuestRemover { host, name: NAME.to_owned() }.send_stop_signal().await.unwrap();
+            let request = engine.requests().pop().unwrap();
+            assert!(request.ends_with(&format!("/{NAME}/kill?signal={signal}")), "{request}");
+        }
     }
 
     #[tokio::test]

@@ -303,7 +303,7 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
             BugKind::NoReconnectBackoff => (SymptomKind::RequestLoop, "reconnects without a backoff"),
             BugKind::WrongLeader | BugKind::NoRefresh | BugKind::NoRebootstrap => (SymptomKind::ClientBug, "does not follow the cluster"),
             BugKind::RebalanceLoop => (SymptomKind::ClientBug, "keeps its group rebalancing"),
-            BugKind::NoExit => (SymptomKind::ClientBug, "does not exit after SIGTERM"),
+            BugKind::NoExit => (SymptomKind::ClientBug, "does not exit after its stop signal"),
             BugKind::NoRetryBackoff => (SymptomKind::ClientBug, "uses up its retries without a backoff"),
             BugKind::Leak => (SymptomKind::ClientBug, "leaks"),
             BugKind::Spin => (SymptomKind::ClientBug, "keeps a CPU busy without progress"),

@@ -235,7 +235,7 @@ pub(crate) enum AppEvent {
         instance: u32,
         used: Resources,
     },
-    /// The process got SIGTERM this long ago, and now gets SIGKILL.
+    /// The process got its stop signal this long ago, and now gets SIGKILL.
     GraceExpired {
         instance: u32,
         grace_us: i64,

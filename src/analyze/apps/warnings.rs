@@ -68,7 +68,7 @@ impl Analysis {
             let killed = app.processes.kills.iter().find(|kill| kill.is_at_end && kill.grace_us > 0);
             warnings.extend(killed.map(|kill| {
                 let grace = seconds(kill.grace_us);
-                format!("`{name}/{}` did not exit within {grace} s of SIGTERM at the end of the run, and was killed", kill.instance)
+                format!("`{name}/{}` did not exit within {grace} s of its stop signal at the end of the run, and was killed", kill.instance)
             }));
             let done = app.exits.iter().filter(|one| one.what.exit.is_done() && !self.settings.may_be_job(name));
             warnings.extend(done.map(|one| {

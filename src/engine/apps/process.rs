@@ -226,7 +226,7 @@ impl AppHandle {
                 let applied = match act {
                     Act::Pause | Act::Unpause | Act::Start => container.set_paused(act == Act::Pause).await,
                     Act::Kill => container.signal("SIGKILL").await,
-                    Act::Stop(_) => container.signal("SIGTERM").await,
+                    Act::Stop(_) => container.send_stop_signal().await,
                 };
                 applied.map(|()| format!("the container engine reports that it is {state}")).map_err(|error| error.to_string())
             }

@@ -1,4 +1,4 @@
-//! A process exits within its grace period when a step sends it SIGTERM.
+//! A process exits within its grace period when a step sends it its stop signal.
 
 use super::Instance;
 use crate::clock::SECOND_US;
@@ -8,7 +8,7 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
     let kill = instance.evidence.processes.kills.iter().find(|kill| kill.instance == instance.index && !kill.is_at_end)?;
     let stopped_us = kill.at_us - kill.grace_us;
     let text = format!(
-        "{} got SIGTERM at {} s, did not exit within {} s, and was killed.",
+        "{} got its stop signal at {} s, did not exit within {} s, and was killed.",
         instance.name,
         seconds(stopped_us),
         seconds(kill.grace_us)
