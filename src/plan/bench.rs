@@ -157,7 +157,7 @@ impl Workload {
         let phases =
             if has_steps { [warmup, second, (duration * 3 / 2 + second).min(UNLIMITED)] } else { [warmup, duration, Duration::ZERO] };
         let [warmup, steady, recovery] = phases.map(show_duration);
-        text + &format!("\n[phases]\nwarmup = \"{warmup}\"\nsteady = \"{steady}\"\nrecovery = \"{recovery}\"\n\n[audit]\nread = \"none\"\n")
+        text + &format!("\n[phases]\nwarmup = \"{warmup}\"\nsteady = \"{steady}\"\nrecovery = \"{recovery}\"\n")
     }
 
     fn topic(&self, brokers: usize) -> String {

@@ -25,6 +25,9 @@ pub(super) struct Plans<'a> {
     pub(super) path: String,
 }
 
+/// A benchmark does not read its records back. The plan that the user gets does, because it is meant to be run with faults.
+const NO_AUDIT: &str = "audit.read=none";
+
 impl Plans<'_> {
     /// The plan as the user gets it.
     pub(super) fn text(&self) -> anyhow::Result<String> {
@@ -50,10 +53,14 @@ impl Plans<'_> {
     }
 
     pub(super) fn parsed(&self, variation: &Variation, namespace: Option<&str>) -> anyhow::Result<Parsed> {
-        let Some(measurement) = variation.measurement else { return self.read(&self.text()?) };
+        let has_own_audit = self.text()?.parse::<toml::Table>()?.contains_key("audit");
+        let changes = Vec::from_iter((!has_own_audit).then(|| NO_AUDIT.to_owned()).into_iter().chain(variation.changes.iter().cloned()));
+        // The saved plan lacks these changes, so a suggested comparison must repeat them.
+        let marks = String::from_iter(changes.iter().map(|change| format!("{SET_MARK}{change}\n")));
+        let mut sets = [&self.sets[..], &changes].concat();
+        let Some(measurement) = variation.measurement else { return self.read(&(self.text_with(self.workload.phases(), &sets)? + &marks)) };
         let longest = Duration::from_secs(measurement.longest().unsigned_abs());
         let phases = [if variation.purpose == Purpose::Plan { self.workload.phases()[0] } else { WARMUP }, longest + HANDOVER_MAX];
-        let mut sets = [&self.sets[..], &variation.changes].concat();
         if let Some(rate) = variation.rate {
             sets.extend(total_rate(&self.read(&self.text_with(phases, &sets)?)?.plan, rate));
         }
@@ -61,8 +68,6 @@ impl Plans<'_> {
             sets.extend(broker_down(broker, longest, variation.rate.map(|_| CATCH_UP_MAX)));
         }
         sets.extend(namespace.map(|namespace| format!("namespace={namespace}")));
-        // The saved plan lacks these changes, so a suggested comparison must repeat them.
-        let marks = String::from_iter(variation.changes.iter().map(|change| format!("{SET_MARK}{change}\n")));
         self.read(&(self.text_with(phases, &sets)? + &marks))
     }
 
