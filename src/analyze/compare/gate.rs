@@ -13,6 +13,9 @@ use crate::model::{MetricId, Unit, units};
 /// The noise of a metric is estimated from the baseline, which needs this many values of it.
 pub(crate) const BASELINE_RUNS_MIN: usize = 3;
 
+/// The baseline can have these, but they may not grow.
+const LOSSES: [&str; 5] = ["flow.missing", "records.lost", "records.failed", "group.skipped", "group.output.lost"];
+
 /// `--tolerance METRIC=AMOUNT`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Tolerance {
@@ -88,7 +91,12 @@ impl Gate {
             for ((metric, scope), values) in &now.values {
                 let own: Vec<Tolerance> = tolerances.iter().copied().filter(|one| one.metric.name() == *metric).collect();
                 let stored = before.values.get(&(*metric, scope.clone())).map_or(&[][..], Vec::as_slice);
-                gate.judge(format!("{}: {metric} {scope}", now.name).trim_end(), stored, values, &own);
+                let name = format!("{}: {metric} {scope}", now.name);
+                if own.is_empty() {
+                    gate.judge_known_loss(name.trim_end(), metric, stored, values);
+                } else {
+                    gate.judge(name.trim_end(), stored, values, &own);
+                }
             }
         }
         let all_values = || current.iter().flat_map(|now| &now.values);
@@ -96,6 +104,17 @@ impl Gate {
         let unmeasured = tolerances.iter().map(|one| one.metric.name()).filter(|name| !is_measured(name));
         gate.unknown.extend(unmeasured.map(|name| format!("no run has measured {name}")));
         gate
+    }
+
+    /// Without a tolerance, a loss that the baseline has may grow only within the noise.
+    fn judge_known_loss(&mut self, name: &str, metric: &str, stored: &[f64], values: &[f64]) {
+        let Some(metric) = MetricId::find(metric).filter(|_| LOSSES.contains(&metric)) else { return };
+        let Some((before, now)) = mean(stored).zip(mean(values)).filter(|(before, now)| *before > 0.0 && now > before) else { return };
+        if stored.len() >= BASELINE_RUNS_MIN {
+            return self.judge(name, stored, values, &[Tolerance { metric, amount: Amount::Fixed(0.0) }]);
+        }
+        let [from, to] = [before, now].map(|number| value(Unit::Count, number));
+        self.unknown.push(format!("{name} went from {from} to {to}; to tell that from noise, the baseline needs {BASELINE_RUNS_MIN} runs"));
     }
 
     /// Of several tolerances for one metric, the largest counts.
@@ -203,6 +222,20 @@ mod tests {
         assert_eq!(Gate::of(&with(&["loss", "hang"]), &with(&["loss"]), &[]).verdict(), Verdict::Pass);
         assert_eq!(Gate::of(&with(&["loss"]), &with(&["loss", "hang"]), &[]).verdict(), Verdict::Fail);
         assert_eq!(Gate::of(&[], &with(&["loss"]), &[]).verdict(), Verdict::Fail);
+    }
+
+    #[test]
+    fn a_known_loss_may_not_grow() {
+        for metric in LOSSES {
+            let verdict = |before: &[f64], now: &[f64]| Gate::of(&[subject(metric, before)], &[subject(metric, now)], &[]).verdict();
+            // The noise of 5, 6 and 7 against one run is 6.965 * sqrt(4 / 3), which is 8.
+            assert_eq!(verdict(&[5.0, 6.0, 7.0], &[76.0]), Verdict::Fail);
+            assert_eq!(verdict(&[5.0, 6.0, 7.0], &[13.0]), Verdict::Pass);
+            assert_eq!(verdict(&[6.0], &[76.0]), Verdict::Unknown);
+            assert_eq!(verdict(&[6.0], &[6.0]), Verdict::Pass);
+        }
+        assert_eq!(gate(&["records.lost=100"], &[5.0, 6.0, 7.0], &[76.0]).verdict(), Verdict::Pass);
+        assert_eq!(Gate::of(&[subject("outage.max", &[6.0; 3])], &[subject("outage.max", &[76.0])], &[]).verdict(), Verdict::Pass);
     }
 
     #[test]

@@ -7,8 +7,8 @@ use crate::analyze::compare::gate::GateSubject;
 use crate::digits::grouped;
 
 /// The metrics that a suite measures for each application. The first one is per fault.
-pub(crate) const GATED_METRICS: [&str; 5] =
-    ["outage.max", "records.lost", "records.duplicated", "records.failed", "metadata-requests.total"];
+pub(crate) const GATED_METRICS: [&str; 6] =
+    ["outage.max", "records.lost", "records.duplicated", "records.failed", "metadata-requests.total", "flow.missing"];
 
 pub(crate) fn subjects(runs: &[Run]) -> Vec<GateSubject> {
     let scorecard = Scorecard::of(runs);
@@ -42,7 +42,9 @@ fn add(file: &RunFile, app: &App, subject: &mut GateSubject) {
     problems.extend(app.bugs.iter().map(|bug| (bug.bug.clone(), format!("{}: {}", bug.bug, bug.evidence))));
     problems.extend(app.failures().into_iter().map(|(code, reason)| (code.to_owned(), reason.to_owned())));
     if is_trusted {
-        for (metric, count) in GATED_METRICS[1..].iter().zip([app.lost, app.duplicated, app.failed, Some(app.metadata_requests)]) {
+        let flows = Vec::from_iter(file.flows.iter().filter(|flow| flow.apps.contains(&app.name)));
+        let missing = if flows.is_empty() { None } else { flows.iter().map(|flow| flow.missing).sum() };
+        for (metric, count) in GATED_METRICS[1..].iter().zip([app.lost, app.duplicated, app.failed, Some(app.metadata_requests), missing]) {
             subject.values.entry((metric, String::new())).or_default().extend(count.map(|count| count as f64));
         }
     }

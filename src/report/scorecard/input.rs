@@ -101,6 +101,9 @@ impl Reasons {
 #[derive(Debug, Deserialize)]
 pub(super) struct Flow {
     pub(super) summary: String,
+    #[serde(default)]
+    pub(super) apps: Vec<String>,
+    pub(super) missing: Option<u64>,
     pub(super) findings: Vec<FlowFinding>,
 }
 
