@@ -44,6 +44,10 @@ pub(super) fn run(args: &ReportArgs, out: &mut dyn Write, warnings: &mut dyn Wri
     for (at, dir) in args.dirs.iter().enumerate() {
         let run = Replay::read(dir)?;
         exits.push(Exit::from(run.findings().verdict));
+        if let Some(stored) = run.stored_verdict().filter(|stored| *stored != run.findings().verdict) {
+            let (stored, today) = (stored.word(), run.findings().verdict.word());
+            writeln!(warnings, "note: the run.json in {} has the verdict {stored}; by this version's rules it is {today}", dir.display())?;
+        }
         suites.extend(args.junit.is_some().then(|| run.suite().with_problems(&problems::of(run.findings(), run.analysis().diagnosis()))));
         if args.json {
             files.push(run.json()?);
@@ -107,6 +111,17 @@ mod tests {
         let (code, text) = report(&[&complete, &killed], false);
         assert_eq!(code, Exit::Interrupted);
         assert!(text.contains("sample  PASS") && text.contains("sample  INTERRUPTED"), "{text}");
+    }
+
+    #[test]
+    fn a_stored_verdict_that_differs_is_named_and_stays() {
+        let root = tempfile::tempdir().unwrap();
+        sample_run(root.path(), true);
+        let (file, stored) = (root.path().join("run.json"), r#"{"verdict": "FAIL"}"#);
+        std::fs::write(&file, stored).unwrap();
+        let (exit, _, note) = printed(&args_for(&[root.path()]));
+        assert!(note.ends_with("has the verdict FAIL; by this version's rules it is PASS\n"), "{note}");
+        assert_eq!((exit.unwrap(), std::fs::read_to_string(file).unwrap().as_str()), (Exit::Success, stored));
     }
 
     /// Each run is printed before the next one is read, so that only one is in memory.

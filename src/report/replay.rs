@@ -5,14 +5,14 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use crate::analyze::Analysis;
-use crate::analyze::findings::Findings;
+use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::metrics::Figure;
 use crate::judge::history::{self, Rejudged};
 use crate::record::apps::AppEvent;
 use crate::record::error::RecordError;
 use crate::record::event::{Event, TimedEvent};
 use crate::record::event_reader::EventReader;
-use crate::record::files::{FACTS, LayerRows, RowBudget, replace};
+use crate::record::files::{FACTS, LayerRows, RUN, RowBudget, replace};
 use crate::record::run::RunStarted;
 use crate::report::html::REPORT;
 use crate::report::incidents;
@@ -150,6 +150,16 @@ impl Replay {
 
     pub(crate) fn analysis(&self) -> &Analysis {
         &self.analysis
+    }
+
+    /// The verdict that the run got when it ended. `None` without a readable `run.json`, which no report needs.
+    pub(crate) fn stored_verdict(&self) -> Option<Verdict> {
+        #[derive(serde::Deserialize)]
+        struct Stored {
+            verdict: Verdict,
+        }
+        let stored: Stored = serde_json::from_slice(&std::fs::read(self.folder.join(RUN)).ok()?).ok()?;
+        Some(stored.verdict)
     }
 
     /// The run's directory.
