@@ -268,7 +268,8 @@ pub(crate) mod tests {
     #[test]
     fn a_queue_that_grows_during_the_baseline_fails_although_every_record_is_sent() {
         let reason = |acknowledged: u64| {
-            let plan = "name = 'p'\nphases = { steady = '10s' }\ntopic = [{ name = 't', partitions = 1, replication = 1 }]\n\
+            let plan = "name = 'p'\naudit = { read = 'none' }\nphases = { steady = '10s' }\n\
+                        topic = [{ name = 't', partitions = 1, replication = 1 }]\n\
                         producers = [{ name = 'g', topics = ['t'], rate = '1000/s' }]\n";
             let mut sample = Sample::new(&[("g", 1)]).started(|run| run.plan_text = plan.to_owned()).load("g", -2, 0);
             for second in 0..20 {

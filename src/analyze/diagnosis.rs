@@ -67,6 +67,9 @@ pub(crate) struct Diagnosis {
     /// The plan's producers write what an application reads.
     #[serde(skip)]
     pub(crate) has_feeder: bool,
+    /// The writers whose losses the plan chose not to check.
+    #[serde(skip)]
+    pub(crate) unaudited: Vec<String>,
     #[serde(skip)]
     pub(crate) is_unoptimised: bool,
     /// Those of the run's warnings that a hunt repeats.

@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::apps::model::App;
 use super::findings::Verdict;
 use super::incident::model::Incident;
-use crate::digits::{counted, grouped};
+use crate::digits::{counted, grouped, seconds};
 use crate::ids::TopicName;
 use crate::kafka::wire::error::ErrorCode;
 use crate::record::course::RunEvent;
@@ -229,13 +229,29 @@ fn may_have_lost_outputs(app: &App) -> bool {
     was_rejected || !app.skips.is_empty() || [app.failed, app.audit.lost, app.audit.skipped].iter().any(|count| *count > Some(0))
 }
 
+/// Unread inputs are only lag if they came after the faults. Earlier ones could still be lost or duplicated.
+fn unreached_faults(unread_from_ms: Option<i64>, incidents: &[Incident]) -> Option<String> {
+    let of_steps = incidents.iter().filter(|incident| !incident.steps.is_empty());
+    let faults_end_ms = of_steps.map(|incident| incident.end_ms.unwrap_or(incident.start_ms)).max()?;
+    let from_ms = unread_from_ms.filter(|from_ms| *from_ms < faults_end_ms)?;
+    Some(format!(
+        "inputs from {} s on were still unread, and the faults lasted until {} s; lengthen `phases.settle`, or lower the input's rate",
+        seconds(from_ms * 1_000),
+        seconds(faults_end_ms * 1_000)
+    ))
+}
+
 fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
     let FlowResult { name, from, to, dead_letter, is_exactly_once, keeps_order, apps, may_be_filter, outcome, took_ms } = result;
-    let FlowOutcome { counts, latency, findings, unknown } = outcome;
+    let FlowOutcome { counts, latency, findings, unknown, unread_from_ms } = outcome;
+    let mut unknown = Vec::from_iter(unknown.into_iter().map(String::from));
     let own = || all_apps.iter().filter(|app| apps.contains(&app.name));
     let halted = own().find_map(|app| Some((app, halt(app)?)));
     // The application's own reason decides the run, so this is no further one.
     let unchecked = halted.filter(|_| counts.unread > Some(0)).map(|(app, how)| format!("; `{}` {how}", app.name));
+    if halted.is_none() {
+        unknown.extend(unreached_faults(unread_from_ms, incidents));
+    }
     let is_lag = halted.is_none() && own().all(|app| app.exits.is_empty() || !app.running.is_empty());
     let may_be_filter =
         may_be_filter && halted.is_none() && !own().any(may_have_lost_outputs) && is_unrelated_to_steps(&findings, incidents);
@@ -280,7 +296,7 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
         broken,
         broken_kinds,
         may_be_filter,
-        unknown: unknown.into_iter().map(String::from).collect(),
+        unknown,
         summary,
         took_ms,
     }
@@ -377,6 +393,15 @@ mod tests {
         assert!(is_unrelated_to_steps(&seldom, &incidents()));
     }
 
+    #[test]
+    fn unread_inputs_are_only_lag_if_they_came_after_every_fault() {
+        let end_ms = incidents().last().map(|incident| incident.end_ms.unwrap_or(incident.start_ms)).unwrap();
+        assert!(unreached_faults(Some(end_ms - 1), &incidents()).is_some());
+        assert_eq!(unreached_faults(Some(end_ms), &incidents()), None);
+        assert_eq!(unreached_faults(None, &incidents()), None);
+        assert_eq!(unreached_faults(Some(0), &[]), None);
+    }
+
     /// The flow of one application, with 100 inputs and 60 outputs.
     fn flow_of(app: App, missing: u64, unread: u64) -> Flow {
         let counts =
@@ -390,7 +415,7 @@ mod tests {
             keeps_order: false,
             apps: vec![app.name.clone()],
             may_be_filter: true,
-            outcome: FlowOutcome { counts, latency: None, findings: Vec::new(), unknown: Vec::new() },
+            outcome: FlowOutcome { counts, ..FlowOutcome::default() },
             took_ms: 0,
         };
         flow(result, &[], &[app])

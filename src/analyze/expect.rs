@@ -11,7 +11,7 @@ pub(crate) fn expected(expectation: &Expectation) -> Event {
     Event::Expected {
         metric: expectation.metric.name().to_owned(),
         group: expectation.group.clone(),
-        window: Some(expectation.window.to_string()),
+        window: expectation.window.as_ref().map(ToString::to_string),
         except: expectation.except.iter().map(ToString::to_string).collect(),
         comparison: expectation.comparison.sign().to_owned(),
         value: expectation.value,
@@ -19,6 +19,7 @@ pub(crate) fn expected(expectation: &Expectation) -> Event {
 }
 
 const NOT_MEASURED: &str = "not measured";
+const AFTER_BASELINE: &str = " after the steady state";
 
 /// Marks an expectation as unknown, discarding any value measured from only some of the clients.
 pub(super) fn invalidate(finding: &mut ExpectationFinding, why: String) {
@@ -31,7 +32,7 @@ pub(crate) struct Expected {
     name: String,
     metric: Option<MetricId>,
     group: Option<String>,
-    /// `None` selects the metric's default window.
+    /// `None` selects the metric's default windows.
     window: Option<Window>,
     except: Vec<Window>,
     comparison: String,
@@ -87,6 +88,10 @@ impl Expected {
         self.metric == Some(metric) && (self.group.is_none() || self.group.as_deref() == group)
     }
 
+    pub(crate) fn is_on(&self, metric: MetricId) -> bool {
+        self.metric == Some(metric)
+    }
+
     pub(crate) fn group(&self) -> Option<&str> {
         self.group.as_deref()
     }
@@ -121,23 +126,60 @@ impl Expected {
         self.window.as_ref().is_none_or(|window| *window == Window::Run)
     }
 
+    /// A metric whose default window is the baseline must also hold after it. Pooling the two would dilute a percentile.
     pub(crate) fn check(&self, measured: &MetricSource<'_>) -> ExpectationFinding {
-        let measurement = self.measure(measured);
-        let unit = self.metric.map_or("", |metric| metric.info().unit.suffix());
-        let value = measurement.as_ref().ok().copied();
-        ExpectationFinding {
-            text: self.text(),
-            value,
-            met: self.comparison().zip(value).map(|(comparison, value)| comparison.holds(value, self.value)),
-            value_in_words: value.map_or_else(|| NOT_MEASURED.to_owned(), |value| format!("{}{unit}", plain(value))),
-            unknown: measurement.err().map(|unknown| unknown.to_string()),
+        let Some(metric) = self.metric else { return self.finding(Err(Unknown::Metric)) };
+        let measure =
+            |window: &Window| measured.value_of(&MetricKey { metric, group: self.group.clone(), window: window.clone() }, &self.except);
+        let first = self.finding(measure(self.window.as_ref().unwrap_or(&metric.info().window)));
+        if self.window.is_some() || metric.info().window != Window::Baseline || !measured.analysis.has_time_after_baseline() {
+            return first;
+        }
+        let mut after = match measure(&Window::After) {
+            // The work has ended in the steady state, and no step followed.
+            Err(Unknown::NotSeen) if measured.analysis.steps.is_empty() => return first,
+            measurement => self.finding(measurement),
+        };
+        after.value_in_words += AFTER_BASELINE;
+        after.unknown = after.unknown.map(|why| why + AFTER_BASELINE);
+        if self.severity(&after) > self.severity(&first) { after } else { first }
+    }
+
+    /// Unmet is worse than unknown, and that is worse than met. Then the distance from the bound decides.
+    fn severity(&self, finding: &ExpectationFinding) -> (u8, f64) {
+        let distance = finding.value.map_or(0.0, |value| (value - self.value).abs());
+        match finding.met {
+            Some(true) => (0, -distance),
+            None => (1, 0.0),
+            Some(false) => (2, distance),
         }
     }
 
-    fn measure(&self, measured: &MetricSource<'_>) -> Result<f64, Unknown> {
-        let metric = self.metric.ok_or(Unknown::Metric)?;
-        let window = self.window.clone().unwrap_or_else(|| metric.info().window.clone());
-        measured.value_of(&MetricKey { metric, group: self.group.clone(), window }, &self.except)
+    fn finding(&self, measurement: Result<f64, Unknown>) -> ExpectationFinding {
+        let unit = self.metric.map_or("", |metric| metric.info().unit.suffix());
+        let known =
+            |value, met, words| ExpectationFinding { text: self.text(), value: Some(value), met, value_in_words: words, unknown: None };
+        let unknown = match measurement {
+            Ok(value) => {
+                let met = self.comparison().map(|comparison| comparison.holds(value, self.value));
+                return known(value, met, format!("{}{unit}", plain(value)));
+            }
+            Err(unknown) => unknown,
+        };
+        if let Unknown::AtLeast { count, .. } = unknown
+            && let Some(met) = self.holds_from(count as f64)
+        {
+            return known(count as f64, Some(met), format!("at least {count}"));
+        }
+        let value_in_words = NOT_MEASURED.to_owned();
+        ExpectationFinding { text: self.text(), value: None, met: None, value_in_words, unknown: Some(unknown.to_string()) }
+    }
+
+    /// The result, if it is the same for every value from this one on.
+    fn holds_from(&self, least: f64) -> Option<bool> {
+        let comparison = self.comparison()?;
+        let [first, others @ ..] = [least, least.max(self.value), f64::MAX].map(|value| comparison.holds(value, self.value));
+        (others == [first; 2]).then_some(first)
     }
 
     fn text(&self) -> String {

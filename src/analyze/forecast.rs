@@ -201,7 +201,7 @@ pub(crate) mod tests {
     fn a_run_gives_its_baseline_rate_and_its_peak_unless_the_baseline_is_too_short() {
         let measure = |age: u32| {
             let text = format!(
-                "name = 'p'\ntopic = [{{ name = 't', partitions = 1, replication = 1 }}]\n\
+                "name = 'p'\naudit = {{ read = 'none' }}\ntopic = [{{ name = 't', partitions = 1, replication = 1 }}]\n\
                  [[producers]]\nname = 'g'\ntopics = ['t']\nrate = '1/s'\nconfig = {{ 'metadata.max.age.ms' = {age} }}"
             );
             let mut run = Sample::new(&[("g", 10)]).started(|run| run.plan_text = text);

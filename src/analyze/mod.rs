@@ -297,6 +297,7 @@ impl Analysis {
         let (incidents, other_changes) = incident::incidents(self, &explainer, &findings.layers);
         let mut apps = self.apps(&explainer, &findings, &incidents);
         let (flows, commands) = (self.effects.flows(&incidents, &apps), self.effects.commands());
+        let damage = incident::damage::of(self, &incidents, &apps, &flows);
         let evidence = verdict::Evidence {
             analysis: self,
             findings: &findings,
@@ -305,6 +306,7 @@ impl Analysis {
             apps: &apps,
             flows: &flows,
             commands: &commands,
+            damage: &damage,
         };
         let decision = verdict::decide(&evidence);
         for (work, own) in apps.iter_mut().zip(decision.of_apps).filter_map(|(app, own)| Some((app.work.as_mut()?, own))) {
@@ -317,7 +319,7 @@ impl Analysis {
             reason_codes: decision.of_run.reason_codes,
             reason_clients: decision.of_run.clients,
             program_warnings: self.program_warnings.clone(),
-            damage: incident::damage::of(self, &incidents, &apps, &flows),
+            damage,
             apps,
             flows,
             commands,
@@ -335,6 +337,7 @@ impl Analysis {
             overload: self.load_test.overload(),
             backlogs: self.load_test.backlogs(),
             has_feeder: self.has_feeder(),
+            unaudited: findings.groups.iter().map(|group| &group.name).filter(|name| !self.is_audit_planned(name)).cloned().collect(),
             is_unoptimised: self.run().is_some_and(RunStarted::is_unoptimised),
             deleted_topics: self.deleted_topics(),
         };
@@ -371,6 +374,16 @@ impl Analysis {
         let bottleneck_us = layers::bottleneck_us(p99_us, planned_us);
         let due_until_us = load.map_or(if app_of_reader(group).is_some() { self.end_us() } else { i64::MIN }, |load| load.due_until_us);
         GroupBasis { bottleneck_us, threshold_us, due_until_us }
+    }
+
+    /// Without steps and a recovery phase, only the drain follows the baseline.
+    pub(crate) fn has_time_after_baseline(&self) -> bool {
+        !self.steps.is_empty() || self.settings.plan.as_ref().is_some_and(|plan| !plan.phases.recovery.is_zero())
+    }
+
+    /// `false` if the plan turns the audit off, or gives this client's records no ID.
+    fn is_audit_planned(&self, client: &str) -> bool {
+        self.settings.plan.as_ref().is_some_and(|plan| plan.audit.is_on) && !self.audit.is_unidentified(client)
     }
 
     fn deleted_topics(&self) -> BTreeMap<TopicName, u32> {

@@ -1,6 +1,5 @@
 //! Formats the findings of a run as summary sentences, without further analysis.
 
-use crate::analyze::audit::findings::AuditFinding;
 use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::{Findings, GrowthFinding};
 use crate::analyze::growth::non_periodic;
@@ -92,7 +91,9 @@ pub(crate) fn records(findings: &Findings) -> String {
     text.extend(audit.filter(|audit| audit.corrupt > 0).map(|audit| format!(", {} corrupt", grouped(audit.corrupt))));
     if totals.indeterminate > 0 {
         text += &format!("; {} indeterminate", grouped(totals.indeterminate));
-        text.extend(audit.and_then(AuditFinding::indeterminate_absent).map(|absent| format!(" ({} not in the log)", grouped(absent))));
+        text.extend(
+            audit.and_then(|audit| audit.indeterminate_absent(None)).map(|absent| format!(" ({} not in the log)", grouped(absent))),
+        );
     }
     let open = totals.due.saturating_sub(totals.ok + totals.failed + totals.indeterminate);
     text.extend((open > 0).then(|| format!("; {} due without an outcome", grouped(open))));

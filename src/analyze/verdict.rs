@@ -3,9 +3,13 @@
 mod apps;
 mod checks;
 pub(super) mod class;
+mod harm;
+#[cfg(test)]
+mod tests;
+mod untested;
 
 use self::checks::CHECKS;
-pub(crate) use self::checks::{DRAIN_CUT_SHORT, NOT_EXPOSED};
+pub(crate) use self::checks::{DRAIN_CUT_SHORT, NOT_AUDITED, NOT_EXPOSED, RECORDS_FAILED};
 pub(crate) use self::class::{Class, Damage, ReasonCode, classes};
 use super::Analysis;
 use super::apps::model::App;
@@ -13,6 +17,7 @@ use super::effects::{Command, Flow};
 use super::expect::Expected;
 use super::findings::{Check, CheckFinding, ExpectationFinding, Findings, GroupFinding, Verdict};
 use super::groups::model::{ConsumerGroup, TimedFailure};
+use super::incident::damage;
 use super::metrics::MetricSource;
 use super::outage::{ABOVE_BASELINE_US, OutageReport};
 use super::workers::Worker;
@@ -35,6 +40,7 @@ pub(super) struct Evidence<'a> {
     pub(super) apps: &'a [App],
     pub(super) flows: &'a [Flow],
     pub(super) commands: &'a [Command],
+    pub(super) damage: &'a [damage::model::Damage],
 }
 
 /// What a check is applied to.
@@ -49,8 +55,9 @@ enum CheckSubject<'a> {
     AppSetup(&'a App),
     App(&'a App),
     Rules(&'a App),
-    /// A producer group, consumer group or application of a strict run.
-    Strict(&'a str),
+    /// Those of a producer group, a consumer group or an application.
+    Records(&'a str),
+    Audit,
     Flow(&'a Flow),
     Command(&'a Command),
     Step(&'a StepRecord),
@@ -75,6 +82,11 @@ struct Case<'a> {
 /// The name of the case whose reasons mean that an application was not tested. Scorecards look it up.
 pub(crate) fn app_setup_case(app: &str) -> String {
     format!("`{app}` used the cluster")
+}
+
+/// Whether the audit is all that a run with these reason codes lacks. Its other measurements can then be compared.
+pub(crate) fn lacks_only_audit<'a>(mut codes: impl ExactSizeIterator<Item = &'a str>) -> bool {
+    codes.len() > 0 && codes.all(|code| code == NOT_AUDITED.name)
 }
 
 fn cases<'a>(evidence: &Evidence<'a>) -> Vec<Case<'a>> {
@@ -111,8 +123,16 @@ fn cases<'a>(evidence: &Evidence<'a>) -> Vec<Case<'a>> {
         }
     }
     let names = findings.groups.iter().map(|group| &group.name).chain(groups().map(|group| &group.name));
-    for name in names.filter(|_| analysis.settings.is_strict()) {
-        add(Check::Expect, format!("no lost or skipped record and no client bug was found in `{name}`"), vec![CheckSubject::Strict(name)]);
+    for name in names {
+        let case = if analysis.settings.is_strict() {
+            format!("no lost or skipped record and no client bug was found in `{name}`")
+        } else {
+            format!("no harm to the records of `{name}` but what the plan allows")
+        };
+        add(Check::Expect, case, vec![CheckSubject::Records(name)]);
+    }
+    if findings.audit.is_some() {
+        add(Check::Expect, "no corrupt record but what the plan allows".to_owned(), vec![CheckSubject::Audit]);
     }
     for flow in flows {
         add(Check::Expect, format!("flow `{}` kept its guarantee", flow.name), vec![CheckSubject::Flow(flow)]);
@@ -142,7 +162,7 @@ impl CheckSubject<'_> {
         let one = match self {
             Self::Producers(group, _) => Some(group.name.as_str()),
             Self::AppSetup(app) | Self::App(app) | Self::Rules(app) => Some(app.name.as_str()),
-            Self::Strict(name) => Some(name),
+            Self::Records(name) => Some(name),
             Self::ConsumerGroup(group) => Some(group.name.as_str()),
             Self::Flow(flow) => return flow.apps.clone(),
             Self::Command(_) => return evidence.apps.iter().filter(|app| app.is_process()).map(|app| app.name.clone()).collect(),
@@ -151,7 +171,7 @@ impl CheckSubject<'_> {
                 return evidence.apps.iter().map(|app| app.name.clone()).filter(|name| expected.is_exceeded_by(name, &measured)).collect();
             }
             Self::Expectation(_, expected) => expected.group(),
-            Self::End | Self::Worker(_) | Self::Measurements | Self::Member(..) | Self::Step(_) => None,
+            Self::End | Self::Worker(_) | Self::Measurements | Self::Audit | Self::Member(..) | Self::Step(_) => None,
         };
         Vec::from_iter(one.map(str::to_owned))
     }
@@ -250,29 +270,4 @@ fn of_app(evidence: &Evidence<'_>, name: &str, all: &[VerdictReason]) -> Ruling 
         own.reason_codes.insert(0, NOT_EXPOSED);
     }
     own
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_missing_measurements_of_one_application_cast_doubt_only_on_its_own_hang() {
-        let reason = |name, client: &str| VerdictReason {
-            code: ReasonCode { name, class: Class::of(name) },
-            text: String::new(),
-            clients: vec![client.to_owned()],
-        };
-        for (doubt, hanging, expected) in [
-            ("app_not_decoded", "legacy", Verdict::Unknown),
-            ("app_not_decoded", "billing", Verdict::Hang),
-            ("app_tls_failed", "legacy", Verdict::Unknown),
-            ("app_tls_failed", "billing", Verdict::Hang),
-            ("events_lost", "billing", Verdict::Unknown),
-        ] {
-            let doubt = reason(doubt, "legacy");
-            assert_eq!(doubt.concerns(hanging), expected == Verdict::Unknown);
-            assert_eq!(Ruling::of(vec![doubt, reason("not_recovered", hanging)]).verdict, expected, "{hanging}");
-        }
-    }
 }

@@ -23,7 +23,7 @@ pub(super) struct PlanArgs {
     /// Override the plan's Kafka version
     #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
     kafka: Option<String>,
-    /// Also fail on lost or skipped records and on client bugs
+    /// Also fail on client bugs, without an audit, and on losses that the plan expects
     #[arg(long)]
     strict: bool,
     /// Let the brokers create the topics that clients ask for, with up to 3 replicas

@@ -167,8 +167,8 @@ pub struct Expectation {
     pub metric: Metric,
     /// The group; `None`: all groups.
     pub group: Option<String>,
-    /// The window to evaluate.
-    pub window: Window,
+    /// The window to evaluate; `None`: the metric's default.
+    pub window: Option<Window>,
     /// Windows to exclude.
     pub except: Vec<Window>,
     /// The comparison operator.

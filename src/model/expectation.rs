@@ -9,7 +9,8 @@ use super::{MetricId, Window};
 pub(crate) struct Expectation {
     pub(crate) metric: MetricId,
     pub(crate) group: Option<String>,
-    pub(crate) window: Window,
+    /// `None` if the plan names none.
+    pub(crate) window: Option<Window>,
     pub(crate) except: Vec<Window>,
     pub(crate) comparison: Comparison,
     /// The threshold, in the metric's unit.
@@ -58,7 +59,7 @@ impl fmt::Display for Expectation {
             value: self.value,
             metric: Some(self.metric),
             group: self.group.as_deref(),
-            window: Some(&self.window),
+            window: self.window.as_ref(),
             except: &self.except,
         };
         text.fmt(f)

@@ -8,7 +8,7 @@ use crate::digits::listed;
 use crate::grammar::problem::list;
 use crate::grammar::{CPU_CORES, Key, Kind, OneOf, Presence, Table};
 use crate::model::units::show_size;
-use crate::model::{EngineKind, MetricId, Unit};
+use crate::model::{EngineKind, MetricId, Unit, Window};
 use crate::properties::Scope;
 use crate::properties::producer_config::{Support, Value, group_settings, reason};
 use crate::step::STEP;
@@ -76,7 +76,8 @@ fn metrics(page: &mut String) {
         let (info, names) = (&family[0], family.iter().map(|info| info.name).collect::<Vec<_>>());
         // A plan may write it with any unit of time.
         let unit = if info.unit == Unit::Ms { "duration" } else { info.unit.name() };
-        row(page, &[&list(&names), unit, &format!("`{}`", info.window), info.about]);
+        let after = if info.window == Window::Baseline { " and `after`" } else { "" };
+        row(page, &[&list(&names), unit, &format!("`{}`{after}", info.window), info.about]);
     }
 }
 

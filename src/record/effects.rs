@@ -32,6 +32,9 @@ pub(crate) struct FlowOutcome {
     pub(crate) findings: Vec<FlowFinding>,
     /// Why the flow cannot pass. A reason can quote a command's output.
     pub(crate) unknown: Vec<Masked>,
+    /// The time of the first input that was still unread. Runs before 2.0.0 have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) unread_from_ms: Option<i64>,
 }
 
 impl FlowOutcome {

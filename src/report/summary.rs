@@ -187,12 +187,14 @@ impl Summary<'_> {
 
     /// What follows the verdict, and whether that is the effect of the first problem.
     fn first_line(self, problems: &[Problem]) -> (String, bool) {
-        match problems::worst(problems, self.diagnosis) {
+        let (text, is_effect) = match problems::worst(problems, self.diagnosis) {
             None => (format!(" ({})", Headline::of(self.findings, self.diagnosis).qualifier), false),
             Some((text, is_effect)) => {
                 (format!("{} {text}", if self.findings.verdict == Verdict::Pass { ", but" } else { ":" }), is_effect)
             }
-        }
+        };
+        let unchecked = problems::unchecked_losses(self.findings, self.diagnosis).map(|remark| format!("; {remark}"));
+        (text + &unchecked.unwrap_or_default(), is_effect)
     }
 
     /// One application without problems has its rows instead.

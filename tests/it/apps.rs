@@ -53,25 +53,31 @@ fn stalled_applications_hang_with_their_own_cause_and_their_fixed_twins_pass() {
         assert_eq!([&run["verdict"], &broken["verdict"], cause(broken)], ["HANG", "HANG", expected], "{recording}");
         assert!(broken["stalls"].to_string().contains(evidence), "{recording}: {}", broken["stalls"]);
         for twin in twin.iter().map(|twin| app(&run, twin)) {
-            assert_eq!(json!([twin["verdict"], twin["bugs"]]), json!(["PASS", []]), "{recording}");
+            // The fault of `stuck-sequence` makes a few sends fail, which its twin reports too.
+            let codes: &[&str] = if recording == "stuck-sequence" { &["records_failed"] } else { &[] };
+            assert_eq!(json!([twin["reason_codes"], twin["bugs"]]), json!([codes, []]), "{recording}");
         }
     }
 }
 
 #[test]
 fn other_failures_have_their_reason_codes() {
-    for (recording, name, verdict, code) in [
+    for (recording, name, verdict, codes) in [
         ("crashed", "svc", "FAIL", "app_crashed"),
         ("exits-with-0", "bad", "FAIL", "app_exited"),
         ("same-offset", "svc", "FAIL", "expectation_not_met"),
-        ("stuck-transaction", "svc", "FAIL", "expectation_not_met"),
+        ("stuck-transaction", "svc", "FAIL", "records_failed expectation_not_met"),
         ("missing-output", "app", "UNKNOWN", "app_unknown_topic"),
         ("connect", "connect", "UNKNOWN", "expectation_not_measured"),
         ("silent-loss", "buggy", "UNKNOWN", "expectation_not_measured"),
     ] {
         let run = replayed(recording);
         for judged in [&run, app(&run, name)] {
-            assert_eq!(json!([judged["verdict"], judged["reason_codes"]]), json!([verdict, [code]]), "{recording}");
+            assert_eq!(
+                json!([judged["verdict"], judged["reason_codes"]]),
+                json!([verdict, Vec::from_iter(codes.split(' '))]),
+                "{recording}"
+            );
         }
     }
 }

@@ -41,7 +41,8 @@ fn list<'a>(value: &'a Value, key: &str) -> impl Iterator<Item = &'a Value> + us
 
 #[test]
 fn each_cause_is_named_under_its_step_with_a_command_that_runs() {
-    let (folder, run) = reported("groups/causes");
+    let (folder, run) = replayed("groups/causes");
+    assert_eq!(run["reasons"], serde_json::json!(["`skipping` skipped 100 records", "`latest` skipped 22 records"]));
     std::fs::write(folder.path().join("plan.toml"), run["plan_text"].as_str().unwrap()).unwrap();
     for (incident, name, cause, setting) in [
         ("kill member crashed/0", "crashed", "member_session_timeout", "session.timeout.ms"),
@@ -70,12 +71,12 @@ fn each_cause_is_named_under_its_step_with_a_command_that_runs() {
 
 #[test]
 fn totals_equal_the_csv_rows_and_the_incidents() {
-    let (folder, run) = reported("groups/causes");
+    let (folder, run) = replayed("groups/causes");
     let rows = |file: &str| -> Vec<BTreeMap<String, String>> {
         csv::Reader::from_path(folder.path().join(format!("group-{file}.csv"))).unwrap().deserialize().map(Result::unwrap).collect()
     };
     let [lag, rebalances, pauses, audit] = ["lag", "rebalances", "pauses", "audit"].map(rows);
-    let summary = text(&chaos(&["report", "--no-html"]).arg(folder.path()).output().unwrap());
+    let summary = text(&chaos(&["report", "--no-html", "--details"]).arg(folder.path()).output().unwrap());
     assert!(summary.contains("18,875 processed, 122 skipped, 1,029 reprocessed"), "{summary}");
     for group in list(&run, "consumer_groups") {
         let column = |rows: &[BTreeMap<String, String>], name: &str| -> Vec<u64> {

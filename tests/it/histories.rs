@@ -65,11 +65,15 @@ fn result(app: &Value) -> String {
 
 /// The results of all applications of a run, in the order of their names. A result without a cause allows any.
 fn check(rows: &[(&str, &[&str])]) {
+    let mut wrong = Vec::new();
     for (name, expected) in rows {
         let results = Vec::from_iter(judged(name)["apps"].as_array().unwrap().iter().filter(|app| app["kind"] == "process").map(result));
         let is_right = |(result, expected): (&String, &&str)| result == expected || result.starts_with(&format!("{expected} ["));
-        assert!(results.len() == expected.len() && results.iter().zip(*expected).all(is_right), "{name}: {results:?}");
+        if results.len() != expected.len() || !results.iter().zip(*expected).all(is_right) {
+            wrong.push(format!("{name}: {results:?}"));
+        }
     }
+    assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 #[test]
@@ -106,7 +110,7 @@ fn programs_that_stop_hang_with_their_cause_and_their_twins_pass() {
         ("aiokafka-dead-coordinator", &["HANG [application_stalled]", "PASS"]),
         ("java-init-producer-id", &["HANG [application_stalled]", "PASS"]),
         // The twin logged four failed sends, because sarama 1.30 retries an idempotent batch without a backoff.
-        ("cold-cluster", &["HANG [sequence_stuck]", "PASS no_retry_backoff", "HANG [sequence_stuck]", "HANG [sequence_stuck]"]),
+        ("cold-cluster", &["HANG [sequence_stuck]", "FAIL no_retry_backoff", "HANG [sequence_stuck]", "HANG [sequence_stuck]"]),
         ("dead-consumer", &["HANG [application_stalled]"]),
         ("streams-dies", &["HANG [application_stalled]"]),
         ("follower-stuck", &["HANG request_loop [request_loop]"]),
@@ -123,19 +127,20 @@ fn programs_that_stop_hang_with_their_cause_and_their_twins_pass() {
 #[test]
 fn each_client_bug_is_found_only_in_the_broken_program() {
     check(&[
-        ("kafka-python-offset-reset", &["PASS offset_jump", "PASS"]),
+        ("kafka-python-offset-reset", &["FAIL offset_jump", "PASS"]),
         ("java-rebalance-duplicates", &["PASS fetch_after_commit", "PASS"]),
-        ("sarama-storage-error", &["PASS no_retry", "PASS"]),
+        ("sarama-storage-error", &["FAIL no_retry", "PASS"]),
         ("commit-rewind", &["PASS", "PASS commit_rewind", "PASS commit_rewind"]),
         ("stop-hangs", &["PASS no_exit", "PASS"]),
         // Only these logged failed sends.
-        ("sarama-reset", &["PASS", "PASS no_retry", "PASS"]),
-        ("sarama-sequence", &["PASS no_retry", "PASS no_retry", "PASS"]),
+        ("sarama-reset", &["PASS", "FAIL no_retry", "PASS"]),
+        ("sarama-sequence", &["FAIL no_retry", "FAIL no_retry", "PASS"]),
         // These runs are strict.
         ("rebalance-storm", &["FAIL rebalance_loop", "PASS"]),
         ("producer-leak", &["FAIL leak", "PASS"]),
         ("recreated-skip", &["FAIL offset_jump [none]"]),
-        ("retention", &["PASS", "FAIL offset_jump"]),
+        // Both skip what retention has removed.
+        ("retention", &["FAIL", "FAIL offset_jump"]),
     ]);
 }
 
@@ -201,7 +206,10 @@ fn skipped_records_are_divided_by_whether_the_log_still_had_them() {
     let expected = json!([["latest", "offset_reset", 507 - 323], ["latest", "retention", 323 - 200], ["earliest", "retention", 323 - 204]]);
     assert_eq!(skipped(&judged("retention")), expected);
     let recreated = judged("recreated-skip");
-    assert_eq!((skipped(&recreated), &recreated["reason_codes"]), (json!([["app", "topic_recreated", 174]]), &json!(["client_bug"])));
+    assert_eq!(
+        (skipped(&recreated), &recreated["reason_codes"]),
+        (json!([["app", "topic_recreated", 174]]), &json!(["records_skipped", "client_bug"]))
+    );
 }
 
 #[test]

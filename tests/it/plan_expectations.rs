@@ -67,7 +67,7 @@ fn windows_of_the_plans_own_steps_and_their_parts_are_known() {
     for window in ["warm-up", "baseline", "after", "run", "steps", "step 1", "step 3", "kill", "start", "rolling"] {
         let text = BASE.replacen("is = \"== 0\"", &format!("is = \"== 0\"\nwindow = \"{window}\""), 1);
         let checked = plan::parse("plan.toml", &text).unwrap_or_else(|problems| panic!("{problems}"));
-        assert_eq!(checked.plan.expectations[0].window.to_string(), window);
+        assert_eq!(checked.plan.expectations[0].window.as_ref().unwrap().to_string(), window);
     }
     let text = BASE.replacen("is = \"== 0\"", "is = \"== 0\"\nexcept = [\"step 1\", \"rolling\"]", 1);
     let plan = plan::parse("plan.toml", &text).unwrap().plan;

@@ -81,6 +81,19 @@ const REWORDED: [(&str, &str); 3] = [
 /// The fields of `run.json` that the releases got wrong. `figures` checks them against the CSV files.
 const CORRECTED: [&str; 2] = ["traffic/records_per_second", "traffic/bytes_per_second"];
 
+/// The beginnings of the checks that no release had. They are left out where they pass.
+const ADDED_CHECKS: [&str; 2] = ["no harm to the records of", "no corrupt record"];
+
+fn is_added(text: &str) -> bool {
+    ADDED_CHECKS.iter().any(|start| text.contains(start))
+}
+
+fn remove_added_checks(run: &mut Value) {
+    if let Some(checks) = run.get_mut("checks").and_then(Value::as_array_mut) {
+        checks.retain(|check| check["verdict"] != "PASS" || !is_added(check["name"].as_str().unwrap()));
+    }
+}
+
 /// The metric that the releases got wrong in the same way.
 const THROUGHPUT: &str = "records.ok-per-second";
 

@@ -76,12 +76,7 @@ impl Apps {
         if let Event::RecordErrors { group, code: Some(code), text, count, .. } = event
             && let Some(app) = self.all.get_mut(group).filter(|app| app.is_process())
         {
-            app.rejected_records.push(RejectedRecords {
-                error: ErrorCode(*code).name(),
-                records: *count,
-                message: text.clone(),
-                is_retriable: ErrorCode(*code).is_retriable(),
-            });
+            app.rejected_records.push(RejectedRecords { error: ErrorCode(*code).name(), records: *count, message: text.clone() });
         }
         let Event::App(event) = event else { return };
         let app = self.all.entry(event.app.clone()).or_insert_with(|| App { name: event.app.clone(), ..App::default() });

@@ -160,8 +160,6 @@ pub(crate) struct RejectedRecords {
     pub(crate) error: String,
     pub(crate) records: u64,
     pub(crate) message: String,
-    #[serde(skip)]
-    pub(crate) is_retriable: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -317,6 +315,11 @@ impl App {
 
     pub(crate) fn rejected(&self) -> u64 {
         self.rejected_records.iter().map(|one| one.records).sum()
+    }
+
+    /// The offsets that it passed without fetching them. It can also skip records that it has fetched.
+    pub(crate) fn skipped_on_wire(&self) -> u64 {
+        self.skips.iter().map(|skip| skip.what.offsets).sum()
     }
 
     pub(crate) fn writes(&self) -> bool {

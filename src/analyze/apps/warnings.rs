@@ -8,7 +8,6 @@ use crate::ids::GroupProtocol;
 use crate::judge::checkers;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::error_named;
-use crate::record::apps::AppSecond;
 
 /// An application creates a producer for each request if it has got this many producer IDs, and sent at most so many Produce requests
 /// for each.
@@ -74,16 +73,6 @@ impl Analysis {
             warnings.extend(done.map(|one| {
                 format!("`{name}/{}` exited by itself at {:.1} s, with code 0", one.what.exit.instance, one.at_ms as f64 / 1e3)
             }));
-            let is_used = |one: &AppSecond| {
-                Some(one.second) >= first_step
-                    && ["Produce", "Fetch", "ShareFetch"].iter().any(|api| one.counts.requests.contains_key(*api))
-            };
-            let has_given_up = app.exits.iter().any(|one| !one.what.exit.is_planned && Some(one.at_ms.div_euclid(1_000)) >= first_step);
-            let is_explained = has_given_up && app.tracks_progress || !self.apps.waits[name].stalls.is_empty();
-            if first_step.is_some() && counts.connections > 0 && !is_explained && !app.seconds.iter().any(is_used) {
-                warnings
-                    .push(format!("`{name}` sent no Produce or Fetch request after the first step, so the faults may not have tested it"));
-            }
             if app.first_record_second().zip(first_step).is_some_and(|(second, step)| second > step) && app.seconds[0].second < 0 {
                 warnings.push(format!("`{name}` had not read or written a record before the first step; lengthen the warm-up"));
             }

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use self::findings::{AuditFinding, AuditedGroup, UnreadFinding};
 use self::lost::Elections;
 use crate::clock::SECOND_US;
-use crate::ids::TopicPartition;
+use crate::ids::{TopicName, TopicPartition};
 use crate::record::audit::{AuditCounts, AuditEnded, AuditPartition, LostRecords};
 use crate::record::event::{Event, TimedEvent};
 use crate::record::step::StepLedger;
@@ -33,6 +33,8 @@ pub(crate) struct Audit {
     damaged: BTreeMap<String, BTreeMap<TopicPartition, AuditCounts>>,
     /// By group and second, the records in batches that were retried.
     retries: BTreeMap<String, BTreeMap<i64, u64>>,
+    /// By group and partition, the indeterminate records that were not found.
+    absent: BTreeMap<String, BTreeMap<TopicPartition, u64>>,
     elections: Elections,
     ended: Option<AuditEnded>,
     skipped: Option<String>,
@@ -48,9 +50,13 @@ impl Audit {
             }
             Event::AuditPair(pair) => {
                 self.groups.entry(pair.group.clone()).or_default().add(&pair.counts);
+                let partition = || TopicPartition { topic: pair.topic.clone(), partition: pair.partition };
                 if pair.counts.duplicated + pair.counts.out_of_order > 0 {
-                    let partition = TopicPartition { topic: pair.topic.clone(), partition: pair.partition };
-                    self.damaged.entry(pair.group.clone()).or_default().entry(partition).or_default().add(&pair.counts);
+                    self.damaged.entry(pair.group.clone()).or_default().entry(partition()).or_default().add(&pair.counts);
+                }
+                let absent = pair.counts.indeterminate.saturating_sub(pair.counts.indeterminate_found);
+                if absent > 0 {
+                    *self.absent.entry(pair.group.clone()).or_default().entry(partition()).or_default() += absent;
                 }
             }
             Event::BatchError { group, retried: true, records: records @ 1.., .. } => {
@@ -94,6 +100,19 @@ impl Audit {
             lost: self.elections.explain(&self.lost, steps),
             lost_untold: ended.lost_untold,
         })
+    }
+
+    /// The indeterminate records of a group that no log ever had. Where records were deleted or compacted, absence does not prove that.
+    pub(crate) fn never_written(&self, group: &str, deleted_topics: &BTreeMap<TopicName, u32>) -> u64 {
+        let has_removals = |partition: &TopicPartition| {
+            deleted_topics.contains_key(&partition.topic)
+                || self.partitions.get(partition).is_some_and(|log| log.log_start_offset > 0 || log.missing_offsets > 0)
+        };
+        self.absent.get(group).into_iter().flatten().filter(|(partition, _)| !has_removals(partition)).map(|(_, count)| count).sum()
+    }
+
+    pub(crate) fn is_unidentified(&self, group: &str) -> bool {
+        self.ended.as_ref().is_some_and(|ended| ended.unidentified.iter().any(|name| name == group))
     }
 
     pub(crate) fn skipped(&self) -> Option<&str> {

@@ -72,7 +72,7 @@ pub(crate) fn remarks(audit: &AuditFinding) -> Vec<String> {
     let how = if audit.missing_offsets > 0 { "compacted, or deleted by the plan" } else { "deleted by the plan" };
     remark(deleted, "acknowledged record was", "acknowledged records were", &format!("{how} (not counted as lost)"));
     remark(totals.indeterminate_found, "indeterminate record is", "indeterminate records are", "in the log");
-    if let Some(absent) = audit.indeterminate_absent() {
+    if let Some(absent) = audit.indeterminate_absent(None) {
         remark(absent, "indeterminate record is", "indeterminate records are", "not in the log");
     }
     remark(totals.duplicated, "duplicate is", "duplicates are", "in the log");

@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::findings::{Findings, StepFinding, Verdict};
 use super::load_test::model::{Backlog, Limit, LimitKind, LoadTest};
 use super::load_test::window::Measurement;
-use super::verdict::{Class, DRAIN_CUT_SHORT};
+use super::verdict::{Class, DRAIN_CUT_SHORT, RECORDS_FAILED};
 use crate::analyze::diagnosis::Diagnosis;
 use crate::digits::{grouped, listed};
 use crate::ids::BrokerId;
@@ -189,7 +189,8 @@ impl BenchRun {
         // Near its limit a machine is busy. The latency includes that lateness, and the rates are still exact.
         let is_late = |class: Class| class == Class::GeneratorLate;
         let texts = if findings.verdict == Verdict::Pass { &[] } else { findings.reasons.as_slice() };
-        let reasons = || diagnosis.reason_codes.iter().zip(texts).filter(|(code, _)| **code != DRAIN_CUT_SHORT);
+        // Failed records are in `errors`: they show an overload, which the search needs to see.
+        let reasons = || diagnosis.reason_codes.iter().zip(texts).filter(|(code, _)| ![DRAIN_CUT_SHORT, RECORDS_FAILED].contains(code));
         let is_measured = diagnosis.load_test.is_some() || diagnosis.backlogs.iter().any(|backlog| backlog.drained.is_some());
         let unmeasured = (!is_measured).then(|| "the load ended before a whole second was measured".to_owned());
         let problem = reasons().find(|(code, _)| !is_late(code.class)).map(|(_, reason)| reason.clone()).or(unmeasured);

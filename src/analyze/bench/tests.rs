@@ -206,7 +206,8 @@ fn a_run_that_cannot_be_trusted_gives_no_rate() {
 /// A benchmark measures the seconds from 5 to 27. The partition on broker 2 gets no acknowledgement from `second` until the end at 40 s.
 #[test]
 fn a_stall_is_no_hang_if_the_benchmark_did_not_wait_for_it() {
-    let plan = "name = 'p'\nphases = { steady = '40s' }\ntopic = [{ name = 'orders', partitions = 3, replication = 3 }]\n\
+    let plan = "name = 'p'\naudit = { read = 'none' }\nphases = { steady = '40s' }\n\
+                topic = [{ name = 'orders', partitions = 3, replication = 3 }]\n\
                 producers = [{ name = 'steady', count = 2, topics = ['orders'], rate = '50/s' }]\n";
     let window = || LoadEvent::Window { from: 5, until: 27 };
     for (event, second, is_throttled, verdict) in [

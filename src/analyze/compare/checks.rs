@@ -22,10 +22,7 @@ const KAFKA_PROPERTIES: [&str; 2] = ["kafka", "image"];
 const VALUES_MAX: usize = 4;
 
 pub(super) fn exclusion_reason(run: &RunMetrics) -> Option<String> {
-    match run.verdict {
-        Verdict::Unknown | Verdict::Interrupted => Some(run.verdict.word().to_owned()),
-        Verdict::Pass | Verdict::Fail | Verdict::Hang => run.unconfirmed.clone(),
-    }
+    if run.has_sound_measurements() { run.unconfirmed.clone() } else { Some(run.verdict.word().to_owned()) }
 }
 
 pub(super) fn is_usable(run: &RunMetrics) -> bool {
@@ -82,7 +79,7 @@ fn integrity(variants: &[VariantRuns], metric: &str, what: &str) -> Option<Strin
 
 fn runs(variant: &VariantRuns) -> Vec<String> {
     let count = |predicate: &dyn Fn(&RunMetrics) -> bool| variant.runs.iter().filter(|run| predicate(run)).count();
-    let with = |verdict: Verdict| count(&|run| run.verdict == verdict);
+    let with = |verdict: Verdict| count(&|run| run.verdict == verdict && !run.has_sound_measurements());
     let used_with = |verdict: Verdict| count(&|run| run.verdict == verdict && is_usable(run));
     let (unknown, interrupted) = (with(Verdict::Unknown), with(Verdict::Interrupted));
     let excluded = count(&|run| !is_usable(run));
@@ -90,7 +87,7 @@ fn runs(variant: &VariantRuns) -> Vec<String> {
     let (all, name) = (variant.runs.len(), &variant.name);
     let mut warnings = Vec::new();
     if excluded > 0 {
-        let unapplied = count(&|run| run.is_variant_unapplied && !matches!(run.verdict, Verdict::Unknown | Verdict::Interrupted));
+        let unapplied = count(&|run| run.is_variant_unapplied && run.has_sound_measurements());
         let unconfirmed = excluded - unknown - interrupted - unapplied;
         let why = list_counts(&[
             (unknown, "UNKNOWN"),

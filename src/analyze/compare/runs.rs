@@ -52,6 +52,9 @@ pub struct RunMetrics {
     /// Whether one of those is a value that distinguishes its variant.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_variant_unapplied: bool,
+    /// It is UNKNOWN only because its audit did not finish.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lacks_only_audit: bool,
     /// Every metric, most important first. Names are unique.
     pub figures: Vec<RunMetric>,
     /// Per-second series, used when a variant has a single run. May be empty.
@@ -162,6 +165,12 @@ pub struct LatencyPoints {
     pub points: Vec<(f64, f64)>,
 }
 
+impl RunMetrics {
+    pub(crate) fn has_sound_measurements(&self) -> bool {
+        self.lacks_only_audit || !matches!(self.verdict, Verdict::Unknown | Verdict::Interrupted)
+    }
+}
+
 #[cfg(test)]
 impl RunMetrics {
     pub(crate) fn sample(order: u32, metrics: Vec<RunMetric>) -> Self {
@@ -177,6 +186,7 @@ impl RunMetrics {
             unconfirmed: None,
             unapplied: Vec::new(),
             is_variant_unapplied: false,
+            lacks_only_audit: false,
             figures: metrics,
             series: Vec::new(),
             latencies: Vec::new(),

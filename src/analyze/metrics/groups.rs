@@ -32,7 +32,13 @@ impl Scope<'_> {
             let has_output = |name| analysis.settings.consumer_group(name).is_some_and(|spec| spec.output.is_some());
             let all = groups().zip(self.group_totals.get_or_init(|| groups().map(in_window).collect()));
             let fitting = all.filter(|(group, _)| !matches!(metric, OutputDuplicated | OutputLost) || has_output(&group.name));
-            fitting.map(|(group, totals)| of_group(metric, group, totals)).collect::<Result<_, _>>()?
+            let value = |(group, totals): (&ConsumerGroup, _)| match (of_group(metric, group, totals), analysis.apps.process(&group.name)) {
+                (Err(why), Some(app)) if metric == Skipped && is_whole_run => {
+                    Err(Unknown::AtLeast { count: app.skipped_on_wire(), why: why.to_string() })
+                }
+                (value, _) => value,
+            };
+            fitting.map(value).collect::<Result<_, _>>()?
         };
         let is_max =
             matches!(metric, RebalanceMax | PauseMax | LagMax | CommittedLagMax | CatchUpMax | NewPartitionMax | BlockedMax | OpenMax);

@@ -32,20 +32,57 @@ impl Throughput {
 
 impl Scope<'_> {
     pub(super) fn records(&self, outcome: Fate) -> Result<f64, Unknown> {
-        let totals = self.totals(outcome)?;
         Ok(count(match outcome {
-            Fate::Due => totals.due,
-            Fate::Sent => totals.sent,
-            Fate::Ok => totals.ok,
-            Fate::Failed => totals.failed,
-            Fate::Indeterminate => totals.indeterminate,
+            Fate::Due => self.totals(outcome)?.due,
+            Fate::Sent => self.totals(outcome)?.sent,
+            Fate::Ok => self.totals(outcome)?.ok,
+            Fate::Failed => self.failed()?,
+            Fate::Indeterminate => self.totals(outcome)?.indeterminate,
         }))
+    }
+
+    /// The failures that the clients report, and those that the audit or the wire proves. The second kind has no times.
+    fn failed(&self) -> Result<u64, Unknown> {
+        let (absent, dropped, is_whole_run) = (self.indeterminate_absent(), self.dropped_by_apps(), self.is_whole_run()?);
+        let reported = match self.totals(Fate::Failed) {
+            Err(Unknown::NotTold) if is_whole_run => return Err(Unknown::AtLeast { count: dropped, why: Unknown::NotTold.to_string() }),
+            reported => reported?,
+        };
+        if is_whole_run {
+            return Ok(reported.failed + absent + dropped);
+        }
+        if dropped > 0 || (absent > 0 && reported.indeterminate > 0) {
+            let why = "further records are not in the log, and it is unknown in which window they failed".to_owned();
+            return Err(Unknown::AtLeast { count: reported.failed, why });
+        }
+        Ok(reported.failed)
+    }
+
+    /// A benchmark does not wait for its last records, so they have not failed. An abort purges those of its transaction, and is counted
+    /// as an abort.
+    fn indeterminate_absent(&self) -> u64 {
+        let analysis = self.measured.analysis;
+        let Some(audit) = self.measured.findings.audit.as_ref().filter(|_| analysis.load_test.chosen_end_us().is_none()) else { return 0 };
+        let without_transactions = self.groups().filter(|group| !analysis.groups.transactions.contains_key(&group.name));
+        let with_absent = without_transactions.filter(|group| audit.indeterminate_absent(Some(&group.name)) > Some(0));
+        with_absent.map(|group| analysis.audit.never_written(&group.name, &analysis.deleted_topics())).sum()
+    }
+
+    /// Of the applications that do not report their failures.
+    fn dropped_by_apps(&self) -> u64 {
+        let apps = self.groups().filter_map(|group| self.measured.analysis.apps.process(&group.name));
+        apps.filter(|app| !app.is_verifiable()).map(App::rejected).sum()
     }
 
     pub(super) fn failed_percent(&self) -> Result<f64, Unknown> {
         let totals = self.totals(Fate::Indeterminate)?;
         let known = totals.ok + totals.failed + totals.indeterminate;
-        if known == 0 { Err(Unknown::NotSeen) } else { Ok(100.0 * count(totals.failed) / count(known)) }
+        if known == 0 {
+            return Err(Unknown::NotSeen);
+        }
+        // A lower bound of the count is none of the percentage.
+        let failed = self.failed().map_err(|unknown| Unknown::NotWhole(unknown.to_string()))?;
+        Ok(100.0 * count(failed) / count(known + self.dropped_by_apps()))
     }
 
     /// The definition of throughput: the records that were acknowledged in the window while the load ran, and the length of that time.

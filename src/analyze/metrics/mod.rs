@@ -70,6 +70,14 @@ pub enum Unknown {
     /// The client does not report it.
     #[error("the client does not report it")]
     NotTold,
+    /// A part of the count is proven, and the rest is unknown.
+    #[error("{why}")]
+    AtLeast {
+        /// The proven part.
+        count: u64,
+        /// Why the rest is unknown.
+        why: String,
+    },
     /// There are no samples.
     #[error("there are no samples")]
     NotSeen,

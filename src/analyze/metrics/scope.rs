@@ -15,7 +15,7 @@ use crate::model::{MetricId, RequestSource, Window};
 
 #[derive(Debug)]
 pub(crate) struct MetricSource<'a> {
-    pub(super) analysis: &'a Analysis,
+    pub(in crate::analyze) analysis: &'a Analysis,
     pub(super) findings: &'a Findings,
 }
 

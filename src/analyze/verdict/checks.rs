@@ -3,19 +3,17 @@
 use std::collections::BTreeSet;
 
 use super::class::Class::{self, *};
-use super::class::Damage::{BrokenFlow, ClientBug, Crash, Exit, FailedCheck, Lost, Skipped};
+use super::class::Damage::{BrokenFlow, ClientBug, Crash, Duplicated, Exit, FailedCheck, Inconsistent, Lost, Reordered, Skipped};
 use super::class::ReasonCode;
-use super::{CheckSubject, Evidence, LATENESS_MAX_US, LATENESS_P99_MAX_US, Unrecovered, apps, step_name};
+use super::{CheckSubject, Evidence, LATENESS_MAX_US, LATENESS_P99_MAX_US, Unrecovered, apps, harm, step_name, untested};
 use crate::analyze::Analysis;
-use crate::analyze::apps::model::{App, RejectedRecords};
+use crate::analyze::apps::model::App;
 use crate::analyze::effects::Flow;
 use crate::analyze::findings::{ExpectationFinding, GroupFinding, UnplannedFinding, Verdict};
 use crate::analyze::groups::model::{ConsumerGroup, TimedFailure};
-use crate::analyze::incident::damage;
 use crate::analyze::parts::RunPart;
 use crate::analyze::summary::pairs;
 use crate::analyze::workers::Worker;
-use crate::digits::counted;
 use crate::record::apps::{APP_ENGINE, owner_of};
 use crate::record::course::EndCause;
 use crate::record::effects::CommandKind;
@@ -24,6 +22,8 @@ use crate::record::groups::FailureKind;
 use crate::record::step::StepRecord;
 
 pub(crate) const NOT_EXPOSED: ReasonCode = ReasonCode { name: "app_not_exposed", class: NotTested };
+pub(crate) const NOT_AUDITED: ReasonCode = ReasonCode { name: "not_audited", class: NotCovered };
+pub(crate) const RECORDS_FAILED: ReasonCode = ReasonCode { name: "records_failed", class: NotWritten };
 pub(crate) const DRAIN_CUT_SHORT: ReasonCode = ReasonCode { name: "drain_cut_short", class: NotMeasured };
 
 /// The stable code, the class and the rule of each check. Reasons of equal precedence and subject are listed in this order.
@@ -49,7 +49,7 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     ("member_unresponsive", Invalid, Rule::Member(FailureKind::Unresponsive)),
     ("member_invalid_output", Invalid, Rule::Member(FailureKind::InvalidOutput)),
     ("app_never_connected", NotTested, Rule::AppSetup(apps::never_connected)),
-    ("app_unknown_topic", NotTested, Rule::AppTopics(apps::unknown_topic)),
+    ("app_unknown_topic", NotTested, Rule::AppInRun(apps::unknown_topic)),
     ("app_idle", NotTested, Rule::AppSetup(apps::idle)),
     ("app_input_unknown", NotTested, Rule::AppSetup(apps::input_unknown)),
     ("app_resolver_lost", AppInvalid, Rule::AppSetup(apps::resolver_lost)),
@@ -69,10 +69,15 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     ("flow_broken", Damage(BrokenFlow), Rule::Flow(|flow| flow.broken.iter().map(|how| format!("flow `{}`: {how}", flow.name)).collect())),
     ("check_failed", Damage(FailedCheck), Rule::Command(CommandKind::Check, Verdict::Fail)),
     ("helper_failed", NotMet, Rule::Command(CommandKind::Helper, Verdict::Fail)),
-    ("records_lost", Damage(Lost), Rule::Strict(records_lost)),
-    ("records_skipped", Damage(Skipped), Rule::Strict(records_skipped)),
-    ("client_bug", Damage(ClientBug), Rule::Strict(client_bug)),
-    ("records_rejected", NotMet, Rule::Strict(records_rejected)),
+    ("records_lost", Damage(Lost), Rule::Records(harm::lost)),
+    ("records_skipped", Damage(Skipped), Rule::Records(harm::skipped)),
+    ("records_corrupt", Damage(Inconsistent), Rule::Audit(harm::corrupt)),
+    ("transactions_not_atomic", Damage(Inconsistent), Rule::Records(harm::not_atomic)),
+    ("records_reordered", Damage(Reordered), Rule::Records(harm::reordered)),
+    ("records_duplicated", Damage(Duplicated), Rule::Records(harm::duplicated)),
+    ("client_bug", Damage(ClientBug), Rule::Records(client_bug)),
+    (RECORDS_FAILED.name, RECORDS_FAILED.class, Rule::Records(harm::failed)),
+    ("records_rejected", NotWritten, Rule::Records(harm::rejected)),
     ("rule_failed", NotInjected, Rule::Rules(apps::rule_failed)),
     ("step_no_op", NotInjected, Rule::Step(Some(StepOutcome::NoOp), "changed nothing")),
     ("step_failed", NotInjected, Rule::Step(Some(StepOutcome::Failed), "failed")),
@@ -84,7 +89,9 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     ("flow_unknown", NotMeasured, Rule::Flow(|flow| flow.unknown.iter().map(|why| format!("flow `{}`: {why}", flow.name)).collect())),
     ("check_unknown", NotMeasured, Rule::Command(CommandKind::Check, Verdict::Unknown)),
     ("helper_unknown", NotMeasured, Rule::Command(CommandKind::Helper, Verdict::Unknown)),
-    ("not_audited", NotCovered, Rule::Strict(not_audited)),
+    (NOT_AUDITED.name, NOT_AUDITED.class, Rule::Records(harm::not_audited)),
+    ("step_without_work", NotCovered, Rule::DoneStep(untested::step_without_work)),
+    ("app_without_work", NotCovered, Rule::AppInRun(untested::app_without_work)),
     ("expectation_not_measured", NotMeasured, Rule::Expectation(expectation_not_measured)),
 ];
 
@@ -108,19 +115,21 @@ pub(super) enum Rule {
     ConsumerGroup(fn(&Evidence<'_>, &ConsumerGroup) -> Vec<String>),
     /// An application that never did any work was not tested.
     AppSetup(fn(&App) -> Vec<String>),
-    /// The same, with a hint that depends on the cluster.
-    AppTopics(fn(&Evidence<'_>, &App) -> Vec<String>),
+    /// The same, for a check that depends on the rest of the run.
+    AppInRun(fn(&Evidence<'_>, &App) -> Vec<String>),
     App(fn(&Evidence<'_>, &App) -> Vec<String>),
     /// Part of the case of an application's hangs.
     AppRecovery(fn(&Evidence<'_>, &App) -> Vec<String>),
     /// The `[[rule]]` tables of an application.
     Rules(fn(&App) -> Vec<String>),
-    Strict(fn(&Evidence<'_>, &str) -> Vec<String>),
+    Records(fn(&Evidence<'_>, &str) -> Vec<String>),
+    Audit(fn(&Evidence<'_>) -> Vec<String>),
     Flow(fn(&Flow) -> Vec<String>),
     /// A command of this kind has this verdict.
     Command(CommandKind, Verdict),
     /// A step had this outcome, which the text describes.
     Step(Option<StepOutcome>, &'static str),
+    DoneStep(fn(&Evidence<'_>, &StepRecord) -> Vec<String>),
     /// It explains an application's own verdict. The run has another reason for the same fact.
     OfAppOnly,
     Expectation(fn(&ExpectationFinding) -> Vec<String>),
@@ -138,9 +147,11 @@ impl Rule {
             }
             (Self::ConsumerGroup(find), CheckSubject::ConsumerGroup(group)) => find(run, group),
             (Self::AppSetup(find), CheckSubject::AppSetup(app)) | (Self::Rules(find), CheckSubject::Rules(app)) => find(app),
-            (Self::AppTopics(find), CheckSubject::AppSetup(app)) | (Self::App(find), CheckSubject::App(app)) => find(run, app),
+            (Self::AppInRun(find), CheckSubject::AppSetup(app)) | (Self::App(find), CheckSubject::App(app)) => find(run, app),
             (Self::AppRecovery(find), CheckSubject::Producers(group, _)) => run.app(&group.name).map_or(Vec::new(), |app| find(run, app)),
-            (Self::Strict(find), CheckSubject::Strict(name)) => find(run, name),
+            (Self::Records(find), CheckSubject::Records(name)) => find(run, name),
+            (Self::Audit(find), CheckSubject::Audit) => find(run),
+            (Self::DoneStep(find), CheckSubject::Step(step)) => find(run, step),
             (Self::Flow(find), CheckSubject::Flow(flow)) => find(flow),
             (Self::Command(kind, verdict), CheckSubject::Command(of)) => {
                 reason_if((of.result.kind, of.verdict) == (kind, verdict), &of.summary)
@@ -271,7 +282,11 @@ impl Evidence<'_> {
         step.outcome == Some(StepOutcome::NoOp) && self.analysis.labels.may_change_nothing.contains(&step.step)
     }
 
-    fn consumer_group(&self, name: &str) -> Option<&ConsumerGroup> {
+    pub(super) fn process(&self, name: &str) -> Option<&App> {
+        self.app(name).filter(|app| app.is_process())
+    }
+
+    pub(super) fn consumer_group(&self, name: &str) -> Option<&ConsumerGroup> {
         self.analysis.consumer_groups().iter().find(|group| group.name == name)
     }
 
@@ -297,7 +312,7 @@ impl Evidence<'_> {
     }
 
     /// Whether an expectation decides what it means if this group gets no acknowledgement.
-    fn expects_acks(&self, group: &str) -> bool {
+    pub(super) fn expects_acks(&self, group: &str) -> bool {
         self.analysis.expected.iter().any(|expected| expected.covers_acks(group))
     }
 }
@@ -337,42 +352,11 @@ fn group_not_resumed(run: &Evidence<'_>, ConsumerGroup { name, history, .. }: &C
     reason_if(count > 0 && !run.expects_hangs(name), text)
 }
 
-fn records_lost(run: &Evidence<'_>, name: &str) -> Vec<String> {
-    // If the plan deletes an application's input, the feeder's loss is no finding.
-    let deleted = if run.analysis.has_feeder() { damage::deleted_with_topic(run.analysis, name) } else { 0 };
-    let of_producers = run.findings.audit.as_ref().map(|audit| audit.counts(Some(name)).lost.saturating_sub(deleted));
-    let of_app = run.app(name).filter(|app| app.is_process()).and_then(|app| app.audit.lost);
-    let of_output = run.consumer_group(name).and_then(|group| group.output_lost);
-    let lost: u64 = [of_producers, of_app, of_output].into_iter().flatten().sum();
-    reason_if(lost > 0, format!("`{name}` lost {}", counted(lost as usize, "record")))
-}
-
-fn records_skipped(run: &Evidence<'_>, name: &str) -> Vec<String> {
-    let skipped = run.consumer_group(name).and_then(|group| group.totals.skipped).or_else(|| run.app(name)?.audit.skipped);
-    Vec::from_iter(skipped.filter(|count| *count > 0).map(|count| format!("`{name}` skipped {}", counted(count as usize, "record"))))
-}
-
-/// The audit that the two checks above rely on is missing or incomplete.
-fn not_audited(run: &Evidence<'_>, name: &str) -> Vec<String> {
-    let why = match (run.app(name).filter(|app| app.is_process()), run.consumer_group(name)) {
-        (Some(app), _) => app.audit.not_audited.as_deref().filter(|_| app.writes()),
-        (None, Some(group)) => group.not_audited.as_deref(),
-        (None, None) if run.findings.audit.as_ref().is_some_and(|audit| audit.is_complete(Some(name))) => None,
-        (None, None) => Some(run.analysis.audit.skipped().unwrap_or("the audit is incomplete")),
-    };
-    Vec::from_iter(why.map(|why| format!("it is unknown whether `{name}` lost or skipped records: {why}")))
-}
-
-/// A built-in producer reports its failed records itself, and an expectation decides on them. A missing retry is a client bug.
-fn records_rejected(run: &Evidence<'_>, name: &str) -> Vec<String> {
-    let describe = |RejectedRecords { error, records, message, .. }: &RejectedRecords| {
-        let (records, message) = (counted(*records as usize, "record"), message.trim_end_matches('.'));
-        format!("a broker rejected {records} of `{name}` with {error}, and it did not send them again: {message}")
-    };
-    run.app(name).iter().flat_map(|app| &app.rejected_records).filter(|rejected| !rejected.is_retriable).map(describe).collect()
-}
-
+/// Only in a strict run, because the thresholds of these checkers have false positives.
 fn client_bug(run: &Evidence<'_>, name: &str) -> Vec<String> {
+    if !run.analysis.settings.is_strict() {
+        return Vec::new();
+    }
     run.app(name).iter().flat_map(|app| &app.bugs).map(|bug| format!("client bug: {}", bug.evidence.trim_end_matches('.'))).collect()
 }
 

@@ -24,13 +24,15 @@ pub(crate) enum Class {
     Unreliable,
     /// An application did no work.
     NotTested,
+    /// Sends failed, or an application dropped rejected records. An overloaded generator can cause that.
+    NotWritten,
     /// An expectation was not met, or a helper failed.
     NotMet,
     /// A step or the action of a rule did not have the planned effect.
     NotInjected,
     /// An expectation, flow or command has no result, but the rest of the run is sound.
     NotMeasured,
-    /// The run left something out, and its report says what: records were not audited, or a rule never fired.
+    /// The run left something out, and its report says what: records were not audited, a fault met no work, or a rule never fired.
     NotCovered,
 }
 
@@ -42,6 +44,11 @@ pub(crate) enum Damage {
     Exit,
     Lost,
     Skipped,
+    /// This and the next are damage only where idempotence or transactions should have prevented it.
+    Reordered,
+    Duplicated,
+    /// A record is corrupt, or a transaction is not atomic.
+    Inconsistent,
     ClientBug,
     BrokenFlow,
     FailedCheck,
@@ -74,7 +81,7 @@ impl Class {
             Self::Damage(_) => Rank::Damage,
             Self::GeneratorLimit | Self::Invalid | Self::AppInvalid => Rank::Invalid,
             Self::GeneratorLate | Self::Unreliable | Self::NotTested => Rank::Unreliable,
-            Self::NotMet | Self::NotInjected => Rank::Fail,
+            Self::NotWritten | Self::NotMet | Self::NotInjected => Rank::Fail,
             Self::NotMeasured | Self::NotCovered => Rank::Unmeasured,
         }
     }
@@ -101,7 +108,7 @@ impl Class {
 
     /// Whether it is a failure of a client or an expectation, and not one of the experiment.
     pub(crate) fn blames_client(self) -> bool {
-        matches!(self, Self::Aborted | Self::Hang | Self::Damage(_) | Self::NotMet)
+        matches!(self, Self::Aborted | Self::Hang | Self::Damage(_) | Self::NotWritten | Self::NotMet)
     }
 
     /// Whether it blames a client, and takes precedence over every reason for UNKNOWN in `all`.

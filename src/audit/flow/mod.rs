@@ -248,9 +248,18 @@ impl FlowCheck {
         let latency = quantile(0.5).zip(quantile(0.99)).filter(|_| 2 * self.tally.copied_timestamps <= self.latency.count());
         let max_ms = self.latency.max_us() / 1_000;
         let latency = latency.map(|(p50_ms, p99_ms)| FlowLatency { p50_ms: p50_ms.min(max_ms), p99_ms: p99_ms.min(max_ms), max_ms });
+        let unread_from_ms = self.first_unread_ms();
         let (findings, wanted) = self.findings.finish();
         let examples = PendingExamples { inputs: self.inputs, source: self.setup.spec.input_id, printer: self.printer, wanted };
-        (FlowOutcome { counts, latency, findings, unknown }, examples)
+        (FlowOutcome { counts, latency, findings, unknown, unread_from_ms }, examples)
+    }
+
+    fn first_unread_ms(&self) -> Option<i64> {
+        let unread = self
+            .inputs
+            .all()
+            .filter(|(_, input, outputs, _)| *outputs == 0 && matches!(input.state, InputState::Unread | InputState::Unseen));
+        unread.filter_map(|(_, input, ..)| input.time_ms()).min().map(i64::from)
     }
 
     /// Also returns how many IDs have some outputs, but fewer than inputs.

@@ -122,7 +122,7 @@ fn records() -> Vec<MetricRow> {
         fate(Fate::Due, "records.due", AsPlanned, "records scheduled for sending"),
         fate(Fate::Sent, "records.sent", AsPlanned, "records passed to the client"),
         fate(Fate::Ok, "records.ok", AsPlanned, "acknowledged records"),
-        fate(Fate::Failed, "records.failed", Lower, "failed records that are known not to be in the log"),
+        fate(Fate::Failed, "records.failed", Lower, "records that are known not to be in the log: failed, or indeterminate and not found"),
         fate(Fate::Indeterminate, "records.indeterminate", Lower, "records with an unknown outcome, which may be in the log"),
         row(Audited(A::Found), "records.found", Count, AsPlanned, WHOLE, "distinct records found by the audit"),
         audited(A::Lost, "records.lost", "acknowledged records missing from the log"),

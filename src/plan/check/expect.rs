@@ -40,6 +40,7 @@ pub(super) fn read(
         let except = windows.read_exceptions(fields, metric, window.as_ref(), scene);
         let comparison = fields.text("is").and_then(|text| comparison(&text, metric, scene));
         if let (Some(metric), Some(window), Some((comparison, value))) = (metric, window, comparison) {
+            let window = fields.has("window").then_some(window);
             expectations.push(Expectation { metric, group, window, except, comparison, value, line: scene.line(&fields.span) });
         }
     }
@@ -56,7 +57,7 @@ pub(super) fn abort_condition(fields: &Fields<'_>, groups: GroupLists<'_>, scene
     let group = group(fields, metric, groups, scene);
     let ((comparison, value), metric) = (comparison(&fields.text("is")?, metric, scene)?, metric?);
     let window = if metric.info().windows.know(&Window::Run) { Window::Run } else { metric.info().window.clone() };
-    Some(Expectation { metric, group, window, except: Vec::new(), comparison, value, line: scene.line(&fields.span) })
+    Some(Expectation { metric, group, window: Some(window), except: Vec::new(), comparison, value, line: scene.line(&fields.span) })
 }
 
 fn group(fields: &Fields<'_>, metric: Option<MetricId>, groups: GroupLists<'_>, scene: &Scene<'_>) -> Option<String> {

@@ -58,7 +58,7 @@ pub(in super::super) static PLAN: Table = Table {
             "checks",
             &["default", "strict"],
             "checks = \"strict\"",
-            "`strict` also fails the run on lost or skipped records and on client bugs, as `--strict` does.",
+            "`strict` also fails on client bugs and on expected losses, and requires the audit, as `--strict` does.",
         ),
         choice(
             "event-compression",

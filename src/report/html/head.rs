@@ -8,7 +8,7 @@ use super::sections::Input;
 use super::table::truncated;
 use crate::analyze::findings::Verdict;
 use crate::record::event::RunStarted;
-use crate::report::problems::worst;
+use crate::report::problems::{unchecked_losses, worst};
 use crate::report::text::head::all_warnings;
 
 pub(super) fn header(Input { content, diagnosis, headline, problems, .. }: Input<'_>) -> Markup {
@@ -20,6 +20,7 @@ pub(super) fn header(Input { content, diagnosis, headline, problems, .. }: Input
         @if let Some((text, _)) = worst(problems, diagnosis) {
             p class="worst" { @if findings.verdict == Verdict::Pass { "but " } (with_code(&truncated(&text))) }
         } @else if let Some(headline) = headline { p class="qualifier" { (headline.qualifier) } }
+        @if let Some(remark) = unchecked_losses(findings, diagnosis) { p class="qualifier" { (with_code(&remark)) } }
         @if warnings > 0 { a class="warning-count" href="#warnings" { (warnings) @if warnings == 1 { " warning" } @else { " warnings" } } }
         p class="facts" { (subtitle(run)) }
     }

@@ -50,6 +50,7 @@ fn each_check_behind_the_verdict_is_a_test_case() {
         ("sample.end", "the run came to its end", None, none()),
         ("sample.trust", "the figures can be trusted", None, none()),
         ("sample.recovery", "no hang in group `steady` but what the plan allows", None, none()),
+        ("sample.expect", "no harm to the records of `steady` but what the plan allows", None, none()),
         ("sample.step", "step 1 `kill 2`", Some("0.200"), none()),
         ("sample.expect", "records.failed == 0", None, none()),
         ("sample.expect", "outage.max < 1000 ms", None, "failure FAIL: expected outage.max < 1000 ms, but it is 5000 ms".to_owned()),
@@ -62,7 +63,7 @@ fn each_check_behind_the_verdict_is_a_test_case() {
     ];
     assert_eq!(cases(&document), expected);
     let suite = document.root_element().first_element_child().unwrap();
-    assert_eq!((counts(document.root_element()), counts(suite)), (["7", "1", "1"], ["7", "1", "1"]));
+    assert_eq!((counts(document.root_element()), counts(suite)), (["8", "1", "1"], ["8", "1", "1"]));
     let attributes = ["name", "time", "timestamp"].map(|name| suite.attribute(name));
     assert_eq!(attributes, ["sample", "22.000", "2026-11-29T10:00:00"].map(Some));
     let properties: Vec<_> = suite.descendants().filter(|node| node.has_tag_name("property")).collect();
@@ -102,7 +103,7 @@ fn several_runs_are_several_suites() {
     let text = document([suite.told(), suite.told()]);
     let document = Document::parse(&text).unwrap();
     assert_eq!(document.root_element().children().filter(Node::is_element).count(), 2);
-    assert_eq!(counts(document.root_element()), ["14", "2", "2"]);
+    assert_eq!(counts(document.root_element()), ["16", "2", "2"]);
     assert_eq!(super::document([suite.told(), suite.told()]), text, "the same bytes each time");
 }
 

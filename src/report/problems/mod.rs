@@ -14,6 +14,7 @@ use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::incident::model::Incident;
 use crate::analyze::incident::parts::Advice;
 use crate::analyze::verdict::{Class, Damage};
+use crate::digits::joined;
 use crate::ordering::{CollectTree, Order};
 use crate::report::text::format::moment_ms;
 
@@ -39,6 +40,8 @@ pub(crate) enum Kind {
     LoggedErrors,
     Lag,
     Outage,
+    /// Retention or a step deleted records.
+    Deleted,
     /// Warnings, and errors that were retried.
     Warnings,
 }
@@ -149,7 +152,9 @@ fn add_reason(all: &mut Vec<Problem>, errors: &mut [Problem], at: usize, finding
         Class::Damage(Damage::Crash | Damage::Exit) => Kind::Crash,
         Class::Damage(Damage::Lost | Damage::Skipped) => Kind::Lost,
         Class::Damage(Damage::ClientBug) => Kind::ClientBug,
-        Class::NotMet if code.name == "records_rejected" => Kind::Failed,
+        Class::Damage(Damage::Reordered) => Kind::Reordered,
+        Class::Damage(Damage::Duplicated) => Kind::Duplicated,
+        Class::NotWritten => Kind::Failed,
         Class::Damage(_) | Class::NotMet | Class::NotInjected => Kind::NotMet,
         _ => Kind::Unknown,
     };
@@ -159,9 +164,7 @@ fn add_reason(all: &mut Vec<Problem>, errors: &mut [Problem], at: usize, finding
         Class::GeneratorLate | Class::NotInjected => problem.reasons.iter().any(is_of_class),
         Class::Hang => problem.kind == kind && problem.clients == *clients,
         Class::Damage(Damage::Exit) => false,
-        _ => {
-            [Kind::Lost, Kind::Crash, Kind::ClientBug, Kind::Failed].contains(&kind) && problem.kind == kind && problem.clients == *clients
-        }
+        _ => !matches!(kind, Kind::EndedEarly | Kind::NotMet | Kind::Unknown) && problem.kind == kind && problem.clients == *clients,
     };
     if let Some(problem) = all.iter_mut().chain(errors).find(stands_for_it) {
         if matches!(code.class, Class::NotInjected | Class::Hang) {
@@ -210,4 +213,14 @@ pub(crate) fn worst(problems: &[Problem], diagnosis: &Diagnosis) -> Option<(Stri
         _ => return Some((first.effect.clone(), true)),
     };
     Some((format!("{count} of {} applications {what}", apps.len()), false))
+}
+
+/// What a PASS does not cover, because the plan has ruled out the audit. It ends the first line.
+pub(crate) fn unchecked_losses(findings: &Findings, diagnosis: &Diagnosis) -> Option<String> {
+    match &diagnosis.unaudited[..] {
+        _ if findings.verdict != Verdict::Pass => None,
+        [] => None,
+        all if all.len() == findings.groups.len() => Some("losses were not checked".to_owned()),
+        some => Some(format!("losses of `{}` were not checked", joined(some, "` and `"))),
+    }
 }

@@ -107,7 +107,8 @@ pub(super) fn add(all: &mut Vec<Problem>, findings: &Findings, diagnosis: &Diagn
     let mut seen = BTreeSet::new();
     outages.retain(|(client, own)| {
         let has = |kinds: &[Kind]| all.iter().any(|problem| kinds.contains(&problem.kind) && problem.clients.contains(client));
-        let is_told = if own.is_of_app { has(&[Kind::Lost, Kind::Crash, Kind::Hang]) } else { own.is_open() && has(&[Kind::Hang]) };
+        // An outage that never ended is the crash or the hang itself.
+        let is_told = own.is_open() && has(&[Kind::Crash, Kind::Hang]);
         let is_consequence = (own.is_feeder && has_app_outage) || (is_overloaded && !own.is_of_app && own.parts.cause.is_none());
         seen.insert((client.clone(), (!own.is_of_app).then_some(own.cause))) && !is_told && !is_consequence
     });

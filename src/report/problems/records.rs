@@ -21,7 +21,8 @@ pub(super) fn damaged(diagnosis: &Diagnosis) -> Vec<Problem> {
     }
     let of_flows = all.len();
     for damage in diagnosis.damage.iter().filter(|damage| damage.flow.is_none()) {
-        let mut own = Problem::new(kind_of(damage.kind), damage.group.as_slice(), damage.effect.clone());
+        let kind = if damage.is_planned { Kind::Deleted } else { kind_of(damage.kind) };
+        let mut own = Problem::new(kind, damage.group.as_slice(), damage.effect.clone());
         // A flow has counted these records too.
         let is_same = |of: &&mut Problem| of.kind == own.kind && of.shares_client(&own) && of.cause.is_none();
         match all[..of_flows].iter_mut().find(is_same) {

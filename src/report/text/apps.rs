@@ -122,7 +122,11 @@ pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
         let measured = |count: u64| (!app.is_unmeasured()).then_some(count);
         let (reads, writes, written) = (app.reads(), app.writes(), measured(counts.acknowledged + counts.sent_without_acks));
         let on_wire = [(reads, measured(counts.fetched)), (writes, written), (writes, audit.lost), (writes, audit.duplicated)];
-        let [input, output, lost, duplicated] = own_flow(app).map_or(on_wire.map(|(is_used, count)| if_used(is_used, count)), of_flow);
+        let [input, output, mut lost, duplicated] = own_flow(app).map_or(on_wire.map(|(is_used, count)| if_used(is_used, count)), of_flow);
+        // It can lose records that are no outputs of its flow, or that it has written again.
+        if audit.lost > Some(0) && own_flow(app).is_some_and(|flow| flow.counts.missing < audit.lost) {
+            lost = known(audit.lost);
+        }
         let failed = at_least_failed(app).unwrap_or_else(|| if_used(has_failures && app.writes(), app.failed));
         let unread = own_flow(app).and_then(|flow| flow.counts.unread).or(work.not_fetched).or(work.unread);
         let outage = match (app.longest_outage_ms, app.is_unmeasured() || app.has_unseen_outages()) {

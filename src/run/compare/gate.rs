@@ -8,11 +8,12 @@ use super::manifest::{Manifest, RUNS};
 use super::order::Role;
 use super::state::{State, states};
 use crate::analyze::compare::gate::GateSubject;
-use crate::analyze::verdict::{Class, Damage, classes};
-use crate::digits::grouped;
+use crate::analyze::verdict::{Class, Damage, NOT_AUDITED, classes};
+use crate::digits::{grouped, joined};
+use crate::model::Window;
 use crate::report::replay::Replay;
 
-/// Above 0, these are problems even in a run that is not strict.
+/// Above 0, these are problems even if the plan allows them.
 const LOSSES: [&str; 4] = ["flow.missing", "records.lost", "group.skipped", "group.output.lost"];
 
 /// One subject for each variant. Control and unusable runs add their problems, but no values.
@@ -28,6 +29,9 @@ pub(crate) fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<GateSub
         }
         let replay = Replay::read(&folder.join(RUNS).join(&run.folder))?;
         subject.caveats.extend(unproven(&replay).map(|reason| format!("{} is unreliable, but {reason}", run.folder)));
+        if replay.analysis().diagnosis().reason_codes.contains(&NOT_AUDITED) {
+            subject.caveats.push(format!("the audit of {} did not finish", run.folder));
+        }
         for (key, problem) in problems(&replay) {
             subject.problems.entry(key).or_insert_with(|| format!("{problem}, in {}", run.folder));
         }
@@ -41,11 +45,17 @@ pub(crate) fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<GateSub
     Ok(subjects)
 }
 
-/// Each metric in its default window.
+/// Each metric in the windows of an expectation that names none.
 fn add_values(replay: &Replay, subject: &mut GateSubject) {
     let metrics = replay.analysis().metrics(replay.findings());
-    for metric in metrics.iter().filter(|metric| metric.key.window == metric.key.metric.info().window) {
-        let scope = metric.key.group.as_ref().map(|group| format!("of {group}")).unwrap_or_default();
+    for metric in &metrics {
+        let default = &metric.key.metric.info().window;
+        let is_after = *default == Window::Baseline && metric.key.window == Window::After && replay.analysis().has_time_after_baseline();
+        if metric.key.window != *default && !is_after {
+            continue;
+        }
+        let group = metric.key.group.as_ref().map(|group| format!("of {group}"));
+        let scope = joined(group.into_iter().chain(is_after.then(|| "after the steady state".to_owned())), " ");
         let values = subject.values.entry((metric.key.metric.name(), scope)).or_default();
         values.extend(metric.value.as_ref().ok().filter(|value| value.is_finite()));
     }
@@ -63,7 +73,7 @@ fn problems(replay: &Replay) -> BTreeMap<String, String> {
     let mut all = BTreeMap::new();
     let classes = classes(&diagnosis.reason_codes);
     for (reason, code) in findings.reasons.iter().zip(&diagnosis.reason_codes) {
-        // Only a strict run has these reasons, so they are read from the counts below.
+        // A run has these reasons only if its plan does not allow that damage, so they are read from the counts below.
         let is_counted = matches!(code.class, Class::Damage(Damage::Lost | Damage::Skipped | Damage::ClientBug));
         if is_counted || !code.class.is_proven(&classes) {
             continue;

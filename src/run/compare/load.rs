@@ -11,6 +11,7 @@ use super::state::states;
 use super::{CompareError, metrics, seconds};
 use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
 use crate::analyze::findings::{CheckFinding, Verdict};
+use crate::analyze::verdict;
 use crate::ordering::{CollectTree, Order};
 use crate::record::unapplied::TopicSetting;
 use crate::report::replay::{Replay, ReplayError};
@@ -82,6 +83,7 @@ pub(super) fn run_metrics(folder: &Path, order: u32, common_plan_sha256: Option<
         unconfirmed: unconfirmed(&replay.findings().checks),
         unapplied: run.unapplied.clone(),
         is_variant_unapplied: false,
+        lacks_only_audit: verdict::lacks_only_audit(replay.analysis().diagnosis().reason_codes.iter().map(|code| code.name)),
         figures: metrics,
         series: Vec::new(),
         latencies,

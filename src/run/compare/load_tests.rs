@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use serde::Deserialize;
 
 use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
-use crate::analyze::findings::Verdict;
 use crate::analyze::load_test::model::Curves;
 use crate::ordering::Order;
 use crate::record::files::RUN;
@@ -28,7 +27,7 @@ pub(crate) fn load_tests(variants: &[VariantRuns], folders: &[PathBuf]) -> Vec<(
     let read = |folder: &PathBuf| serde_json::from_slice::<RunFile>(&std::fs::read(folder.join(RUN)).ok()?).ok();
     let files = Vec::from_iter(folders.iter().filter_map(read));
     let of_variant = |variant: &VariantRuns| {
-        let is_used = |run: &&RunMetrics| !matches!(run.verdict, Verdict::Unknown | Verdict::Interrupted) && run.unconfirmed.is_none();
+        let is_used = |run: &&RunMetrics| run.has_sound_measurements() && run.unconfirmed.is_none();
         let runs = variant.runs.iter().filter(is_used).filter_map(|run| files.iter().find(|file| file.steady_at == run.started_at));
         let mut tests = Vec::from_iter(runs.map(|file| &file.load_test));
         tests.order_by_key(|test| test.written_per_second.map(|rate| rate as u64));

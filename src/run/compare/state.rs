@@ -10,6 +10,7 @@ use serde::Deserialize;
 use super::CompareError;
 use super::manifest::{Manifest, RUNS};
 use crate::analyze::findings::Verdict;
+use crate::analyze::verdict;
 use crate::record::event::StepOutcome;
 use crate::record::files::RUN;
 
@@ -48,6 +49,8 @@ impl State {
 struct StoredRun {
     verdict: Verdict,
     #[serde(default)]
+    reason_codes: Vec<String>,
+    #[serde(default)]
     steps: Vec<StoredStep>,
 }
 
@@ -59,7 +62,8 @@ struct StoredStep {
 impl StoredRun {
     fn is_usable(&self) -> bool {
         let is_done = |step: &StoredStep| step.outcome.as_deref() == Some(StepOutcome::Done.name());
-        self.verdict != Verdict::Unknown && self.steps.iter().all(is_done)
+        let is_sound = self.verdict != Verdict::Unknown || verdict::lacks_only_audit(self.reason_codes.iter().map(String::as_str));
+        is_sound && self.steps.iter().all(is_done)
     }
 }
 

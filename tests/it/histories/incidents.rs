@@ -85,8 +85,8 @@ fn a_throttled_copy_has_the_rate_and_the_length_that_its_throttle_allows() {
 
 #[test]
 fn only_the_sarama_version_without_a_backoff_gets_that_bug() {
-    // `retryBatch` waits in 1.62.0, but not in 1.46.3.
-    check(&[("retry-backoff", &["PASS no_retry_backoff", "PASS"])]);
+    // `retryBatch` waits in 1.62.0, but not in 1.46.3. The default retries of both end before the 4 s of errors do.
+    check(&[("retry-backoff", &["FAIL no_retry_backoff", "FAIL"])]);
 }
 
 #[test]

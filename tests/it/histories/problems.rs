@@ -13,7 +13,7 @@ fn the_decisive_fact_is_in_the_first_ten_lines() {
         ("killed-writer", "FAIL: `flume-memory` lost 83 of 381 records", "its process ended at 13.1 s", 30),
         ("missing-codec", "HANG: `svc` stopped reading at 15.4 s", "Snappy compression not implemented", 20),
         ("offsets-one-replica", "PASS, but `billing` did not process", "__consumer_offsets/9 has 1 replica", 20),
-        ("short-timeout", "FAIL: `logback-5s` lost 106 of 548 records", "failed with NOT_ENOUGH_REPLICAS", 20),
+        ("short-timeout", "FAIL: `logback-5s` lost 106 of 548 records", "failed with NOT_ENOUGH_REPLICAS", 25),
         ("six-applications", "FAIL: 3 of 6 applications lost records", "`flume-memory` lost 101 of 745 records", 40),
         ("slow-writes", "PASS, but `svc` fell behind its input", "per record, it waited at most", 20),
         ("transaction-log", "HANG: ", "Auto topic creation failed for __transaction_state", 20),

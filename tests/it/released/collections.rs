@@ -54,7 +54,8 @@ fn a_finished_comparison_resumes_with_the_same_results() {
     // By seconds.csv, the second variant's run has 5 acknowledgements in its 4 whole seconds of load after the baseline.
     let after = remove_throughput(&mut found).into_iter().find(|figure| figure["name"]["window"] == "after").unwrap();
     assert_eq!(after["cells"][1]["median"], 1.25);
-    assert_superset("compare.json", &expected, &found, &[]);
+    // The audit of the second run found no leader, which makes it UNKNOWN today. It is still compared.
+    assert_superset("compare.json", &expected, &found, &["about", "cells/1/verdicts", "verdict"]);
     for file in TABLES {
         assert_eq!(without_throughput(&folder.path().join(file)), without_throughput(&stored.path().join(file)), "{file}");
     }
@@ -65,16 +66,16 @@ fn a_finished_comparison_resumes_with_the_same_results() {
 fn a_comparison_of_the_seventh_release_gives_the_same_results() {
     let folder = unpack("e4750a79/comparison");
     let expected = read_json(&folder.path().join("compare.json"));
-    assert_superset("compare.json", &expected, &printed_json(folder.path(), &["compare", ".", "--json"]), &[]);
+    assert_superset("compare.json", &expected, &printed_json(folder.path(), &["compare", ".", "--json"]), &["about"]);
 }
 
-/// The cells of a CSV file, except for the rows and columns of that metric.
+/// The cells of a CSV file, except for the rows and columns of that metric, and the verdicts.
 fn without_throughput(path: &Path) -> Vec<Vec<(String, String)>> {
     let mut reader = csv::Reader::from_path(path).unwrap();
     let header = reader.headers().unwrap().clone();
     let rows = reader.records().map(Result::unwrap).filter(|row| !row.iter().any(|cell| cell.starts_with(THROUGHPUT)));
     let cells = |row: csv::StringRecord| {
-        let kept = header.iter().zip(&row).filter(|(column, _)| !column.starts_with(THROUGHPUT));
+        let kept = header.iter().zip(&row).filter(|(column, _)| !column.starts_with(THROUGHPUT) && *column != "verdict");
         kept.map(|(column, cell)| (column.to_owned(), cell.to_owned())).collect()
     };
     rows.map(cells).collect()
@@ -100,14 +101,16 @@ fn an_unfinished_comparison_resumes_with_the_same_plans() {
 fn stored_results_are_baselines_that_accept_their_own_problems() {
     let (suite, comparison) = (unpack("0c850cb/suite"), unpack("0c850cb/comparison"));
     let (later_suite, repeated) = (unpack("0cbd7b34/suite"), unpack("0cbd7b34/baseline"));
-    let rows: [(_, &[&str], _, _); 9] = [
+    let later_comparison = unpack("e4750a79/comparison");
+    let rows: [(_, &[&str], _, _); 10] = [
         (&later_suite, &["suite", "--report", ".", "--baseline", "."], 0, "(known)"),
         (&repeated, &["compare", ".", "--baseline", ".", "--tolerance", "outage.max=1%"], 0, "Against the baseline: PASS"),
         (&suite, &["suite", "--report", ".", "--baseline", "."], 0, "(known)"),
         (&suite, &["suite", "--report", ".", "--baseline", ".", "--markdown"], 0, "## Against the baseline: PASS"),
         (&suite, &["suite", "--baseline", ".", "--tolerance", "outage.max=1s", "--", "true"], 2, "record the baseline with --repeat"),
         (&suite, &["suite", "--baseline", ".", "--tolerance", "latency.p99=1s", "--", "true"], 2, "the suite does not compare latency.p99"),
-        (&comparison, &["compare", ".", "--baseline", "."], 0, "Against the baseline: PASS"),
+        (&comparison, &["compare", ".", "--baseline", "."], 4, "the audit of 002-3s did not finish"),
+        (&later_comparison, &["compare", ".", "--baseline", "."], 0, "Against the baseline: PASS"),
         (&comparison, &["compare", ".", "--baseline", "runs"], 2, "--baseline runs: "),
         (&comparison, &["compare", "runs", "runs", "--baseline", "."], 2, "--baseline needs a plan"),
     ];

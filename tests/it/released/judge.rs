@@ -29,11 +29,10 @@ fn add_an_unknown_key(events: &mut [Value]) {
 }
 
 #[test]
-fn lost_records_fail_a_strict_run_whatever_else_is_in_doubt() {
+fn lost_records_fail_a_run_whatever_else_is_in_doubt() {
     type Edit = fn(&mut Vec<Value>);
-    // Without its plan, only a run that has recorded its criteria is known to be strict.
-    let rows: [(Edit, _); 3] = [(|_| {}, 1), (drop_an_event, 1), (|events| add_an_unknown_key(events), 4)];
-    for (row, (edit, code_without_criteria)) in rows.into_iter().enumerate() {
+    let rows: [Edit; 3] = [|_| {}, drop_an_event, |events| add_an_unknown_key(events)];
+    for (row, edit) in rows.into_iter().enumerate() {
         for has_criteria in [true, false] {
             let suite = unpack("0c850cb/suite");
             edit_events(&suite.path().join("run-1"), |events| {
@@ -46,9 +45,8 @@ fn lost_records_fail_a_strict_run_whatever_else_is_in_doubt() {
                 edit(events);
             });
             let report = chaos_in(suite.path(), &["report", "--no-html", "run-1"]);
-            let code = if has_criteria { 1 } else { code_without_criteria };
             assert!(
-                report.status.code() == Some(code) && text(&report).contains("3 records of `writer` were lost"),
+                report.status.code() == Some(1) && text(&report).contains("3 records of `writer` were lost"),
                 "row {row}: {}",
                 text(&report)
             );

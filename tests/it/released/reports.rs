@@ -1,6 +1,6 @@
 //! Every stored run gives the measurements that `chaos report` of `0c850cb` gives for it, or of a later release that recorded it.
 //!
-//! Its explanations may differ. A snapshot for each archive lists every cause, piece of advice and line of text that does.
+//! Its explanations and its verdict may differ. A snapshot for each archive lists every verdict, cause, piece of advice and line of text that does.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::{CORRECTED, assert_stored, assert_superset, chaos_in, comparable, read_json, rewritten, runs_in, unpack};
+use super::{
+    CORRECTED, assert_stored, assert_superset, chaos_in, comparable, is_added, read_json, remove_added_checks, rewritten, runs_in, unpack,
+};
 
 const THIRD_RELEASE: &str = "0cbd7b34";
 const FIFTH_RELEASE: &str = "bd2a6543";
@@ -21,9 +23,12 @@ const PROSE: [&str; 7] = ["summary", "explanation", "in_words", "remarks", "warn
 /// The fields of `run.json` that hold an explanation.
 const EXPLAINING: [&str; 8] = ["cause", "layer", "node", "advice", "held", "held_median", "changes", "limit/evidence"];
 
+/// The fields that today's rules decide.
+const JUDGING: [&str; 5] = ["verdict", "reasons", "reason_codes", "checks", "problems"];
+
 /// The files that repeat those fields.
-const EXPLAINING_FILES: [&str; 7] =
-    ["summary.txt", "details.txt", "report.md", "junit.xml", "incidents.csv", "group-incidents.csv", "group-pauses.csv"];
+const EXPLAINING_FILES: [&str; 8] =
+    ["exit-code", "summary.txt", "details.txt", "report.md", "junit.xml", "incidents.csv", "group-incidents.csv", "group-pauses.csv"];
 
 /// The fourth release named a limit of a healthy broker on loopback, from one connection's padding and from waiting requests.
 const WITH_UNPROVEN_LIMIT: &str = "5fcbe246/bench/";
@@ -37,6 +42,12 @@ const OUTAGES: [&str; 6] = ["incidents", "longest_outage_ms", "metrics", "outage
 /// The release whose reports are stored for an archive or a file in it, unless that is `0c850cb`.
 fn later_release(name: &str) -> Option<&'static str> {
     [THIRD_RELEASE, "5fcbe246", FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE].into_iter().find(|release| name.starts_with(release))
+}
+
+/// Also without the number of cases.
+fn without_added_cases(junit: &str) -> String {
+    let lines = junit.split_inclusive('\n').filter(|line| !(is_added(line) && line.trim_end().ends_with("/>")));
+    regex::Regex::new(r#" tests="\d+""#).unwrap().replace_all(&String::from_iter(lines), "").into_owned()
 }
 
 /// How the explanations differ from the stored ones, run by run.
@@ -63,6 +74,11 @@ impl Differences {
         let key = path.rsplit('/').next().unwrap();
         let brief = |value: &Value| match key {
             "advice" if value.is_array() => Value::from_iter(value.as_array().unwrap().iter().map(|advice| advice["setting"].clone())),
+            "checks" | "problems" if value.is_array() => {
+                let is_notable = |entry: &&Value| entry["verdict"] != "PASS";
+                let entries = value.as_array().unwrap().iter().filter(is_notable);
+                Value::from_iter(entries.map(|entry| entry[if key == "checks" { "name" } else { "effect" }].clone()))
+            }
             "changes" if value.is_array() => value.as_array().unwrap().len().into(),
             _ => value.clone(),
         };
@@ -73,7 +89,9 @@ impl Differences {
                     .iter()
                     .for_each(|(key, value)| self.of_json(name, &format!("{path}/{key}"), value, found.get(key).unwrap_or(&Value::Null)));
             }
-            (Value::Array(stored), Value::Array(found)) if stored.len() == found.len() && key != "advice" => {
+            (Value::Array(stored), Value::Array(found))
+                if stored.len() == found.len() && !["advice", "checks", "problems"].contains(&key) =>
+            {
                 (0..stored.len()).for_each(|at| self.of_json(name, &format!("{path}/{at}"), &stored[at], &found[at]));
             }
             // `assert_superset` has compared those within their precision.
@@ -86,13 +104,15 @@ impl Differences {
     fn compare(&mut self, name: &str, stored: &Path, found: &[u8]) {
         let (file, is_corrected) = (name.rsplit('/').next().unwrap(), WITH_CORRECTED_OUTAGES.iter().any(|run| name.starts_with(run)));
         if file.ends_with(".json") {
-            let (stored, found) = (read_json(stored), serde_json::from_slice::<Value>(found).unwrap());
+            let (stored, mut found) = (read_json(stored), serde_json::from_slice::<Value>(found).unwrap());
+            remove_added_checks(&mut found);
             let limit: &[&str] = if name.starts_with(WITH_UNPROVEN_LIMIT) { &["load_test/limit"] } else { &[] };
             let outages: &[&str] = if is_corrected { &OUTAGES } else { &[] };
-            assert_superset(name, &stored, &found, &[&CORRECTED[..], &PROSE, &EXPLAINING, limit, outages].concat());
+            assert_superset(name, &stored, &found, &[&CORRECTED[..], &PROSE, &EXPLAINING, &JUDGING, limit, outages].concat());
             self.of_json(name, "", &stored, &found);
         } else if EXPLAINING_FILES.contains(&file) || (is_corrected && file.ends_with(".csv")) {
             let [stored, found] = comparable(&fs::read_to_string(stored).unwrap(), str::from_utf8(found).unwrap());
+            let [stored, found] = [stored, found].map(|text| if file == "junit.xml" { without_added_cases(&text) } else { text });
             for (sign, text, other) in [('-', &stored, &found), ('+', &found, &stored)] {
                 let other = BTreeSet::from_iter(other.lines().map(|line| Vec::from_iter(line.split_whitespace())));
                 let own = text.lines().filter(|line| !other.contains(&Vec::from_iter(line.split_whitespace())));
@@ -123,7 +143,9 @@ fn assert_reports(archive: &str, count: usize) {
         };
         let mut assert_printed = |file: &str, flags: &[&str]| {
             let output = chaos_in(&run, &[&["report", "."], flags].concat());
-            assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{}", name.display());
+            let note = String::from_utf8_lossy(&output.stderr);
+            let is_known = note.lines().count() == 1 && note.starts_with("note: the run.json in . has the verdict");
+            assert!(note.is_empty() || is_known, "{}: {note}", name.display());
             assert_file(file, &output.stdout);
             assert_file("exit-code", format!("{}\n", output.status.code().unwrap()).as_bytes());
         };

@@ -22,11 +22,15 @@ fn replay(name: &str, wrong: &[&str]) -> Value {
         check.as_object_mut().unwrap().remove("name");
     }
     let replay = Replay::read(folder.path()).unwrap();
-    let found: Value = serde_json::from_str(&replay.json().unwrap()).unwrap();
+    let mut found: Value = serde_json::from_str(&replay.json().unwrap()).unwrap();
+    super::remove_added_checks(&mut found);
+    // Failed records did not fail a run of that release. The snapshot has today's verdict.
+    let has_failed = found["reason_codes"] == serde_json::json!(["records_failed"]);
+    let judged: &[&str] = if has_failed { &["verdict", "reasons", "checks"] } else { &[] };
     let summary = replay.text(false, false).replace(folder.path().to_str().unwrap(), "DIR");
     assert!(summary.lines().count() <= 30 && summary.lines().all(|line| line.len() <= 100), "{summary}");
     insta::assert_snapshot!(name, summary);
-    assert_superset(name, &stored, &found, &[&PROSE[..], &REDERIVED, &CORRECTED, wrong].concat());
+    assert_superset(name, &stored, &found, &[&PROSE[..], &REDERIVED, &CORRECTED, judged, wrong].concat());
     found
 }
 

@@ -74,16 +74,6 @@ pub(in crate::analyze) fn of(analysis: &Analysis, incidents: &[Incident], apps: 
     all.into_iter().map(|(flow, finding)| builder.complete(finding, flow)).collect()
 }
 
-/// The acknowledged records of a group that went with their topic.
-pub(in crate::analyze) fn deleted_with_topic(analysis: &Analysis, group: &str) -> u64 {
-    let losses = DamageBuilder { analysis, incidents: &[] }.losses();
-    losses
-        .iter()
-        .filter(|loss| loss.cause == DamageCause::TopicDeleted && loss.group.as_deref() == Some(group))
-        .map(|loss| loss.records)
-        .sum()
-}
-
 /// `is_unprotected`: the client was seen to retry or to get no response, and not to use a producer ID.
 fn retry_finding(kind: Harm, is_unprotected: bool) -> (DamageCause, &'static str) {
     match kind {
@@ -235,13 +225,20 @@ impl DamageBuilder<'_> {
         findings
     }
 
+    /// Another user of the cluster can delete a topic too.
+    fn is_planned_deletion(&self, cause: DamageCause) -> bool {
+        cause == DamageCause::Retention || (cause == DamageCause::TopicDeleted && !self.analysis.deleted_topics().is_empty())
+    }
+
     fn complete(&self, finding: DamageFinding, flow: Option<String>) -> Damage {
         let case = Case::new(self.analysis, finding.group.as_deref().unwrap_or_default(), vec![Proven::Damage(finding.cause)]);
         let advice = Case { partition: finding.partition.clone(), ..case }.advice();
         let DamageFinding { kind, cause, records, group, partition, incidents, why } = finding;
         let of_group = group.as_ref().map_or_else(String::new, |group| format!(" of `{group}`"));
         let verb = if records == 1 { "was" } else { "were" };
-        let effect = format!("{}{of_group} {verb} {}", counted(records as usize, "record"), kind.word());
+        let is_planned = kind == Harm::Lost && self.is_planned_deletion(cause);
+        let effect =
+            format!("{}{of_group} {verb} {}", counted(records as usize, "record"), if is_planned { "deleted" } else { kind.word() });
         let mut explanation = match cause {
             _ if why.is_empty() => format!("{effect}."),
             DamageCause::Unknown => format!("{effect}; {why}."),
@@ -260,6 +257,7 @@ impl DamageBuilder<'_> {
             partition: partition.map(|name| name.to_string()),
             incidents,
             is_expected,
+            is_planned,
             explanation,
             effect,
             why,

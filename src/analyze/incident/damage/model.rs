@@ -66,6 +66,9 @@ pub(crate) struct Damage {
     pub(crate) incidents: Vec<u32>,
     /// Whether an expectation is about these records.
     pub(crate) is_expected: bool,
+    /// Retention or a step deleted them, which is no loss.
+    #[serde(skip)]
+    pub(crate) is_planned: bool,
     pub(crate) explanation: String,
     /// This and `why` are the parts of the explanation. Without a cause, `why` is an observation or empty.
     #[serde(skip)]

@@ -219,7 +219,7 @@ pub(super) fn a_stuck_batch_and_busy_brokers() -> Case {
             recording(sample, 40_000)
         },
         answers: vec![is("broker.cpu-percent", (10.0 + 36.0) / 2.0), is("broker.cpu-percent.max", 90)],
-        summary: &["a batch of `steady` for orders/0 was retried for 4.0 s while later ones passed"],
+        summary: &["a batch of `steady` for orders/0 was retried for 4.0 s while later ones passed; losses were not checked"],
     }
 }
 
@@ -395,7 +395,7 @@ pub(super) fn an_application_with_a_feeder() -> Case {
             is("flow.out-of-order", 0),
         ],
         summary: &[
-            "Application app: PASS; 1,320 acknowledged, failed unknown, 3 lost, 5 duplicated, 1,540 fetched, 660 unread, 0 skipped, 70 \
+            "Application app: FAIL; 1,320 acknowledged, failed unknown, 3 lost, 5 duplicated, 1,540 fetched, 660 unread, 0 skipped, 70 \
              reprocessed, 22 commits, 1 assignment, 44 Metadata requests; no outage",
             "Rule `r` fired 4 times: a delay",
             "`app` fell behind its input: at 20.0 s, it had got through 1,320 of 2,200 offsets",

@@ -238,9 +238,10 @@ pub(super) fn failures_and_damage() -> Case {
             experiment(&plan, Program { faults, disconnect_ms: 9_000..9_010, ..delayed(3) }).record()
         },
         answers: vec![
-            is("records.failed", 30 + 3),
+            // The 7 are the indeterminate records that are not in the log.
+            is("records.failed", 30 + 3 + 7),
             is("records.failed-found", 3),
-            is("records.failed-percent", 100.0 * 33.0 / 1_200.0),
+            is("records.failed-percent", 100.0 * 40.0 / 1_200.0),
             is("records.indeterminate", 20 + 7),
             is("records.indeterminate-found", 20),
             is("records.ok", 1_200 - 33 - 27),
@@ -253,7 +254,7 @@ pub(super) fn failures_and_damage() -> Case {
             is("requesters.ok", 119),
         ],
         summary: &[
-            "PASS, but 5 records of `g` were lost",
+            "FAIL: 5 records of `g` were lost",
             "Records 1,140 acknowledged, 33 failed, 5 lost, 4 duplicated, 1 reordered; 27 indeterminate (7 not in the log)",
             "Throughput 94 records/s (9.4 kB/s) in the baseline",
         ],

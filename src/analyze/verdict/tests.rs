@@ -1,0 +1,143 @@
+//! Each rule on a harmed run, and on its healthy twin.
+
+use super::{Class, ReasonCode, Ruling, VerdictReason};
+use crate::analyze::Analysis;
+use crate::analyze::expect::expected;
+use crate::analyze::findings::Verdict;
+use crate::ids::{LeaderEpoch, PartitionIndex, TopicPartition};
+use crate::record::audit::{AuditCounts, AuditPartition, LostPlace};
+use crate::record::event::Event;
+use crate::record::histogram::LatencyHistogram;
+use crate::record::sample::Sample;
+
+const PLAN: &str = "name = 'p'\ntopic = [{ name = 'orders', partitions = 1, replication = 1 }]\n";
+const IDEMPOTENT: &str = "producers = [{ name = 'g', topics = ['orders'], rate = '100/s' }]\n";
+const PLAIN: &str = "producers = [{ name = 'g', topics = ['orders'], rate = '100/s', config = { acks = 1 } }]\n";
+
+const WITHIN_EPOCH: LostPlace = LostPlace::WithinEpoch { epoch: LeaderEpoch(0) };
+
+/// A load of 100 records/s until that second, with the plan's expectations.
+fn run(plan: &str, until_second: i64) -> Sample {
+    let text = format!("{PLAN}{plan}");
+    let expectations = crate::plan::read("p.toml", &text).unwrap().plan.expectations;
+    let mut sample = Sample::new(&[("g", 1)]).started(|run| run.plan_text = text);
+    for expectation in &expectations {
+        sample = sample.at(-2_000, expected(expectation));
+    }
+    sample.pairs("g", 1, 1).load("g", -2, until_second)
+}
+
+fn audited(sample: Sample, counts: AuditCounts) -> Sample {
+    sample.audited(21_000, 0, "g", counts).audit_ended(21_000, |_| {})
+}
+
+fn result(sample: Sample) -> (Verdict, Vec<&'static str>) {
+    let analysis = Analysis::of_sample(&sample.end(22_000));
+    (analysis.finish().verdict, analysis.diagnosis().reason_codes.iter().map(|code| code.name).collect())
+}
+
+fn expecting(metric: &str, is: &str) -> String {
+    format!("{IDEMPOTENT}expect = [{{ metric = '{metric}', is = '{is}' }}]\n")
+}
+
+const PASS: (Verdict, Vec<&str>) = (Verdict::Pass, Vec::new());
+
+#[test]
+fn each_harm_fails_unless_an_expectation_on_its_metric_allows_it() {
+    let healthy = AuditCounts { acknowledged: 2_200, found: 2_200, ..AuditCounts::default() };
+    assert_eq!(result(audited(run(IDEMPOTENT, 20), healthy)), PASS);
+    for (counts, metric, code) in [
+        (AuditCounts { found: 2_195, lost: 5, ..healthy }, "records.lost", "records_lost"),
+        (AuditCounts { duplicated: 5, ..healthy }, "records.duplicated", "records_duplicated"),
+        (AuditCounts { out_of_order: 5, ..healthy }, "records.out-of-order", "records_reordered"),
+        (AuditCounts { indeterminate: 7, indeterminate_found: 2, ..healthy }, "records.failed", "records_failed"),
+    ] {
+        let with = |plan: &str| result(audited(run(plan, 20), counts));
+        assert_eq!(with(IDEMPOTENT), (Verdict::Fail, vec![code]));
+        assert_eq!(with(&expecting("records.foreign", "== 0")), (Verdict::Fail, vec![code]));
+        assert_eq!(with(&expecting(metric, "<= 5")), PASS, "{metric}");
+        assert_eq!(with(&expecting(metric, "<= 4")), (Verdict::Fail, vec!["expectation_not_met"]), "{metric}");
+    }
+}
+
+#[test]
+fn what_the_settings_allow_and_what_arrived_after_a_timeout_pass() {
+    let counts = AuditCounts { duplicated: 5, out_of_order: 5, indeterminate: 7, indeterminate_found: 7, ..AuditCounts::default() };
+    assert_eq!(result(audited(run(PLAIN, 20), counts)), PASS);
+}
+
+#[test]
+fn a_strict_run_accepts_no_loss_but_what_retention_has_deleted() {
+    let with = |plan: &str, place| {
+        let sample = run(plan, 20).lost(21_000, 0, "g", 5, (0, 1_000), place);
+        result(audited(sample, AuditCounts { lost: 5, ..AuditCounts::default() }))
+    };
+    let strict = format!("checks = 'strict'\n{}", expecting("records.lost", ">= 0"));
+    assert_eq!(with(&strict, WITHIN_EPOCH), (Verdict::Fail, vec!["records_lost"]));
+    for plan in [&strict, IDEMPOTENT] {
+        assert_eq!(with(plan, LostPlace::BeforeStart { log_start_offset: 5 }), PASS);
+    }
+}
+
+#[test]
+fn a_record_that_timed_out_may_have_been_deleted_since() {
+    let log = AuditPartition::empty(TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) }, 5);
+    let sample = run(IDEMPOTENT, 20).audited(21_000, 0, "g", AuditCounts { indeterminate: 1, ..AuditCounts::default() });
+    assert_eq!(result(sample.at(21_000, Event::AuditPartition(Box::new(log))).audit_ended(21_000, |_| {})), PASS);
+}
+
+#[test]
+fn an_audit_that_was_planned_must_finish() {
+    let unread = run(IDEMPOTENT, 20).unread(21_000, 0, "no leader").audit_ended(21_000, |_| {});
+    assert_eq!(result(unread), (Verdict::Unknown, vec!["not_audited"]));
+    let without = format!("{IDEMPOTENT}audit = {{ read = 'none' }}\n");
+    assert_eq!(result(run(&without, 20)), PASS);
+    assert_eq!(result(run(&format!("checks = 'strict'\n{without}"), 20)), (Verdict::Unknown, vec!["not_audited"]));
+}
+
+#[test]
+fn a_fault_after_the_last_record_is_not_tested() {
+    let with_load_until = |second| {
+        let sample = run(IDEMPOTENT, second).step(1, "pause", "1", 12_000);
+        result(audited(sample, AuditCounts::default()))
+    };
+    assert_eq!(with_load_until(10), (Verdict::Unknown, vec!["step_without_work"]));
+    assert_eq!(with_load_until(20), PASS);
+}
+
+#[test]
+fn a_latency_without_a_window_must_also_hold_after_the_baseline() {
+    let with = |keys: &str, slowest_us| {
+        let plan = format!("{IDEMPOTENT}expect = [{{ metric = 'latency.max', is = '< 100ms'{keys} }}]\n");
+        let mut latency = LatencyHistogram::new();
+        latency.record_n(slowest_us, 100);
+        let sample = run(&plan, 19).step(1, "pause", "1", 12_000).second("g", 19, |second| {
+            second.histograms.insert("response_ok".to_owned(), latency.encode().unwrap());
+            second.histogram_max_us.insert("response_ok".to_owned(), slowest_us);
+        });
+        result(audited(sample, AuditCounts::default()))
+    };
+    assert_eq!(with("", 243_000), (Verdict::Fail, vec!["expectation_not_met"]));
+    assert_eq!(with("", 90_000), PASS);
+    assert_eq!(with(", window = 'baseline'", 243_000), PASS);
+}
+
+#[test]
+fn the_missing_measurements_of_one_application_cast_doubt_only_on_its_own_hang() {
+    let reason = |name, client: &str| VerdictReason {
+        code: ReasonCode { name, class: Class::of(name) },
+        text: String::new(),
+        clients: vec![client.to_owned()],
+    };
+    for (doubt, hanging, expected) in [
+        ("app_not_decoded", "legacy", Verdict::Unknown),
+        ("app_not_decoded", "billing", Verdict::Hang),
+        ("app_tls_failed", "legacy", Verdict::Unknown),
+        ("app_tls_failed", "billing", Verdict::Hang),
+        ("events_lost", "billing", Verdict::Unknown),
+    ] {
+        let doubt = reason(doubt, "legacy");
+        assert_eq!(doubt.concerns(hanging), expected == Verdict::Unknown);
+        assert_eq!(Ruling::of(vec![doubt, reason("not_recovered", hanging)]).verdict, expected, "{hanging}");
+    }
+}
