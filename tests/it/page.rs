@@ -44,7 +44,9 @@ impl Page {
 
     fn report(folder: tempfile::TempDir) -> Self {
         let report = chaos(&["report", folder.path().to_str().unwrap()]).output().unwrap();
-        assert!(report.stderr.is_empty(), "{}", String::from_utf8_lossy(&report.stderr));
+        // A release may have given the run another verdict.
+        let warnings = String::from_utf8_lossy(&report.stderr);
+        assert!(warnings.lines().all(|line| line.starts_with("note: the run.json in")), "{warnings}");
         Self { folder }
     }
 

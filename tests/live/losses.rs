@@ -56,7 +56,10 @@ pub(crate) fn lose_records(kafka: &str) {
         assert!(idempotent.all(|group| group["duplicated"] == 0 && group["out_of_order"] == 0), "{}", results.run["audit"]);
         results
     });
-    results.assert_passed();
+    results.assert_verdict("FAIL", 1);
+    let reasons = results.run["reasons"].to_string();
+    let losing = ["hasty", "patient", "unclean", "clean"].map(|group| reasons.contains(&format!("`{group}` lost")));
+    assert_eq!(losing, [true, false, true, false], "{reasons}");
     let found = |group| named(&results.run["audit"]["groups"], group)["found"].as_f64().unwrap();
     // The records that `hasty` lost were never committed, so no consumer saw them.
     let reader = named(&results.run["consumers"], "of-hasty");

@@ -23,6 +23,7 @@ producers = [
 phases = { warmup = "1s", steady = "2s", recovery = "3s" }
 expect = [
     { metric = "records.lost", group = "replicated", is = "== 0" },
+    { metric = "records.lost", group = "unreplicated", is = ">= 0" },
     { metric = "records.failed", is = "== 0" },
     { metric = "records.lost", group = "unreplicated", is = "== 10" },
 ]

@@ -25,7 +25,7 @@ async fn clients_without_a_working_broker_are_reported_and_others_are_unaffected
         "x".repeat(64)
     );
     let plan = one_node("0s", &(groups.concat() + &unresolved)).replace("warmup = \"1s\"", "warmup = \"8s\"");
-    let provoked = ["not_recovered", "nothing_acknowledged", "records.failed"];
+    let provoked = ["not_recovered", "nothing_acknowledged", "records_failed", "records.failed"];
     repeats::until_on_time(&provoked, |_| checked(run_text_once(&plan, &[]))).assert_verdict("HANG", 1);
 }
 
