@@ -211,6 +211,7 @@ impl Tracker {
             Feature::Group => !self.groups.all.is_empty(),
             Feature::Subscription => self.groups.protocol().is_some(),
             Feature::Transactions => self.instances.values().any(|instance| instance.transactional_id.is_some()),
+            Feature::Writes => !self.metrics.outputs.is_empty(),
         }
     }
 }

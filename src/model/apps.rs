@@ -110,13 +110,19 @@ pub(crate) enum Feature {
     /// It has joined a group, so several instances share its partitions.
     Subscription,
     Transactions,
+    /// It has sent a Produce request.
+    Writes,
 }
 
 impl Usage {
-    const NAMES: [(&str, Feature); 3] =
-        [("uses-group", Feature::Group), ("subscribes", Feature::Subscription), ("uses-transactions", Feature::Transactions)];
+    const NAMES: [(&str, Feature); 4] = [
+        ("uses-group", Feature::Group),
+        ("subscribes", Feature::Subscription),
+        ("uses-transactions", Feature::Transactions),
+        ("writes", Feature::Writes),
+    ];
 
-    pub(crate) fn forms() -> [String; 3] {
+    pub(crate) fn forms() -> [String; 4] {
         Self::NAMES.map(|(name, _)| format!("{name}(APP)"))
     }
 

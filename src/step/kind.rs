@@ -63,11 +63,11 @@ pub(super) const LABEL: Key = key("label", NAME, Optional, "label = \"failover\"
 
 pub(super) const IF: Key = key(
     "if",
-    Kind::Text { what: "a condition", pattern: r"^(uses-group|subscribes|uses-transactions)\(.+\)$" },
+    Kind::Text { what: "a condition", pattern: r"^(uses-group|subscribes|uses-transactions|writes)\(.+\)$" },
     Optional,
     "if = \"uses-group(service)\"",
-    "Skips the step unless the wire has shown this of an application: uses-group(APP), subscribes(APP) or uses-transactions(APP). \
-     With several names, separated by commas, one is enough.",
+    "Skips the step unless the wire has shown this of an application: uses-group(APP), subscribes(APP), uses-transactions(APP) or \
+     writes(APP). With several names, separated by commas, one is enough.",
 );
 
 /// Generates `KINDS` and the grammar of `[[step]]` from the list of definitions.
