@@ -1,7 +1,7 @@
 //! The means by which steps change a cluster: runtime calls with a timeout, the admin client, and the freshest view of a topic.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -37,6 +37,32 @@ pub(crate) struct Injector {
     pub(crate) ledger: Arc<Ledger>,
     /// Ids of the topics that were deleted by recreation, by name.
     pub(crate) deleted_ids: Arc<Mutex<BTreeMap<TopicName, Vec<TopicId>>>>,
+    pub(crate) hung_apps: Arc<HungApps>,
+}
+
+/// The applications for which a wait has given up, and that have not been seen to recover since.
+#[derive(Debug, Default)]
+pub(crate) struct HungApps(Mutex<BTreeSet<String>>);
+
+impl HungApps {
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn add(&self, apps: impl Iterator<Item = String>) {
+        self.lock().extend(apps);
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.lock().is_empty()
+    }
+
+    /// Forgets those that have recovered, and removes the others from `apps`.
+    pub(crate) fn remove_from(&self, apps: &mut Vec<String>, is_stalled: impl Fn(&String) -> bool) {
+        let mut hung = self.lock();
+        hung.retain(is_stalled);
+        apps.retain(|app| !hung.contains(app));
+    }
 }
 
 impl Injector {

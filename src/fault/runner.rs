@@ -109,8 +109,17 @@ impl StepRunner {
         });
         let poller = Poller { cluster: Arc::clone(&cluster), probe, controller_probe, clock: clock.clone() };
         let (admin, ledger) = (Arc::new(admin), Arc::new(Ledger::new(0)));
-        let injector =
-            Injector { cluster, deployment, admin, guards, clock, members: Control::default(), ledger, deleted_ids: Arc::default() };
+        let injector = Injector {
+            cluster,
+            deployment,
+            admin,
+            guards,
+            clock,
+            members: Control::default(),
+            ledger,
+            deleted_ids: Arc::default(),
+            hung_apps: Arc::default(),
+        };
         Self { seed, context: StepContext { injector, poller, observer, observe_within: OBSERVE_TIMEOUT } }
     }
 

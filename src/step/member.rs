@@ -81,7 +81,8 @@ fn operation(member: &Member, act: Act) -> Operation {
 
 pub(super) fn read_restart(arguments: &Fields<'_>, how: Down, down: Duration, scene: &mut Scene<'_>) -> Option<Operation> {
     let member = named(arguments, &[take_down(how), Act::Start], scene)?;
-    let fault = operation(&member, take_down(how));
+    let mut fault = operation(&member, take_down(how));
+    fault.may_change_nothing = arguments.choice("unchanged") == Some("continue");
     let Operation { subject, target, .. } = fault.clone();
     let work = Work::temporary(fault, down, operation(&member, Act::Start));
     let restart =

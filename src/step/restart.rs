@@ -24,6 +24,13 @@ static KEYS: Table = arguments(
         key("how", RESTART_HOW, Default("kill"), "how = \"stop\"", "Shutdown method. Only a broker can lose power."),
         GRACE,
         DOWN,
+        key(
+            "unchanged",
+            Kind::Choice { words: &["fail", "continue"] },
+            Default("fail"),
+            "unchanged = \"continue\"",
+            "What the run does if the member has already exited. With `continue`, the step only starts it.",
+        ),
     ],
     NODE_OR_MEMBER,
 );
@@ -38,6 +45,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     }
     if arguments.has("member") {
         return member::read_restart(arguments, how?, arguments.duration("down")?, scene);
+    }
+    if arguments.has("unchanged") {
+        scene.error(arguments.key_span("unchanged"), "`unchanged` applies only to a member", "remove this key");
     }
     let down = downtime(arguments, scene);
     let target = node::read(arguments, NodeChange::Restart, scene)?;

@@ -2,6 +2,7 @@
 
 use super::prelude::*;
 use crate::clock::Moment;
+use crate::fault::inject::Injector;
 use crate::kafka::admin::QuorumView;
 use crate::model::units;
 
@@ -22,6 +23,13 @@ static KEYS: Table = arguments(
         ),
         key("is", NODE_ID, Optional, "is = 2", "Required leader for `leader-of`. Default: any broker."),
         WITHIN,
+        key(
+            "unmet",
+            Kind::Choice { words: &["fail", "continue"] },
+            Default("fail"),
+            "unmet = \"continue\"",
+            "What the run does if `apps-recovered` is not met in time.",
+        ),
     ],
     &[],
 );
@@ -54,7 +62,16 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         reject("within", "`within` applies only to a condition, not to a duration");
         within = Some(time);
     }
-    Some(operation(&until, within?))
+    let within = within?;
+    let mut wait = operation(&until, within);
+    if let Condition::AppsRecovered(apps) = until {
+        if arguments.choice("unmet") == Some("continue") {
+            wait.work = Work::Call(Call::new(wait_for_apps_or_continue, (apps, within)));
+        }
+    } else {
+        reject("unmet", "`unmet` applies only to apps-recovered");
+    }
+    Some(wait)
 }
 
 /// A condition or a duration under `key`.
@@ -119,6 +136,24 @@ async fn perform(step: Attempt, (until, within): (Condition, Duration)) -> Confi
     step.request();
     let held = wait_for(&step, &until, within).await;
     let (at, detail) = held.map_err(|why| Outcome::Failed(format!("the condition was not met within {within:?}: {why}")))?;
+    step.acknowledge(at).await;
+    Ok((at, detail))
+}
+
+/// `apps-recovered` with `unmet = "continue"`. An application that hangs delays one such wait, not every later one.
+async fn wait_for_apps_or_continue(step: Attempt, (mut apps, within): (Vec<String>, Duration)) -> Confirmed {
+    step.request();
+    let Injector { clock, ledger, hung_apps, .. } = &step.injector;
+    let is_stalled = |app: &String| ledger.service.of(app).stalled_pairs > 0;
+    hung_apps.remove_from(&mut apps, is_stalled);
+    let (at, detail) = match wait_for(&step, &Condition::AppsRecovered(apps.clone()), within).await {
+        Ok(met) if hung_apps.is_empty() => met,
+        Ok((at, _)) => (at, "no further application is stalled".to_owned()),
+        Err(why) => {
+            hung_apps.add(apps.into_iter().filter(is_stalled));
+            (clock.now(), format!("continuing after {}, although {why}", show_duration(within)))
+        }
+    };
     step.acknowledge(at).await;
     Ok((at, detail))
 }
