@@ -427,5 +427,6 @@ fn impact(app: &App, incident: &Incident, next: Option<&Incident>) -> AppImpact 
         never_recovered: own.map_or(0, |own| own.never_recovered),
         failed: app.is_verifiable().then(|| seconds(start..end).map(|one| one.counts.reported_failed).sum()),
         is_active: seconds(start - ACTIVE_WITHIN.as_secs().cast_signed()..start).any(|one| one.counts.served > 0),
+        whole_outages: own.and_then(|own| own.whole_outages),
     }
 }

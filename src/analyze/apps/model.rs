@@ -8,6 +8,7 @@ use serde::Serialize;
 pub(crate) use super::hang::AppHang;
 use super::unsupported::UnsupportedRequest;
 use crate::analyze::findings::Verdict;
+use crate::analyze::incident::model::WholeOutages;
 use crate::analyze::incident::parts::{Advice, LogLines};
 use crate::analyze::verdict::class::ReasonCode;
 use crate::ids::{BrokerId, TopicName, TopicPartition};
@@ -278,6 +279,9 @@ pub(crate) struct AppImpact {
     pub(crate) failed: Option<u64>,
     /// Whether it was being served shortly before the incident. If not, the absence of an outage proves nothing.
     pub(crate) is_active: bool,
+    /// `None` if none of its outages spans several incidents.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) whole_outages: Option<WholeOutages>,
 }
 
 impl App {

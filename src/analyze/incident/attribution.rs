@@ -3,7 +3,11 @@
 //! A part belongs to the fault that was active on its origin node. Otherwise it continues the previous part, or belongs to the latest
 //! episode from which the cluster had not yet settled. Any other part belongs to no step.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
+
 use super::episodes::{self, Episode};
+use super::model::WholeOutages;
 use crate::analyze::Analysis;
 use crate::analyze::evidence::proof::IDLE_MIN_US;
 use crate::analyze::layers::path::OutageExplainer;
@@ -15,6 +19,7 @@ use crate::judge::segment::{Origin, OutageSegment, Why};
 use crate::ordering::Order;
 use crate::record::apps::owner_of;
 use crate::record::course::Subject;
+use crate::record::files::millis;
 use crate::record::step::DeclaredStep;
 
 /// A step, or a broker's return to the cluster, can cause stalls for this long.
@@ -25,6 +30,9 @@ pub(super) const BACKLOG_US: i64 = 5 * SECOND_US;
 
 /// A record that was due this long before a step can be the first one that the step delays.
 const IN_FLIGHT_US: i64 = SECOND_US / 2;
+
+/// A client that commits automatically can seem stalled for this long before the fault that stops it.
+const COMMIT_INTERVAL_US: i64 = 5 * SECOND_US;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OutageShare {
@@ -51,8 +59,12 @@ pub(crate) struct Attribution {
     pub(super) episodes: Vec<Episode>,
     /// The shares of one outage are consecutive.
     pub(super) shares: Vec<OutageShare>,
+    /// The positions in `shares`, by the index of the interval.
+    shares_by_outage: BTreeMap<usize, Range<usize>>,
     /// Until when each episode can explain a new stall.
     unsettled_until_us: Vec<i64>,
+    /// When each episode and the outages that it has so far were over. `None`: its fault was never repaired.
+    recovered_us: Vec<Option<i64>>,
 }
 
 impl Attribution {
@@ -69,8 +81,18 @@ impl Attribution {
             None => episode.start_us() + SETTLES_US,
         };
         let unsettled_until_us = episodes.iter().map(settled_us).collect();
-        let mut this =
-            Self { windows, basis, outages: Vec::new(), step_outages: Vec::new(), episodes, shares: Vec::new(), unsettled_until_us };
+        let recovered_us = episodes.iter().map(|episode| episode.end_us).collect();
+        let mut this = Self {
+            windows,
+            basis,
+            outages: Vec::new(),
+            step_outages: Vec::new(),
+            episodes,
+            shares: Vec::new(),
+            shares_by_outage: BTreeMap::new(),
+            unsettled_until_us,
+            recovered_us,
+        };
         for outage in &outages {
             let interval = &all.intervals[*outage];
             let mut shares = this.divide(*outage, all, explainer);
@@ -98,7 +120,7 @@ impl Attribution {
         let mut shares: Vec<OutageShare> = Vec::new();
         for segment in explainer.explain(outage) {
             let OutageSegment { from_us, until_us, origin, .. } = *segment;
-            let episode = self.fault_behind(&segment, group).or_else(|| self.step_on_app(&segment, group)).or_else(|| {
+            let episode = self.fault_behind(&segment, group).or_else(|| self.step_on_app(&segment, group, &shares)).or_else(|| {
                 let is_own = segment.reason.is_blank()
                     || matches!(
                         segment.reason.why,
@@ -151,18 +173,32 @@ impl Attribution {
         earlier.or_else(|| faults.next().filter(|_| cause != Cause::Unknown)).map(|(at, _)| at)
     }
 
-    /// The latest step that acted on the application itself, if the segment is of the kind that such a step causes.
-    fn step_on_app(&self, segment: &OutageSegment, group: &str) -> Option<usize> {
+    /// The latest step that acted on the application itself, if the segment is of the kind that such a step causes. `earlier` are the
+    /// outage's shares before the segment.
+    fn step_on_app(&self, segment: &OutageSegment, group: &str, earlier: &[OutageShare]) -> Option<usize> {
         let app = owner_of(group);
-        self.latest(segment, |first| match segment.reason.cause {
-            Cause::ProtocolFault => {
-                matches!(&first.subject, Subject::Protocol { group } if group.as_ref().is_none_or(|only| only == app))
-            }
+        match segment.reason.cause {
+            Cause::ProtocolFault => self.latest(
+                segment,
+                |first| matches!(&first.subject, Subject::Protocol { group } if group.as_ref().is_none_or(|only| only == app)),
+            ),
             Cause::Rebalance | Cause::MemberDown | Cause::MemberSessionTimeout => {
-                first.subject.members().is_some_and(|(name, _)| name == app)
+                let step = self.latest(segment, |first| first.subject.members().is_some_and(|(name, _)| name == app))?;
+                if earlier.iter().any(|share| share.episode == Some(step)) {
+                    return Some(step);
+                }
+                // A fault of the cluster also makes members rejoin and sessions expire.
+                Some(self.fault_since_recovery(step, segment).unwrap_or(step))
             }
-            _ => false,
-        })
+            _ => None,
+        }
+    }
+
+    /// The latest fault before the segment that began after the clients had recovered from `episode`.
+    fn fault_since_recovery(&self, episode: usize, segment: &OutageSegment) -> Option<usize> {
+        let recovered_us = self.recovered_us[episode]?;
+        let since_recovery = recovered_us..=segment.from_us + IN_FLIGHT_US;
+        self.episodes.iter().rposition(|later| later.is_fault() && since_recovery.contains(&later.start_us()))
     }
 
     /// The latest matching episode that can still have effects at the segment's start.
@@ -212,15 +248,49 @@ impl Attribution {
             let later = windows.iter().skip(1).filter(|at| self.windows[**at].overlaps(share.from_us, share.until_us));
             step_outages.push(own);
             step_outages.extend(later.map(|at| StepOutage { window: Some(*at), share: None, began_before: true, ..own }));
-            if let Some(until_us) = share.episode.map(|at| &mut self.unsettled_until_us[at]) {
-                *until_us = (share.until_us + BACKLOG_US).max(*until_us);
+            if let Some(episode) = share.episode {
+                self.unsettled_until_us[episode] = self.unsettled_until_us[episode].max(share.until_us + BACKLOG_US);
+                if let Some(recovered_us) = &mut self.recovered_us[episode] {
+                    *recovered_us = share.until_us.max(*recovered_us);
+                }
             }
         }
         step_outages.order_by_key(|step_outage| step_outage.window);
         step_outages.dedup_by_key(|step_outage| step_outage.window);
         self.step_outages.extend(step_outages);
+        if let Some(first) = shares.first() {
+            self.shares_by_outage.insert(first.interval, self.shares.len()..self.shares.len() + shares.len());
+        }
         self.shares.extend(shares);
     }
+
+    /// The outages of `client` that began in the incident with these shares. `None` if that incident has the whole of each outage.
+    pub(super) fn whole_outages(&self, all: &OutageIntervals, shares: &[OutageShare], client: &str) -> Option<WholeOutages> {
+        let mut whole = WholeOutages::default();
+        let mut is_any_split = false;
+        for share in shares {
+            let interval = &all.intervals[share.interval];
+            if owner_of(all.groups.name(interval.pair.group)) != client {
+                continue;
+            }
+            let parts = &self.shares[self.shares_by_outage[&share.interval].clone()];
+            is_any_split |= parts.len() > 1;
+            let began_us = beginning(parts)?.from_us;
+            if share.from_us == began_us {
+                whole.longest_ms = whole.longest_ms.max(millis(parts.iter().map(OutageShare::for_us).sum()));
+                whole.is_open |= interval.first_ok_us.is_none();
+            } else if share.from_us > began_us {
+                whole.continues_earlier = true;
+            }
+        }
+        is_any_split.then_some(whole)
+    }
+}
+
+/// The share in which an outage began: the first that is too long for an ordinary wait, or else the longest.
+fn beginning(shares: &[OutageShare]) -> Option<&OutageShare> {
+    let first_long = shares.iter().find(|share| share.for_us() > COMMIT_INTERVAL_US);
+    first_long.or_else(|| shares.iter().max_by_key(|share| share.for_us()))
 }
 
 /// Joins consecutive shares of one episode.

@@ -127,6 +127,7 @@ fn numbered(analysis: &Analysis, all: Vec<(Incident, Vec<OutageShare>)>) -> Vec<
     let marked = |(number, (mut incident, shares)): (u32, (Incident, Vec<OutageShare>))| {
         for (name, own) in &mut incident.by_client {
             own.overlap = longest(shares.iter().filter_map(|share| of_client(share, name)).collect());
+            own.whole_outages = analysis.attribution().whole_outages(&analysis.intervals, &shares, name);
         }
         let shared = shares.iter().map(|share| &outages[&share.interval]).filter(|(incidents, _)| incidents.len() > 1);
         Incident { incident: number, overlap: longest(shared.map(|(incidents, us)| (incidents, *us)).collect()), ..incident }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::parts::{Advice, CauseSegment, Change, Parts, WaitState};
 use crate::analyze::groups::model::GroupTotals;
@@ -58,6 +58,9 @@ pub(crate) struct Incident {
     /// The incident as each affected application or producer group saw it. `run.json` has this in `clients` and `apps`.
     #[serde(skip)]
     pub(crate) by_client: BTreeMap<String, Self>,
+    /// For an entry of `by_client`, if one of its outages spans several incidents.
+    #[serde(skip)]
+    pub(crate) whole_outages: Option<WholeOutages>,
     /// For an entry of `by_client`: whether it is an application rather than a group.
     #[serde(skip)]
     pub(crate) is_of_app: bool,
@@ -218,4 +221,14 @@ impl Incident {
 pub(crate) struct Overlap {
     pub(crate) incidents: Vec<u32>,
     pub(crate) outage_ms: i64,
+}
+
+/// A client's outages that began in one incident, including their shares in other incidents.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct WholeOutages {
+    pub(crate) longest_ms: i64,
+    /// One of them never ended.
+    pub(crate) is_open: bool,
+    /// An outage that began in an earlier incident continued in this one.
+    pub(crate) continues_earlier: bool,
 }
