@@ -15,7 +15,7 @@ use super::{Exit, Globals, Output, UsageError, count, junit};
 use crate::clock::Clock;
 use crate::model::secret::mask_plan;
 use crate::plan::PlanError;
-use crate::plan::suite::{AppsFile, Options, build};
+use crate::plan::suite::{AppsFile, Options, build, why_without_isolation};
 use crate::report::scorecard::gate::{GATED_METRICS, subjects};
 use crate::report::scorecard::{Run, Scorecard};
 use crate::run::{DryRun, Permissions, RunError, RunOptions, Series, Site, results_folder, run_suite};
@@ -37,7 +37,7 @@ Examples:
   chaos suite --report results/my-suite --markdown
 
 Applications get the address in KAFKA_BOOTSTRAP_SERVERS and through {bootstrap} in their arguments. A run of all faults takes
-about 8 minutes for one application.
+about 6 minutes for one application, and up to 8 if its consumer has a session timeout of 45 s.
 Ctrl-C reports the finished runs and exits with code 130.")]
 pub(super) struct Arguments {
     /// Create this topic; repeatable [default with a command: orders]
@@ -53,9 +53,9 @@ pub(super) struct Arguments {
     allow_exec: bool,
     /// Inject only these faults or sets of faults, separated by commas [default: all]
     ///
-    /// The sets are all, cluster, app and coordinators. The faults are restart, kill, pause, election, black-hole, drop-ack, error,
-    /// addresses, app-restart, app-kill, app-scale, group-coord and txn-coord. The sets dns, credentials and slow, and the fault
-    /// token-expiry, are not part of all.
+    /// The sets are all, cluster, app and coordinators. The faults are app-restart, app-kill, error-kill, app-scale, group-coord,
+    /// txn-coord, restart, kill, pause, election, black-hole, drop-ack, error, isolation and addresses. The sets dns, credentials and
+    /// slow, and the fault token-expiry, are not part of all.
     #[arg(long, value_name = "NAME", hide_possible_values = true, value_delimiter = ',', value_parser = PossibleValuesParser::new(crate::model::suite::words()))]
     faults: Vec<String>,
     #[command(flatten)]
@@ -150,6 +150,9 @@ async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Gl
     // Invalid options must not leave a directory behind.
     let plan = build(PLAN, options).map_err(PlanError::from)?.plan;
     let text = mask_plan(&plan.source.text);
+    if let Some(why) = why_without_isolation(options) {
+        writeln!(Output::stderr(), "warning: the fault `isolation`, which finds losses with acks=1, is left out: {why}")?;
+    }
     if arguments.dry_run {
         let permissions = arguments.cluster.permissions(arguments.allow_exec);
         return super::run::print_generated_plan(&text, DryRun::of(&plan, Site::of(existing.as_ref()), permissions).await?);

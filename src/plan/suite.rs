@@ -9,14 +9,17 @@ use toml::de::{DeTable, DeValue};
 use super::command::{command_app, declared_topics, has_array_header, topic_table};
 use super::existing::Additions;
 use super::suite_steps::{Targets, steps};
-use super::{Parsed, Problems, syntax};
+use super::{Parsed, Problems, Scenario, syntax};
 use crate::grammar::problem::{Problem, Severity};
+use crate::ids::TopicName;
 use crate::model::secret;
-use crate::model::suite::selected;
+use crate::model::suite::{FaultSet, selected};
 use crate::ordering::Order;
 
 const DEFAULT_TOPIC: &str = "orders";
 const REFERENCE_TOPIC: &str = "chaos-reference";
+
+const ISOLATION: &str = "isolation";
 
 const IDENTITY: &str = "name = \"suite\"\nabout = \"Runs applications through the standard faults.\"\n";
 const PHASES: &str = "[phases]\nwarmup = \"15s\"\nsteady = \"10s\"\nrecovery = \"30s\"\n";
@@ -117,10 +120,39 @@ pub(crate) fn build(path: &str, options: Options<'_>) -> Result<Parsed, Problems
     if options.trial.is_none() {
         // The steps need the applications, and the topic names after `count` has been expanded.
         let topics: Vec<String> = parsed.plan.topics.iter().map(|topic| topic.name.to_string()).collect();
-        parsed = parse(&steps(&selected(options.faults), Targets { brokers, topics: &topics, apps: &parsed.plan.apps }))?;
+        let mut faults = selected(options.faults);
+        if why_without_isolation(options).is_some() {
+            faults.retain(|fault| fault.name != ISOLATION);
+        }
+        let targets = Targets { brokers, topics: &topics, output: probable_output(&parsed.plan), apps: &parsed.plan.apps };
+        parsed = parse(&steps(&faults, targets))?;
     }
     parsed.plan.own_directory = Some(options.apps.and_then(|file| Path::new(file.path).parent()).unwrap_or(Path::new("")).to_owned());
     Ok(parsed)
+}
+
+/// Why the suite leaves out `isolation`, although a set selects it. If the user names that fault, it stays, and the plan is rejected.
+pub(crate) fn why_without_isolation(options: Options<'_>) -> Option<&'static str> {
+    let faults = selected(options.faults);
+    if options.faults.iter().any(|word| word == ISOLATION) || !faults.iter().any(|fault| fault.name == ISOLATION) {
+        return None;
+    }
+    if options.existing.is_some() {
+        return Some("the links between the nodes of an existing cluster cannot be cut");
+    }
+    if faults.iter().any(|fault| fault.set == Some(FaultSet::Slow)) {
+        return Some("it cannot be combined with slow links");
+    }
+    None
+}
+
+/// The output of a flow, or else a topic that the plan's own producers leave to the applications, or else any topic.
+fn probable_output(plan: &Scenario) -> &str {
+    let topics = || plan.topics.iter().map(|topic| &topic.name);
+    let is_flow_output = |topic: &&TopicName| plan.effects.flows.iter().any(|flow| flow.to.topic() == Some(*topic));
+    let is_fed = |topic: &TopicName| plan.producers.iter().any(|producers| producers.group.topics.contains(topic));
+    let output = topics().find(is_flow_output).or_else(|| topics().find(|topic| !is_fed(topic))).or_else(|| topics().next());
+    output.map_or(REFERENCE_TOPIC, TopicName::as_str)
 }
 
 /// The text of the file of `option`, ready to be embedded. It is checked alone first, so that it cannot add keys to the surrounding plan.
@@ -194,14 +226,18 @@ checks = "strict"
     let named = options.topics.iter().chain(options.feeds.iter().map(|feed| &feed.topic));
     let named = Vec::from_iter(named.chain(options.flow_topics.iter().map(|(topic, _)| topic)).map(String::as_str));
     let needs_default = !options.command.is_empty() && named.is_empty();
-    for name in distinct(named.into_iter().chain(needs_default.then_some(DEFAULT_TOPIC)).chain(reference)) {
+    let names = distinct(named.into_iter().chain(needs_default.then_some(DEFAULT_TOPIC)).chain(reference));
+    for (position, name) in names.into_iter().enumerate() {
         if !declared.contains(name) {
             // Kafka Streams gives an output the timestamp of its input, which would hide the latency of a flow.
             let is_output = options.flow_topics.contains(&(name.to_owned(), true));
-            text += &format!(
-                "\n{}",
-                topic_table(name, brokers, if is_output { r#", "message.timestamp.type" = "LogAppendTime""# } else { "" })
-            );
+            let config = if is_output { r#", "message.timestamp.type" = "LogAppendTime""# } else { "" };
+            text += "\n";
+            if options.trial.is_none() && options.existing.is_none() {
+                text += &assigned_topic_table(name, position, config);
+            } else {
+                text += &topic_table(name, brokers, config);
+            }
         }
     }
     text.extend(reference.map(|topic| producers("reference", &[topic], KEYS, "") + "observe = \"wire\"\n"));
@@ -218,6 +254,21 @@ checks = "strict"
         text += &producers(&name, &[topic], &format!("{key} = {}{keys}", quoted(path)), feed_config);
     }
     text + "\n"
+}
+
+/// A `[[topic]]` table for the suite's own cluster, whose leaders are shifted by the topic's position.
+///
+/// Many applications write to the partition with the number that they read from. If both had one leader, `isolation` would stop their
+/// input, and no write would reach the isolated broker.
+fn assigned_topic_table(name: &str, position: usize, more_config: &str) -> String {
+    let mut assignment = Vec::new();
+    for partition in 0..6 {
+        let leader = position + partition;
+        // Each broker leads two partitions, and a different follower takes over each of them.
+        let offsets = if partition < 3 { [0, 1, 2] } else { [0, 2, 1] };
+        assignment.push(offsets.map(|offset| (leader + offset) % 3 + 1));
+    }
+    format!("[[topic]]\nname = {}\nassignment = {assignment:?}\nconfig = {{ \"min.insync.replicas\" = 2{more_config} }}\n", quoted(name))
 }
 
 const KEYS: &str = "keys = 1000";
@@ -292,9 +343,9 @@ mod tests {
             labels.dedup();
             labels.join(" ")
         };
-        let cluster = "restart kill pause election black-hole drop-ack error addresses";
+        let cluster = "restart kill pause election black-hole drop-ack error isolation addresses";
         assert_eq!(labels(&["cluster"], ""), cluster);
-        assert_eq!(labels(&[], ""), format!("app-restart app-kill app-scale group-coord txn-coord {cluster}"));
+        assert_eq!(labels(&[], ""), format!("app-restart app-kill error-kill app-scale group-coord txn-coord {cluster}"));
         assert_eq!(labels(&["pause", "app-kill"], ""), "app-kill pause");
         assert_eq!(labels(&["pause", "app"], "kind = 'job'"), "pause");
     }

@@ -1,13 +1,14 @@
 //! The steps of `chaos suite`. Each has its fault's name as its `label`, by which the scorecard finds it.
 
 use crate::model::AppSpec;
-use crate::model::suite::{CLUSTER_FAULTS, FAULTS, SuiteFault};
-use crate::ordering::Order;
+use crate::model::suite::SuiteFault;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Targets<'a> {
     pub(super) brokers: [i32; 3],
     pub(super) topics: &'a [String],
+    /// The topic to which the applications most probably write.
+    pub(super) output: &'a str,
     pub(super) apps: &'a [AppSpec],
 }
 
@@ -17,19 +18,46 @@ const ISR_FULL: &str = r#"wait = { for = "isr-full" }"#;
 /// again would hide that it hangs.
 const RECOVERED: &str = r#"wait = { for = "apps-recovered", within = "70s" }"#;
 
+/// For faults after which no step restarts an application. A hang stays visible there, so the other applications can go on.
+const RECOVERED_OR_HUNG: &str = r#"wait = { for = "apps-recovered", within = "70s", unmet = "continue" }"#;
+
+const REJECT_WRITES: &str = r#"fault = "error", api = "Produce", error = "NOT_ENOUGH_REPLICAS""#;
+
 fn wait(seconds: u32) -> String {
     format!(r#"wait = {{ for = "{seconds}s" }}"#)
 }
 
-/// The steps follow each other without fixed times. The application's own faults come first, so that no restart ends a later hang, and new
-/// addresses last, because a client that does not find them cannot be tested further.
+/// Follows `actions` with the applications' recovery. A stall has `seconds` to appear, and the last wait lets a backlog drain.
+fn then_recover(mut actions: Vec<String>, seconds: u32) -> Vec<String> {
+    actions.extend([wait(seconds), RECOVERED_OR_HUNG.to_owned(), wait(3)]);
+    actions
+}
+
+/// Gives each action the condition that one of the applications has used a feature.
+fn only_if(usage: &str, any_of: &[&AppSpec], actions: &[String]) -> Vec<String> {
+    if any_of.is_empty() {
+        return Vec::new();
+    }
+    let names = any_of.iter().map(|app| app.name.as_str()).collect::<Vec<_>>().join(", ");
+    actions.iter().map(|action| format!("if = \"{usage}({names})\"\n{action}")).collect()
+}
+
+/// Kills each service that writes while its writes are rejected. One that commits its input before its output is acknowledged loses records.
+fn kill_during_errors(services: &[&AppSpec]) -> Vec<String> {
+    // The wait is longer than the usual interval of automatic commits, which is 5 s.
+    let mut actions = only_if("writes", services, &[format!("protocol = {{ {REJECT_WRITES} }}"), wait(7)]);
+    for app in services {
+        // The errors may have crashed it. A failed step would leave them in force until the end of the run.
+        let kill = format!(r#"restart = {{ member = "{}/0", how = "kill", down = "1s", unchanged = "continue" }}"#, app.name);
+        actions.extend(only_if("writes", &[app], &[kill]));
+    }
+    let accept_writes = r#"protocol = { fault = "none" }"#.to_owned();
+    actions.extend(only_if("writes", services, &[accept_writes, wait(6), RECOVERED.to_owned(), wait(4)]));
+    actions
+}
+
+/// The steps follow each other without fixed times.
 pub(super) fn steps(faults: &[&SuiteFault], targets: Targets<'_>) -> String {
-    let mut faults = faults.to_vec();
-    faults.order_by_key(|fault| match fault.name {
-        "addresses" => 3,
-        "auth-failure" | "token-expiry" | "dns-failure" | "dns-dead-first" | "dns-move" | "dns-silent" => 2,
-        _ => u8::from(FAULTS[..CLUSTER_FAULTS].contains(fault)),
-    });
     let mut text = String::new();
     for SuiteFault { name, .. } in faults {
         text.extend(actions(name, targets).iter().map(|action| format!("\n[[step]]\nat = \"0s\"\nlabel = \"{name}\"\n{action}\n")));
@@ -37,17 +65,13 @@ pub(super) fn steps(faults: &[&SuiteFault], targets: Targets<'_>) -> String {
     text
 }
 
-fn actions(fault: &str, Targets { brokers: [first, second, third], topics, apps }: Targets<'_>) -> Vec<String> {
-    let then = |action: String, seconds| vec![action, wait(seconds)];
+fn actions(fault: &str, Targets { brokers: [first, second, third], topics, output, apps }: Targets<'_>) -> Vec<String> {
+    let then = |action: String, seconds| then_recover(vec![action], seconds);
     let restart = |broker: &str, how, down| {
-        vec![format!(r#"restart = {{ broker = {broker}, how = "{how}", down = "{down}" }}"#), ISR_FULL.to_owned(), wait(6)]
+        then_recover(vec![format!(r#"restart = {{ broker = {broker}, how = "{how}", down = "{down}" }}"#), ISR_FULL.to_owned()], 2)
     };
     // A job that is restarted would do its work again.
     let services = || apps.iter().filter(|app| app.count > 0 && !app.is_job);
-    let only_if = |usage: &str, any_of: &[&AppSpec], actions: &[String]| -> Vec<String> {
-        let names = any_of.iter().map(|app| app.name.as_str()).collect::<Vec<_>>().join(", ");
-        actions.iter().filter(|_| !any_of.is_empty()).map(|action| format!("if = \"{usage}({names})\"\n{action}")).collect()
-    };
     let started: Vec<&AppSpec> = apps.iter().filter(|app| app.count > 0).collect();
     let protocol = |name: &str, keys: &str| format!(r#"protocol = {{ fault = "{name}"{keys} }}"#);
     let settled = |actions: Vec<String>| [actions, vec![wait(6), RECOVERED.to_owned(), wait(4)]].concat();
@@ -58,8 +82,8 @@ fn actions(fault: &str, Targets { brokers: [first, second, third], topics, apps 
     let has_sasl = secured().any(|security| security.has_sasl);
     let has_certificate = secured().any(|security| security.has_tls && security.certificate.is_empty());
     match fault {
-        "slow-link" => then(format!(r#"link = {{ from = {third}, to = "all", delay = "300ms", for = "15s" }}"#), 8),
-        "narrow-link" => then(format!(r#"link = {{ from = {third}, to = "all", rate = "2 kB/s", for = "15s" }}"#), 8),
+        "slow-link" => then(format!(r#"link = {{ from = {third}, to = "all", delay = "300ms", for = "15s" }}"#), 5),
+        "narrow-link" => then(format!(r#"link = {{ from = {third}, to = "all", rate = "2 kB/s", for = "15s" }}"#), 5),
         "dns-failure" => settled(for_each_app(r#", for = "8s""#)),
         // A JVM still has the address that it has looked up after the last fault.
         "dns-dead-first" => settled([vec![wait(25)], for_each_app(r#", for = "10s""#)].concat()),
@@ -82,17 +106,23 @@ fn actions(fault: &str, Targets { brokers: [first, second, third], topics, apps 
         "kill" => restart(&second.to_string(), "kill", "15s"),
         "pause" => {
             let [pause, unpause] = ["pause", "unpause"].map(|action| format!("{action} = {{ broker = {third} }}"));
-            vec![pause, wait(15), unpause, ISR_FULL.to_owned(), wait(6)]
+            then_recover(vec![pause, wait(15), unpause, ISR_FULL.to_owned()], 2)
         }
         "election" => {
             let elect = |topic: &String| {
                 format!(r#"elect-leaders = {{ topic = {}, election = "preferred", unchanged = "continue" }}"#, toml::Value::from(&**topic))
             };
-            topics.iter().map(elect).chain([wait(8)]).collect()
+            then_recover(topics.iter().map(elect).collect(), 4)
         }
-        "black-hole" => then(format!(r#"link = {{ from = "clients", to = {first}, fault = "black-hole", for = "15s" }}"#), 15),
-        "drop-ack" => then(r#"protocol = { fault = "drop-ack", share = 0.1, for = "8s" }"#.to_owned(), 8),
-        "error" => then(r#"protocol = { fault = "error", api = "Produce", error = "NOT_ENOUGH_REPLICAS", for = "5s" }"#.to_owned(), 8),
+        "black-hole" => then(format!(r#"link = {{ from = "clients", to = {first}, fault = "black-hole", for = "15s" }}"#), 4),
+        "drop-ack" => then(r#"protocol = { fault = "drop-ack", share = 0.1, for = "8s" }"#.to_owned(), 4),
+        "error" => then(format!(r#"protocol = {{ {REJECT_WRITES}, for = "5s" }}"#), 4),
+        "error-kill" => kill_during_errors(&Vec::from_iter(services())),
+        "isolation" => {
+            // Long enough for a new leader even if the isolated node is the active controller, whose successor first waits a whole session.
+            let isolate = format!(r#"link = {{ from = "leader-of({output}/0)", to = "all", fault = "black-hole", for = "20s" }}"#);
+            then_recover(vec![isolate, ISR_FULL.to_owned()], 2)
+        }
         "addresses" => vec![r#"protocol = { fault = "new-addresses" }"#.to_owned()],
         "app-restart" | "app-kill" if services().next().is_some() => {
             let how = if fault == "app-kill" { "kill" } else { "stop" };

@@ -6,22 +6,24 @@ use serde::Deserialize;
 
 use super::FAULTS;
 use crate::analyze::findings::{CheckFinding, Verdict};
+use crate::analyze::incident::model::WholeOutages;
 use crate::analyze::labels::Labelled;
 use crate::analyze::verdict::{Class, Damage, app_setup_case};
 use crate::masking::Masked;
-use crate::model::suite::{APP_FAULTS, CLUSTER_FAULTS};
+use crate::model::suite::FaultSet;
 use crate::report::problems::Problem;
 
-/// The steps of 0.1.0 had no labels. For each of its faults: the action, and which top-level step with that action it is, or `None` for all.
-const UNLABELLED: [(&str, Option<usize>); CLUSTER_FAULTS] = [
-    ("restart", Some(0)),
-    ("restart", Some(1)),
-    ("pause", Some(0)),
-    ("elect-leaders", None),
-    ("link", Some(0)),
-    ("protocol", Some(0)),
-    ("protocol", Some(1)),
-    ("protocol", Some(2)),
+/// The steps of 0.1.0 had no labels. For each of its faults: the name, the action, and which top-level step with that action it is, or
+/// `None` for all.
+const UNLABELLED: [(&str, &str, Option<usize>); 8] = [
+    ("restart", "restart", Some(0)),
+    ("kill", "restart", Some(1)),
+    ("pause", "pause", Some(0)),
+    ("election", "elect-leaders", None),
+    ("black-hole", "link", Some(0)),
+    ("drop-ack", "protocol", Some(0)),
+    ("error", "protocol", Some(1)),
+    ("addresses", "protocol", Some(2)),
 ];
 
 /// The period before an incident that `is_active` covers.
@@ -208,6 +210,16 @@ struct Impact {
     longest_outage_ms: i64,
     never_recovered: u64,
     is_active: bool,
+    /// Absent if no outage spans several incidents, and in runs before 2.0.0.
+    whole_outages: Option<WholeOutages>,
+}
+
+impl Impact {
+    /// The outages that began in this incident, at their full length.
+    fn outages(&self) -> WholeOutages {
+        let unshared = WholeOutages { longest_ms: self.longest_outage_ms, is_open: self.never_recovered > 0, continues_earlier: false };
+        self.whole_outages.unwrap_or(unshared)
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -259,7 +271,7 @@ impl RunFile {
     /// Whether the fault was selected, and was not left out because it applied to no application.
     pub(super) fn includes(&self, fault: usize) -> bool {
         if self.step_labels.is_empty() {
-            return fault < CLUSTER_FAULTS;
+            return UNLABELLED.iter().any(|(name, ..)| *name == FAULTS[fault].name);
         }
         let was_cut_short = self.steps.iter().any(|step| !step.has_succeeded());
         self.step_labels.get(FAULTS[fault].name).is_some_and(|label| !label.is_conditional || !label.steps.is_empty() || was_cut_short)
@@ -284,11 +296,15 @@ impl RunFile {
     /// The top-level steps that inject a fault.
     fn steps_of(&self, fault: usize) -> Vec<&Step> {
         let steps = self.steps.iter().filter(|step| step.parent.is_none());
-        match (self.step_labels.get(FAULTS[fault].name), if self.step_labels.is_empty() { UNLABELLED.get(fault) } else { None }) {
-            (Some(label), _) => steps.filter(|step| label.steps.contains(&step.step) && step.action != "wait").collect(),
-            (None, Some((action, Some(nth)))) => steps.filter(|step| step.action == *action).skip(*nth).take(1).collect(),
-            (None, Some((action, None))) => steps.filter(|step| step.action == *action).collect(),
-            (None, None) => Vec::new(),
+        let name = FAULTS[fault].name;
+        if !self.step_labels.is_empty() {
+            let Some(label) = self.step_labels.get(name) else { return Vec::new() };
+            return steps.filter(|step| label.steps.contains(&step.step) && step.action != "wait").collect();
+        }
+        match UNLABELLED.iter().find(|(known, ..)| *known == name) {
+            Some((_, action, Some(nth))) => steps.filter(|step| step.action == *action).skip(*nth).take(1).collect(),
+            Some((_, action, None)) => steps.filter(|step| step.action == *action).collect(),
+            None => Vec::new(),
         }
     }
 
@@ -300,7 +316,7 @@ impl RunFile {
     pub(super) fn is_injected(&self, app: &App, fault: usize) -> bool {
         let has_stopped_it = || app.exits.iter().any(|exit| exit.is_planned && self.fault_at(exit.at_ms) == Some(fault));
         // The reference producer is the control of every fault.
-        let applies = !APP_FAULTS.contains(&fault) || app.kind == "group" || has_stopped_it();
+        let applies = FAULTS[fault].set != Some(FaultSet::App) || app.kind == "group" || has_stopped_it();
         applies && !self.has_failed(fault) && self.steps_of(fault).iter().any(|step| step.outcome.as_deref() == Some("done"))
     }
 
@@ -340,11 +356,13 @@ impl RunFile {
     /// What happened during a fault, or before the first fault.
     pub(super) fn sample(&self, app: &App, fault: Option<usize>) -> FaultSample {
         let impacts = self.impacts(app, fault);
-        let is_hang = impacts.iter().any(|(_, impact)| impact.never_recovered > 0);
+        let is_hang = impacts.iter().any(|(_, impact)| impact.outages().is_open);
         let (crashes, added_crashes) = self.crashes(app);
         let is_crash = crashes.iter().any(|exit| self.fault_at(exit.at_ms) == fault);
         let is_confounded = added_crashes.iter().any(|exit| self.fault_at(exit.at_ms) == fault);
-        let longest_ms = impacts.iter().map(|(_, impact)| impact.longest_outage_ms).max().unwrap_or(0);
+        let longest_ms = impacts.iter().map(|(_, impact)| impact.outages().longest_ms).max().unwrap_or(0);
+        // A fault that finds the application stalled by an earlier one has not shown that it is harmless.
+        let is_hidden = longest_ms == 0 && impacts.iter().any(|(_, impact)| impact.outages().continues_earlier);
         // An application that exited just before the fault still counts as active in `run.json`.
         let has_just_exited =
             |at_ms: i64| app.exits.iter().any(|exit| !exit.is_planned && (0..=ACTIVITY_MS).contains(&at_ms.saturating_sub(exit.at_ms)));
@@ -353,7 +371,7 @@ impl RunFile {
         // Records that wait for a crashed application do not count as an outage of a later fault.
         let is_down = first.is_some_and(|(incident, _)| crashes.iter().any(|exit| exit.at_ms < incident.start_ms));
         let is_visible = app.sent_without_acks == 0 && (is_active || (longest_ms > 0 && !is_down));
-        let is_measured = fault.is_some_and(|fault| self.is_injected(app, fault)) && is_visible && !is_confounded;
+        let is_measured = fault.is_some_and(|fault| self.is_injected(app, fault)) && is_visible && !is_confounded && !is_hidden;
         FaultSample { outage_ms: (is_measured && !is_hang && !is_crash).then_some(longest_ms), is_hang, is_crash }
     }
 }
