@@ -162,6 +162,20 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn a_hung_application_is_waited_for_again_once_it_has_recovered() {
+        let hung = HungApps::default();
+        let waited_for = |is_stalled: bool| {
+            let mut apps = vec!["billing".to_owned(), "shipping".to_owned()];
+            hung.remove_from(&mut apps, |_| is_stalled);
+            apps
+        };
+        hung.add(["billing".to_owned()].into_iter());
+        assert_eq!(waited_for(true), ["shipping"]);
+        assert_eq!(waited_for(false), ["billing", "shipping"]);
+        assert_eq!(waited_for(true), ["billing", "shipping"]);
+    }
+
+    #[test]
     fn the_freshest_view_wins_and_deleted_topics_are_ignored() {
         let view = |broker: i32, id: u128, epochs: &[i32]| {
             let partitions = epochs.iter().enumerate().map(|(index, epoch)| partition(index as i32, &[1, 2], Some(1), *epoch));

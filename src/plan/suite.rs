@@ -22,7 +22,6 @@ const REFERENCE_TOPIC: &str = "chaos-reference";
 const ISOLATION: &str = "isolation";
 
 const IDENTITY: &str = "name = \"suite\"\nabout = \"Runs applications through the standard faults.\"\n";
-const PHASES: &str = "[phases]\nwarmup = \"15s\"\nsteady = \"10s\"\nrecovery = \"30s\"\n";
 
 /// Extra broker properties for a hunt, which forms hundreds of groups.
 const TRIAL_PROPERTIES: &str = "\"group.initial.rebalance.delay.ms\" = 0\n";
@@ -208,9 +207,9 @@ fn head(options: Options<'_>, declared: &BTreeSet<&str>) -> String {
         Some(TrialPlan { about, namespace, phases, .. }) => {
             let namespace = namespace.map(|prefix| format!("namespace = {}\n", quoted(prefix))).unwrap_or_default();
             let properties = if options.existing.is_some() { "" } else { TRIAL_PROPERTIES };
-            (format!("name = \"hunt\"\nabout = {}\n{namespace}", quoted(about)), properties, phases)
+            (format!("name = \"hunt\"\nabout = {}\n{namespace}", quoted(about)), properties, phases.to_owned())
         }
-        None => (IDENTITY.to_owned(), "", PHASES),
+        None => (IDENTITY.to_owned(), "", suite_phases(options.faults)),
     };
     let mut text = format!(
         r#"{identity}seed = {seed}
@@ -254,6 +253,13 @@ checks = "strict"
         text += &producers(&name, &[topic], &format!("{key} = {}{keys}", quoted(path)), feed_config);
     }
     text + "\n"
+}
+
+fn suite_phases(words: &[String]) -> String {
+    // Every other fault ends with a wait for the applications.
+    let ends_with_addresses = selected(words).iter().any(|fault| fault.name == "addresses");
+    let recovery = if ends_with_addresses { "30s" } else { "10s" };
+    format!("[phases]\nwarmup = \"15s\"\nsteady = \"10s\"\nrecovery = \"{recovery}\"\n")
 }
 
 /// A `[[topic]]` table for the suite's own cluster, whose leaders are shifted by the topic's position.
@@ -348,6 +354,73 @@ mod tests {
         assert_eq!(labels(&[], ""), format!("app-restart app-kill error-kill app-scale group-coord txn-coord {cluster}"));
         assert_eq!(labels(&["pause", "app-kill"], ""), "app-kill pause");
         assert_eq!(labels(&["pause", "app"], "kind = 'job'"), "pause");
+    }
+
+    /// The plan for a service that copies `orders` to `invoices`.
+    fn flow_plan(words: &[&str]) -> Result<Scenario, Problems> {
+        let command = ["true".to_owned()];
+        let faults = Vec::from_iter(words.iter().map(|word| (*word).to_owned()));
+        let options = Options {
+            command: &command,
+            faults: &faults,
+            topics: &["audit".to_owned()],
+            feeds: &[Feed { topic: "orders".to_owned(), record: None }],
+            flow_topics: &[("orders".to_owned(), false), ("invoices".to_owned(), true)],
+            tables: "[[flow]]\nfrom = 'orders'\nto = 'invoices'\n",
+            ..Options::default()
+        };
+        Ok(build("suite.toml", options)?.plan)
+    }
+
+    fn steps_of(plan: &Scenario, fault: &str) -> Vec<toml::Value> {
+        let written: toml::Table = plan.source.text.parse().unwrap();
+        written["step"].as_array().unwrap().iter().filter(|step| step["label"].as_str() == Some(fault)).cloned().collect()
+    }
+
+    #[test]
+    fn every_fault_but_the_last_waits_for_the_applications() {
+        let plan = flow_plan(&[]).unwrap();
+        let faults = selected(&[]);
+        for fault in &faults[..faults.len() - 1] {
+            let steps = steps_of(&plan, fault.name);
+            let waits = steps.iter().rev().map_while(|step| step.get("wait"));
+            let recoveries = Vec::from_iter(waits.filter(|wait| wait["for"].as_str() == Some("apps-recovered")));
+            assert_eq!(recoveries.len(), 1, "{}", fault.name);
+            // A later restart would hide a hang, so only the application's own faults end the suite.
+            assert_eq!(recoveries[0].get("unmet").is_none(), fault.set == Some(FaultSet::App), "{}", fault.name);
+        }
+    }
+
+    #[test]
+    fn a_writer_is_killed_before_its_writes_are_accepted_again() {
+        let plan = flow_plan(&["error-kill"]).unwrap();
+        let actions = Vec::from_iter(plan.steps.iter().map(|step| step.operation.action()));
+        assert_eq!(actions[..4], ["protocol Produce NOT_ENOUGH_REPLICAS", "wait 7s", "restart (kill, down 1s)", "protocol none"]);
+        for step in steps_of(&plan, "error-kill") {
+            assert_eq!(step["if"].as_str(), Some("writes(app)"));
+        }
+    }
+
+    #[test]
+    fn the_isolated_leader_has_outputs_whose_inputs_are_on_other_brokers() {
+        let plan = flow_plan(&["isolation"]).unwrap();
+        assert_eq!(steps_of(&plan, "isolation")[0]["link"]["from"].as_str(), Some("leader-of(invoices/0)"));
+        let written: toml::Table = plan.source.text.parse().unwrap();
+        let leader = |name: &str, partition: usize| {
+            let topic = written["topic"].as_array().unwrap().iter().find(|topic| topic["name"].as_str() == Some(name)).unwrap();
+            topic["assignment"][partition][0].as_integer()
+        };
+        for partition in 0..6 {
+            assert_ne!(leader("orders", partition), leader("invoices", partition));
+        }
+    }
+
+    #[test]
+    fn a_set_leaves_isolation_out_beside_slow_links_but_its_name_does_not() {
+        let plan = flow_plan(&["cluster", "slow"]).unwrap();
+        assert!(steps_of(&plan, "isolation").is_empty() && !steps_of(&plan, "slow-link").is_empty());
+        let problems = flow_plan(&["isolation", "slow"]).unwrap_err().lines();
+        assert!(problems[0].contains("cannot be combined"), "{problems:?}");
     }
 
     #[test]

@@ -25,6 +25,7 @@ mod security;
 mod services;
 mod shared_cluster;
 mod shipped;
+mod suite;
 mod surviving;
 mod throughput;
 mod torture;

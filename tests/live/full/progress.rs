@@ -73,5 +73,5 @@ async fn healthy_consumers_pass_when_they_are_restarted_killed_and_scaled() {
     let others = Vec::from_iter(others.map(|app| [&app["name"], &app["verdict"]]));
     assert_eq!((status.code(), others), (Some(4), vec![[&json!("job"), &json!("UNKNOWN")]]), "{stdout}");
     let faults = scorecard["faults"].as_array().unwrap().iter().map(|fault| fault["name"].as_str().unwrap());
-    assert_eq!(Vec::from_iter(faults), ["app-restart", "app-kill", "app-scale"]);
+    assert_eq!(Vec::from_iter(faults), ["app-restart", "app-kill", "error-kill", "app-scale"]);
 }
