@@ -206,6 +206,19 @@ fn an_application_that_is_always_idle_is_unknown() {
 }
 
 #[test]
+fn an_outage_that_spans_faults_is_whole_under_the_one_that_began_it() {
+    for (is_open, expected) in [(false, "PASS|0|55.0 s|-|0|0|0|0|0"), (true, "FAIL|0|hang|-|0|0|0|0|0")] {
+        let mut run = with_outage(1, 40_000);
+        let impacts = &mut run["apps"][0]["incidents"];
+        impacts[1]["whole_outages"] = json!({"longest_ms": 55_000, "is_open": is_open, "continues_earlier": false});
+        impacts[2]["longest_outage_ms"] = json!(15_000);
+        impacts[2]["never_recovered"] = json!(u64::from(is_open));
+        impacts[2]["whole_outages"] = json!({"longest_ms": 0, "is_open": false, "continues_earlier": true});
+        assert_eq!(row(&score(&[run])), expected);
+    }
+}
+
+#[test]
 fn a_stepless_outage_belongs_to_its_time_slot() {
     let mut run = run();
     run["incidents"].as_array_mut().unwrap().push(json!({"incident": 9, "steps": [], "start_ms": 119_000}));
