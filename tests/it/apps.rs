@@ -32,6 +32,22 @@ fn cause(app: &Value) -> &Value {
 }
 
 #[test]
+fn a_session_that_expires_after_the_kill_of_a_coordinator_is_not_charged_to_earlier_scaling() {
+    // The second instance left at 20 s. The coordinator was killed at 30 s, and the application's session timeout is 10 s.
+    let run = replayed("scale-then-coordinator");
+    let impact = |name: &str| {
+        let incident = run["incidents"].as_array().unwrap().iter().find(|incident| incident["name"] == name).expect(name);
+        let impacts = app(&run, "app")["incidents"].as_array().unwrap();
+        impacts.iter().find(|impact| impact["incident"] == incident["incident"]).unwrap().clone()
+    };
+    let kill = impact("kill broker 2");
+    assert_eq!(kill["cause"], "member_session_timeout");
+    assert!(kill["longest_outage_ms"].as_i64() >= Some(10_000), "{kill}");
+    let scaling = impact("scale group app to 1");
+    assert!(scaling["longest_outage_ms"].as_i64() < Some(10_000), "{scaling}");
+}
+
+#[test]
 fn stalled_applications_hang_with_their_own_cause_and_their_fixed_twins_pass() {
     // The recording, the broken application, its cause, a part of its evidence, and its healthy twin.
     for (recording, name, expected, evidence, twin) in [

@@ -17,7 +17,7 @@ use crate::clock::SECOND_US;
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, OutageSegment, Why};
 use crate::ordering::Order;
-use crate::record::apps::owner_of;
+use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::course::Subject;
 use crate::record::files::millis;
 use crate::record::step::DeclaredStep;
@@ -31,8 +31,8 @@ pub(super) const BACKLOG_US: i64 = 5 * SECOND_US;
 /// A record that was due this long before a step can be the first one that the step delays.
 const IN_FLIGHT_US: i64 = SECOND_US / 2;
 
-/// A client that commits automatically can seem stalled for this long before the fault that stops it.
-const COMMIT_INTERVAL_US: i64 = 5 * SECOND_US;
+/// The usual interval of automatic commits, with a margin. A reader's outage can begin this long before the fault that stops its commits.
+const COMMIT_INTERVAL_US: i64 = 5 * SECOND_US + SECOND_US / 2;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OutageShare {
@@ -104,6 +104,9 @@ impl Attribution {
             {
                 first.episode = second.episode;
             }
+            if app_of_reader(all.groups.name(interval.pair.group)).is_some() {
+                this.move_to_fault_after_last_commit(&mut shares);
+            }
             let shares = merge_short_shares(shares, this.basis[interval.pair.group].threshold_us);
             // The time to a producer's first acknowledgement in the warm-up has metrics of its own.
             let is_start_up = interval.last_ok_us.is_none() && interval.first_ok_us.is_some() && interval.first_due_us < 0;
@@ -149,6 +152,22 @@ impl Attribution {
             }
         }
         joined(shares)
+    }
+
+    /// A reader's outage counts from its last commit, so it can begin just before its fault, while an earlier episode is still settling.
+    /// That episode does not keep the outage if it was over by then.
+    fn move_to_fault_after_last_commit(&self, shares: &mut [OutageShare]) {
+        let (Some(first), Some(last)) = (shares.first(), shares.last()) else { return };
+        let from_us = first.from_us;
+        let before_next_commit = from_us..(from_us + COMMIT_INTERVAL_US).min(last.until_us - SECOND_US);
+        let is_next_fault = |episode: &Episode| episode.is_fault() && before_next_commit.contains(&episode.start_us());
+        let Some(fault) = self.episodes.iter().position(is_next_fault) else { return };
+        for share in shares {
+            let end_us = share.episode.and_then(|episode| self.episodes[episode].end_us);
+            if end_us.is_some_and(|end_us| end_us < from_us) {
+                share.episode = Some(fault);
+            }
+        }
     }
 
     /// The fault on the segment's node: the latest one in force at its start, or else the first one during it.
@@ -308,5 +327,55 @@ fn merge_short_shares(mut shares: Vec<OutageShare>, threshold_us: i64) -> Vec<Ou
         let neighbours = [at.checked_sub(1), Some(at + 1)].into_iter().filter_map(|at| shares.get(at?));
         let Some(episode) = neighbours.max_by_key(|share| share.for_us()).map(|share| share.episode) else { return shares };
         shares[at].episode = episode;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::record::sample::Pair;
+    use crate::record::sample::scenarios::{STEADY, cluster};
+
+    /// The whole outages of two incidents, which begin with kills at 10 s and at `second_kill_ms`. One outage begins with the first.
+    fn whole_outages(second_kill_ms: i64, until_ms: Option<i64>) -> Vec<Option<WholeOutages>> {
+        let stream = cluster().step(1, "kill", "2", 10_000).step(2, "kill", "3", second_kill_ms).gap(STEADY, 10_000, until_ms);
+        let analysis = Analysis::of_sample(&stream.end(90_000));
+        analysis.diagnosis().incidents.iter().map(|incident| incident.by_client.get("steady")?.whole_outages).collect()
+    }
+
+    const CONTINUED: WholeOutages = WholeOutages { longest_ms: 0, is_open: false, continues_earlier: true };
+
+    #[test]
+    fn an_outage_that_spans_two_faults_is_whole_under_the_first() {
+        let whole = WholeOutages { longest_ms: 22_000, ..WholeOutages::default() };
+        assert_eq!(whole_outages(20_000, Some(32_000)), [Some(whole), Some(CONTINUED)]);
+    }
+
+    #[test]
+    fn a_hang_is_under_the_fault_that_began_it() {
+        let hang = WholeOutages { longest_ms: 80_000, is_open: true, continues_earlier: false };
+        assert_eq!(whole_outages(20_000, None), [Some(hang), Some(CONTINUED)]);
+    }
+
+    #[test]
+    fn a_wait_of_less_than_a_commit_interval_does_not_begin_an_outage() {
+        let whole = WholeOutages { longest_ms: 22_000, ..WholeOutages::default() };
+        assert_eq!(whole_outages(13_000, Some(32_000)), [Some(WholeOutages::default()), Some(whole)]);
+    }
+
+    #[test]
+    fn the_wait_since_a_readers_last_commit_belongs_to_the_fault_that_follows() {
+        // The earlier step is over at 10.1 s, and the last commit is at 15 s.
+        for (kill_ms, expected) in [(19_900, vec![(1, 15_000)]), (22_000, vec![(0, 7_000), (1, 8_000)])] {
+            let stream = cluster().step(1, "config", "orders", 10_000).step(2, "kill", "2", kill_ms);
+            let analysis = Analysis::of_sample(&stream.gap(Pair("app/fetch", 0, 0), 15_000, Some(30_000)).end(90_000));
+            let shares = analysis.attribution().shares.iter().map(|share| (share.episode.unwrap(), millis(share.for_us())));
+            assert_eq!(Vec::from_iter(shares), expected);
+        }
+    }
+
+    #[test]
+    fn an_outage_within_one_incident_needs_no_second_figure() {
+        assert_eq!(whole_outages(20_000, Some(18_000)), [None, None]);
     }
 }
