@@ -5,14 +5,14 @@ use std::path::Path;
 
 use kafka_chaos::run::compare::Manifest;
 
-use super::{THROUGHPUT, assert_stored, assert_superset, chaos_in, printed_json, read_json, remove_throughput, unpack};
+use super::{THROUGHPUT, assert_stored, assert_superset, chaos_in, comparable, printed_json, read_json, remove_throughput, unpack};
 use crate::program::text;
 
 #[test]
 fn a_suite_gives_the_same_scorecard() {
     const FILES: [&str; 3] = ["scorecard.json", "scorecard.md", "scorecard.xml"];
-    // The first application has a client bug, the second breaks a flow, and the third is healthy.
-    for (archive, code) in [("0c850cb/suite", 1), ("0cbd7b34/suite", 1), ("e4750a79/suite", 0)] {
+    // The first application has a client bug, and the second is healthy.
+    for (archive, code) in [("0c850cb/suite", 1), ("e4750a79/suite", 0)] {
         let (stored, folder) = (unpack(archive), unpack(archive));
         for file in FILES {
             fs::remove_file(folder.path().join(file)).unwrap();
@@ -22,6 +22,25 @@ fn a_suite_gives_the_same_scorecard() {
         for file in FILES {
             assert_stored(&format!("{archive}/{file}"), &stored.path().join(file), fs::read(folder.path().join(file)).unwrap());
         }
+    }
+}
+
+#[test]
+fn a_suite_gives_its_scorecard_in_the_order_in_which_the_faults_ran() {
+    // Its application breaks a flow. `app-kill` ran first, but the stored files have `error` first.
+    let (stored, folder) = (unpack("0cbd7b34/suite"), unpack("0cbd7b34/suite"));
+    let output = chaos_in(folder.path(), &["suite", "--report", "."]);
+    assert_eq!(output.status.code(), Some(1), "{}", text(&output));
+    let read = |folder: &Path, file: &str| fs::read_to_string(folder.join(file)).unwrap();
+    let markdown = read(folder.path(), "scorecard.md");
+    assert!(markdown.contains("| verdict | app-kill | error |") && markdown.contains("| FAIL | 6.02 s | 6.24 s |"), "{markdown}");
+    for file in ["scorecard.json", "scorecard.md", "scorecard.xml"] {
+        let [stored_words, words] = comparable(&read(stored.path(), file), &read(folder.path(), file)).map(|text| {
+            let mut words = Vec::from_iter(text.split([' ', ',', '\n']).map(str::to_owned));
+            words.sort();
+            words
+        });
+        assert_eq!(words, stored_words, "{file}");
     }
 }
 
