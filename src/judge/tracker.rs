@@ -191,7 +191,7 @@ impl Tracker {
     fn produce(&mut self, at: Moment, index: u32, connection: &mut Connection, produce: &Produce) {
         let Produce { acks, batches, .. } = produce;
         let acks = *acks;
-        self.rejections.request(produce);
+        self.rejections.request(at, produce);
         self.request_timeout = self.request_timeout.max(produce.timeout);
         if !std::mem::replace(&mut connection.has_produced, true) {
             self.emit_once(at, AppEvent::Acks { acks });
@@ -278,7 +278,7 @@ impl Tracker {
         match (&call.body, &reply.content) {
             (Body::Metadata(_), _) => self.metadata(at, index, connection.node, (call, bytes), topics),
             (Body::Produce(produce), _) => {
-                self.rejections.response(at, index, produce, reply);
+                self.rejections.response((call.sent_at, at), index, produce, reply);
                 self.produced(at, index, connection.node, call.sent_at, produce, reply);
             }
             (Body::Fetch(fetch), _) => self.fetched(at, index, connection, (call, reply), fetch.max_wait),

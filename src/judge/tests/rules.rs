@@ -102,8 +102,8 @@ fn rejected_records_must_be_sent_again_in_any_batch() {
 fn a_producer_may_give_up_after_a_retry_or_on_a_broker_that_is_down() {
     for (is_retried, is_down, expected) in [(false, false, true), (true, false, false), (false, true, false)] {
         let outcome = Script::new(Role::App).run(1_000, |script, ms| match ms {
-            3_000 => script.produce(ms, &[], &[1], Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)),
-            3_250 if is_retried => script.produce(ms, &[1], &[1], Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)),
+            3_000 => script.produce(ms, &[], &[1], Some(ErrorCode::KAFKA_STORAGE_ERROR)),
+            3_250 if is_retried => script.produce(ms, &[1], &[1], Some(ErrorCode::KAFKA_STORAGE_ERROR)),
             3_250 if is_down => script.lose(ms, 2),
             _ => script.produce(ms, &[], &[], None),
         });

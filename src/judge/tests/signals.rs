@@ -28,12 +28,30 @@ impl Script {
 
     /// Sends a batch with the records in `resent`, and gets this error for those in `rejected`.
     fn reject(&mut self, ms: u64, resent: &[u64], error: Option<ErrorCode>, rejected: &[u64]) {
+        let call = self.send_batch(ms, 1, resent);
+        self.respond_to_batch(ms + 5, 1, &call, (error, None), rejected);
+    }
+
+    /// A batch of three records.
+    fn send_batch(&mut self, ms: u64, node: i32, resent: &[u64]) -> Call {
         let batches = vec![(partition(), BatchHeader { records: 3, fingerprint: ms, ..BatchHeader::default() })];
-        let call =
-            self.request(1, call(ms, 0, Body::Produce(Produce { acks: -1, batches, resent: resent.to_vec(), ..Produce::default() })));
-        let content = Content::Partitions(vec![PartitionReply { rejected: rejected.to_vec(), ..of_partition(partition(), error) }]);
+        self.request(node, call(ms, 0, Body::Produce(Produce { acks: -1, batches, resent: resent.to_vec(), ..Produce::default() })))
+    }
+
+    fn respond_to_batch(&mut self, ms: u64, node: i32, call: &Call, (error, offset): (Option<ErrorCode>, Option<i64>), rejected: &[u64]) {
+        let content = Content::Partitions(vec![PartitionReply { rejected: rejected.to_vec(), offset, ..of_partition(partition(), error) }]);
         let messages = Vec::from_iter(error.map(|code| (code, "too\nlarge".into())));
-        self.respond(ms + 5, 1, &call, &Reply { content, messages, ..Reply::default() });
+        self.respond(ms, node, call, &Reply { content, messages, ..Reply::default() });
+    }
+
+    /// Broker 2 acknowledges a batch at this offset.
+    fn write_at(&mut self, ms: u64, resent: &[u64], offset: i64) {
+        let call = self.send_batch(ms, 2, resent);
+        self.respond_to_batch(ms + 5, 2, &call, (None, Some(offset)), &[]);
+    }
+
+    fn failed_count(self, end_ms: u64) -> u64 {
+        self.failed_records(end_ms).iter().map(|(_, count, ..)| count).sum()
     }
 
     fn failed_records(self, end_ms: u64) -> Vec<(i16, u64, i64, String)> {
@@ -156,10 +174,37 @@ fn a_retriable_rejection_counts_only_if_the_process_went_on_without_the_records(
         let mut script = Script::new(Role::App);
         script.reject(1_000, &[], Some(ErrorCode::NOT_LEADER_OR_FOLLOWER), &[1, 2]);
         then(&mut script);
-        script.failed_records(9_000).iter().map(|(_, count, ..)| count).sum::<u64>()
+        script.failed_count(9_000)
     };
     assert_eq!([failed(|_| {}), failed(|script| script.kill(5_000)), failed(|script| script.reject(5_000, &[1, 2], None, &[]))], [0; 3]);
     assert_eq!([failed(|script| script.write(5_000, 1, 5_000)), failed(|script| script.exit(5_000, 1))], [2; 2]);
+}
+
+#[test]
+fn records_that_a_former_leader_had_appended_count_once_their_offsets_are_reused() {
+    // The next batch of the new leader: the rejected records in it, and its offset.
+    for (resent, offset, expected) in [(&[][..], 82, 3), (&[], 85, 0), (&[1], 82, 2), (&[1, 2, 3], 82, 0)] {
+        let mut script = Script::new(Role::App);
+        let call = script.send_batch(1_000, 1, &[]);
+        script.respond_to_batch(1_200, 1, &call, (Some(ErrorCode::NOT_LEADER_OR_FOLLOWER), Some(82)), &[1, 2, 3]);
+        script.write_at(1_300, resent, offset);
+        script.write_at(5_000, &[], offset + 3);
+        assert_eq!(script.failed_count(9_000), expected, "{resent:?} at {offset}");
+    }
+}
+
+#[test]
+fn a_client_may_retry_before_a_late_rejection_arrives() {
+    for (has_sent_meanwhile, expected) in [(true, 0), (false, 3)] {
+        let mut script = Script::new(Role::App);
+        let call = script.send_batch(1_000, 1, &[]);
+        if has_sent_meanwhile {
+            script.write_at(6_000, &[], 82);
+        }
+        script.respond_to_batch(16_000, 1, &call, (Some(ErrorCode::NOT_LEADER_OR_FOLLOWER), None), &[1, 2, 3]);
+        script.write_at(18_000, &[], 85);
+        assert_eq!(script.failed_count(20_000), expected);
+    }
 }
 
 #[test]

@@ -313,7 +313,7 @@ pub(crate) struct PartitionReply {
     pub(crate) data_end: Option<i64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) hint: Option<PartitionLeader>,
-    /// A hash of the key and value of each record of a batch that was not written.
+    /// A hash of the key and value of each record of a batch that was not written, or not replicated: see [`Self::appended_at`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) rejected: Vec<u64>,
 }
@@ -321,10 +321,14 @@ pub(crate) struct PartitionReply {
 impl PartitionReply {
     /// The rejected records that the client must send again.
     pub(crate) fn to_resend(&self) -> &[u64] {
-        if !self.rejected.is_empty() && self.error.is_some_and(|code| code.is_retriable() || must_be_retried(code)) {
-            &self.rejected
-        } else {
-            &[]
+        if !self.rejected.is_empty() && self.error.is_some_and(must_be_retried) { &self.rejected } else { &[] }
+    }
+
+    /// The base offset of a batch that a leader appended, and then rejected because it could not replicate it. A follower may have it.
+    pub(crate) fn appended_at(&self) -> Option<i64> {
+        match self.error? {
+            ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::REQUEST_TIMED_OUT | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND => self.offset,
+            _ => None,
         }
     }
 }

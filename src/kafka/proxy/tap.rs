@@ -277,6 +277,8 @@ impl Tap {
         if correlation_id_of(&frame[4..]) != Some(call.correlation_id) {
             return Err(unexpected());
         }
+        // The broker has served such a request, whatever error the client gets.
+        let is_replaced = first.replacement.is_some();
         if let Some(replacement) = first.replacement.take() {
             (context.observe)(ProxyEvent::Injected(Duration::ZERO));
             frame = replacement;
@@ -301,7 +303,9 @@ impl Tap {
             self.not_before = context.now + muted;
             (context.observe)(ProxyEvent::Injected(muted));
         }
-        if let (Some(request), Body::Produce(produce), Content::Partitions(replies)) = (&first.frame, &call.body, &mut reply.content) {
+        if let (Some(request), Body::Produce(produce), Content::Partitions(replies)) = (&first.frame, &call.body, &mut reply.content)
+            && !is_replaced
+        {
             note_rejected((request, produce), call.version, replies, context.view);
         }
         (context.observe)(ProxyEvent::Response { call, reply: &reply, bytes });
@@ -322,13 +326,22 @@ impl Tap {
     }
 }
 
-/// Identifies the records that are certainly not in the log. After a fatal error, those of a transaction are not sent again.
+/// Identifies the records that are not in the log, or that are there only if the offset in the response survives an election.
 fn note_rejected((request, produce): (&Bytes, &Produce), version: i16, replies: &mut [PartitionReply], view: &mut ProxyView) {
-    let may_be_written = |code| matches!(code, ErrorCode::UNKNOWN_SERVER_ERROR | ErrorCode::DUPLICATE_SEQUENCE_NUMBER);
-    let is_rejected =
-        |code: ErrorCode| must_be_retried(code) || (produce.transaction.is_none() && !code.is_retriable() && !may_be_written(code));
     let mut records = None;
-    for reply in replies.iter_mut().filter(|reply| reply.error.is_some_and(is_rejected)) {
+    for reply in replies {
+        let Some(code) = reply.error else { continue };
+        let is_rejected = match code {
+            // After any other error, the records of a transaction end with its abort.
+            _ if produce.transaction.is_some() => must_be_retried(code),
+            ErrorCode::UNKNOWN_SERVER_ERROR | ErrorCode::DUPLICATE_SEQUENCE_NUMBER | ErrorCode::NETWORK_EXCEPTION => false,
+            // Without an offset, nothing can show later that the log lacks them.
+            ErrorCode::REQUEST_TIMED_OUT | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND => reply.offset.is_some(),
+            _ => true,
+        };
+        if !is_rejected {
+            continue;
+        }
         let records = records.get_or_insert_with(|| request::produced_records(request, version, view));
         reply.rejected = records.remove(&reply.partition).unwrap_or_default();
         reply.rejected.truncate(REJECTED_MAX.saturating_sub(view.rejected.len()));

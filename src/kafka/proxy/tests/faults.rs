@@ -315,6 +315,7 @@ fn rejected_records_are_recognised_when_they_are_sent_again() {
     // After a timeout they may be in the log, and a retry does not help a record that is too large.
     for (code, expected, must_resend) in [
         (ErrorCode::KAFKA_STORAGE_ERROR, true, true),
+        (ErrorCode::NOT_LEADER_OR_FOLLOWER, true, false),
         (ErrorCode::REQUEST_TIMED_OUT, false, false),
         (ErrorCode::UNKNOWN_SERVER_ERROR, false, false),
         (ErrorCode::MESSAGE_TOO_LARGE, true, false),
@@ -333,6 +334,13 @@ fn rejected_records_are_recognised_when_they_are_sent_again() {
             );
         }
     }
+}
+
+#[test]
+fn records_that_the_broker_has_written_are_not_rejected_by_an_injected_error() {
+    let mut connection = Connection::with(Fault::ErrorAfter { api: ApiKey::Produce as i16, code: ErrorCode::NOT_LEADER_OR_FOLLOWER });
+    connection.sample::<ProduceRequest>(9);
+    assert!(connection.partitions().iter().all(|reply| reply.error.is_some() && reply.rejected.is_empty()));
 }
 
 #[test]
