@@ -5,9 +5,11 @@ use serde::Serialize;
 use super::apps::model::App;
 use super::findings::Verdict;
 use super::incident::model::Incident;
+use crate::audit::flow::{AppTopics, upstream_of};
 use crate::digits::{counted, grouped, seconds};
 use crate::ids::TopicName;
 use crate::kafka::wire::error::ErrorCode;
+use crate::ordering::CollectTree;
 use crate::record::course::RunEvent;
 use crate::record::effects::{CommandKind, CommandResult, FindingKind, FlowCounts, FlowFinding, FlowLatency, FlowOutcome, FlowResult};
 use crate::record::event::Event;
@@ -241,8 +243,22 @@ fn unreached_faults(unread_from_ms: Option<i64>, incidents: &[Incident]) -> Opti
     ))
 }
 
+/// The applications that answer for a flow. Of those that its result names, they are the ones that feed its output, if any is seen to.
+pub(super) fn apps_of<'a>(result: &'a FlowResult, all_apps: impl Iterator<Item = &'a App>) -> Vec<String> {
+    let mut names = result.apps.clone();
+    let Some(to) = &result.to else { return names };
+    let topics =
+        Vec::from_iter(all_apps.map(|app| AppTopics { name: &app.name, inputs: app.inputs.iter().collect_tree(), outputs: &app.outputs }));
+    let upstream = upstream_of(to, &topics);
+    if names.iter().any(|name| upstream.contains(name.as_str())) {
+        names.retain(|name| upstream.contains(name.as_str()));
+    }
+    names
+}
+
 fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
-    let FlowResult { name, from, to, dead_letter, is_exactly_once, keeps_order, apps, may_be_filter, outcome, took_ms } = result;
+    let apps = apps_of(&result, all_apps.iter());
+    let FlowResult { name, from, to, dead_letter, is_exactly_once, keeps_order, may_be_filter, outcome, took_ms, .. } = result;
     let FlowOutcome { counts, latency, findings, unknown, unread_from_ms } = outcome;
     let mut unknown = Vec::from_iter(unknown.into_iter().map(String::from));
     let own = || all_apps.iter().filter(|app| apps.contains(&app.name));
@@ -406,19 +422,35 @@ mod tests {
     fn flow_of(app: App, missing: u64, unread: u64) -> Flow {
         let counts =
             FlowCounts { inputs: Some(100), outputs: Some(60), missing: Some(missing), unread: Some(unread), ..FlowCounts::default() };
-        let result = FlowResult {
+        flow(result_of(std::slice::from_ref(&app), counts), &[], &[app])
+    }
+
+    fn result_of(apps: &[App], counts: FlowCounts) -> FlowResult {
+        FlowResult {
             name: "f".to_owned(),
             from: None,
             to: None,
             dead_letter: None,
             is_exactly_once: false,
             keeps_order: false,
-            apps: vec![app.name.clone()],
+            apps: apps.iter().map(|app| app.name.clone()).collect(),
             may_be_filter: true,
             outcome: FlowOutcome { counts, ..FlowOutcome::default() },
             took_ms: 0,
-        };
-        flow(result, &[], &[app])
+        }
+    }
+
+    #[test]
+    fn a_flow_belongs_to_the_writer_of_its_output_and_not_to_another_reader_of_its_input() {
+        let apps = [("bill", "invoices"), ("ship", "parcels")].map(|(name, output)| {
+            let mut app = App::default();
+            (app.name, app.inputs, app.outputs) = (name.to_owned(), ["orders".into()].into(), [output.into()].into());
+            app
+        });
+        for (to, expected) in [(Some("invoices"), &["bill"][..]), (Some("never-written"), &["bill", "ship"]), (None, &["bill", "ship"])] {
+            let result = FlowResult { to: to.map(TopicName::from), ..result_of(&apps, FlowCounts::default()) };
+            assert_eq!(flow(result, &[], &apps).apps, expected, "{to:?}");
+        }
     }
 
     fn hanging() -> App {

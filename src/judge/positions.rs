@@ -34,6 +34,10 @@ impl Tracker {
         self.inputs().filter(|(_, read)| read.backlog.is_behind(now, age)).map(|(name, _)| name.topic.clone()).collect_tree()
     }
 
+    pub(crate) fn outputs(&self) -> BTreeSet<TopicName> {
+        self.metrics.outputs.clone()
+    }
+
     pub(crate) fn ends(&self, now: Moment) -> BTreeMap<TopicPartition, i64> {
         self.inputs().filter_map(|(name, read)| Some((name.clone(), read.backlog.end(now)?))).collect_tree()
     }

@@ -75,7 +75,15 @@ impl Tracker {
     pub(super) fn uses(&mut self, at: Moment, topic: &TopicName) {
         if !self.metrics.topics.contains(topic) {
             self.metrics.topics.insert(topic.clone());
-            self.outbox.event(at, AppEvent::Topic { topic: topic.clone() });
+            self.outbox.event(at, AppEvent::Topic { topic: topic.clone(), is_output: false });
+        }
+    }
+
+    pub(super) fn writes_to(&mut self, at: Moment, topic: &TopicName) {
+        if !self.metrics.outputs.contains(topic) {
+            self.metrics.outputs.insert(topic.clone());
+            self.metrics.topics.insert(topic.clone());
+            self.outbox.event(at, AppEvent::Topic { topic: topic.clone(), is_output: true });
         }
     }
 

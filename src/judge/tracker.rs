@@ -197,10 +197,7 @@ impl Tracker {
             self.emit_once(at, AppEvent::Acks { acks });
         }
         for (partition, _) in batches {
-            if !self.metrics.outputs.contains(&partition.topic) {
-                self.metrics.outputs.insert(partition.topic.clone());
-                self.uses(at, &partition.topic);
-            }
+            self.writes_to(at, &partition.topic);
         }
         let instance = instance_of(&mut self.instances, index);
         if acks == 0 {

@@ -69,9 +69,11 @@ pub(crate) enum AppEvent {
     UnknownTopic {
         topic: TopicName,
     },
-    /// The first request that names a topic.
+    /// The first request that names a topic, and the first that writes to it.
     Topic {
         topic: TopicName,
+        #[serde(default, skip_serializing_if = "is_default")]
+        is_output: bool,
     },
     Capped(Capped),
     /// A Produce or Fetch request had a version that the proxy only forwards.

@@ -22,6 +22,7 @@ use self::behaviour::{StallEvidence, Unanswered};
 use self::model::{App, AppExit, AppImpact, AppWork, OffsetSample, OpenTransaction, RejectedRecords, RuleResult, Skip, Timed};
 use self::unsupported::UnsupportedRequest;
 use super::Analysis;
+use super::effects;
 use super::evidence::proof::Proof;
 use super::findings::Findings;
 use super::incident::model::Incident;
@@ -70,8 +71,9 @@ impl Apps {
             && flow.outcome.counts.duplicated > Some(0)
             && flow.to.is_some()
         {
-            self.repeating.extend(flow.apps.iter().cloned());
-            self.all.values_mut().filter(|app| flow.apps.contains(&app.name)).for_each(App::leave_duplicates_to_flow);
+            let names = effects::apps_of(flow, self.all.values());
+            self.all.values_mut().filter(|app| names.contains(&app.name)).for_each(App::leave_duplicates_to_flow);
+            self.repeating.extend(names);
         }
         if let Event::RecordErrors { group, code: Some(code), text, count, .. } = event
             && let Some(app) = self.all.get_mut(group).filter(|app| app.is_process())
@@ -222,7 +224,12 @@ impl Apps {
             AppEvent::CoordinatorLost { node, for_us } => waits.lost_coordinators.push((time_us - for_us..*time_us, node)),
             AppEvent::LongTransaction { for_us } => waits.transactions.push(time_us - for_us..*time_us),
             AppEvent::Client(client) => _ = app.clients.insert(client),
-            AppEvent::Topic { topic } => _ = app.topics.insert(topic),
+            AppEvent::Topic { topic, is_output } => {
+                if is_output {
+                    app.outputs.insert(topic.clone());
+                }
+                app.topics.insert(topic);
+            }
             AppEvent::UnknownTopic { topic } => _ = app.unknown_topics.insert(topic),
             AppEvent::Capped(capped) => _ = app.capped_versions.insert(capped),
             AppEvent::Violation { detail, .. } => app.protocol_errors.push(detail),

@@ -131,6 +131,9 @@ pub(crate) struct App {
     pub(crate) acks: BTreeSet<i16>,
     #[serde(skip)]
     pub(crate) inputs: BTreeSet<TopicName>,
+    /// The topics that it has written to. Runs without a history have none.
+    #[serde(skip)]
+    pub(crate) outputs: BTreeSet<TopicName>,
     #[serde(skip)]
     pub(crate) progress: Vec<Timed<Progress>>,
     /// The instances that had a process at the end of the load.

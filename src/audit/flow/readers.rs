@@ -19,6 +19,45 @@ pub(crate) struct AppProgress {
     pub(crate) positions: BTreeMap<TopicPartition, ReadPosition>,
     /// Topics that still had old unprocessed records.
     pub(crate) behind: BTreeSet<TopicName>,
+    /// The topics that it has written to.
+    pub(crate) outputs: BTreeSet<TopicName>,
+}
+
+/// The topics that one application reads and writes.
+#[derive(Debug)]
+pub(crate) struct AppTopics<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) inputs: BTreeSet<&'a TopicName>,
+    pub(crate) outputs: &'a BTreeSet<TopicName>,
+}
+
+/// The applications whose records can reach a topic: its writers, the writers of their inputs, and so on.
+pub(crate) fn upstream_of<'a>(topic: &'a TopicName, apps: &[AppTopics<'a>]) -> BTreeSet<&'a str> {
+    let mut upstream = BTreeSet::new();
+    let mut topics = vec![topic];
+    while let Some(topic) = topics.pop() {
+        for app in apps {
+            if app.outputs.contains(topic) && upstream.insert(app.name) {
+                topics.extend(&app.inputs);
+            }
+        }
+    }
+    upstream
+}
+
+/// Leaves out the applications that only share a flow's input. If no reader of it is seen to feed `to`, any of them may have had to.
+pub(crate) fn on_path(from: Option<&TopicName>, to: &TopicName, all: &BTreeMap<String, AppProgress>) -> BTreeMap<String, AppProgress> {
+    let mut apps = Vec::new();
+    for (name, progress) in all {
+        let inputs = progress.positions.keys().map(|partition| &partition.topic).collect_tree();
+        apps.push(AppTopics { name, inputs, outputs: &progress.outputs });
+    }
+    let upstream = upstream_of(to, &apps);
+    let mut on_path = all.clone();
+    if apps.iter().any(|app| upstream.contains(app.name) && from.is_none_or(|from| app.inputs.contains(from))) {
+        on_path.retain(|name, _| upstream.contains(name.as_str()));
+    }
+    on_path
 }
 
 #[derive(Clone, Debug, Default)]
@@ -52,5 +91,38 @@ impl Readers {
             }
         }
         readers
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ids::PartitionIndex;
+
+    fn app(name: &str, input: &str, output: Option<&str>, fetched: i64) -> (String, AppProgress) {
+        let partition = TopicPartition { topic: input.into(), partition: PartitionIndex(0) };
+        let positions = [(partition, ReadPosition { fetched, ..ReadPosition::default() })].into();
+        (
+            name.to_owned(),
+            AppProgress { positions, outputs: output.into_iter().map(TopicName::from).collect_tree(), ..AppProgress::default() },
+        )
+    }
+
+    #[test]
+    fn a_flow_has_only_the_readers_that_feed_its_output() {
+        let all = BTreeMap::from([
+            app("enrich", "orders", Some("enriched"), 90),
+            app("bill", "enriched", Some("invoices"), 80),
+            app("ship", "orders", Some("parcels"), 70),
+            app("archive", "orders", None, 10),
+        ]);
+        let from = TopicName::from("orders");
+        for (to, apps, fetched) in
+            [("parcels", &["ship"][..], 70), ("invoices", &["enrich"], 90), ("never-written", &["archive", "enrich", "ship"], 10)]
+        {
+            let readers = Readers::of(&from, None, &on_path(Some(&from), &to.into(), &all), |_| true);
+            assert_eq!(readers.apps, apps, "{to}");
+            assert_eq!(readers.positions.values().next().unwrap().fetched, fetched, "{to}");
+        }
     }
 }

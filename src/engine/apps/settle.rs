@@ -64,6 +64,7 @@ pub(super) async fn settle(apps: &[Arc<App>], clock: &Clock, within: Duration) -
 pub(super) fn publish(apps: &[Arc<App>], settled: Vec<Settled>, shared: &SharedState) {
     for (app, Settled { mut reading, load_end_offsets }) in apps.iter().zip(settled) {
         reading.positions = app.wire.tracker().positions();
+        reading.outputs = app.wire.tracker().outputs();
         for (position, end) in reading.positions.iter_mut().filter_map(|(name, position)| Some((position, *load_end_offsets.get(name)?))) {
             position.committed = position.committed.min(Some(end));
             position.fetched = position.fetched.min(end);

@@ -29,7 +29,7 @@ use super::recorder::lock;
 use super::workload::{Progress, SetupContext, Starting, Workload};
 use super::{EngineContext, EngineError, GroupHandle, program_proxy};
 use crate::audit::committed::CommittedReader;
-use crate::audit::flow::{FlowSetup, Readers};
+use crate::audit::flow::{FlowSetup, Readers, on_path};
 use crate::clock::{Clock, Moment, millis};
 use crate::cluster::proxy::KafkaProxy;
 use crate::ids::{BrokerId, HostPort, TopicName};
@@ -150,7 +150,11 @@ impl<'a> FlowWorkload<'a> {
     async fn verify_flow(&self, spec: &FlowSpec, commands: &CommandContext, events: &EventSink, progress: Progress<'_>) {
         let is_fed = |topic: &TopicName| self.plan.producers.iter().any(|group| group.topics.contains(topic));
         let is_end = |topic: &TopicName| is_fed(topic) || [spec.to.topic(), spec.dead_letter.as_ref()].contains(&Some(topic));
-        let readers = spec.from.topic().map(|from| Readers::of(from, spec.app.as_deref(), &lock(&self.shared.readings), is_end));
+        let mut readings = lock(&self.shared.readings).clone();
+        if let (None, Some(to)) = (&spec.app, spec.to.topic()) {
+            readings = on_path(spec.from.topic(), to, &readings);
+        }
+        let readers = spec.from.topic().map(|from| Readers::of(from, spec.app.as_deref(), &readings, is_end));
         let readers = readers.unwrap_or_default();
         let apps = self.apps_of(spec, &readers.apps);
         let began = commands.clock.now();
