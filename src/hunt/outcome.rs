@@ -286,7 +286,11 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
             _ => continue,
         };
         let exit = if kind == SymptomKind::Crash { app.exits.iter().find(|exit| !exit.what.exit.is_planned) } else { None };
-        let found = symptom(kind, title, text.clone(), exit.map(|exit| exit.at_ms));
+        let at_ms = match kind {
+            SymptomKind::Skipped => app.skips.iter().map(|skip| skip.at_ms).min(),
+            _ => exit.map(|exit| exit.at_ms),
+        };
+        let found = symptom(kind, title, text.clone(), at_ms);
         all.push(if let Some(exit) = exit { found.with_exit(app, &exit.what.exit) } else { found });
     }
     all.extend(

@@ -112,6 +112,11 @@ impl Backlog {
         if self.is_decided_by_commits() || self.retried_offset().is_some() { self.progress() } else { self.fetched().max(self.data_end) }
     }
 
+    /// Whether it is known how far its readers have received records. The batches of old message formats are not decoded.
+    pub(super) fn knows_received(&self) -> bool {
+        self.delivered.is_some() || (self.position.is_some() && self.position == self.start)
+    }
+
     pub(super) fn fetched(&self) -> i64 {
         self.position.or(self.committed).unwrap_or(0)
     }

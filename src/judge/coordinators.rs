@@ -98,7 +98,7 @@ impl Tracker {
                 self.groups.joined(at, instance.process, &request.group, (member, *generation), &mut self.outbox);
             }
             (_, Content::Partitions(all)) if call.api == ApiKey::OffsetFetch as i16 => {
-                all.iter().for_each(|one| self.reads.looked_up(&one.partition, one.offset));
+                all.iter().for_each(|one| self.reads.looked_up(&one.partition, one.offset, !errors.is_empty()));
             }
             (request, Content::Assigned(partitions)) if errors.is_empty() && call.api == ApiKey::SyncGroup as i16 => {
                 let event = match (request, instance.joining_since.take()) {

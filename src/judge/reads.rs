@@ -248,6 +248,7 @@ impl Reads {
             read.first_error = Some(at);
         }
         read.wait.interrupt(at);
+        read.jumps.has_no_valid_offset |= code == ErrorCode::OFFSET_OUT_OF_RANGE;
         let (group, producer) = outbox.reader();
         let topic = of.topic.clone();
         outbox.client_event(
@@ -266,11 +267,29 @@ impl Reads {
     }
 
     /// From an OffsetFetch response, which can also be of a group that the application only monitors.
-    pub(super) fn looked_up(&mut self, of: &TopicPartition, offset: Option<i64>) {
+    pub(super) fn looked_up(&mut self, of: &TopicPartition, offset: Option<i64>, has_failed: bool) {
+        // A failed request does not show that the group has no offset.
+        if let Some(read) = self.all.get_mut(of) {
+            read.jumps.has_no_valid_offset = offset.is_none() && !has_failed;
+        }
         match (self.all.get_mut(of), offset) {
             (Some(read), Some(_)) => read.backlog.committed = offset,
             (Some(read), None) => read.backlog.has_position = false,
             (None, _) => self.looked_up.extend(offset.map(|offset| (of.clone(), offset))),
+        }
+    }
+
+    /// The application has sent ListOffsets, whose partitions the proxy does not decode.
+    pub(super) fn listed_offsets(&mut self, at: Moment) {
+        for read in self.all.values_mut() {
+            read.jumps.listed_end = read.backlog.end(at);
+        }
+    }
+
+    /// What reaches a process after its stop signal is not known to be read.
+    pub(super) fn stopping(&mut self, instance: u32) {
+        for read in self.all.values_mut().filter(|read| read.is_read_by(instance)) {
+            read.jumps.delivered_at_stop = read.backlog.delivered;
         }
     }
 

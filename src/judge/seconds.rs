@@ -157,6 +157,7 @@ impl Tracker {
         self.outbox.group(at, GroupEvent::Process { process: instance.process, member: index, state: of_member });
         if state == ProcessState::Stopping {
             instance.stopping_at.get_or_insert(at);
+            self.reads.stopping(index);
         }
         if state == ProcessState::Paused {
             self.reads.interrupt(index, None, at);

@@ -173,6 +173,7 @@ impl Tracker {
             }
             Body::Produce(produce) => self.produce(at, index, connection, produce),
             Body::Fetch(fetch) => self.fetch(at, index, connection, fetch),
+            _ if call.api == ApiKey::ListOffsets as i16 => self.reads.listed_offsets(at),
             _ => self.coordinator_request(index, call),
         }
         self.follow_authentication(index, connection, call);

@@ -257,6 +257,9 @@ pub(crate) enum AppEvent {
         from: i64,
         to: i64,
         reason: SkipReason,
+        /// It had sent ListOffsets, and went on from the end that the log had then.
+        #[serde(default, skip_serializing_if = "is_default")]
+        is_to_end: bool,
     },
     /// An instance has committed offsets although one of its writes had been unacknowledged for this long.
     CommittedUnacknowledged {

@@ -189,8 +189,8 @@ impl Apps {
                 }
             }
             _ if self.entries > KEPT_MAX => {}
-            AppEvent::Skipped { partition, from, to, reason } => {
-                app.skips.push(Timed { at_ms, what: Skip { partition, offsets: to.abs_diff(from), reason } });
+            AppEvent::Skipped { partition, from, to, reason, is_to_end } => {
+                app.skips.push(Timed { at_ms, what: Skip { partition, offsets: to.abs_diff(from), to, is_to_end, reason } });
             }
             AppEvent::CommittedUnacknowledged { for_us, .. } => app.early_commits.push(millis(time_us - for_us)..at_ms),
             AppEvent::Problem { node, problem, for_us, .. } => {

@@ -177,6 +177,9 @@ pub(crate) struct OpenTransaction {
 pub(crate) struct Skip {
     pub(crate) partition: TopicPartition,
     pub(crate) offsets: u64,
+    /// The offset from which it went on.
+    pub(crate) to: i64,
+    pub(crate) is_to_end: bool,
     pub(crate) reason: SkipReason,
 }
 

@@ -1,4 +1,6 @@
 //! A consumer fetches every offset from its committed one on, as far as the log still has them.
+//!
+//! Without a valid offset, a consumer goes where `auto.offset.reset` says. That can skip records too, but it is no client bug.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -21,6 +23,9 @@ struct Jump {
     /// The log start offset around that time.
     log_start: i64,
     is_in_new_topic: bool,
+    /// The consumer had no valid offset to go on from.
+    is_reset: bool,
+    is_to_end: bool,
 }
 
 /// Of one partition.
@@ -29,6 +34,12 @@ pub(in crate::judge) struct Jumps {
     all: Vec<Jump>,
     /// The topic was created again, and no record of it has been received. Offsets of the former topic say nothing about it.
     is_recreated: bool,
+    /// Since it last received records, the coordinator has had no offset for it, or the leader has found its offset out of range.
+    pub(in crate::judge) has_no_valid_offset: bool,
+    /// The end of the log when the application last sent ListOffsets.
+    pub(in crate::judge) listed_end: Option<i64>,
+    /// The offset after the records that the last reader had received when it got its stop signal.
+    pub(in crate::judge) delivered_at_stop: Option<i64>,
 }
 
 impl Jumps {
@@ -44,18 +55,31 @@ impl Jumps {
         // Before its first commit, a member must continue after the records that it has received.
         let expected = if backlog.is_subscribed && backlog.has_position && !is_new_reader { expected.or(delivered) } else { expected };
         let mut reached = expected.map(|from| from.max(position.max(delivered).unwrap_or(from)));
+        let mut is_reset = self.has_no_valid_offset || (committed.is_none() && delivered.is_none());
+        let delivered_at_stop = if is_new_reader { self.delivered_at_stop.take() } else { None };
+        // Nothing is committed, so nothing tells a new reader where the former one has stopped.
+        let is_taking_over = is_new_reader || (backlog.is_subscribed && self.has_no_valid_offset);
+        if is_taking_over && committed.is_none() && backlog.knows_received() && Some(offset) > position.max(delivered) {
+            reached = position.max(delivered_at_stop.or(delivered));
+            is_reset = true;
+        }
         if self.is_recreated {
             self.all.pop_if(|jump| jump.is_in_new_topic);
             reached = Some(0);
+            is_reset = self.has_no_valid_offset;
         }
         if let Some(reached) = reached.filter(|reached| offset > *reached && self.all.len() < JUMPS_MAX) {
-            self.all.push(Jump { at, instance, offsets: reached..offset, log_start: 0, is_in_new_topic: self.is_recreated });
+            let is_to_end = self.listed_end.is_some_and(|end| offset >= end) && !self.is_recreated;
+            let is_in_new_topic = self.is_recreated;
+            self.all.push(Jump { at, instance, offsets: reached..offset, log_start: 0, is_in_new_topic, is_reset, is_to_end });
         }
+        self.listed_end = None;
     }
 
     /// A response can arrive after the request that follows it on another connection.
     pub(in crate::judge) fn received(&mut self, offsets: Range<i64>) {
         self.is_recreated = false;
+        self.has_no_valid_offset = false;
         for jump in self.all.iter_mut().filter(|jump| offsets.start <= jump.offsets.start) {
             jump.offsets.start = jump.offsets.start.max(offsets.end);
         }
@@ -70,15 +94,17 @@ impl Jumps {
         // A consumer that waits at an offset of the former topic has not skipped anything yet.
         self.all.pop_if(|jump| jump.is_in_new_topic && self.is_recreated);
         let mut events = Vec::new();
-        for Jump { at, instance, offsets, log_start, is_in_new_topic } in self.all.drain(..) {
+        for Jump { at, instance, offsets, log_start, is_in_new_topic, is_reset, is_to_end } in self.all.drain(..) {
             let (from, to) = (log_start.clamp(offsets.start, offsets.end), offsets.end);
-            let skipped = |reason, from, to| (at, AppEvent::Skipped { partition: partition.clone(), from, to, reason });
+            let skipped = |reason, from, to| (at, AppEvent::Skipped { partition: partition.clone(), from, to, reason, is_to_end });
             if offsets.start < from {
                 events.push(skipped(SkipReason::Deleted, offsets.start, from));
             }
             if from < to {
                 events.push(skipped(if is_in_new_topic { SkipReason::TopicRecreated } else { SkipReason::Jump }, from, to));
-                events.push((at, AppEvent::Jumped { instance, partition: partition.clone(), from, to }));
+                if !is_reset {
+                    events.push((at, AppEvent::Jumped { instance, partition: partition.clone(), from, to }));
+                }
             }
         }
         events

@@ -257,6 +257,62 @@ fn a_member_may_not_jump_before_its_first_commit_either() {
     }
 }
 
+impl Script {
+    /// The skipped offsets with whether they reach to the end of the log, and whether that is a client bug.
+    fn skips(self, end_ms: u64) -> (Vec<(i64, i64, bool)>, bool) {
+        let (mut skips, mut is_bug) = (Vec::new(), false);
+        for event in self.events(end_ms) {
+            match event {
+                AppEvent::Skipped { from, to, is_to_end, .. } => skips.push((from, to, is_to_end)),
+                AppEvent::Jumped { .. } => is_bug = true,
+                _ => {}
+            }
+        }
+        (skips, is_bug)
+    }
+}
+
+#[test]
+fn starting_a_new_partition_at_its_end_skips_records_and_is_no_bug() {
+    for (offset, expected) in [(49, vec![(0, 49, true)]), (0, vec![])] {
+        let mut script = Script::member(None);
+        script.apply(100, Input::Leader(LeaderPoll { topics: vec![("orders".into(), None, 0)], offsets: Vec::new() }));
+        script.poll_leader(5_000, 1, 49);
+        script.exchange(5_100, ApiKey::ListOffsets, Body::Other, None);
+        script.read(5_200, offset..50);
+        assert_eq!(script.skips(6_000), (expected, false));
+    }
+}
+
+#[test]
+fn a_new_process_without_a_committed_offset_skips_what_lies_after_its_predecessors_records() {
+    for (offset, expected) in [(30, vec![(10, 30, true)]), (11, vec![]), (0, vec![])] {
+        let mut script = Script::new(Role::App);
+        script.read(0, 0..10);
+        script.apply(100, Input::Process(0, ProcessState::Stopping));
+        script.read(110, 10..11);
+        script.apply(120, Input::Exited(Exit { instance: 0, code: Some(137), is_planned: true, ..Exit::default() }));
+        script.start(2_000);
+        script.poll_leader(2_000, 1, 30);
+        script.exchange(2_100, ApiKey::ListOffsets, Body::Other, None);
+        script.read(2_200, offset..31);
+        assert_eq!(script.skips(3_000), (expected, false), "{offset}");
+    }
+}
+
+#[test]
+fn a_jump_past_the_committed_offset_is_a_bug_unless_that_offset_was_out_of_range() {
+    for (error, is_bug) in [(ErrorCode::OFFSET_OUT_OF_RANGE, false), (ErrorCode::NOT_LEADER_OR_FOLLOWER, true)] {
+        let mut script = Script::new(Role::App);
+        script.read(0, 0..10);
+        script.exchange(10, ApiKey::OffsetCommit, commit(10), None);
+        let call = script.fetch(20, 1, 10);
+        script.respond(25, 1, &call, &result(Some(error)));
+        script.read(30, 50..51);
+        assert_eq!(script.skips(100), (vec![(10, 50, false)], is_bug), "{error}");
+    }
+}
+
 #[test]
 fn one_fetch_between_two_failures_does_not_divide_a_stall() {
     for (fetches_until_ms, expected) in

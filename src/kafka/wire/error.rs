@@ -17,6 +17,7 @@ pub struct ErrorCode(pub i16);
 impl ErrorCode {
     /// -1. Unknown codes are also mapped to it.
     pub const UNKNOWN_SERVER_ERROR: Self = Self(-1);
+    pub(crate) const OFFSET_OUT_OF_RANGE: Self = Self(1);
     /// 2
     pub const CORRUPT_MESSAGE: Self = Self(2);
     /// 3

@@ -17,18 +17,19 @@ use self::skips::Skipped;
 use super::advice::{Case, Proven};
 use super::model::Incident;
 use crate::analyze::Analysis;
-use crate::analyze::apps::model::{App, Timed};
+use crate::analyze::apps::model::{App, Skip, Timed};
 use crate::analyze::effects::Flow;
 use crate::analyze::groups::model::ConsumerGroup;
-use crate::digits::{counted, seconds};
+use crate::digits::{counted, listed, seconds};
 use crate::ids::TopicPartition;
-use crate::judge::bug::BugKind;
 use crate::ordering::Order;
 use crate::record::apps::{Resumed, SkipReason, owner_of};
 use crate::record::audit::AuditCounts;
 
 /// A request that a step interrupts was sent this long before it, at most.
 const IN_FLIGHT_MS: i64 = 1_000;
+
+const JUMPS_NAMED_MAX: usize = 3;
 
 struct DamageBuilder<'a> {
     analysis: &'a Analysis,
@@ -164,7 +165,7 @@ impl DamageBuilder<'_> {
         };
         let dropped = app.lost_without_ack().filter(|_| !app.writes_without_acks());
         let is_unprotected = counts.retried_batches + counts.unanswered_batches > 0 && !counts.requests.contains_key("InitProducerId");
-        let jump = app.bugs.iter().find(|bug| bug.bug == BugKind::OffsetJump);
+        let jump = app.skips.iter().find(|skip| skip.what.reason != SkipReason::Deleted);
         let mut skips =
             self.skip_finding(name, audit.skipped.unwrap_or(0), jump.map_or(DamageCause::Unknown, |_| DamageCause::OffsetReset));
         let ended = app.exits.iter().find(|exit| {
@@ -205,9 +206,10 @@ impl DamageBuilder<'_> {
     /// The offsets that an application passed over on the wire. If it reports what it reads, its audit has the skipped records.
     fn not_fetched(&self, app: &App) -> Vec<DamageFinding> {
         let mut findings = Vec::new();
+        let jumps = describe_jumps(app);
         for (reason, cause, why) in [
             (SkipReason::Deleted, DamageCause::Retention, "retention or DeleteRecords had removed them before it got there"),
-            (SkipReason::Jump, DamageCause::OffsetReset, "it went on from a later offset, although the log still had them"),
+            (SkipReason::Jump, DamageCause::OffsetReset, jumps.as_str()),
             (
                 SkipReason::TopicRecreated,
                 DamageCause::TopicRecreated,
@@ -265,6 +267,22 @@ impl DamageBuilder<'_> {
             advice,
         }
     }
+}
+
+/// Where an application went on after the offsets that it passed over, the earliest first.
+fn describe_jumps(app: &App) -> String {
+    let mut jumps = Vec::from_iter(app.skips.iter().filter(|skip| skip.what.reason == SkipReason::Jump));
+    jumps.order_by_key(|jump| jump.at_ms);
+    let Some(first) = jumps.first() else { return String::new() };
+    let mut places = Vec::new();
+    for Timed { what: Skip { partition, offsets, to, .. }, .. } in jumps.iter().take(JUMPS_NAMED_MAX) {
+        places.push(format!("{partition} at offset {to} instead of {}", to.saturating_sub_unsigned(*offsets)));
+    }
+    if jumps.len() > places.len() {
+        places.push(counted(jumps.len() - places.len(), "more jump"));
+    }
+    let place = if jumps.iter().all(|jump| jump.what.is_to_end) { "the end of the log" } else { "a later offset" };
+    format!("it went on from {place}, first at {} s: {}", seconds(first.at_ms * 1_000), listed(&places))
 }
 
 /// Incident numbers by their summed weight, the greatest first.
