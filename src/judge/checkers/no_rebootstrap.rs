@@ -1,8 +1,11 @@
 //! A client that can reach none of the brokers that it knows returns to its bootstrap servers.
+//!
+//! One that connects again in the end may have been in a long backoff, so it does not have this bug.
 
 use std::time::Duration;
 
 use super::{Instance, StallSegment};
+use crate::clock::SECOND_US;
 use crate::judge::cause::Cause;
 use crate::judge::segment::Why;
 use crate::judge::timing::FAILOVER_TIME;
@@ -28,6 +31,12 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
             return None;
         }
         let second = cut_off.first()?.second;
+        // A listener that refuses connections hides the attempts on it. When brokers move, the bootstrap listeners stay open.
+        let have_moved = instance.stalls().any(|stall| stall.segment.reason.cause == Cause::StaleAddress);
+        let later = instance.within(second * SECOND_US, i64::MAX);
+        if later.iter().any(|one| one.counts.connections > 0 || (one.is_refusing && !have_moved)) {
+            return None;
+        }
         let text = format!(
             "{} had no connection to any broker for {} s from {second} s on, and did not try its bootstrap servers.",
             instance.name,

@@ -84,6 +84,36 @@ fn each_bug_is_distinguished_from_similar_harmless_behaviour() {
 }
 
 #[test]
+fn a_long_backoff_is_no_bug_but_retries_without_a_refresh_are() {
+    let stale = Some((Cause::StaleClientMetadata, Why::NotRefreshed));
+    for (fails_at, expected) in [(&[20][..], &[][..]), (&[20, 21], &[]), (&[20, 25, 30, 35], &[BugKind::NoRefresh])] {
+        let change = |one: &mut AppSecond| {
+            one.counts.lost_connections = u64::from(fails_at.contains(&one.second));
+            one.counts.metadata_requests = u64::from(one.second == 49);
+        };
+        assert_eq!(found(change, stale, &[]), expected, "{fails_at:?}");
+    }
+    let reconnects_late = |one: &mut AppSecond| {
+        one.established = u64::from(!(20..49).contains(&one.second));
+        one.counts.connections = u64::from(one.second == 49);
+    };
+    assert_eq!(found(reconnects_late, Some((Cause::UnreachableLeader, Why::ConnectionsFailed)), &[]), []);
+}
+
+#[test]
+fn silence_is_no_bug_while_a_listener_refuses_connections() {
+    for established in [0, 1] {
+        let change = |one: &mut AppSecond| {
+            one.counts.lost_connections = u64::from(one.second == 20);
+            if one.second >= 20 {
+                (one.established, one.is_refusing) = (established, true);
+            }
+        };
+        assert_eq!(found(change, Some((Cause::StaleClientMetadata, Why::NotRefreshed)), &[]), []);
+    }
+}
+
+#[test]
 fn an_error_that_was_followed_by_a_refresh_needs_no_other() {
     let change = |one: &mut AppSecond| {
         (one.counts.lost_connections, one.counts.metadata_requests) = (u64::from(one.second == 20), u64::from(one.second == 30));
