@@ -15,6 +15,8 @@ use crate::record::apps::AppEvent;
 pub(super) struct Access {
     /// By broker: the last event, its instance and its time.
     last: BTreeMap<BrokerId, (AccessEvent, Option<u32>, Moment)>,
+    /// The last recorded connection to each bootstrap address.
+    bootstrapped_at: BTreeMap<BrokerId, Moment>,
     /// Until then, a correct client may still try an address without a broker.
     pub(super) may_be_stale_until: Moment,
 }
@@ -34,6 +36,13 @@ impl Tracker {
         if self.access.last.get(&node).is_none_or(|last| (last.0, last.1) != (what, instance) || at.since(last.2) >= RESOLUTION) {
             self.access.last.insert(node, (what, instance, at));
             self.outbox.event(at, AppEvent::Access { instance, node, what });
+        }
+    }
+
+    pub(super) fn report_bootstrap(&mut self, at: Moment, node: BrokerId) {
+        if self.access.bootstrapped_at.get(&node).is_none_or(|last| at.since(*last) >= RESOLUTION) {
+            self.access.bootstrapped_at.insert(node, at);
+            self.outbox.event(at, AppEvent::Bootstrapped { node });
         }
     }
 

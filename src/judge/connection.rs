@@ -92,7 +92,9 @@ impl Tracker {
         self.signals.attempts.attempted(at, instance);
         if let Some(index) = instance {
             self.count_connection(index, is_bootstrap);
-            if !is_bootstrap {
+            if is_bootstrap {
+                self.report_bootstrap(at, node);
+            } else {
                 self.follow_addresses(at, index);
             }
         }

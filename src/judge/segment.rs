@@ -55,6 +55,8 @@ pub(crate) enum Why {
     /// Another broker had not applied the change.
     NotApplied,
     NotRefreshed,
+    /// The client used one bootstrap address, and learned the new leader there once that broker was back.
+    OneBootstrapAddress,
     /// The client refreshed its metadata only after a request timed out.
     RefreshedOnTimeout,
     /// A Metadata request or a new connection got no response.

@@ -286,6 +286,10 @@ pub(crate) enum AppEvent {
         attempts: u32,
         for_us: i64,
     },
+    /// It has connected to the bootstrap address of this broker. Repetitions within a second are left out.
+    Bootstrapped {
+        node: BrokerId,
+    },
     /// The run ended while work was pending and its allowance had not run out.
     Undecided,
     /// Its committed offset stays here, while its outputs show that it processes the later records.

@@ -292,6 +292,12 @@ impl IncidentBuilder<'_> {
         if waits_on {
             incident.remark("after the refresh, it still waited for its requests to the former leader".to_owned());
         }
+        if is_stale
+            && incident.is_open()
+            && let Some(node) = self.explainer.silent_bootstrap(group, &(main.from_us..main.until_us))
+        {
+            incident.remark(format!("it had used only one bootstrap address, that of broker {node}, which was down"));
+        }
         let is_of_connection = matches!(
             main.reason.cause,
             Cause::StaleBroker | Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::UnansweredRequest

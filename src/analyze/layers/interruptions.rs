@@ -25,6 +25,8 @@ struct AppInterruptions {
     rebalances: Vec<Range<i64>>,
     went_down_us: Vec<i64>,
     acks: BTreeSet<i16>,
+    /// When it connected to the bootstrap address of each broker.
+    bootstraps_us: BTreeMap<BrokerId, Vec<i64>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -49,6 +51,7 @@ impl Interruptions {
                     None => app.injected.push(time_us - SECOND_US / 4..until_us),
                 }
             }
+            AppEvent::Bootstrapped { node } if self.quota.take() => app.bootstraps_us.entry(*node).or_default().push(time_us),
             AppEvent::Rebalance { took_us, .. } if self.quota.take() => app.rebalances.push(time_us - took_us..time_us),
             AppEvent::Exit(_) | AppEvent::Process { state: ProcessState::Paused, .. } if self.quota.take() => {
                 app.went_down_us.push(time_us);
@@ -60,6 +63,13 @@ impl Interruptions {
     /// Whether the wire shows that a group does not wait for followers.
     pub(super) fn needs_only_leader(&self, group: &str) -> bool {
         app_of_reader(group).is_some() || self.apps.get(group).is_some_and(|app| !app.acks.is_empty() && !app.acks.contains(&-1))
+    }
+
+    /// The broker behind the only bootstrap address that an application used in the whole run, and when it connected there.
+    pub(super) fn only_bootstrap(&self, group: &str) -> Option<(BrokerId, &[i64])> {
+        let bootstraps_us = &self.apps.get(owner_of(group))?.bootstraps_us;
+        let (node, times_us) = bootstraps_us.first_key_value()?;
+        (bootstraps_us.len() == 1).then_some((*node, times_us))
     }
 
     /// The interruptions of an outage, the most specific first. They can overlap.

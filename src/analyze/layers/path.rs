@@ -19,6 +19,7 @@ mod propagation;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::rc::Rc;
 
 use self::behaviour::AppBehaviour;
@@ -128,6 +129,13 @@ impl<'a> OutageExplainer<'a> {
         let mut learned = moves.filter_map(|change| clients.learned_by(clients.client_of(wait.producer_key)?, change, index));
         let during = wait.from_us..=wait.until_us.unwrap_or(self.end_us);
         learned.any(|learned| during.contains(&learned.time_us) && super::text::reason(self.layers, &learned) == "age")
+    }
+
+    /// The broker behind an application's only bootstrap address, if it did not respond in any of this time.
+    pub(crate) fn silent_bootstrap(&self, group: &str, during: &Range<i64>) -> Option<BrokerId> {
+        let (node, _) = self.layers.interruptions.only_bootstrap(group)?;
+        let silences = self.layers.health.silences(node, during);
+        silences.iter().any(|silence| silence.during.start <= during.start && during.end <= silence.during.end).then_some(node)
     }
 
     /// Whether the outage ended when the client's request timeout first expired on a connection.

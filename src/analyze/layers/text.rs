@@ -119,6 +119,9 @@ pub(crate) fn clause(reason: Reason, group: &str) -> Option<String> {
         Why::StaleLeader => format!("{broker} had stale metadata and still acted as the leader"),
         Why::NotApplied => format!("{broker} had not applied the controller's change"),
         Why::NotRefreshed => format!("`{group}` had not refreshed its metadata"),
+        Why::OneBootstrapAddress => {
+            format!("`{group}` used only one bootstrap address, that of {broker}, and found the new leader there once that broker was back")
+        }
         Why::RefreshedOnTimeout => format!("`{group}` kept using the former leader until a request timed out"),
         Why::Unanswered => format!("`{group}` waited for metadata from {broker}, which did not respond"),
         Why::InFlight => format!("earlier batches were still in flight to the former leader, {broker}"),

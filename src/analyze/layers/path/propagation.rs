@@ -175,6 +175,9 @@ impl<'a> Walk<'a> {
         if let Some(responder) = learned.map_or_else(last_node, |learned| learned.node) {
             self.until_applied(responder, update, (Cause::StaleBroker, Why::NotApplied), to_us);
         }
+        if let Some(learned) = learned {
+            self.until_bootstrap_returned(update, learned);
+        }
         let has_timed_out = clients.connections_ended(client, self.at_us..=to_us).any(|ended| ended.is_timeout);
         let why = if has_timed_out { Why::RefreshedOnTimeout } else { Why::NotRefreshed };
         let stale = reason(Cause::StaleClientMetadata, Layer::ClientCache, None, why);
@@ -189,6 +192,24 @@ impl<'a> Walk<'a> {
             self.blame(reason(cause, Layer::Route, Some(node), Why::Unanswered), until_us.min(to_us));
         }
         self.advance(stale, update.origin, to_us);
+    }
+
+    /// Connections to a broker that is down are refused unseen. The client's return to that address shows that it was waiting for it.
+    fn until_bootstrap_returned(&mut self, update: Update<'_>, learned: Discovery) {
+        let group = self.layers.index.group_name(self.wait.producer_key.group);
+        let Some((node, connected_us)) = self.layers.interruptions.only_bootstrap(group) else { return };
+        let during = self.at_us..learned.time_us;
+        let has_returned = connected_us.iter().any(|at_us| (learned.time_us - BACKOFF_US..=learned.time_us).contains(at_us));
+        // The source of a reader's metadata is not recorded.
+        if !has_returned || learned.node.is_some_and(|source| source != node) {
+            return;
+        }
+        for silence in self.layers.health.silences(node, &during) {
+            if silence.during.start <= self.at_us {
+                let waiting = reason(Cause::StaleClientMetadata, Layer::ClientCache, Some(node), Why::OneBootstrapAddress);
+                self.advance(waiting, update.origin, silence.during.end.min(learned.time_us));
+            }
+        }
     }
 
     /// An idempotent producer's batches wait behind those in flight to the former leader. The evidence is that broker's late response, a
