@@ -61,6 +61,10 @@ pub(super) struct Backlog {
     retry: Option<Retry>,
     /// When a Fetch request last went back.
     went_back_at: Moment,
+    /// The topic was created again, and no Fetch request has succeeded since. Until then, offsets can be those of the deleted topic.
+    pub(super) awaits_new_topic: bool,
+    /// The last fetch offset in that time.
+    unconfirmed_position: Option<i64>,
 }
 
 impl Backlog {
@@ -170,6 +174,10 @@ impl Backlog {
     }
 
     pub(super) fn requested(&mut self, at: Moment, offset: i64, is_new_reader: bool) {
+        if self.awaits_new_topic {
+            self.unconfirmed_position = Some(offset);
+            return;
+        }
         if Some(offset) < self.position {
             self.went_back_at = at;
         }
@@ -180,12 +188,20 @@ impl Backlog {
         self.position = Some(offset);
     }
 
+    /// A Fetch request has succeeded.
+    pub(super) fn served(&mut self) {
+        if std::mem::take(&mut self.awaits_new_topic) {
+            self.position = self.unconfirmed_position;
+        }
+    }
+
     /// Forgets the offsets of a topic that was deleted. Returns whether the reader has already gone back, and so reads the new one.
     pub(super) fn recreated(&mut self) -> bool {
         let has_followed = self.end.is_some_and(|(_, polled_at)| self.went_back_at >= polled_at);
         let commits = std::mem::take(&mut self.commits).into_iter().map(|(group, old)| (group, Committed { offset: None, ..old }));
         let position = if has_followed { self.position } else { None };
         *self = Self { is_new: true, start: Some(0), position, commits: commits.collect_tree(), ..Self::default() };
+        self.awaits_new_topic = !has_followed;
         has_followed
     }
 

@@ -152,7 +152,7 @@ impl Reads {
         read.rewinds.requested(offset);
         read.backlog.requested(at, offset, former != Some(reader));
         let is_progress = !read.backlog.is_decided_by_commits() && read.backlog.retried_offset().is_none();
-        if before.is_none() || (before < Some(offset) && is_progress) {
+        if !read.backlog.awaits_new_topic && (before.is_none() || (before < Some(offset) && is_progress)) {
             self.sample.processed += before.map_or(0, |before| offset.abs_diff(before));
             self.advance(at, &[of], before.is_some(), outbox);
         }
@@ -168,6 +168,7 @@ impl Reads {
         outbox: &mut Outbox,
     ) {
         let Some(read) = self.all.get_mut(of) else { return };
+        read.backlog.served();
         read.served(at, since, of, &self.profile, outbox);
         if read.last_ok.replace(at).is_none() {
             let (group, producer) = outbox.reader();
@@ -299,6 +300,9 @@ impl Reads {
         let mut records = 0;
         for (name, offset) in offsets {
             let Some(PartitionRead { backlog, rewinds, at_commit, .. }) = self.all.get_mut(name) else { continue };
+            if backlog.awaits_new_topic {
+                continue;
+            }
             let before = backlog.progress();
             rewinds.committed(at, backlog.commit(group, *offset), *offset, by.member);
             if backlog.is_decided_by_commits() && backlog.progress() > before {

@@ -308,6 +308,11 @@ impl ClientHistory {
         Discovery { time_us: seen.time_us, node, reason, is_hint }
     }
 
+    /// The clients of a group that have sent Metadata requests.
+    pub(crate) fn senders(&self, group: u32) -> Vec<ProducerKey> {
+        self.requests.keys().copied().filter(|sender| sender.group == group).collect()
+    }
+
     pub(crate) fn requests(&self, client: ProducerKey, from_us: i64, until_us: i64) -> impl Iterator<Item = &CompletedRequest> {
         let request = self.requests.get(&client).into_iter().flatten();
         request.filter(move |request| request.time_us >= from_us && request.sent_us <= until_us)

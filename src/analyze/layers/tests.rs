@@ -210,6 +210,18 @@ fn the_cause_is_unknown_if_the_client_reports_no_leaders() {
     assert_eq!(bottleneck.in_words, text);
 }
 
+#[test]
+fn a_client_that_got_current_metadata_is_not_said_to_lack_a_refresh() {
+    for (has_refreshed, is_blamed) in [(false, true), (true, false)] {
+        let mut stream = elected(&[1, 2, 3]);
+        if has_refreshed {
+            stream = stream.requested(STEADY, succeeded(1, "produce_error", 4), 10_200);
+        }
+        let text = bottleneck(&stream.gap(STEADY, 10_030, None).end(40_000), 1).in_words;
+        assert_eq!(text.contains("had not refreshed"), is_blamed, "{text}");
+    }
+}
+
 /// A paused leader is fenced only when its session expires, and its clients wait even longer for its response.
 #[test]
 fn a_client_that_waits_for_a_paused_leader_has_stale_metadata() {

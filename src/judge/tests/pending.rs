@@ -130,6 +130,28 @@ fn a_topic_that_was_created_again_must_be_read_from_its_start() {
 }
 
 #[test]
+fn offsets_of_a_deleted_topic_are_no_progress_in_the_new_one() {
+    for (follows, expected) in [(false, vec![(Some(300), Some(300))]), (true, vec![])] {
+        let mut script = Script::new(Role::App);
+        script.poll_log(0, 1, 0..100);
+        script.read(100, 0..100);
+        script.exchange(200, ApiKey::OffsetCommit, commit(100), None);
+        let outcome = script.run(1_000, |script, ms| {
+            script.poll_log(ms, 2, 0..300);
+            if follows && ms >= 2_000 {
+                script.read(ms, if ms == 2_000 { 0..300 } else { 300..300 });
+                script.exchange(ms, ApiKey::OffsetCommit, commit(300), None);
+            } else {
+                let call = script.fetch(ms, 1, 100);
+                script.respond(ms, 1, &call, &result(Some(ErrorCode(100))));
+                script.exchange(ms, ApiKey::OffsetCommit, commit(100), None);
+            }
+        });
+        assert_eq!(Vec::from_iter(outcome.stalls.iter().map(|stall| (stall.unread, stall.not_fetched))), expected);
+    }
+}
+
+#[test]
 fn a_failed_sasl_exchange_is_recorded_once_per_second() {
     let mut script = Script::new(Role::App);
     (1..=20).for_each(|turn| script.exchange(1_000 + turn * 100, ApiKey::SaslAuthenticate, Body::Other, Some(ErrorCode(58))));

@@ -6,8 +6,9 @@
 use super::Walk;
 use super::delivery::{BACKOFF_US, rejection};
 use crate::analyze::evidence::proof::UNOBSERVED;
+use crate::analyze::layers::Layers;
 use crate::analyze::layers::caches::Serving;
-use crate::analyze::layers::clients::{Discovery, OUT_OF_ORDER};
+use crate::analyze::layers::clients::{CompletedRequest, Discovery, OUT_OF_ORDER};
 use crate::analyze::layers::index::ProducerKey;
 use crate::analyze::layers::log::{ChangeKind, PartitionChange};
 use crate::clock::SECOND_US;
@@ -165,7 +166,7 @@ impl<'a> Walk<'a> {
 
     fn until_learned(&mut self, update: Update<'_>, client: ProducerKey, learned: Option<Discovery>) {
         let clients = &self.layers.clients;
-        let to_us = learned.map_or(self.end_us, |learned| learned.time_us);
+        let mut to_us = learned.map_or(self.end_us, |learned| learned.time_us);
         if to_us <= self.at_us {
             return;
         }
@@ -175,8 +176,9 @@ impl<'a> Walk<'a> {
         if let Some(responder) = learned.map_or_else(last_node, |learned| learned.node) {
             self.until_applied(responder, update, (Cause::StaleBroker, Why::NotApplied), to_us);
         }
-        if let Some(learned) = learned {
-            self.until_bootstrap_returned(update, learned);
+        match learned {
+            Some(learned) => self.until_bootstrap_returned(update, learned),
+            None => to_us = self.first_refresh_us(update).unwrap_or(to_us).min(to_us),
         }
         let has_timed_out = clients.connections_ended(client, self.at_us..=to_us).any(|ended| ended.is_timeout);
         let why = if has_timed_out { Why::RefreshedOnTimeout } else { Why::NotRefreshed };
@@ -192,6 +194,22 @@ impl<'a> Walk<'a> {
             self.blame(reason(cause, Layer::Route, Some(node), Why::Unanswered), until_us.min(to_us));
         }
         self.advance(stale, update.origin, to_us);
+    }
+
+    /// When the client first got metadata from a broker that had the change. What it made of that is not always recorded.
+    fn first_refresh_us(&self, update: Update<'_>) -> Option<i64> {
+        let Layers { clients, index, .. } = self.layers;
+        // Any instance of an application can read a partition, and their requests are recorded under the application's name.
+        let senders = match app_of_reader(index.group_name(self.wait.producer_key.group)) {
+            Some(app) => clients.senders(index.groups.find(&app.to_owned())?),
+            None => Vec::from_iter(self.client),
+        };
+        let requests = senders.into_iter().flat_map(|sender| clients.requests(sender, update.written_us(), self.end_us));
+        let has_change = |request: &&CompletedRequest| {
+            let (_, reported_us) = self.applied_us(request.node, update);
+            request.is_applied && request.sent_us >= reported_us.max(update.written_us())
+        };
+        requests.filter(has_change).map(|request| request.time_us).min()
     }
 
     /// Connections to a broker that is down are refused unseen. The client's return to that address shows that it was waiting for it.
