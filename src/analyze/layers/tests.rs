@@ -165,15 +165,20 @@ fn a_wait_that_a_later_step_ends_is_explained_by_that_steps_records() {
 }
 
 #[test]
-fn a_leader_that_rejects_requests_for_a_while_is_named_with_its_error() {
-    let stream = rejecting(78)
-        .requested(STEADY, succeeded(1, "produce_error", 4), 10_200)
-        .learned(STEADY, MOVED, 1, 4, 10_200)
-        .routed(STEADY, 3, 10_210)
-        .serves(3, MOVED, None, 13_000)
-        .gap(STEADY, 10_030, Some(13_020));
-    let text = "orders/0: 2.8 of 3.0 s because broker 3 returned OFFSET_NOT_AVAILABLE (78)";
-    assert_eq!(outline(&bottleneck(&stream.end(40_000), 1)), (Layer::Servable, Some(3), None, false, text));
+fn a_leaders_error_is_named_only_if_the_client_got_it_and_not_just_the_probe() {
+    for (code, why) in
+        [(78, "broker 3 returned OFFSET_NOT_AVAILABLE (78)"), (6, "the new leader, broker 3, did not serve the partition yet")]
+    {
+        let stream = rejecting(78)
+            .requested(STEADY, succeeded(1, "produce_error", 4), 10_200)
+            .learned(STEADY, MOVED, 1, 4, 10_200)
+            .routed(STEADY, 3, 10_210)
+            .rejected(STEADY, 3, code, 10_220)
+            .serves(3, MOVED, None, 13_000)
+            .gap(STEADY, 10_030, Some(13_020));
+        let text = format!("orders/0: 2.8 of 3.0 s because {why}");
+        assert_eq!(outline(&bottleneck(&stream.end(40_000), 1)), (Layer::Servable, Some(3), None, false, text.as_str()));
+    }
 }
 
 #[test]
