@@ -41,6 +41,8 @@ pub(super) struct WireMetrics {
     previous: Option<Moment>,
     served_after: Option<Moment>,
     injected_until: Moment,
+    /// The last recorded injection of each error.
+    injected_errors: BTreeMap<i16, Moment>,
     written: Vec<AppEvent>,
     pub(super) topics: BTreeSet<TopicName>,
     /// The topics that it has written to.
@@ -94,7 +96,14 @@ impl Tracker {
         self.reads.profile.disturbed_at = at + lasts;
         if at + lasts > self.metrics.injected_until + INJECTION_INTERVAL {
             self.metrics.injected_until = at + lasts;
-            self.outbox.event(at, AppEvent::Injected { for_us: lasts.as_micros() as i64 });
+            self.outbox.event(at, AppEvent::Injected { for_us: lasts.as_micros() as i64, error: None });
+        }
+    }
+
+    pub(super) fn injected_error(&mut self, at: Moment, code: i16) {
+        if self.metrics.injected_errors.get(&code).is_none_or(|last| at.since(*last) > INJECTION_INTERVAL) {
+            self.metrics.injected_errors.insert(code, at);
+            self.outbox.event(at, AppEvent::Injected { for_us: 0, error: Some(code) });
         }
     }
 

@@ -76,7 +76,8 @@ pub(crate) enum Why {
     ConnectionsFailed,
     /// The leader was running, and the client's new connections were closed before their first response.
     ConnectionsClosed,
-    Injected,
+    /// With the error, if the fault put one into a response.
+    Injected(Option<i16>),
     Rebalancing,
     /// The process that had been reading the partition exited or was paused.
     ProcessDown,

@@ -38,6 +38,29 @@ pub(super) struct ConnectionSignals {
     has_failed: bool,
     /// A request was waiting when it ended.
     was_waiting: bool,
+    /// The correlation IDs of the requests in flight to which the proxy responds itself.
+    intercepted: Vec<i32>,
+    /// When the proxy last changed a response of the broker.
+    rewritten_at: Option<Moment>,
+}
+
+impl ConnectionSignals {
+    /// The proxy reports a fault at the very time of the request that it intercepts, or of the response that it changes.
+    fn injected(&mut self, at: Moment, last_call: Option<&Call>) {
+        match last_call {
+            Some(call) if call.sent_at == at && !self.intercepted.contains(&call.correlation_id) => {
+                self.intercepted.push(call.correlation_id);
+            }
+            _ => self.rewritten_at = Some(at),
+        }
+    }
+
+    /// Whether the response that arrives now is the proxy's.
+    fn take_injected(&mut self, at: Moment, call: &Call) -> bool {
+        let position = self.intercepted.iter().position(|id| *id == call.correlation_id);
+        let is_intercepted = position.map(|position| self.intercepted.remove(position)).is_some();
+        self.rewritten_at.take() == Some(at) || is_intercepted
+    }
 }
 
 /// The long poll of a Fetch request is no wait.
@@ -105,7 +128,7 @@ impl Signals {
         }
     }
 
-    fn response(&mut self, at: Moment, connection: &mut Connection, call: &Call, reply: &Reply) {
+    fn response(&mut self, at: Moment, connection: &mut Connection, call: &Call, reply: &Reply, is_injected: bool) {
         let (api, node) = (Some(call.api), Some(connection.node));
         self.second.add(Signal::Responses { api }, node, 1, at.since(call.sent_at), String::new);
         if let Some(ms) = reply.throttle_ms {
@@ -113,7 +136,9 @@ impl Signals {
         }
         for code in errors_of(reply).into_iter().filter(|code| !code.is_protocol_step(api)) {
             let message = reply.message(code).unwrap_or_default();
-            self.second.add(Signal::Error { api, code: code.0 }, node, 1, Duration::ZERO, || message.to_owned());
+            let signal =
+                if is_injected { Signal::InjectedError { api: call.api, code: code.0 } } else { Signal::Error { api, code: code.0 } };
+            self.second.add(signal, node, 1, Duration::ZERO, || message.to_owned());
             let failure = if matches!(ApiKey::try_from(call.api), Ok(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)) {
                 self.failed(at, connection, Stage::Login, if message.is_empty() { code.default_message() } else { message });
                 Failure::Connection { stage: Stage::Login }
@@ -149,7 +174,15 @@ impl Tracker {
                     connection.signals.offsets.entry(partition.clone()).or_default().0 = offset;
                 }
             }
-            (OnWire::Response(_, _, reply), Some(call)) => self.signals.response(at, connection, call, reply),
+            (OnWire::Response(_, _, reply), Some(call)) => {
+                let is_injected = connection.signals.take_injected(at, call);
+                self.signals.response(at, connection, call, reply, is_injected);
+                if is_injected && let Some(code) = errors_of(reply).first() {
+                    self.injected_error(at, code.0);
+                }
+            }
+            // A fault with a duration delays or throttles a response, and leaves its errors as they are.
+            (OnWire::Injected(Duration::ZERO), _) => connection.signals.injected(at, connection.calls.last().map(|call| &**call)),
             (OnWire::Unanswered(_), Some(call)) => connection.signals.was_waiting |= is_waiting(call, at),
             (OnWire::Access(event), _) => {
                 failure_of(*event).into_iter().for_each(|(stage, text)| self.signals.failed(at, connection, stage, text));

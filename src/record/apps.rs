@@ -116,6 +116,9 @@ pub(crate) enum AppEvent {
     /// Protocol faults were applied from now on for this long.
     Injected {
         for_us: i64,
+        /// The error that the fault put into a response.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        error: Option<i16>,
     },
     /// The fetch position or the committed offset has changed.
     Offsets {

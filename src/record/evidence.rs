@@ -71,6 +71,8 @@ pub(crate) enum Signal {
     Waiting { api: Option<i16> },
     /// Errors in responses, whether retried or not, with the broker's message. An error that is a step of the protocol is none.
     Error { api: Option<i16>, code: i16 },
+    /// Errors that the proxy put into responses.
+    InjectedError { api: i16, code: i16 },
     /// Responses with a throttle time, with the longest.
     Throttled { api: Option<i16> },
     /// Connections that failed, with the client's message.

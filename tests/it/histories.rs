@@ -172,7 +172,7 @@ fn a_cause_names_its_evidence_or_makes_no_claim() {
         ("split-loop", "Cause Broker 1 returned MESSAGE_TOO_LARGE", "unknown 2"),
         ("false-hang", "Fix request timeout: Lower it", "HANG"),
         ("debezium-finite-input", "to shop.public.orders/", "connect-offsets"),
-        ("flink-exactly-once", "the process of `app` was down", "rebalanc"),
+        ("flink-exactly-once", "was down or starting", "rebalanc"),
         ("offsets-min-isr", "__consumer_offsets/0 had an ISR of 1, below its minimum of 2", "socket.timeout.ms"),
         ("connection-limit", "broker 1 got max.connections.per.ip=60", " Fix "),
         ("zone-loss", "all replicas of orders/0 are in rack a", "Add a replica"),

@@ -120,6 +120,8 @@ impl Signals {
                     (&mut evidence.causes, observed(cause, Layer::Route, Observed::Failed(stage)), RECONNECT_US)
                 }
                 What::Failed(_) => (&mut evidence.failures, Reason { layer: Layer::Route, ..unknown }, RETRY_US),
+                // It says nothing about the brokers, and `layers::interruptions` has the time that it explains.
+                What::Error(..) if key.is_injected => (&mut evidence.failures, unknown, 0),
                 What::Error(code, api) => match cause_of_error(code) {
                     Some(cause) => {
                         // Any broker can return an error for another API, and it then concerns every partition.

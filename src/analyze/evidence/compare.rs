@@ -132,7 +132,7 @@ impl Comparison<'_> {
                 next.second == sample.second
             });
             let of_nodes = || requests().filter(move |(of, ..)| *of == api);
-            let whole = Key { what: What::Responses(api), node: None, reporter: Reporter::Client };
+            let whole = Key { what: What::Responses(api), node: None, reporter: Reporter::Client, is_injected: false };
             if let Some(mut repeated) = self.repeated(&whole, &total, healthy) {
                 let seconds = seconds_of(&repeated.during_us);
                 let sum = |series: &Series| series.within(&seconds).iter().map(|sample| sample.count).sum::<u64>();
@@ -267,7 +267,7 @@ impl Comparison<'_> {
                     ChangeKind::Stopped => is_same_time && first.nodes == one.nodes,
                     ChangeKind::Slowed | ChangeKind::Cpu => first.what == one.what && 2 * one.max_us > first.max_us,
                     ChangeKind::BufferFull => false,
-                    _ => first.what == one.what,
+                    _ => first.what == one.what && first.is_injected == one.is_injected,
                 };
                 first.kind == one.kind && is_alike
             };

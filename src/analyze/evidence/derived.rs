@@ -24,7 +24,7 @@ use crate::record::layer_events::ControllerChange;
 const BATCH_BYTES_MAX: u64 = 1 << 20;
 
 fn key(what: What, node: Option<BrokerId>) -> Key {
-    Key { what, node, reporter: Reporter::OtherEvents }
+    Key { what, node, reporter: Reporter::OtherEvents, is_injected: false }
 }
 
 /// The stage of a producer's `DisconnectCause`, or of a consumer's kind of error.
@@ -69,7 +69,7 @@ impl Signals {
             {
                 let what = broker_code(kind, *code).map_or_else(|| What::RecordsFailed(kind.clone()), |code| What::Error(code, None));
                 let sample = Sample { second: first_us.div_euclid(SECOND_US), count: *count, max_us: 0 };
-                self.add(Some(group), Key { what, node: None, reporter: Reporter::Records }, sample, text);
+                self.add(Some(group), Key { reporter: Reporter::Records, ..key(what, None) }, sample, text);
             }
             Event::ConsumerSecond(consumer) => {
                 if consumer.end_to_end_max_us > 0 {

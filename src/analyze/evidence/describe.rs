@@ -23,6 +23,7 @@ pub(super) struct Found {
     pub(super) what: What,
     pub(super) nodes: Vec<BrokerId>,
     pub(super) counts_records: bool,
+    pub(super) is_injected: bool,
     pub(super) during_us: Range<i64>,
     /// The number of unusual seconds. The next two fields are of those.
     pub(super) seconds: usize,
@@ -42,6 +43,7 @@ impl Found {
             what: key.what.clone(),
             nodes: Vec::from_iter(key.node),
             counts_records: key.reporter == Reporter::Records,
+            is_injected: key.is_injected,
             during_us,
             seconds: samples.len(),
             count: samples.iter().map(|sample| sample.count).sum(),
@@ -166,7 +168,8 @@ fn statement(subject: &str, found: &Found) -> String {
         }
         What::Error(code, api) => {
             let place = api.map_or_else(String::new, |api| format!(" in {} responses", api_name(api)));
-            format!("{subject} got {} {}{place}{}", ErrorCode(*code).name(), times(count), with("from"))
+            let source = if found.is_injected { ", injected by the proxy".to_owned() } else { with("from") };
+            format!("{subject} got {} {}{place}{source}", ErrorCode(*code).name(), times(count))
         }
         What::RecordsFailed(kind) => format!("{} of {subject} got no acknowledgement, with {kind}", number_of("record")),
         What::Throttled(api) => {

@@ -109,6 +109,8 @@ struct Key {
     what: What,
     node: Option<BrokerId>,
     reporter: Reporter,
+    /// An error that came from the proxy, and not from the node.
+    is_injected: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -189,6 +191,7 @@ impl Signals {
                 Signal::Responses { api } => (What::Responses(*api), *count, text),
                 Signal::Waiting { api } => (What::Responses(*api), 0, text),
                 Signal::Error { api, code } => (What::Error(*code, *api), *count, text),
+                Signal::InjectedError { api, code } => (What::Error(*code, Some(*api)), *count, text),
                 Signal::Throttled { api } => (What::Throttled(*api), *count, text),
                 Signal::Failed { stage } => (What::Failed(*stage), *count, text),
                 Signal::BufferFull => (What::BufferFull, *count, text),
@@ -197,7 +200,8 @@ impl Signals {
                 Signal::MemberLeft { member } => (What::MemberLeft, *count, member.as_str()),
                 Signal::Logged { kind } => (What::Logged(kind.clone()), *count, text),
             };
-            self.add(client, Key { what, node, reporter }, Sample { second: *second, count, max_us: *max_us }, text);
+            let is_injected = matches!(signal, Signal::InjectedError { .. });
+            self.add(client, Key { what, node, reporter, is_injected }, Sample { second: *second, count, max_us: *max_us }, text);
         }
     }
 

@@ -70,6 +70,16 @@ fn an_error_without_a_rule_is_listed_first_and_names_no_cause() {
 }
 
 #[test]
+fn an_injected_error_is_not_the_brokers() {
+    let injected = [(STALL, (Signal::InjectedError { api: 0, code: 19 }, 2, 3, 0, ""))];
+    assert_eq!(
+        changes(&injected)[0],
+        "20.0 to 30.0 s: `steady` got NOT_ENOUGH_REPLICAS 30 times in Produce responses, injected by the proxy"
+    );
+    assert_eq!([incident(&injected).cause, incident(&[(STALL, error(PRODUCE, 19, ""))]).cause], [Cause::Unknown, Cause::NotEnoughReplicas]);
+}
+
+#[test]
 fn what_also_happens_in_healthy_time_is_left_out() {
     let routine = error(METADATA, 3, "");
     let long_poll = (Signal::Responses { api: Some(1) }, 2, 1, 5_000, "");
@@ -224,7 +234,7 @@ fn a_slow_warm_up_does_not_hide_a_much_longer_delay_of_records() {
         let mut signals = Signals::default();
         let before = (0..STALL.start).map(|second| (second, if second < 3 { 2_000_000 } else { 50_000 }));
         for (second, max_us) in before.chain([(STALL.end - 1, delay_us)]) {
-            let key = super::Key { what: super::What::Delivered, node: None, reporter: super::Reporter::OtherEvents };
+            let key = super::Key { what: super::What::Delivered, node: None, reporter: super::Reporter::OtherEvents, is_injected: false };
             signals.add(Some("reader"), key, super::Sample { second, count: 10, max_us }, "");
         }
         let changes = signals.compare(20_000_000..30_000_000, &(0..40_000_000), &[]).of_client("reader");

@@ -21,7 +21,8 @@ const RETRY_TIME: Duration = Duration::from_millis(1_300);
 #[derive(Clone, Debug, Default)]
 struct AppInterruptions {
     access: Vec<TimedAccess>,
-    injected: Vec<Range<i64>>,
+    /// By the error that the faults put into responses, if any.
+    injected: BTreeMap<Option<i16>, Vec<Range<i64>>>,
     rebalances: Vec<Range<i64>>,
     went_down_us: Vec<i64>,
     acks: BTreeSet<i16>,
@@ -43,12 +44,13 @@ impl Interruptions {
             &AppEvent::Access { instance, node, what } if self.quota.take() => {
                 app.access.push(TimedAccess { at_us: time_us, instance, node, what });
             }
-            AppEvent::Injected { for_us } if self.quota.take() => {
+            AppEvent::Injected { for_us, error } if self.quota.take() => {
                 let until_us = time_us + for_us + RETRY_TIME.as_micros() as i64;
-                match app.injected.last_mut().filter(|last| last.end >= time_us) {
+                let periods = app.injected.entry(*error).or_default();
+                match periods.last_mut().filter(|last| last.end >= time_us) {
                     Some(last) => last.end = until_us.max(last.end),
                     // The request that it hit was sent a moment earlier.
-                    None => app.injected.push(time_us - SECOND_US / 4..until_us),
+                    None => periods.push(time_us - SECOND_US / 4..until_us),
                 }
             }
             AppEvent::Bootstrapped { node } if self.quota.take() => app.bootstraps_us.entry(*node).or_default().push(time_us),
@@ -63,6 +65,11 @@ impl Interruptions {
     /// Whether the wire shows that a group does not wait for followers.
     pub(super) fn needs_only_leader(&self, group: &str) -> bool {
         app_of_reader(group).is_some() || self.apps.get(group).is_some_and(|app| !app.acks.is_empty() && !app.acks.contains(&-1))
+    }
+
+    pub(super) fn is_injected(&self, group: &str, code: i16, at_us: i64) -> bool {
+        let periods = self.apps.get(owner_of(group)).and_then(|app| app.injected.get(&Some(code)));
+        periods.is_some_and(|periods| periods.iter().any(|during| during.contains(&at_us)))
     }
 
     /// The broker behind the only bootstrap address that an application used in the whole run, and when it connected there.
@@ -82,7 +89,10 @@ impl Interruptions {
         for (during, _) in &mut all {
             during.end = app.went_down_us.iter().copied().filter(|down_us| *down_us > during.start).fold(during.end, i64::min);
         }
-        all.extend(app.injected.iter().map(|during| period(during, Cause::ProtocolFault, Why::Injected)));
+        // Every fault is also recorded without its error, and that entry sorts first.
+        for (error, periods) in app.injected.iter().rev() {
+            all.extend(periods.iter().map(|during| period(during, Cause::ProtocolFault, Why::Injected(*error))));
+        }
         if app_of_reader(group).is_some() {
             for &Range { start, end } in &app.rebalances {
                 let end = if is_first_fetch(end, outage.end) { outage.end } else { end };

@@ -213,7 +213,7 @@ fn rank_on_path(reason: Reason) -> Rank {
     use Why::*;
     match reason.why {
         Fenced | NotFenced | ControllerElection | NoMajority | NoController | NoZooKeeper | Electing | NoLeader | Gone | BelowMinIsr
-        | RemovedFromIsr | LogDirectory | Injected | Access(_) => Rank::Blocked,
+        | RemovedFromIsr | LogDirectory | Injected(_) | Access(_) => Rank::Blocked,
         Rebalancing => Rank::Rebalancing,
         Unobserved | NotAppended | ProcessDown => Rank::Unobserved,
         Uncommitted | StaleLeader | NotApplied | InFlight | NotServing | NotRouted | Rejected(_) | OutOfSequence | NotReplicated

@@ -106,6 +106,21 @@ fn a_request_waits_only_after_its_long_poll() {
 }
 
 #[test]
+fn an_error_is_the_proxys_only_in_the_response_that_it_made_or_changed() {
+    let mut script = Script::new(Role::App);
+    let calls = [script.send(0, 1, 0), script.send(10, 1, 10)];
+    script.observe(10, 1, ProxyEvent::Injected(Duration::ZERO));
+    let changed = script.send(20, 1, 20);
+    script.respond(30, 1, &calls[0], &result(Some(ErrorCode(6))));
+    script.respond(30, 1, &calls[1], &result(Some(ErrorCode(19))));
+    script.observe(40, 1, ProxyEvent::Injected(Duration::ZERO));
+    script.respond(40, 1, &changed, &result(Some(ErrorCode(20))));
+    let injected = |code| Signal::InjectedError { api: 0, code };
+    let signals = Vec::from_iter(script.signals(900).into_iter().map(|(signal, ..)| signal));
+    assert_eq!(signals, [Signal::Error { api: Some(0), code: 6 }, injected(19), injected(20)]);
+}
+
+#[test]
 fn a_connection_fails_once_at_its_most_specific_stage() {
     let stages = |act: fn(&mut Script), by_client| {
         let mut script = Script::new(Role::App);

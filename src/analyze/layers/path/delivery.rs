@@ -1,10 +1,12 @@
 //! Explains time in which the client knew the partition's working leader, but records were still not acknowledged.
 
+use std::ops::RangeInclusive;
+
 use super::Walk;
 use super::propagation::Update;
 use crate::analyze::evidence::client::cause_of_error;
 use crate::analyze::evidence::proof::UNOBSERVED;
-use crate::analyze::layers::clients::OUT_OF_ORDER;
+use crate::analyze::layers::clients::{BatchError, OUT_OF_ORDER};
 use crate::analyze::layers::log_ends::AppendProgress;
 use crate::analyze::layers::stuck;
 use crate::clock::SECOND_US;
@@ -46,7 +48,7 @@ impl Walk<'_> {
         let Some(leader) = layers.log.state_at(partition, self.at_us).and_then(|state| state.leader) else {
             return self.blame(UNOBSERVED, self.limit_us);
         };
-        let errors = layers.clients.errors(partition, self.wait.producer_key, self.at_us - BACKOFF_US..=self.limit_us);
+        let errors = self.brokers_errors(self.at_us - BACKOFF_US..=self.limit_us);
         let has_sequence_errors = errors.iter().any(|error| error.code == OUT_OF_ORDER);
         let loops = if has_sequence_errors { stuck::retry_loops(&layers.clients, partition, self.wait.producer_key) } else { Vec::new() };
         for error in errors.iter().filter(|error| error.node == leader) {
@@ -63,6 +65,14 @@ impl Walk<'_> {
             self.advance(rejected, origin, error.time_us + BACKOFF_US);
         }
         self.without_response(leader, update, self.limit_us);
+    }
+
+    /// The client's errors on this partition, without those that the proxy injected.
+    pub(super) fn brokers_errors(&self, during: RangeInclusive<i64>) -> Vec<BatchError> {
+        let group = self.layers.index.group_name(self.wait.producer_key.group);
+        let mut errors = self.layers.clients.errors(self.wait.partition, self.wait.producer_key, during);
+        errors.retain(|error| !self.layers.interruptions.is_injected(group, error.code, error.time_us));
+        errors
     }
 
     fn settling<'u>(&self, update: Option<Update<'u>>) -> Option<Update<'u>> {

@@ -267,7 +267,7 @@ impl<'a> Walk<'a> {
             return self.advance(taking_over, update.origin, to_us.min(update.written_us() + STALE_AFTER_US));
         };
         // The probe's error shows the state of the leader. Only the client's own responses show what the client got.
-        let errors = layers.clients.errors(self.wait.partition, self.wait.producer_key, self.at_us..=to_us.min(self.limit_us));
+        let errors = self.brokers_errors(self.at_us..=to_us.min(self.limit_us));
         if let Some(error) = errors.iter().find(|error| error.node == leader && error.code == code) {
             self.advance(Reason { layer: Layer::Servable, ..rejection(leader, error.code) }, update.origin, to_us);
         } else if rejection(leader, code).cause == Cause::LeaderNotReady {
