@@ -36,8 +36,10 @@ pub(super) struct ConnectionSignals {
     offsets: FxHashMap<TopicPartition, (i64, i64)>,
     /// Its failure has been counted.
     has_failed: bool,
-    /// A request was waiting when it ended.
-    was_waiting: bool,
+    /// A response was late when it ended.
+    was_late: bool,
+    /// The API and the wait of each request that was waiting then.
+    unanswered: Vec<(i16, Duration)>,
     /// The correlation IDs of the requests in flight to which the proxy responds itself.
     intercepted: Vec<i32>,
     /// When the proxy last changed a response of the broker.
@@ -63,8 +65,8 @@ impl ConnectionSignals {
     }
 }
 
-/// The long poll of a Fetch request is no wait.
-fn is_waiting(call: &Call, now: Moment) -> bool {
+/// The response to a Fetch request is due only after its long poll.
+fn is_late(call: &Call, now: Moment) -> bool {
     let long_poll = if let Body::Fetch(fetch) = &call.body { fetch.max_wait } else { Duration::ZERO };
     now.since(call.sent_at) >= long_poll + WAITING_AFTER
 }
@@ -183,7 +185,12 @@ impl Tracker {
             }
             // A fault with a duration delays or throttles a response, and leaves its errors as they are.
             (OnWire::Injected(Duration::ZERO), _) => connection.signals.injected(at, connection.calls.last().map(|call| &**call)),
-            (OnWire::Unanswered(_), Some(call)) => connection.signals.was_waiting |= is_waiting(call, at),
+            (OnWire::Unanswered(_), Some(call)) => {
+                connection.signals.was_late |= is_late(call, at);
+                if at.since(call.sent_at) >= WAITING_AFTER {
+                    connection.signals.unanswered.push((call.api, at.since(call.sent_at)));
+                }
+            }
             (OnWire::Access(event), _) => {
                 failure_of(*event).into_iter().for_each(|(stage, text)| self.signals.failed(at, connection, stage, text));
             }
@@ -194,7 +201,15 @@ impl Tracker {
             (OnWire::AddressChanged, _) => self.signals.attempts.unseen_until = Moment(u64::MAX),
             (OnWire::Closed { by_client }, _) => {
                 let is_up = connection.instance.and_then(|index| self.instances.get(&index)).is_none_or(Instance::is_up);
-                if !is_up || self.closed_at.is_some() || (*by_client && !connection.signals.was_waiting) {
+                if !is_up || self.closed_at.is_some() {
+                    return;
+                }
+                for &(api, waited) in &connection.signals.unanswered {
+                    let signal = Signal::Unanswered { api, by_client: *by_client };
+                    self.signals.second.add(signal, Some(connection.node), 1, waited, String::new);
+                }
+                // A client may close a connection that it no longer needs, even during a long poll.
+                if *by_client && !connection.signals.was_late {
                     return;
                 }
                 let text = match connection.rejection {
@@ -214,7 +229,7 @@ impl Tracker {
             self.signals.attempts.unseen_until = self.signals.attempts.unseen_until.max(at);
         }
         for connection in self.connections.values() {
-            for call in connection.calls.iter().filter(|call| is_waiting(call, at)) {
+            for call in connection.calls.iter().filter(|call| at.since(call.sent_at) >= WAITING_AFTER) {
                 self.signals.second.add(
                     Signal::Waiting { api: Some(call.api) },
                     Some(connection.node),

@@ -69,6 +69,8 @@ pub(crate) enum Signal {
     Responses { api: Option<i16> },
     /// Requests that have had no response for [`WAITING_AFTER`] at the end of the second, with the longest wait.
     Waiting { api: Option<i16> },
+    /// Requests whose connection ended after they had waited for [`WAITING_AFTER`], with the longest wait.
+    Unanswered { api: i16, by_client: bool },
     /// Errors in responses, whether retried or not, with the broker's message. An error that is a step of the protocol is none.
     Error { api: Option<i16>, code: i16 },
     /// Errors that the proxy put into responses.

@@ -161,6 +161,8 @@ impl Comparison<'_> {
                     self.unusual(super::describe::kind(&key.what), key, series, healthy, &|sample| u64::from(sample.max_us > limit_us))?;
                 Some(Found { usual: usual_us, ..found })
             }
+            // The series of responses has these waits too.
+            What::Unanswered { .. } => None,
             What::Cpu => {
                 let usual_us = usual(before().filter(|sample| sample.count > 0).map(|sample| sample.max_us))?;
                 let limit_us = (FACTOR * usual_us).max(CPU_MIN_US);

@@ -56,7 +56,7 @@ impl Found {
 
 pub(super) fn kind(what: &What) -> ChangeKind {
     match what {
-        What::Responses(_) => ChangeKind::Slowed,
+        What::Responses(_) | What::Unanswered { .. } => ChangeKind::Slowed,
         What::Delivered => ChangeKind::Late,
         What::Error(..) => ChangeKind::Error,
         What::Throttled(_) => ChangeKind::Throttled,
@@ -162,6 +162,11 @@ fn statement(subject: &str, found: &Found) -> String {
         }
         What::Responses(api) => {
             format!("{subject} waited up to {} for {}responses{}{}", duration(max_us), api_prefix(*api), with("from"), before(duration))
+        }
+        What::Unanswered { api, by_client } => {
+            let requests = number_of(&format!("{} request", api_name(*api)));
+            let end = if *by_client { "it closed the connection" } else { "the other side closed the connection" };
+            format!("{subject} got no response to {requests}{}, and {end} after up to {}", with("to"), duration(max_us))
         }
         What::Error(code, _) if found.counts_records => {
             format!("{} of {subject} failed with {}", number_of("record"), ErrorCode(*code).name())

@@ -54,6 +54,10 @@ const BREAK_SECONDS: i64 = 3;
 enum What {
     /// Also the requests that still wait, with a count of 0.
     Responses(Option<i16>),
+    Unanswered {
+        api: i16,
+        by_client: bool,
+    },
     Error(i16, Option<i16>),
     Throttled(Option<i16>),
     Failed(Stage),
@@ -190,6 +194,7 @@ impl Signals {
             let (what, count, text) = match signal {
                 Signal::Responses { api } => (What::Responses(*api), *count, text),
                 Signal::Waiting { api } => (What::Responses(*api), 0, text),
+                Signal::Unanswered { api, by_client } => (What::Unanswered { api: *api, by_client: *by_client }, *count, text),
                 Signal::Error { api, code } => (What::Error(*code, *api), *count, text),
                 Signal::InjectedError { api, code } => (What::Error(*code, Some(*api)), *count, text),
                 Signal::Throttled { api } => (What::Throttled(*api), *count, text),

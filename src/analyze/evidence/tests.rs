@@ -59,6 +59,17 @@ fn every_second_of_a_stall_has_a_wait_state() {
 }
 
 #[test]
+fn requests_without_a_response_are_counted_with_who_ended_them() {
+    for (by_client, who) in [(true, "it"), (false, "the other side")] {
+        let unanswered = (Signal::Unanswered { api: 1, by_client }, 2, 2, 4_500, "");
+        let states = incident(&[(24..25, unanswered.clone()), (29..30, unanswered)]).clients.remove(0).wait_states;
+        let expected =
+            format!("`steady` got no response to 4 Fetch requests to broker 2, and {who} closed the connection after up to 4.5 s");
+        assert_eq!(Vec::from_iter(states.iter().map(|one| (one.duration_ms, one.description.as_str()))), [(10_000, expected.as_str())]);
+    }
+}
+
+#[test]
 fn an_error_without_a_rule_is_listed_first_and_names_no_cause() {
     let rows = [(STALL, error(PRODUCE, 87, "a compacted topic needs a key"))];
     let listed = [

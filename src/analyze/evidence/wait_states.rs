@@ -23,6 +23,10 @@ fn shown(key: &Key, series: &Series, sample: &Sample, stall_second: i64) -> Opti
         What::Failed(Stage::Established) => Some((State::GettingErrors, own)),
         What::Failed(_) => Some((State::FailingToConnect, own)),
         What::Error(code, api) => (!ErrorCode(code).is_routine(api)).then_some((State::GettingErrors, own)),
+        What::Unanswered { .. } => {
+            let seconds = (sample.max_us / SECOND_US.unsigned_abs()).cast_signed();
+            Some((State::WaitingForResponse, own.start - seconds..own.end))
+        }
         What::Responses(api) | What::Throttled(api) => {
             // A leader holds a Fetch request for as long as the client has asked it to.
             let polled_us = || series.within(&(i64::MIN..stall_second)).iter().map(|sample| 2 * sample.max_us).max().unwrap_or(0);
@@ -87,7 +91,9 @@ impl Signals {
             let weight = |same: &&[(usize, Sample)]| {
                 (same.iter().map(|(_, sample)| sample.max_us).max(), same.iter().map(|(_, sample)| sample.count).sum::<u64>())
             };
-            let main = own.chunk_by(|one, next| one.0 == next.0).max_by_key(weight).and_then(|same| {
+            let main = own.chunk_by(|one, next| one.0 == next.0).max_by_key(weight);
+            let says_who_ended = main.is_some_and(|same| matches!(all[same[0].0].0.what, What::Unanswered { .. }));
+            let main = main.and_then(|same| {
                 let (key, series) = all[same[0].0];
                 described(client, key, series, &Vec::from_iter(same.iter().map(|(_, sample)| *sample)))
             });
@@ -99,8 +105,12 @@ impl Signals {
             let ended = all.iter().filter(|(key, _)| matches!(key.what, What::Failed(Stage::Established | Stage::Timeout)));
             let mut ended =
                 ended.filter_map(|(key, series)| described(client, key, series, series.within(&(during.start..during.end + 1))));
-            let ended = ended.find(|text| state == State::WaitingForResponse && *text != description).map(|text| format!("; {text}"));
-            description.extend(ended);
+            if state == State::WaitingForResponse
+                && !says_who_ended
+                && let Some(text) = ended.find(|text| *text != description)
+            {
+                description += &format!("; {text}");
+            }
             let start_ms = (during.start * 1_000).max(stall_ms.start);
             WaitState { instance: None, state, start_ms, duration_ms: (during.end * 1_000).min(stall_ms.end) - start_ms, description }
         };

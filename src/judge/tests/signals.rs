@@ -95,14 +95,14 @@ fn a_step_of_the_protocol_is_no_error_but_a_partition_without_a_leader_is() {
 }
 
 #[test]
-fn a_request_waits_only_after_its_long_poll() {
+fn a_long_poll_is_a_wait_and_a_client_that_ends_it_has_no_failed_connection() {
     let mut script = Script::new(Role::App);
-    script.send(0, 1, 0);
-    script.fetch(0, 2, 0);
-    let waiting = |api, node, ms| (Signal::Waiting { api: Some(api) }, node, 1, ms, String::new());
+    let call = script.fetch(0, 2, 0);
     assert_eq!(script.signals(900), []);
-    assert_eq!(script.signals(5_900), [waiting(0, 1, 5_900)]);
-    assert_eq!(script.signals(6_000), [waiting(0, 1, 6_000), waiting(1, 2, 6_000)]);
+    assert_eq!(script.signals(2_000), [(Signal::Waiting { api: Some(1) }, 2, 1, 2_000, String::new())]);
+    script.observe(3_000, 2, ProxyEvent::Unanswered(&call));
+    script.observe(3_000, 2, ProxyEvent::Closed { by_client: true });
+    assert_eq!(script.signals(4_000), [(Signal::Unanswered { api: 1, by_client: true }, 2, 1, 3_000, String::new())]);
 }
 
 #[test]
