@@ -171,9 +171,12 @@ impl Outcome {
         let Some(app) = diagnosis.apps.iter().find(|app| app.is_process()) else {
             return Self { inconclusive: Some("the application did not start".to_owned()), problems, is_failure, ..Self::default() };
         };
-        // The producer that feeds the application can hang too.
-        if !app.work.as_ref().is_some_and(|work| classes(&work.reason_codes).contains(&Class::Hang)) {
-            reasons.iter_mut().filter(|(class, _)| *class == Class::Hang).for_each(|(class, _)| *class = Class::Unreliable);
+        // The producer that feeds the application can hang or fail too.
+        let app_classes = app.work.as_ref().map(|work| classes(&work.reason_codes)).unwrap_or_default();
+        for (class, _) in &mut reasons {
+            if matches!(class, Class::Hang | Class::NotWritten) && !app_classes.contains(class) {
+                *class = Class::Unreliable;
+            }
         }
         let mut symptoms = symptoms(app, &reasons);
         symptoms.iter_mut().for_each(|symptom| symptom.detail = symptom.detail.replace(namespace, ""));
@@ -273,6 +276,8 @@ fn fired(trial: &Trial, app: &App, has_symptoms: bool) -> Vec<Fired> {
 fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
     let symptom = Symptom::new;
     let mut all = Vec::new();
+    // That bug is the same symptom, and says more.
+    let never_retries = app.bugs.iter().any(|bug| bug.bug == BugKind::NoRetry);
     for (class, text) in reasons {
         let (kind, title) = match class {
             Class::Damage(Damage::Crash) if app.is_in_crash_loop() => (SymptomKind::CrashLoop, "keeps crashing"),
@@ -283,11 +288,13 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
             Class::Damage(Damage::Skipped) => (SymptomKind::Skipped, "skips records"),
             Class::Damage(Damage::BrokenFlow) => (SymptomKind::BrokenGuarantee, "breaks the guarantee of a flow"),
             Class::Damage(Damage::FailedCheck) => (SymptomKind::CheckFailed, "fails a check"),
+            Class::NotWritten if !never_retries => (SymptomKind::FailedSends, "fails to write records"),
             _ => continue,
         };
         let exit = if kind == SymptomKind::Crash { app.exits.iter().find(|exit| !exit.what.exit.is_planned) } else { None };
         let at_ms = match kind {
             SymptomKind::Skipped => app.skips.iter().map(|skip| skip.at_ms).min(),
+            SymptomKind::FailedSends => app.rejected_records.iter().map(|rejected| rejected.first_ms).min(),
             _ => exit.map(|exit| exit.at_ms),
         };
         let found = symptom(kind, title, text.clone(), at_ms);
@@ -409,6 +416,18 @@ mod tests {
         let mut symptoms = kinds.iter().map(symptom).collect();
         let inconclusive = remove_unproven(&mut symptoms, &[(Class::of(code), code.to_owned())], code == "rule_failed", is_starved);
         (symptoms.iter().map(|symptom| symptom.kind).collect(), inconclusive.is_some())
+    }
+
+    #[test]
+    fn failed_and_dropped_sends_are_a_symptom() {
+        for (code, expected) in [
+            ("records_rejected", Some(SymptomKind::FailedSends)),
+            ("records_failed", Some(SymptomKind::FailedSends)),
+            ("not_audited", None),
+        ] {
+            let found = symptoms(&App::default(), &[(Class::of(code), code.to_owned())]);
+            assert_eq!(found.first().map(|symptom| symptom.kind), expected, "{code}");
+        }
     }
 
     #[test]

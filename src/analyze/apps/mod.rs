@@ -75,10 +75,15 @@ impl Apps {
             self.all.values_mut().filter(|app| names.contains(&app.name)).for_each(App::leave_duplicates_to_flow);
             self.repeating.extend(names);
         }
-        if let Event::RecordErrors { group, code: Some(code), text, count, .. } = event
+        if let Event::RecordErrors { group, code: Some(code), text, count, first_us, .. } = event
             && let Some(app) = self.all.get_mut(group).filter(|app| app.is_process())
         {
-            app.rejected_records.push(RejectedRecords { error: ErrorCode(*code).name(), records: *count, message: text.clone() });
+            app.rejected_records.push(RejectedRecords {
+                error: ErrorCode(*code).name(),
+                records: *count,
+                message: text.clone(),
+                first_ms: millis(*first_us),
+            });
         }
         let Event::App(event) = event else { return };
         let app = self.all.entry(event.app.clone()).or_insert_with(|| App { name: event.app.clone(), ..App::default() });

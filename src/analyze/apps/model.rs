@@ -164,6 +164,8 @@ pub(crate) struct RejectedRecords {
     pub(crate) error: String,
     pub(crate) records: u64,
     pub(crate) message: String,
+    #[serde(skip)]
+    pub(crate) first_ms: i64,
 }
 
 #[derive(Clone, Debug)]

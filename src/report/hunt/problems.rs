@@ -40,6 +40,7 @@ fn kinds(symptom: SymptomKind) -> &'static [Kind] {
         SymptomKind::Loss | SymptomKind::Skipped => &[Kind::Lost],
         SymptomKind::BrokenGuarantee => &[Kind::Lost, Kind::Reordered, Kind::Duplicated, Kind::NotMet],
         SymptomKind::CheckFailed => &[Kind::NotMet],
-        SymptomKind::FailedSends | SymptomKind::Repeated | SymptomKind::RequestLoop | SymptomKind::ClientBug => &[Kind::ClientBug],
+        SymptomKind::FailedSends => &[Kind::Failed, Kind::ClientBug],
+        SymptomKind::Repeated | SymptomKind::RequestLoop | SymptomKind::ClientBug => &[Kind::ClientBug],
     }
 }
