@@ -300,9 +300,9 @@ mod tests {
         let short = &summary.unconfirmed[0].description;
         let long = std::mem::replace(&mut stored["unconfirmed"][0]["description"], short.as_str().into());
         let long = long.as_str().unwrap();
-        assert_eq!(*short, format!("breaks the guarantee of a flow after {} faults in one trial", long.split("; ").count()));
+        assert_eq!(*short, format!("breaks the guarantee of a flow in a trial with {} faults", long.split("; ").count()));
         // It also marked two pairs whose second fault had never fired.
-        let mut xml = released("hunt.xml").replace(long, short).replace(r#"errors="16" skipped="255""#, r#"errors="14" skipped="257""#);
+        let mut xml = released("hunt.xml").replace(long, short).replace(r#"errors="16" skipped="255""#, r#"errors="1" skipped="270""#);
         for fault in stored["coverage"].as_array_mut().unwrap() {
             let description = fault["description"].as_str().unwrap().to_owned();
             if fault["result"] == "unconfirmed" && ["same records", "same records is 2s late"].iter().any(|end| description.ends_with(end))
@@ -312,6 +312,8 @@ mod tests {
                 fault["result"] = "not_tried".into();
             }
         }
+        // It made the case of each unconfirmed fault an error.
+        xml = xml.replace(r#"<error message="unconfirmed">unconfirmed</error>"#, r#"<skipped message="unconfirmed">unconfirmed</skipped>"#);
         (stored["faults_tried"], stored["faults_not_tried"]) = ((38 - 2).into(), (255 + 2).into());
         assert_eq!(json, stored);
         assert_eq!(report::junit(&summary, &report::Problems::default()), xml);

@@ -367,7 +367,8 @@ impl Search {
             SuspectStage::NotReproduced => "not reproduced".to_owned(),
             _ => return None,
         };
-        Some(format!("{word}: {}", suspect.describe()))
+        let is_repeated = matches!(suspect.stage, SuspectStage::Reproduced | SuspectStage::Slow(_));
+        Some(format!("{word}: {}", if is_repeated { suspect.describe() } else { suspect.describe_unconfirmed() }))
     }
 
     fn merge(&mut self, at: usize) {

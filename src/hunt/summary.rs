@@ -102,6 +102,15 @@ impl Suspect {
         format!("{} after {}", self.symptom.title, self.faults())
     }
 
+    /// Until the repeats have confirmed a symptom, its faults are only what its trial had.
+    pub(super) fn describe_unconfirmed(&self) -> String {
+        let faults = match self.best.len() {
+            ..=NAMED_MAX => format!("in which {}", self.faults()),
+            count => format!("with {count} faults"),
+        };
+        format!("{} in a trial {faults}", self.symptom.title)
+    }
+
     pub(super) fn faults(&self) -> String {
         let all = || self.best.iter().map(|part| &part.fault);
         if self.best.len() <= NAMED_MAX {
@@ -228,7 +237,7 @@ impl Search {
         Finding {
             verdict: if kind == SymptomKind::Hang { Verdict::Hang } else { Verdict::Fail },
             symptom: kind,
-            description: suspect.describe(),
+            description: if self.result_of(at) == FaultResult::Broke { suspect.describe() } else { suspect.describe_unconfirmed() },
             detail: suspect.symptom.detail.clone(),
             rules: suspect.injections().cloned().collect(),
             plan,
@@ -264,6 +273,8 @@ impl Search {
             Status::Held if entry.waited.is_some() => FaultResult::Slow,
             Status::Held => FaultResult::Held,
             Status::Suspect(at) if !self.suspects[at].involves(position, &entry.fault) => FaultResult::NotTried,
+            // A finding's repeats confirm only its own faults. One that was merged with it can have met the symptom by chance.
+            Status::Suspect(at) if self.result_of(at) == FaultResult::Broke && !self.suspects[at].has_recurred => FaultResult::Unconfirmed,
             Status::Suspect(at) => self.result_of(at),
         }
     }

@@ -55,7 +55,7 @@ pub(super) struct Suspect {
     #[serde(default)]
     pub(super) recoveries: u32,
     /// Its symptom has been seen in a second trial.
-    has_recurred: bool,
+    pub(super) has_recurred: bool,
     pub(super) found_after: Duration,
     /// The last trial that showed the symptom.
     pub(super) trial: u32,

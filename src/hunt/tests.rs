@@ -386,7 +386,7 @@ fn a_fatal_error_does_not_excuse_what_a_later_fault_causes_once() {
 fn what_happens_once_or_also_without_a_fault_is_neither_a_finding_nor_a_pass() {
     let once = hunt(&|trial, _| (trial.number == 2).then_some(SymptomKind::Loss));
     assert_eq!((once.verdict, once.findings.len(), once.unconfirmed.len()), (Verdict::Unknown, 0, 1));
-    assert!(once.unconfirmed[0].description.contains(" faults in one trial") && !once.unconfirmed[0].description.contains(';'));
+    assert!(once.unconfirmed[0].description.contains(" in a trial with ") && !once.unconfirmed[0].description.contains(';'));
 
     // A run without a fault has only the short wait, after which a slow application can still owe outputs.
     let unknown = [SymptomKind::ClientBug, SymptomKind::BrokenGuarantee, SymptomKind::CheckFailed].map(|kind| (kind, Verdict::Unknown));

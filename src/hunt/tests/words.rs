@@ -25,6 +25,38 @@ fn whenever_a_hunt_ends_no_innocent_fault_is_marked() {
 }
 
 #[test]
+fn a_symptom_that_never_recurs_is_blamed_on_no_fault() {
+    let mut has_shown = false;
+    let summary = hunt_changing(Duration::from_secs(60), &|_, _| None, |_, outcome| {
+        if !outcome.fired.is_empty() && !std::mem::replace(&mut has_shown, true) {
+            outcome.symptoms.push(symptom(SymptomKind::Loss));
+        }
+    });
+    let [unconfirmed] = descriptions(&summary.unconfirmed)[..] else { panic!("{summary:?}") };
+    assert!(unconfirmed.starts_with("Loss in a trial ") && !unconfirmed.contains("most likely"), "{unconfirmed}");
+    assert!(summary.coverage.iter().all(|fault| fault.result != FaultResult::Broke));
+}
+
+#[test]
+fn a_fault_that_met_a_known_symptom_once_has_not_broken_the_application() {
+    const WORDS: &str = "one OffsetCommit gets ILLEGAL_GENERATION";
+    let (mut shown, mut innocent) = (0, None);
+    let summary = hunt_changing(10 * TEN_MINUTES, &on(WORDS, SymptomKind::Crash), |trial, outcome| {
+        shown += outcome.symptoms.len();
+        if shown > 3 && trial.purpose == Purpose::Search && outcome.symptoms.is_empty() && innocent.is_none() {
+            outcome.fired.truncate(1);
+            outcome.symptoms.push(symptom(SymptomKind::Crash));
+            innocent = Some(outcome.fired[0].part.fault.to_string());
+        }
+        for symptom in &mut outcome.symptoms {
+            symptom.failed_api = Some("OffsetCommit".to_owned());
+        }
+    });
+    let broke = Vec::from_iter(summary.coverage.iter().filter(|fault| fault.result == FaultResult::Broke));
+    assert!(innocent.is_some() && !broke.is_empty() && broke.iter().all(|fault| fault.description.contains(WORDS)), "{broke:?}");
+}
+
+#[test]
 fn a_short_hunt_confirms_its_first_symptom() {
     let summary = hunt_with(Duration::from_secs(240), |trial| simulate(trial, &on("at start-up gets", SymptomKind::Hang)));
     assert_eq!(summary.verdict, Verdict::Hang);

@@ -1,4 +1,5 @@
-//! `hunt.xml`: a test case for each fault. A finding is a failure, an unconfirmed one an error, and a fault that was not tried is skipped.
+//! `hunt.xml`: a test case for the whole hunt, and one for each fault. A fault fails only for a confirmed symptom, and is skipped without a
+//! result.
 
 use super::Problems;
 use crate::analyze::findings::Verdict;
@@ -26,9 +27,8 @@ pub(crate) fn junit(summary: &Summary, problems: &Problems) -> String {
 fn case(cell: &FaultCoverage) -> Case<'_> {
     let kind = match cell.result {
         FaultResult::Broke => Some(FAILURE),
-        FaultResult::Unconfirmed => Some(ERROR),
         FaultResult::Slow | FaultResult::StoppedByDesign | FaultResult::Held => None,
-        FaultResult::NeverFired | FaultResult::NotTried => Some(SKIPPED),
+        FaultResult::Unconfirmed | FaultResult::NeverFired | FaultResult::NotTried => Some(SKIPPED),
     };
     (&cell.description, kind.map(|kind| (kind, super::html::result_label(cell.result).to_owned())))
 }
