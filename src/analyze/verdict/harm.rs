@@ -108,7 +108,7 @@ pub(super) fn rejected(run: &Evidence<'_>, name: &str) -> Vec<String> {
     let mut reasons = Vec::new();
     for RejectedRecords { error, records: count, message, .. } in &app.rejected_records {
         let message = message.trim_end_matches('.');
-        reasons.push(format!("a broker rejected {} of `{name}` with {error}, and it did not send them again: {message}", records(*count)));
+        reasons.push(format!("`{name}` got {error} for {}, and did not send them again: {message}", records(*count)));
     }
     reasons
 }

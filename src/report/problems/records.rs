@@ -107,7 +107,7 @@ pub(super) fn observe_outputs(all: &mut [Problem], app @ App { name, .. }: &App,
         }
         Some(_) => {
             let rejected = if rejected_batches == 1 { "1 batch".to_owned() } else { format!("{} batches", grouped(rejected_batches)) };
-            format!("the brokers rejected {rejected} of `{name}`, and {} got no response", grouped(unanswered_batches))
+            format!("`{name}` got an error for {rejected}, and no response for {}", grouped(unanswered_batches))
         }
     };
     problem.observe(None, text);

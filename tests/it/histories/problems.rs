@@ -52,7 +52,7 @@ fn a_lag_names_a_partition_that_got_most_records() {
 fn a_flow_without_outputs_says_once_whether_any_were_sent() {
     // The child process never returned from its first flush, with a producer from before the fork.
     assert_eq!(summary("forked-producer", &[]).matches("`worker` sent no Produce request").count(), 1);
-    assert!(summary("short-timeout", &["--details"]).contains("the brokers rejected"));
+    assert!(summary("short-timeout", &["--details"]).contains(" got an error for "));
 }
 
 #[test]
