@@ -17,7 +17,7 @@ use crate::record::evidence::Stage;
 use crate::record::layer_events::Layer;
 
 /// A failed connection explains the time until the next attempt, up to this.
-const RECONNECT_US: i64 = 10 * SECOND_US;
+pub(super) const RECONNECT_US: i64 = 10 * SECOND_US;
 /// The same for an error, or for a full buffer.
 const RETRY_US: i64 = 2_500_000;
 /// The first record can have waited this long before a failure was seen.

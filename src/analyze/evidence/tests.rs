@@ -70,6 +70,14 @@ fn requests_without_a_response_are_counted_with_who_ended_them() {
 }
 
 #[test]
+fn the_backoff_between_two_errors_belongs_to_them() {
+    let rows = [20, 25, 29].map(|second| (second..second + 1, error(Some(1), 100, "")));
+    let states = incident(&rows).clients.remove(0).wait_states;
+    let expected = [(10_000, "`steady` got UNKNOWN_TOPIC_ID 9 times in Fetch responses from broker 2")];
+    assert_eq!(Vec::from_iter(states.iter().map(|one| (one.duration_ms, one.description.as_str()))), expected);
+}
+
+#[test]
 fn an_error_without_a_rule_is_listed_first_and_names_no_cause() {
     let rows = [(STALL, error(PRODUCE, 87, "a compacted topic needs a key"))];
     let listed = [

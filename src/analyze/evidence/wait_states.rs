@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::client::{DELAY_MIN_US, is_fetch, is_long_poll};
+use super::client::{DELAY_MIN_US, RECONNECT_US, is_fetch, is_long_poll};
 use super::compare::{FETCH_WAIT_US, SLOW_MIN_US};
 use super::describe::{self, Found};
 use super::{BREAK_SECONDS, Key, Reporter, Sample, Series, Signals, What, seconds_of};
@@ -72,11 +72,12 @@ impl Signals {
         }
         let mut periods: Vec<(Range<i64>, State)> = Vec::new();
         for (second, state) in states {
+            let backoff_max = if state == State::GettingErrors { RECONNECT_US / SECOND_US } else { BREAK_SECONDS };
             match &mut periods[..] {
                 [.., (last, of)] if *of == state => last.end = second + 1,
                 // The backoff between two attempts belongs to them.
                 [.., (earlier, of), (pause, State::Unobserved | State::NotAsking)]
-                    if *of == state && pause.end - pause.start < BREAK_SECONDS =>
+                    if *of == state && pause.end - pause.start < backoff_max =>
                 {
                     earlier.end = second + 1;
                     periods.pop();
