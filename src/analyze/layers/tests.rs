@@ -227,6 +227,24 @@ fn a_client_that_got_current_metadata_is_not_said_to_lack_a_refresh() {
     }
 }
 
+#[test]
+fn a_client_that_waited_for_its_only_bootstrap_address_is_not_said_to_lack_a_refresh() {
+    for (first_address, why) in [(2, "used only one bootstrap address, that of broker 2"), (1, "had not refreshed its metadata")] {
+        let bootstrapped = |node| crate::record::apps::AppEvent::Bootstrapped { node: crate::ids::BrokerId(node) }.of("steady");
+        let stream = propagated(detected_kill(), &[1, 3], 19_012)
+            .at(-1_400, bootstrapped(first_address))
+            .shows_partition(2, MOVED, 39_900)
+            .at(40_030, bootstrapped(2))
+            .requested(STEADY, succeeded(2, "disconnect", 4), 40_040)
+            .learned(STEADY, MOVED, 2, 4, 40_040)
+            .routed(STEADY, 3, 40_045)
+            .gap(STEADY, 10_020, Some(40_300))
+            .end(45_000);
+        let text = bottleneck(&stream, 1).in_words;
+        assert!(text.contains(why), "{text}");
+    }
+}
+
 /// A paused leader is fenced only when its session expires, and its clients wait even longer for its response.
 #[test]
 fn a_client_that_waits_for_a_paused_leader_has_stale_metadata() {
