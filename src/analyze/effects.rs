@@ -2,14 +2,12 @@
 
 use serde::Serialize;
 
-use super::apps::model::App;
+use super::apps::model::{App, apps_of_flow};
 use super::findings::Verdict;
 use super::incident::model::Incident;
-use crate::audit::flow::{AppTopics, upstream_of};
 use crate::digits::{counted, grouped, seconds};
 use crate::ids::TopicName;
 use crate::kafka::wire::error::ErrorCode;
-use crate::ordering::CollectTree;
 use crate::record::course::RunEvent;
 use crate::record::effects::{CommandKind, CommandResult, FindingKind, FlowCounts, FlowFinding, FlowLatency, FlowOutcome, FlowResult};
 use crate::record::event::Event;
@@ -243,21 +241,8 @@ fn unreached_faults(unread_from_ms: Option<i64>, incidents: &[Incident]) -> Opti
     ))
 }
 
-/// The applications that answer for a flow. Of those that its result names, they are the ones that feed its output, if any is seen to.
-pub(super) fn apps_of<'a>(result: &'a FlowResult, all_apps: impl Iterator<Item = &'a App>) -> Vec<String> {
-    let mut names = result.apps.clone();
-    let Some(to) = &result.to else { return names };
-    let topics =
-        Vec::from_iter(all_apps.map(|app| AppTopics { name: &app.name, inputs: app.inputs.iter().collect_tree(), outputs: &app.outputs }));
-    let upstream = upstream_of(to, &topics);
-    if names.iter().any(|name| upstream.contains(name.as_str())) {
-        names.retain(|name| upstream.contains(name.as_str()));
-    }
-    names
-}
-
 fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
-    let apps = apps_of(&result, all_apps.iter());
+    let apps = apps_of_flow(&result, all_apps.iter());
     let FlowResult { name, from, to, dead_letter, is_exactly_once, keeps_order, may_be_filter, outcome, took_ms, .. } = result;
     let FlowOutcome { counts, latency, findings, unknown, unread_from_ms } = outcome;
     let mut unknown = Vec::from_iter(unknown.into_iter().map(String::from));

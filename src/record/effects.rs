@@ -1,5 +1,7 @@
 //! The results of flows, checks and helpers. Each is recorded as pending when the load starts, and again when it is known.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::ids::TopicName;
@@ -35,6 +37,28 @@ pub(crate) struct FlowOutcome {
     /// The time of the first input that was still unread. Runs before 2.0.0 have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) unread_from_ms: Option<i64>,
+}
+
+/// The topics that one application reads and writes.
+#[derive(Debug)]
+pub(crate) struct AppTopics<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) inputs: BTreeSet<&'a TopicName>,
+    pub(crate) outputs: &'a BTreeSet<TopicName>,
+}
+
+/// The applications whose records can reach a topic: its writers, the writers of their inputs, and so on.
+pub(crate) fn upstream_of<'a>(topic: &'a TopicName, apps: &[AppTopics<'a>]) -> BTreeSet<&'a str> {
+    let mut upstream = BTreeSet::new();
+    let mut topics = vec![topic];
+    while let Some(topic) = topics.pop() {
+        for app in apps {
+            if app.outputs.contains(topic) && upstream.insert(app.name) {
+                topics.extend(&app.inputs);
+            }
+        }
+    }
+    upstream
 }
 
 impl FlowOutcome {

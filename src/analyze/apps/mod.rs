@@ -22,7 +22,6 @@ use self::behaviour::{StallEvidence, Unanswered};
 use self::model::{App, AppExit, AppImpact, AppWork, OffsetSample, OpenTransaction, RejectedRecords, RuleResult, Skip, Timed};
 use self::unsupported::UnsupportedRequest;
 use super::Analysis;
-use super::effects;
 use super::evidence::proof::Proof;
 use super::findings::Findings;
 use super::incident::model::Incident;
@@ -71,7 +70,7 @@ impl Apps {
             && flow.outcome.counts.duplicated > Some(0)
             && flow.to.is_some()
         {
-            let names = effects::apps_of(flow, self.all.values());
+            let names = model::apps_of_flow(flow, self.all.values());
             self.all.values_mut().filter(|app| names.contains(&app.name)).for_each(App::leave_duplicates_to_flow);
             self.repeating.extend(names);
         }

@@ -21,6 +21,7 @@ use crate::record::apps::{
     AppAudit, AppKind, AppSecond, Capped, Client, Exchange, Exit, Firing, GroupUse, Point, Progress, QUOTED_LINES, Resumed, SkipReason,
     WireCounts,
 };
+use crate::record::effects::{AppTopics, FlowResult, upstream_of};
 use crate::record::evidence::log;
 
 /// An application that requests a missing topic in this many seconds needs it.
@@ -436,6 +437,19 @@ impl App {
         }
         Vec::from_iter(names).join(", ").replace(char::is_control, " ")
     }
+}
+
+/// The applications that answer for a flow. Of those that its result names, they are the ones that feed its output, if any is seen to.
+pub(in crate::analyze) fn apps_of_flow<'a>(result: &'a FlowResult, all_apps: impl Iterator<Item = &'a App>) -> Vec<String> {
+    let mut names = result.apps.clone();
+    let Some(to) = &result.to else { return names };
+    let topics =
+        Vec::from_iter(all_apps.map(|app| AppTopics { name: &app.name, inputs: app.inputs.iter().collect_tree(), outputs: &app.outputs }));
+    let upstream = upstream_of(to, &topics);
+    if names.iter().any(|name| upstream.contains(name.as_str())) {
+        names.retain(|name| upstream.contains(name.as_str()));
+    }
+    names
 }
 
 impl AppExit {

@@ -21,7 +21,7 @@ use self::ids::Id;
 pub(crate) use self::ids::{generated_id, has_id, stale_ids};
 use self::inputs::{InputState, Inputs, NO_TIME};
 use self::order::{KeyOrder, Position};
-pub(crate) use self::readers::{AppProgress, AppTopics, ReadPosition, Readers, on_path, upstream_of};
+pub(crate) use self::readers::{AppProgress, ReadPosition, Readers, on_path};
 use crate::digits::counted;
 use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::wire::log::RecordEntry;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ids::{TopicName, TopicPartition};
 use crate::ordering::CollectTree;
+use crate::record::effects::{AppTopics, upstream_of};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ReadPosition {
@@ -21,28 +22,6 @@ pub(crate) struct AppProgress {
     pub(crate) behind: BTreeSet<TopicName>,
     /// The topics that it has written to.
     pub(crate) outputs: BTreeSet<TopicName>,
-}
-
-/// The topics that one application reads and writes.
-#[derive(Debug)]
-pub(crate) struct AppTopics<'a> {
-    pub(crate) name: &'a str,
-    pub(crate) inputs: BTreeSet<&'a TopicName>,
-    pub(crate) outputs: &'a BTreeSet<TopicName>,
-}
-
-/// The applications whose records can reach a topic: its writers, the writers of their inputs, and so on.
-pub(crate) fn upstream_of<'a>(topic: &'a TopicName, apps: &[AppTopics<'a>]) -> BTreeSet<&'a str> {
-    let mut upstream = BTreeSet::new();
-    let mut topics = vec![topic];
-    while let Some(topic) = topics.pop() {
-        for app in apps {
-            if app.outputs.contains(topic) && upstream.insert(app.name) {
-                topics.extend(&app.inputs);
-            }
-        }
-    }
-    upstream
 }
 
 /// Leaves out the applications that only share a flow's input. If no reader of it is seen to feed `to`, any of them may have had to.
