@@ -63,6 +63,6 @@ mod tests {
         for event in [RunEvent::Stopped { cause: EndCause::AbortIf }.into_event(), Event::RunEnded { interrupted: Some("x".to_owned()) }] {
             analysis.fold(&TimedEvent { time_us: 0, worker: 0, fact: event });
         }
-        assert_eq!((analysis.finish().verdict, analysis.diagnosis().reason_codes[0].name), (Verdict::Fail, "aborted"));
+        assert_eq!((analysis.finish().verdict, analysis.findings().reason_codes[0].name), (Verdict::Fail, "aborted"));
     }
 }

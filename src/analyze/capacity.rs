@@ -7,7 +7,6 @@ use serde::Serialize;
 
 use super::findings::{ExpectationFinding, Findings, Quantiles, Verdict};
 use super::verdict::Class;
-use crate::analyze::diagnosis::Diagnosis;
 use crate::digits::grouped;
 use crate::ordering::CollectTree;
 use crate::record::apps::APP_ENGINE;
@@ -60,11 +59,11 @@ pub(crate) struct SearchRun {
 }
 
 impl SearchRun {
-    pub(crate) fn of(run: String, load: u64, findings: &Findings, diagnosis: &Diagnosis) -> Self {
+    pub(crate) fn of(run: String, load: u64, findings: &Findings) -> Self {
         let own = findings.groups.iter().filter(|group| group.engine != APP_ENGINE);
         let unsent: u64 = own.map(|group| group.totals.due.saturating_sub(group.totals.sent)).sum();
-        let limit = diagnosis.reason_codes.iter().position(|code| matches!(code.class, Class::GeneratorLimit | Class::GeneratorLate));
-        let overload = diagnosis.overload.as_ref();
+        let limit = findings.reason_codes.iter().position(|code| matches!(code.class, Class::GeneratorLimit | Class::GeneratorLate));
+        let overload = findings.overload.as_ref();
         let reason = |at: usize| findings.reasons.get(at).cloned();
         let (outcome, reason) = match findings.verdict {
             // The plan may have no expectation about unsent records, but the cluster did not sustain this load.
@@ -79,10 +78,10 @@ impl SearchRun {
             run,
             load,
             outcome,
-            reason: reason.map(|reason| if outcome == Outcome::Failed { diagnosis.with_errors(reason) } else { reason }),
-            records_per_second: diagnosis.traffic.baseline.records_per_second,
-            latency_p99_us: diagnosis.traffic.baseline.latency.and_then(Quantiles::reliable_p99_us),
-            longest_outage_ms: diagnosis.incidents.iter().map(|incident| incident.longest_outage_ms).max().unwrap_or(0),
+            reason: reason.map(|reason| if outcome == Outcome::Failed { findings.with_errors(reason) } else { reason }),
+            records_per_second: findings.traffic.baseline.records_per_second,
+            latency_p99_us: findings.traffic.baseline.latency.and_then(Quantiles::reliable_p99_us),
+            longest_outage_ms: findings.incidents.iter().map(|incident| incident.longest_outage_ms).max().unwrap_or(0),
             expectations: findings.expectations.clone(),
             overloaded_at: overload.map(|overload| overload.final_per_second),
         }
@@ -260,7 +259,7 @@ pub(crate) mod tests {
         let outcome = |lateness_us, unsent| {
             let load = Sample::new(&[("g", 1)]).load("g", -2, 19).second("g", 19, |second| second.counts.due += unsent);
             let analysis = Analysis::of_sample(&load.generator(-2, 20, lateness_us).end(20_000));
-            SearchRun::of(String::new(), 1, &analysis.finish(), analysis.diagnosis()).outcome
+            SearchRun::of(String::new(), 1, analysis.findings()).outcome
         };
         assert_eq!([outcome(1_000, 0), outcome(30_000, 0), outcome(1_000, 5)], [Outcome::Passed, Outcome::GeneratorLimit, Outcome::Failed]);
     }
@@ -277,7 +276,7 @@ pub(crate) mod tests {
                 sample = sample.second("g", second, |row| (row.counts.due, row.counts.sent, row.counts.ok) = (1_000, 1_000, ok));
             }
             let analysis = Analysis::of_sample(&sample.generator(-2, 20, 1_000).end(20_000));
-            let run = SearchRun::of(String::new(), 1, &analysis.finish(), analysis.diagnosis());
+            let run = SearchRun::of(String::new(), 1, analysis.findings());
             (run.outcome, run.reason)
         };
         assert_eq!(reason(1_000), (Outcome::Passed, None));

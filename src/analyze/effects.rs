@@ -161,8 +161,10 @@ fn closest<'a>(finding: &FlowFinding, apps: &[String], incidents: impl Iterator<
     if !is_near(first_ms) || !is_near(last_ms) {
         return None;
     }
+    // An incident cannot have caused a duplicate that was written before it.
+    let possible = incidents.filter(|incident| finding.repeated_ms.is_none_or(|ms| incident.start_ms <= ms + IN_PROCESS_MS));
     // The overlap, or the distance as a negative number.
-    let closest = incidents.max_by_key(|incident| match finding.repeated_ms {
+    let closest = possible.max_by_key(|incident| match finding.repeated_ms {
         // Inputs can wait in the topic through one incident, and be repeated by the next.
         Some(ms) => ms.min(own_recovery_ms(incident)) - ms.max(incident.start_ms),
         None => last_ms.min(end_ms(incident)) - first_ms.max(incident.start_ms),

@@ -64,6 +64,12 @@ impl Expected {
         applies && self.group.as_deref() == Some(group) && self.is_whole_run()
     }
 
+    /// Whether it names this group, and can be met only if sends fail: it limits the acknowledged records, or requires others.
+    pub(crate) fn requires_failures(&self, group: &str) -> bool {
+        let allows_any_acknowledged = self.is_on(MetricId::Records(Fate::Ok)) && !self.is_upper_bound();
+        self.covers_acks(group) && !allows_any_acknowledged
+    }
+
     /// Whether it is about lost, duplicated, skipped or hanging records, which no lateness of the generator can cause.
     pub(crate) fn is_about_damage(&self) -> bool {
         use GroupMetric::{PausedAtEnd, Unread};
@@ -79,13 +85,7 @@ impl Expected {
 
     /// Whether it limits this kind of harm to the group's records.
     pub(crate) fn covers(&self, harm: Harm, group: Option<&str>) -> bool {
-        let metric = match harm {
-            Harm::Lost => MetricId::Audited(Audited::Lost),
-            Harm::Duplicated => MetricId::Audited(Audited::Duplicated),
-            Harm::Reordered => MetricId::Audited(Audited::OutOfOrder),
-            Harm::Skipped => MetricId::Group(GroupMetric::Skipped),
-        };
-        self.metric == Some(metric) && (self.group.is_none() || self.group.as_deref() == group)
+        self.is_on(harm.metric()) && (self.group.is_none() || self.group.as_deref() == group)
     }
 
     pub(crate) fn is_on(&self, metric: MetricId) -> bool {
@@ -102,7 +102,7 @@ impl Expected {
         self.group.is_none() && self.is_upper_bound() && own.check(measured).met == Some(false)
     }
 
-    fn is_upper_bound(&self) -> bool {
+    pub(crate) fn is_upper_bound(&self) -> bool {
         self.comparison().is_some_and(|comparison| !comparison.holds(f64::MAX, self.value)) && self.allows_zero()
     }
 

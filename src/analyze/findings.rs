@@ -2,20 +2,44 @@
 //!
 //! Field names are an interface: `docs/reference/output.md` lists them.
 
+mod clients;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::clients::{
+    ConsumerFinding, GroupFinding, LatencyFinding, ProcessFinding, Quantiles, RequestFinding, RequesterFinding, StageFinding, WindowFinding,
+};
+use crate::analyze::apps::model::App;
 use crate::analyze::audit::findings::AuditFinding;
+use crate::analyze::consumers::ConsumerError;
+use crate::analyze::effects::{Command, Flow};
+use crate::analyze::errors::Errors;
+use crate::analyze::groups::model::ConsumerGroup;
+use crate::analyze::incident::damage::model::Damage;
+use crate::analyze::incident::model::Incident;
+use crate::analyze::incident::parts::Change;
+use crate::analyze::labels::Labelled;
 use crate::analyze::layers::results::{LayerFinding, ProbeFinding};
+use crate::analyze::load_test::model::{Backlog, LoadTest, Overload};
+use crate::analyze::metrics::traffic::Traffic;
 pub(crate) use crate::analyze::outage::OutageMetrics;
 pub use crate::analyze::outage::OutageMetrics as OutageFigures;
+use crate::analyze::problems::Problem;
 use crate::analyze::spread::Spread;
 use crate::analyze::storm::findings::StormFinding;
+use crate::analyze::verdict::class::ReasonCode;
+use crate::analyze::workers::Worker;
+use crate::ids::TopicName;
+use crate::judge::cause::Cause;
+use crate::ordering::Order;
+use crate::record::course::Watched;
 use crate::record::event::Totals;
+use crate::record::groups::TransactionCounts;
 
 /// The outcome of a run in one word.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum Verdict {
     /// Every expectation was met, every step was executed and observed, and everything recovered.
@@ -25,6 +49,7 @@ pub enum Verdict {
     /// A producer's partition had not recovered by the end.
     Hang,
     /// The metrics cannot be trusted, or an expectation could not be checked.
+    #[default]
     Unknown,
     /// The run was stopped before its end.
     Interrupted,
@@ -45,8 +70,10 @@ impl Verdict {
 }
 
 /// All findings of a run.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub struct Findings {
+    /// The worst first. Every view of the run derives from this list.
+    pub(crate) problems: Vec<Problem>,
     /// The outcome in one word.
     pub verdict: Verdict,
     /// Why it is not PASS, most severe first.
@@ -58,18 +85,14 @@ pub struct Findings {
     /// The plan's expectations, in its order.
     pub expectations: Vec<ExpectationFinding>,
     /// The checks that determine the verdict, each with its own verdict.
-    #[serde(default)]
     pub checks: Vec<CheckFinding>,
     /// Groups in plan order.
     pub groups: Vec<GroupFinding>,
     /// Requester groups in plan order.
-    #[serde(default)]
     pub requesters: Vec<RequesterFinding>,
     /// Consumers in plan order.
-    #[serde(default)]
     pub consumers: Vec<ConsumerFinding>,
     /// Metadata requests and CPU by part of the run: warm-up, baseline, and each step.
-    #[serde(default)]
     pub storm: Vec<StormFinding>,
     /// Steps in the order in which they fired.
     pub steps: Vec<StepFinding>,
@@ -84,15 +107,12 @@ pub struct Findings {
     /// The cost of probing the layers. `None` if no probe ran.
     pub probes: Option<ProbeFinding>,
     /// The topics' contents compared with the outcomes that clients reported. `None` if they were not read back.
-    #[serde(default)]
     pub audit: Option<AuditFinding>,
     /// The load generator's own health.
     pub generator: GeneratorFinding,
     /// Producer-partition pairs and outage intervals that exceeded the tracking limit.
-    #[serde(default)]
     pub stretches_not_kept: u64,
     /// Nodes found in a state that no step caused.
-    #[serde(default)]
     pub unplanned: Vec<UnplannedFinding>,
     /// Events dropped because the event stream was full.
     pub facts_lost: u64,
@@ -102,6 +122,91 @@ pub struct Findings {
     pub warnings: Vec<String>,
     /// End of the run in milliseconds since the start of `steady`; `None`: it was cut off.
     pub ended_ms: Option<i64>,
+    /// One for each of the verdict's reasons, in their order.
+    pub(crate) reason_codes: Vec<ReasonCode>,
+    /// The worst first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) damage: Vec<Damage>,
+    /// In order of time.
+    pub(crate) incidents: Vec<Incident>,
+    /// Lasting problems of clients that no incident lists.
+    pub(crate) other_changes: Vec<Change>,
+    pub(crate) traffic: Traffic,
+    pub(crate) consumer_errors: Vec<ConsumerError>,
+    pub(crate) consumer_groups: Vec<ConsumerGroup>,
+    pub(crate) apps: Vec<App>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) flows: Vec<Flow>,
+    /// Checks and helpers.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) commands: Vec<Command>,
+    /// By producer group or consumer group.
+    pub(crate) transactions: BTreeMap<String, TransactionCounts>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) workers: Vec<Worker>,
+    /// The steps that ran, by the plan's `label`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) step_labels: BTreeMap<String, Labelled>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) load_test: Option<LoadTest>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) watch: Option<Watched>,
+    #[serde(skip)]
+    pub(crate) overload: Option<Overload>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) backlogs: Vec<Backlog>,
+    #[serde(skip)]
+    pub(crate) main_error: Errors,
+    /// The plan's producers write what an application reads.
+    #[serde(skip)]
+    pub(crate) has_feeder: bool,
+    /// The writers whose losses the plan chose not to check.
+    #[serde(skip)]
+    pub(crate) unaudited: Vec<String>,
+    #[serde(skip)]
+    pub(crate) is_unoptimised: bool,
+    /// Those of the run's warnings that a hunt repeats.
+    #[serde(skip)]
+    pub(crate) program_warnings: Vec<String>,
+    #[serde(skip)]
+    pub(crate) deleted_topics: BTreeMap<TopicName, u32>,
+}
+
+impl Findings {
+    /// The producer groups, applications and consumer groups.
+    pub(crate) fn clients(&self) -> impl Iterator<Item = &str> {
+        let consumer_groups = self.consumer_groups.iter().filter(|group| !group.is_app).map(|group| group.name.as_str());
+        self.groups.iter().map(|group| group.name.as_str()).chain(consumer_groups)
+    }
+
+    /// The acknowledged records that the audit missed because retention or a step had deleted them. `None` selects all clients.
+    pub(crate) fn deleted_records(&self, client: Option<&str>) -> u64 {
+        let deleted = self.damage.iter().filter(|damage| damage.is_planned && (client.is_none() || damage.group.as_deref() == client));
+        deleted.map(|damage| damage.records).sum()
+    }
+
+    /// With [`Incident::rows`] in place of each incident.
+    pub(crate) fn in_rows(&self) -> Self {
+        Self { incidents: self.incidents.iter().flat_map(Incident::rows).collect(), ..self.clone() }
+    }
+
+    /// The errors behind the run's failures, the earliest first. `None` without failures.
+    pub(crate) fn errors(&self) -> Option<String> {
+        self.main_error.sentence(&self.apps)
+    }
+
+    /// A reason for the run's failure, followed by its errors.
+    pub(crate) fn with_errors(&self, mut reason: String) -> String {
+        reason.extend(self.errors().map(|errors| format!("; {errors}")));
+        reason
+    }
+
+    /// The incidents that affected clients, the worst first.
+    pub(crate) fn by_severity(&self) -> Vec<&Incident> {
+        let mut incidents: Vec<&Incident> = self.incidents.iter().filter(|incident| incident.cause != Cause::None).collect();
+        incidents.order_by_key(|incident| (!incident.has_skips(), !incident.is_open(), -incident.longest_outage_ms));
+        incidents
+    }
 }
 
 /// An expectation and its result.
@@ -133,6 +238,9 @@ pub struct CheckFinding {
     pub reasons: Vec<String>,
     /// For a step, the time from its request until its effect was observed. `None` if the check has no duration or never ended.
     pub for_ms: Option<i64>,
+    /// The problems behind its reasons, by their positions in the run's list.
+    #[serde(skip)]
+    pub(crate) problems: Vec<usize>,
 }
 
 impl CheckFinding {
@@ -171,193 +279,6 @@ impl Check {
             Self::Expect => "expect",
         }
     }
-}
-
-/// The results of one producer group. A value that its client does not report is `None`, not 0.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct GroupFinding {
-    /// The group's name.
-    pub name: String,
-    /// The client that generated its load.
-    pub engine: String,
-    /// The number of producers.
-    pub producers: u32,
-    /// Its records, warm-up included.
-    pub totals: Totals,
-    /// Its records in the warm-up alone.
-    pub warmup_totals: Totals,
-    /// Its Metadata requests.
-    pub metadata_requests: RequestFinding,
-    /// Time from a producer's construction to its first acknowledged record, over the producers that had one.
-    pub first_ack_ms: Option<Spread>,
-    /// That time by stage.
-    pub first_ack_stages_ms: StageFinding,
-    /// Latencies by window.
-    pub latency: LatencyFinding,
-    /// A gap in service must be longer than this to count as an outage: the plan's value, or 500 ms above the usual latency.
-    pub outage_threshold_ms: i64,
-    /// Time that sends waited for metadata, over all producers.
-    pub blocked_metadata_ms: Option<u64>,
-    /// Time that sends waited for memory.
-    pub blocked_memory_ms: Option<u64>,
-    /// Resource usage of its clients' process. `None` if they run in this process.
-    pub process: Option<ProcessFinding>,
-    /// The minimum and maximum partition count of any topic in any producer's cache at the end.
-    pub cached_partitions: Option<(u32, u32)>,
-    /// Warnings, such as settings without effect.
-    pub warnings: Vec<String>,
-}
-
-/// The results of one consumer.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ConsumerFinding {
-    /// The consumer's name.
-    pub name: String,
-    /// The topics that it read.
-    pub topics: Vec<String>,
-    /// Records received.
-    pub records: u64,
-    /// Received records that carry no due time.
-    pub undated: u64,
-    /// Bytes received.
-    pub bytes: u64,
-    /// The maximum lag in records at the end of any second. `None` if no leader ever responded.
-    pub behind_max: Option<u64>,
-    /// The lag at the end of the run.
-    pub behind_at_end: Option<u64>,
-    /// Error counts by kind.
-    pub errors: BTreeMap<String, u64>,
-    /// End-to-end latency (from due time to arrival) in the warm-up.
-    pub warmup: Option<Quantiles>,
-    /// End-to-end latency in the baseline.
-    pub baseline: Option<Quantiles>,
-    /// End-to-end latency after the baseline.
-    pub after: Option<Quantiles>,
-}
-
-/// The results of one group of requesters, which send Metadata requests independently of any producer.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RequesterFinding {
-    /// The group's name.
-    pub name: String,
-    /// The number of requesters.
-    pub requesters: u32,
-    /// The topics requested: `all`, `none`, or the number of named topics.
-    pub list: String,
-    /// Requests that became due.
-    pub due: u64,
-    /// Requests that were sent.
-    pub sent: u64,
-    /// Requests that got a response.
-    pub ok: u64,
-    /// Requests that were sent and got no response.
-    pub failed: u64,
-    /// The most requests sent in one second.
-    pub sent_per_second_max: u64,
-    /// Bytes sent.
-    pub request_bytes: u64,
-    /// Bytes received.
-    pub response_bytes: u64,
-    /// The mean response size in bytes. `None` without responses.
-    pub response_bytes_per_answer: Option<u64>,
-    /// The most topics in a response. `None` without responses.
-    #[serde(default)]
-    pub topics_max: Option<u32>,
-    /// The most partitions in a response.
-    #[serde(default)]
-    pub partitions_max: Option<u32>,
-    /// Requests by destination node.
-    pub by_node: BTreeMap<String, u64>,
-    /// Error counts by kind or code.
-    pub errors: BTreeMap<String, u64>,
-    /// Round-trip time (from send to response) in the warm-up.
-    pub warmup_round_trip: Option<Quantiles>,
-    /// Round-trip time in the baseline.
-    pub baseline_round_trip: Option<Quantiles>,
-    /// Round-trip time after the baseline.
-    pub after_round_trip: Option<Quantiles>,
-    /// Time from due time to response, over the whole load.
-    pub response: Option<Quantiles>,
-}
-
-/// Resource usage of a group's client process over its whole lifetime, including start-up.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub struct ProcessFinding {
-    /// CPU time.
-    pub cpu_seconds: f64,
-    /// Peak resident memory.
-    pub rss_bytes_max: u64,
-    /// Peak number of threads.
-    pub threads_max: u64,
-}
-
-/// A group's Metadata requests over its producers' whole lifetimes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RequestFinding {
-    /// The total. `None` if the client does not count requests.
-    pub total: Option<u64>,
-    /// Counts by reason. Requests whose client gives no reason are under `unknown`.
-    pub by_reason: BTreeMap<String, u64>,
-    /// The distribution of requests per producer.
-    pub per_producer: Option<Spread>,
-    /// The same for requests caused only by `metadata.max.age.ms`.
-    pub by_age_per_producer: Option<Spread>,
-    /// Bytes sent.
-    pub request_bytes: Option<u64>,
-    /// Bytes received.
-    pub response_bytes: Option<u64>,
-    /// Counts by outcome.
-    pub by_outcome: Option<BTreeMap<String, u64>>,
-}
-
-/// The time from a producer's construction to each start-up stage.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StageFinding {
-    /// The first connection is up.
-    pub connected: Option<Spread>,
-    /// Its ApiVersions response has arrived.
-    pub ready: Option<Spread>,
-    /// The first topic is in the snapshot.
-    pub metadata: Option<Spread>,
-    /// The producer ID has been assigned. `None` without idempotence.
-    pub producer_id: Option<Spread>,
-    /// The first record is acknowledged.
-    pub acknowledged: Option<Spread>,
-}
-
-/// A group's latencies by window.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LatencyFinding {
-    /// Before the baseline.
-    pub warmup: WindowFinding,
-    /// During the `steady` phase.
-    pub baseline: WindowFinding,
-    /// From the end of `steady` to the end of the load.
-    pub after: WindowFinding,
-}
-
-/// Latencies of one window; `None` without any record of the kind.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WindowFinding {
-    /// Acknowledgement minus due time.
-    pub response: Option<Quantiles>,
-    /// Acknowledgement minus send.
-    pub service: Option<Quantiles>,
-    /// Response time of records that failed or are indeterminate.
-    pub response_bad: Option<Quantiles>,
-}
-
-/// Quantiles of a histogram, in microseconds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Quantiles {
-    /// The number of values.
-    pub count: u64,
-    /// The median.
-    pub p50_us: u64,
-    /// The 99th percentile.
-    pub p99_us: u64,
-    /// The exact maximum.
-    pub max_us: u64,
 }
 
 /// A step and its effects.

@@ -6,7 +6,7 @@
 //! ```text
 //! TimedEvent -> steps     \
 //!            -> intervals  \
-//!            -> loads       > finish -> Findings (verdict, reasons, sentences, metrics)
+//!            -> loads       > finish -> Findings (metrics, incidents, problems, verdict)
 //!            -> requests   /
 //!            -> ...       /
 //! ```
@@ -18,10 +18,11 @@ pub(crate) mod bench;
 pub(crate) mod capacity;
 pub mod compare;
 pub(crate) mod consumers;
+pub(crate) mod count;
 mod coverage;
-pub(crate) mod diagnosis;
 pub(crate) mod effects;
 mod ending;
+pub(crate) mod errors;
 mod evidence;
 mod expect;
 pub mod findings;
@@ -44,6 +45,7 @@ pub(crate) mod metrics;
 mod outage;
 mod parts;
 mod peak;
+pub(crate) mod problems;
 mod processes;
 mod replication;
 mod requesters;
@@ -69,15 +71,14 @@ pub use spread::Spread;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::expect::Expected;
-use crate::analyze::findings::{Findings, GroupFinding, StepFinding, Verdict};
+use crate::analyze::findings::{ExpectationFinding, Findings, GroupFinding, StepFinding};
 use crate::analyze::incident::attribution::Attribution;
 use crate::analyze::layers::path::OutageExplainer;
 use crate::analyze::metrics::MetricSource;
 use crate::analyze::outage::{GroupBasis, OutageIntervals, OutageReport};
 use crate::analyze::parts::RunPart;
-use crate::ids::TopicName;
+use crate::ids::{BrokerId, TopicName};
 use crate::record::apps::app_of_reader;
 use crate::record::course::{RunEvent, Watched};
 use crate::record::error_sums::ErrorLedger;
@@ -121,6 +122,8 @@ pub struct Analysis {
     group_warnings: BTreeMap<String, BTreeSet<String>>,
     program_warnings: Vec<String>,
     watched: Option<Watched>,
+    /// A kill of these nodes begins with SIGTERM.
+    unkillable: Vec<BrokerId>,
     facts_lost: u64,
     relay_refused: u64,
     last_us: i64,
@@ -131,7 +134,7 @@ pub struct Analysis {
     /// Computed on first use, and invalidated by the next event.
     attribution: OnceLock<Attribution>,
     group_results: OnceLock<Vec<groups::model::ConsumerGroup>>,
-    results: OnceLock<Box<(Findings, Diagnosis)>>,
+    results: OnceLock<Box<Findings>>,
 }
 
 impl Analysis {
@@ -191,6 +194,7 @@ impl Analysis {
             Event::Run(run) => match &run.event {
                 RunEvent::Criteria(criteria) => self.settings.criteria = Some(criteria.clone()),
                 RunEvent::CpuPressure { step, percent } => self.program_warnings.extend(warnings::of_cpu_pressure(*step, *percent)),
+                RunEvent::Unkillable { nodes } => self.unkillable.clone_from(nodes),
                 RunEvent::Watched(watched) => self.watched = Some(watched.clone()),
                 RunEvent::ProgramWarning { text } => self.program_warnings.push(text.to_string()),
                 _ => {}
@@ -227,15 +231,11 @@ impl Analysis {
     /// The findings from all events so far.
     #[must_use]
     pub fn finish(&self) -> Findings {
-        self.results().0.clone()
+        self.findings().clone()
     }
 
-    pub(crate) fn diagnosis(&self) -> &Diagnosis {
-        &self.results().1
-    }
-
-    fn results(&self) -> &(Findings, Diagnosis) {
-        self.results.get_or_init(|| Box::new(self.compute_results()))
+    pub(crate) fn findings(&self) -> &Findings {
+        self.results.get_or_init(|| Box::new(self.compute_findings()))
     }
 
     /// The findings that metrics are computed from, except the layers. It explains no outage, which is the slow part of a large run.
@@ -245,20 +245,11 @@ impl Analysis {
         let mut totals = Totals::default();
         groups.iter().for_each(|group| totals.add(&group.totals));
         Findings {
-            verdict: Verdict::Unknown,
-            reasons: Vec::new(),
-            summary: Vec::new(),
             totals,
-            expectations: Vec::new(),
-            checks: Vec::new(),
-            steps: Vec::new(),
-            outside_steps: Vec::new(),
-            warm_up_stalls: Vec::new(),
             requesters: self.requesters.findings(),
             consumers: self.consumers.findings(),
             storm: self.storm.findings(),
             growth: self.growth.findings(&self.steps, &names),
-            layers: Vec::new(),
             probes: self.layers.probes(),
             audit: self.audit.finding(&self.steps),
             generator: self.generator.finding(),
@@ -266,13 +257,13 @@ impl Analysis {
             unplanned: self.unplanned.findings(),
             facts_lost: self.facts_lost,
             relay_refused: self.relay_refused,
-            warnings: Vec::new(),
             ended_ms: self.ending.time_us().map(millis),
             groups,
+            ..Findings::default()
         }
     }
 
-    fn compute_results(&self) -> (Findings, Diagnosis) {
+    fn compute_findings(&self) -> Findings {
         let explainer = OutageExplainer::new(self, &self.attribution().outages);
         let outages = outage::report(self);
         let mut findings = Findings {
@@ -281,68 +272,80 @@ impl Analysis {
             warm_up_stalls: outages.warm_up.clone(),
             layers: layers::of_steps(self, &explainer),
             warnings: warnings::of(self),
-            ..self.measurements()
-        };
-        let measured = MetricSource::of(self, &findings);
-        let traffic = measured.traffic();
-        findings.expectations = self.expected.iter().map(|expected| expected.check(&measured)).collect();
-        if let Some(worker) = self.workers.incomplete() {
-            findings
-                .expectations
-                .iter_mut()
-                .for_each(|of| expect::invalidate(of, format!("the results of {} are incomplete", worker.title())));
-        }
-        let workers = self.workers.findings(&self.generator);
-        findings.warnings.extend(warnings::of_clocks(&workers));
-        let (incidents, other_changes) = incident::incidents(self, &explainer, &findings.layers);
-        let mut apps = self.apps(&explainer, &findings, &incidents);
-        let (flows, commands) = (self.effects.flows(&incidents, &apps), self.effects.commands());
-        let damage = incident::damage::of(self, &incidents, &apps, &flows);
-        let evidence = verdict::Evidence {
-            analysis: self,
-            findings: &findings,
-            outages: &outages,
-            workers: &workers,
-            apps: &apps,
-            flows: &flows,
-            commands: &commands,
-            damage: &damage,
-        };
-        let decision = verdict::decide(&evidence);
-        for (work, own) in apps.iter_mut().zip(decision.of_apps).filter_map(|(app, own)| Some((app.work.as_mut()?, own))) {
-            (work.verdict, work.reason_codes, work.reasons) = (own.verdict, own.reason_codes, own.reasons);
-        }
-        findings.verdict = decision.of_run.verdict;
-        findings.reasons = decision.of_run.reasons;
-        findings.checks = decision.checks;
-        let diagnosis = Diagnosis {
-            reason_codes: decision.of_run.reason_codes,
-            reason_clients: decision.of_run.clients,
             program_warnings: self.program_warnings.clone(),
-            damage,
-            apps,
-            flows,
-            commands,
-            incidents,
-            other_changes,
-            traffic,
+            commands: self.effects.commands(),
             main_error: self.main_error(i64::MIN..i64::MAX),
             consumer_errors: self.consumers.errors(),
             consumer_groups: self.consumer_groups().to_vec(),
             transactions: self.groups.transactions.clone(),
-            workers,
+            workers: self.workers.findings(&self.generator),
             step_labels: self.labels.findings(&self.settings),
             load_test: self.load_test(),
             watch: self.watched.clone(),
             overload: self.load_test.overload(),
             backlogs: self.load_test.backlogs(),
             has_feeder: self.has_feeder(),
-            unaudited: findings.groups.iter().map(|group| &group.name).filter(|name| !self.is_audit_planned(name)).cloned().collect(),
             is_unoptimised: self.run().is_some_and(RunStarted::is_unoptimised),
             deleted_topics: self.deleted_topics(),
+            ..self.measurements()
         };
-        findings.summary = summary::sentences(&findings, &diagnosis);
-        (findings, diagnosis)
+        findings.unaudited = findings.groups.iter().map(|group| &group.name).filter(|name| !self.is_audit_planned(name)).cloned().collect();
+        findings.warnings.extend(warnings::of_clocks(&findings.workers));
+        findings.traffic = MetricSource::of(self, &findings).traffic();
+        (findings.incidents, findings.other_changes) = incident::incidents(self, &explainer, &findings.layers);
+        findings.apps = self.apps(&explainer, &findings, &findings.incidents);
+        findings.flows = self.effects.flows(&findings.incidents, &findings.apps);
+        findings.damage = incident::damage::of(self, &findings.incidents, &findings.apps, &findings.flows);
+        findings.expectations = self.check_expectations(&findings);
+        self.judge(&mut findings, &outages);
+        findings.summary = summary::sentences(&findings);
+        findings
+    }
+
+    fn check_expectations(&self, findings: &Findings) -> Vec<ExpectationFinding> {
+        let measured = MetricSource::of(self, findings);
+        let mut expectations = Vec::from_iter(self.expected.iter().map(|expected| expected.check(&measured)));
+        if let Some(worker) = self.workers.incomplete() {
+            for expectation in &mut expectations {
+                expect::invalidate(expectation, format!("the results of {} are incomplete", worker.title()));
+            }
+        }
+        expectations
+    }
+
+    /// Adds the problems, and the verdicts that follow from them.
+    fn judge(&self, findings: &mut Findings, outages: &OutageReport) {
+        let found = problems::find(self, findings);
+        let decision = verdict::decide(&verdict::Evidence {
+            analysis: self,
+            findings,
+            outages,
+            workers: &findings.workers,
+            apps: &findings.apps,
+            flows: &findings.flows,
+            commands: &findings.commands,
+            problems: &found,
+        });
+        for (app, ruling) in findings.apps.iter_mut().zip(&decision.of_apps) {
+            if let Some(work) = &mut app.work {
+                work.verdict = ruling.verdict;
+                (work.reason_codes, work.reasons) = ruling.codes_and_texts();
+            }
+        }
+        findings.verdict = decision.of_run.verdict;
+        (findings.reason_codes, findings.reasons) = decision.of_run.codes_and_texts();
+        findings.checks = decision.checks;
+
+        let reasons = &decision.of_run.reasons;
+        findings.problems = problems::complete(found, reasons, self, findings);
+        for (position, problem) in findings.problems.iter().enumerate() {
+            for case in problem.reasons.iter().flat_map(|reason| &reasons[*reason].cases) {
+                let problems = &mut findings.checks[*case].problems;
+                if !problems.contains(&position) {
+                    problems.push(position);
+                }
+            }
+        }
     }
 
     /// The time series for the run's charts.

@@ -1,6 +1,6 @@
 //! Formats the findings of a run as summary sentences, without further analysis.
 
-use crate::analyze::diagnosis::Diagnosis;
+use crate::analyze::count::Count;
 use crate::analyze::findings::{Findings, GrowthFinding};
 use crate::analyze::growth::non_periodic;
 use crate::analyze::incident::model::{Incident, Overlap};
@@ -15,20 +15,21 @@ use crate::record::event::{Totals, UNKNOWN_REASON};
 const INCIDENTS_MAX: usize = 5;
 
 /// All sentences, the most important first.
-pub(crate) fn sentences(findings: &Findings, diagnosis: &Diagnosis) -> Vec<String> {
+pub(crate) fn sentences(findings: &Findings) -> Vec<String> {
     let mut sentences = Vec::from_iter((!has_only_apps(findings)).then(|| format!("Records: {}.", records(findings))));
-    sentences.extend(diagnosis.errors().map(|errors| format!("Errors: {errors}.")));
-    sentences.extend(diagnosis.apps.iter().flat_map(|app| &app.bugs).map(|bug| format!("Client bug: {}", bug.evidence)));
-    sentences.extend(diagnosis.damage.iter().take(INCIDENTS_MAX).map(|damage| damage.explanation.clone()));
-    let incidents = diagnosis.by_severity();
+    sentences.extend(findings.errors().map(|errors| format!("Errors: {errors}.")));
+    sentences.extend(findings.apps.iter().flat_map(|app| &app.bugs).map(|bug| format!("Client bug: {}", bug.evidence)));
+    sentences.extend(findings.damage.iter().take(INCIDENTS_MAX).map(|damage| damage.explanation.clone()));
+    let incidents = findings.by_severity();
     sentences.extend(incidents.iter().copied().take(INCIDENTS_MAX).map(incident));
-    if incidents.is_empty() && !diagnosis.incidents.is_empty() {
+    if incidents.is_empty() && !findings.incidents.is_empty() {
         sentences.push("No step stalled any partition for longer than the outage threshold.".to_owned());
     }
-    sentences.extend(overlaps(diagnosis).into_iter().take(INCIDENTS_MAX));
+    sentences.extend(overlaps(findings).into_iter().take(INCIDENTS_MAX));
     let never = incidents.iter().filter(|incident| !incident.is_of_group()).map(|incident| incident.never_recovered).sum();
     sentences.extend((never > 0).then(|| format!("{} never recovered.", pairs(never))));
-    sentences.extend(notes(findings, diagnosis));
+    sentences.extend(audit_sentence(findings));
+    sentences.extend(notes(findings));
     sentences.extend(storm::text::sentences(findings));
     sentences
 }
@@ -37,10 +38,16 @@ pub(crate) fn has_only_apps(findings: &Findings) -> bool {
     !findings.groups.is_empty() && findings.groups.iter().all(|group| group.engine == APP_ENGINE)
 }
 
-/// Findings that belong to no incident: record loss, deleted topics and the time to discover new partitions.
-pub(crate) fn notes(findings: &Findings, diagnosis: &Diagnosis) -> Vec<String> {
-    let lost = findings.audit.as_ref().and_then(audit::sentence);
-    lost.into_iter().chain(diagnosis.deleted_topics.iter().map(deleted_topic)).chain(findings.growth.iter().map(growth)).collect()
+/// Where the audit found a loss, or what it left out. Records that were only deleted are no loss.
+pub(crate) fn audit_sentence(findings: &Findings) -> Option<String> {
+    let audit = findings.audit.as_ref()?;
+    let is_only_deleted = (1..=findings.deleted_records(None)).contains(&audit.totals.lost);
+    if is_only_deleted { None } else { audit::sentence(audit) }
+}
+
+/// Findings that belong to no incident: deleted topics and the time to discover new partitions.
+pub(crate) fn notes(findings: &Findings) -> Vec<String> {
+    findings.deleted_topics.iter().map(deleted_topic).chain(findings.growth.iter().map(growth)).collect()
 }
 
 fn incident(incident: &Incident) -> String {
@@ -52,8 +59,8 @@ fn incident(incident: &Incident) -> String {
 }
 
 /// The outages that span several incidents, the longest first.
-pub(crate) fn overlaps(diagnosis: &Diagnosis) -> Vec<String> {
-    let mut overlaps: Vec<&Overlap> = diagnosis.incidents.iter().filter_map(|incident| incident.overlap.as_ref()).collect();
+pub(crate) fn overlaps(findings: &Findings) -> Vec<String> {
+    let mut overlaps: Vec<&Overlap> = findings.incidents.iter().filter_map(|incident| incident.overlap.as_ref()).collect();
     overlaps.order_by_key(|overlap| -overlap.outage_ms);
     overlaps.dedup();
     let sentence = |overlap: &Overlap| {
@@ -79,13 +86,21 @@ pub(crate) fn records(findings: &Findings) -> String {
     text += &match audit {
         None => "; loss, duplicates and reordering unknown (no audit)".to_owned(),
         Some(audit) => {
-            let counts = [(audit.totals.lost, "lost"), (audit.totals.duplicated, "duplicated"), (audit.totals.out_of_order, "reordered")];
-            let count = |(count, name): (u64, &str)| match count {
-                _ if audit.is_complete(None) => format!(", {} {name}", grouped(count)),
-                0 => format!(", {name} unknown"),
-                _ => format!(", at least {} {name}", grouped(count)),
-            };
-            counts.map(count).concat()
+            let is_exact = audit.is_complete(None);
+            let producers = findings.groups.iter().filter(|group| group.engine != APP_ENGINE);
+            let deleted: u64 = producers.map(|group| findings.deleted_records(Some(&group.name))).sum();
+            let mut parts = String::new();
+            for (at_least, label) in [
+                (audit.totals.lost.saturating_sub(deleted), "lost"),
+                (audit.totals.duplicated, "duplicated"),
+                (audit.totals.out_of_order, "reordered"),
+            ] {
+                parts += &format!(", {}", Count { at_least, is_exact }.labelled(label));
+            }
+            if deleted > 0 {
+                parts += &format!(", {} deleted", grouped(deleted));
+            }
+            parts
         }
     };
     text.extend(audit.filter(|audit| audit.corrupt > 0).map(|audit| format!(", {} corrupt", grouped(audit.corrupt))));

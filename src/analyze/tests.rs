@@ -1,6 +1,7 @@
 //! Tests of findings and verdicts for whole event streams.
 
 use super::*;
+use crate::analyze::findings::Verdict;
 use crate::ids::ProducerIndex;
 use crate::record::broker_second::BrokerSecond;
 use crate::record::event::{ConsumerSecond, GroupSecond, Phase, StepOutcome, UNKNOWN_REASON};

@@ -8,7 +8,7 @@ mod harm;
 mod tests;
 mod untested;
 
-use self::checks::CHECKS;
+use self::checks::{CHECKS, Rule};
 pub(crate) use self::checks::{DRAIN_CUT_SHORT, NOT_AUDITED, NOT_EXPOSED, RECORDS_FAILED};
 pub(crate) use self::class::{Class, Damage, ReasonCode, classes};
 use super::Analysis;
@@ -17,9 +17,9 @@ use super::effects::{Command, Flow};
 use super::expect::Expected;
 use super::findings::{Check, CheckFinding, ExpectationFinding, Findings, GroupFinding, Verdict};
 use super::groups::model::{ConsumerGroup, TimedFailure};
-use super::incident::damage;
 use super::metrics::MetricSource;
 use super::outage::{ABOVE_BASELINE_US, OutageReport};
+use super::problems::{Key, Problem};
 use super::workers::Worker;
 use crate::ordering::Order;
 use crate::record::course::EndCause;
@@ -40,7 +40,8 @@ pub(super) struct Evidence<'a> {
     pub(super) apps: &'a [App],
     pub(super) flows: &'a [Flow],
     pub(super) commands: &'a [Command],
-    pub(super) damage: &'a [damage::model::Damage],
+    /// Those of [`problems::find`](super::problems::find).
+    pub(super) problems: &'a [Problem],
 }
 
 /// What a check is applied to.
@@ -122,8 +123,7 @@ fn cases<'a>(evidence: &Evidence<'a>) -> Vec<Case<'a>> {
             add(Check::Step, format!("every rule of `{}` fired", app.name), vec![CheckSubject::Rules(app)]);
         }
     }
-    let names = findings.groups.iter().map(|group| &group.name).chain(groups().map(|group| &group.name));
-    for name in names {
+    for name in findings.clients() {
         let case = if analysis.settings.is_strict() {
             format!("no lost or skipped record and no client bug was found in `{name}`")
         } else {
@@ -158,6 +158,32 @@ fn step_name(step: &StepRecord) -> String {
 }
 
 impl CheckSubject<'_> {
+    fn has(self, problem: &Problem) -> bool {
+        match (self, &problem.key) {
+            (Self::Records(name), Key::Records(_, client) | Key::Bug(client, _)) => name == client,
+            (Self::Flow(flow), Key::Flow(name, _)) => flow.name == *name,
+            (Self::App(app), Key::Crash(name)) => app.name == *name,
+            _ => false,
+        }
+    }
+
+    /// The position of the largest problem that an unmet expectation limits.
+    fn limited_problem(self, evidence: &Evidence<'_>) -> Option<usize> {
+        let Self::Expectation(finding, expected) = self else { return None };
+        if finding.met != Some(false) || !expected.is_upper_bound() {
+            return None;
+        }
+        let is_limited = |problem: &Problem| {
+            let Some(metric) = problem.key.metric().filter(|metric| expected.is_on(*metric)) else { return false };
+            match expected.group() {
+                Some(group) => problem.concerns(group),
+                None => problem.clients.iter().all(|client| evidence.is_in_total(metric, client)),
+            }
+        };
+        let limited = evidence.problems.iter().enumerate().filter(|(_, problem)| is_limited(problem));
+        limited.max_by_key(|(_, problem)| problem.proven_records()).map(|(position, _)| position)
+    }
+
     fn clients(self, evidence: &Evidence<'_>) -> Vec<String> {
         let one = match self {
             Self::Producers(group, _) => Some(group.name.as_str()),
@@ -178,17 +204,48 @@ impl CheckSubject<'_> {
 }
 
 impl Case<'_> {
-    fn reasons(&self, evidence: &Evidence<'_>) -> Vec<VerdictReason> {
+    fn reasons(&self, number: usize, evidence: &Evidence<'_>) -> Vec<Reason> {
         let mut reasons = Vec::new();
         for subject in &self.subjects {
             let is_about_damage = matches!(subject, CheckSubject::Expectation(_, expected) if expected.is_about_damage());
             for &(name, class, rule) in CHECKS {
                 let class = if class == Class::NotMet && is_about_damage { Class::Damage(Damage::Expectation) } else { class };
-                let reason = |text| VerdictReason { code: ReasonCode { name, class }, text, clients: subject.clients(evidence) };
-                reasons.extend(rule.apply(evidence, *subject).into_iter().map(reason));
+                let mut found = Vec::new();
+                if let Rule::Problem(judge) = rule {
+                    for (position, problem) in evidence.problems.iter().enumerate().filter(|(_, problem)| subject.has(problem)) {
+                        found.extend(judge(evidence, problem).into_iter().map(|text| (text, Some(position))));
+                    }
+                } else {
+                    found.extend(rule.apply(evidence, *subject).into_iter().map(|text| (text, subject.limited_problem(evidence))));
+                }
+                for (text, problem) in found {
+                    let (code, clients) = (ReasonCode { name, class }, subject.clients(evidence));
+                    reasons.push(Reason { code, text, clients, problem, check: self.name.clone(), cases: vec![number] });
+                }
             }
         }
         reasons
+    }
+
+    /// Whether it is the case of a client's records, and a flow or an expectation has found them harmed.
+    fn shares(&self, reason: &Reason, evidence: &Evidence<'_>) -> bool {
+        let ([CheckSubject::Records(client)], Some(position)) = (&self.subjects[..], reason.problem) else { return false };
+        let problem = &evidence.problems[position];
+        problem.records.is_some() && problem.concerns(client)
+    }
+
+    fn finding(&self, mut reasons: Vec<Reason>) -> CheckFinding {
+        let mut verdict = apply_precedence(&mut reasons);
+        let mut reasons = Vec::from_iter(reasons.into_iter().map(|reason| reason.text));
+        // The crash or hang that kept a flow from its inputs is the reason of another case.
+        if let [CheckSubject::Flow(flow)] = self.subjects[..]
+            && verdict == Verdict::Pass
+            && flow.verdict == Verdict::Unknown
+        {
+            verdict = Verdict::Unknown;
+            reasons.push(flow.summary.clone());
+        }
+        CheckFinding { check: self.kind, for_ms: self.duration_ms(), name: self.name.clone(), verdict, reasons, problems: Vec::new() }
     }
 
     fn duration_ms(&self) -> Option<i64> {
@@ -197,25 +254,31 @@ impl Case<'_> {
     }
 }
 
+/// A reason why a verdict is not PASS.
 #[derive(Clone)]
-struct VerdictReason {
-    code: ReasonCode,
-    text: String,
-    clients: Vec<String>,
+pub(super) struct Reason {
+    pub(super) code: ReasonCode,
+    pub(super) text: String,
+    pub(super) clients: Vec<String>,
+    /// The position in [`Evidence::problems`] of the problem that it judges.
+    pub(super) problem: Option<usize>,
+    /// The name of the case that found it.
+    pub(super) check: String,
+    /// The positions in [`Decision::checks`] of the cases that have it.
+    pub(super) cases: Vec<usize>,
 }
 
-impl VerdictReason {
+impl Reason {
     fn concerns(&self, client: &str) -> bool {
         self.code.class.invalidates_run() || self.clients.iter().any(|own| own == client)
     }
 }
 
 /// Sorts the reasons by precedence, keeping the order within a rank, and returns the verdict of the first.
-fn apply_precedence(reasons: &mut [VerdictReason]) -> Verdict {
+fn apply_precedence(reasons: &mut [Reason]) -> Verdict {
     let doubts = Vec::from_iter(reasons.iter().filter(|reason| reason.code.class.invalidates()).cloned());
     reasons.order_by_key(|reason| {
-        let applies =
-            |doubt: &&VerdictReason| doubt.code.class.invalidates_run() || reason.clients.iter().any(|client| doubt.concerns(client));
+        let applies = |doubt: &&Reason| doubt.code.class.invalidates_run() || reason.clients.iter().any(|client| doubt.concerns(client));
         reason.code.class.rank(&Vec::from_iter(doubts.iter().filter(applies).map(|doubt| doubt.code.class)))
     });
     reasons.first().map_or(Verdict::Pass, |reason| reason.code.class.verdict())
@@ -223,16 +286,17 @@ fn apply_precedence(reasons: &mut [VerdictReason]) -> Verdict {
 
 pub(super) struct Ruling {
     pub(super) verdict: Verdict,
-    pub(super) reasons: Vec<String>,
-    pub(super) reason_codes: Vec<ReasonCode>,
-    pub(super) clients: Vec<Vec<String>>,
+    /// The most severe first.
+    pub(super) reasons: Vec<Reason>,
 }
 
 impl Ruling {
-    fn of(mut reasons: Vec<VerdictReason>) -> Self {
-        let verdict = apply_precedence(&mut reasons);
-        let (reason_codes, reasons, clients) = reasons.into_iter().map(|reason| (reason.code, reason.text, reason.clients)).collect();
-        Self { verdict, reasons, reason_codes, clients }
+    fn of(mut reasons: Vec<Reason>) -> Self {
+        Self { verdict: apply_precedence(&mut reasons), reasons }
+    }
+
+    pub(super) fn codes_and_texts(&self) -> (Vec<ReasonCode>, Vec<String>) {
+        self.reasons.iter().map(|reason| (reason.code, reason.text.clone())).unzip()
     }
 }
 
@@ -244,14 +308,19 @@ pub(super) struct Decision {
 }
 
 pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
+    let cases = cases(evidence);
     let mut all = Vec::new();
+    for (number, case) in cases.iter().enumerate() {
+        all.extend(case.reasons(number, evidence));
+    }
     let mut checks = Vec::new();
-    for case in cases(evidence) {
-        let mut own = case.reasons(evidence);
-        let verdict = apply_precedence(&mut own);
-        let reasons = own.iter().map(|reason| reason.text.clone()).collect();
-        checks.push(CheckFinding { check: case.kind, for_ms: case.duration_ms(), name: case.name, verdict, reasons });
-        all.extend(own);
+    for (number, case) in cases.iter().enumerate() {
+        for reason in &mut all {
+            if !reason.cases.contains(&number) && case.shares(reason, evidence) {
+                reason.cases.push(number);
+            }
+        }
+        checks.push(case.finding(all.iter().filter(|reason| reason.cases.contains(&number)).cloned().collect()));
     }
     let of_apps = evidence.apps.iter().map(|app| of_app(evidence, &app.name, &all)).collect();
     Decision { of_run: Ruling::of(all), of_apps, checks }
@@ -259,15 +328,16 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
 
 /// An application is measured on the wire, so a late generator does not affect it. It cannot pass if a step failed or the run ended early,
 /// because it was not exposed to the whole plan.
-fn of_app(evidence: &Evidence<'_>, name: &str, all: &[VerdictReason]) -> Ruling {
+fn of_app(evidence: &Evidence<'_>, name: &str, all: &[Reason]) -> Ruling {
     let mut own = Ruling::of(all.iter().filter(|reason| reason.concerns(name)).cloned().collect());
     let is_cut_short = evidence.analysis.ending.early().is_some() || evidence.analysis.ending.time_us().is_none();
     if let Some(why) = apps::not_exposed(evidence)
         && (own.verdict == Verdict::Pass || (is_cut_short && own.verdict != Verdict::Fail))
     {
         own.verdict = Verdict::Unknown;
-        own.reasons.insert(0, format!("`{name}` was not exposed to the whole plan: {why}"));
-        own.reason_codes.insert(0, NOT_EXPOSED);
+        let text = format!("`{name}` was not exposed to the whole plan: {why}");
+        let clients = vec![name.to_owned()];
+        own.reasons.insert(0, Reason { code: NOT_EXPOSED, text, clients, problem: None, check: String::new(), cases: Vec::new() });
     }
     own
 }

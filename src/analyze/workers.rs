@@ -113,7 +113,7 @@ mod tests {
         let analysis = analysed(WorkerEvent::Lost { reason: "the pod was deleted".to_owned() }, 300);
         let lost = analysis.finish();
         assert_eq!((lost.verdict, lost.expectations[0].met), (Verdict::Unknown, None));
-        let codes: Vec<&str> = analysis.diagnosis().reason_codes.iter().map(|code| code.name).collect();
+        let codes: Vec<&str> = analysis.findings().reason_codes.iter().map(|code| code.name).collect();
         assert_eq!(codes, ["worker_lost", "expectation_not_measured"]);
         assert!(lost.reasons[0].starts_with("worker 1 (pod w) was lost at 4.2 s: the pod was deleted"), "{:?}", lost.reasons);
     }

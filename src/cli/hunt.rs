@@ -302,7 +302,7 @@ mod tests {
         let long = long.as_str().unwrap();
         assert_eq!(*short, format!("breaks the guarantee of a flow in a trial with {} faults", long.split("; ").count()));
         // It also marked two pairs whose second fault had never fired.
-        let mut xml = released("hunt.xml").replace(long, short).replace(r#"errors="16" skipped="255""#, r#"errors="1" skipped="270""#);
+        let mut xml = released("hunt.xml").replace(long, short).replace(r#"errors="16" skipped="255""#, r#"errors="0" skipped="271""#);
         for fault in stored["coverage"].as_array_mut().unwrap() {
             let description = fault["description"].as_str().unwrap().to_owned();
             if fault["result"] == "unconfirmed" && ["same records", "same records is 2s late"].iter().any(|end| description.ends_with(end))

@@ -8,7 +8,6 @@ use super::{Exit, junit};
 use crate::digits::joined;
 use crate::report::html::REPORT;
 use crate::report::junit::document;
-use crate::report::problems;
 use crate::report::replay::Replay;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -48,7 +47,7 @@ pub(super) fn run(args: &ReportArgs, out: &mut dyn Write, warnings: &mut dyn Wri
             let (stored, today) = (stored.word(), run.findings().verdict.word());
             writeln!(warnings, "note: the run.json in {} has the verdict {stored}; by this version's rules it is {today}", dir.display())?;
         }
-        suites.extend(args.junit.is_some().then(|| run.suite().with_problems(&problems::of(run.findings(), run.analysis().diagnosis()))));
+        suites.extend(args.junit.is_some().then(|| run.suite().render()));
         if args.json {
             files.push(run.json()?);
         } else {

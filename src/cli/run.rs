@@ -156,8 +156,9 @@ pub(super) async fn execute(
     let ended = ended.inspect_err(|error| record(&options.plan.name, error.to_string()))?;
     // Print the result even if the JUnit file cannot be written.
     let exit = show(&ended, output.json, output.view, globals)?;
-    let suite = || ended.taken.suite().with_problems(&crate::report::problems::of(&ended.taken.findings, ended.taken.diagnosis()));
-    file.map_or(Ok(()), |file| junit::write(file, &document([suite()])))?;
+    if let Some(file) = file {
+        junit::write(file, &document([ended.taken.suite().render()]))?;
+    }
     Ok(exit)
 }
 

@@ -100,6 +100,10 @@ pub(crate) trait Deployment: Cluster {
     fn warnings(&self) -> Vec<String> {
         Vec::new()
     }
+    /// The nodes that a kill can only send SIGTERM first.
+    fn unkillable_nodes(&self) -> Vec<BrokerId> {
+        Vec::new()
+    }
     /// Lines that say which cluster and nodes the run acts on, if chaos did not start them.
     fn topology(&self) -> Vec<String> {
         Vec::new()

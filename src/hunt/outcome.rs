@@ -10,7 +10,6 @@ use super::evidence::Evidence;
 use super::fault::{HuntFault, Injection, Purpose, Trial, TrialFault, rule_name};
 use super::start_up::FirstWork;
 use crate::analyze::apps::model::{App, AppHang};
-use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::verdict::{Class, Damage, classes};
 use crate::ids::TopicName;
@@ -161,14 +160,14 @@ pub(crate) struct Outcome {
 impl Outcome {
     /// `log` is the application's output. `namespace` is removed from the names of topics and groups. `fed` are the topics that
     /// the plan writes to, without it.
-    pub(crate) fn of(trial: &Trial, findings: &Findings, diagnosis: &Diagnosis, log: &Masked, namespace: &str, fed: &[&str]) -> Self {
+    pub(crate) fn of(trial: &Trial, findings: &Findings, log: &Masked, namespace: &str, fed: &[&str]) -> Self {
         let texts = findings.reasons.iter().map(|text| text.replace(namespace, ""));
-        let mut reasons: Vec<(Class, String)> = classes(&diagnosis.reason_codes).into_iter().zip(texts).collect();
+        let mut reasons: Vec<(Class, String)> = classes(&findings.reason_codes).into_iter().zip(texts).collect();
         // A hunt measures no latency, and says what it could not cover.
         let relevant = reasons.iter().filter(|(class, _)| !matches!(class, Class::GeneratorLate | Class::NotCovered));
         let problems = relevant.map(|(_, text)| text.clone()).collect();
         let is_failure = matches!(findings.verdict, Verdict::Fail | Verdict::Hang);
-        let Some(app) = diagnosis.apps.iter().find(|app| app.is_process()) else {
+        let Some(app) = findings.apps.iter().find(|app| app.is_process()) else {
             return Self { inconclusive: Some("the application did not start".to_owned()), problems, is_failure, ..Self::default() };
         };
         // The producer that feeds the application can hang or fail too.
@@ -197,9 +196,9 @@ impl Outcome {
             waited: Duration::from_millis(app.work.as_ref().map_or(0, |work| work.grace_ms.unsigned_abs())),
             problems,
             is_failure,
-            profile: profile(app, diagnosis, namespace, fed),
+            profile: profile(app, findings, namespace, fed),
             evidence: Evidence::of(app, log),
-            warnings: diagnosis.program_warnings.clone(),
+            warnings: findings.program_warnings.clone(),
         }
     }
 
@@ -359,7 +358,7 @@ fn first_work(app: &App, namespace: &str, fed: &[&str]) -> FirstWork {
     FirstWork::After(first_read.unwrap_or(first_record).max(first_record).abs_diff(began))
 }
 
-fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str, fed: &[&str]) -> Profile {
+fn profile(app: &App, findings: &Findings, namespace: &str, fed: &[&str]) -> Profile {
     let first = app.seconds.first().map_or(0, |one| one.second);
     let interval = |api: &String| {
         let seconds: Vec<i64> = app.seconds.iter().filter(|one| one.counts.requests.contains_key(api)).map(|one| one.second).collect();
@@ -371,7 +370,7 @@ fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str, fed: &[&str]) -> P
     let intervals = app.counts.requests.keys().map(interval).collect_tree();
     let group = app.work.as_ref().and_then(|work| work.group.as_ref());
     let inputs = app.inputs.iter().filter_map(|topic| topic.as_str().strip_prefix(namespace)).filter(|topic| fed.contains(topic));
-    let has_flow = !diagnosis.flows.is_empty() || !diagnosis.commands.is_empty();
+    let has_flow = !findings.flows.is_empty() || !findings.commands.is_empty();
     let samples = app.processes.samples.values().flatten();
     let blind_spots = [
         (

@@ -41,6 +41,10 @@ pub(crate) enum RunEvent {
     MayChangeNothing {
         step: StepNumber,
     },
+    /// Follows `RunStarted`. A kill of these nodes begins with SIGTERM.
+    Unkillable {
+        nodes: Vec<BrokerId>,
+    },
     /// Precedes `BrokerReport::Nothing`, if the broker neither responded nor closed the connection.
     BrokerTimedOut {
         node: BrokerId,

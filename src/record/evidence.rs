@@ -24,7 +24,7 @@ pub(crate) const WAITING_AFTER: Duration = Duration::from_secs(1);
 const OBSERVATIONS_MAX: usize = 1_024;
 const LOG_KINDS_MAX: usize = 8;
 
-const TEXT_CHARS_MAX: usize = 240;
+const TEXT_CHARS_MAX: usize = 1_000;
 
 /// What a source showed in one second. Several events can describe the same second, such as those of workers; they add up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

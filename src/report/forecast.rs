@@ -1,10 +1,10 @@
 //! The output of `chaos forecast`.
 
-use super::text::format::{span_ms, wrapped};
+use super::text::format::wrapped;
 use super::text::style::Style;
 use super::text::table::Table;
 use crate::analyze::forecast::{Estimate, Projection};
-use crate::digits::{bytes, grouped};
+use crate::digits::{bytes, grouped, span_ms};
 
 const WIDTH: usize = 100;
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::analyze::diagnosis::Diagnosis;
+use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Incident;
 use crate::digits::joined;
 use crate::record::error::Result;
@@ -13,19 +13,19 @@ pub(super) const INCIDENTS: &str = "incidents.csv";
 const COLUMNS: &str = "incident,name,steps,start_ms,end_ms,cause,layer,node,group,partition,stalled_pairs,total_pairs,never_recovered,\
                        longest_outage_ms,is_partial,overlap_incidents,overlap_outage_ms,breakdown,advice";
 
-pub(super) fn write(folder: &Path, diagnosis: &Diagnosis) -> Result<()> {
-    if !diagnosis.consumer_groups.is_empty() {
-        super::group_files::write(folder, &diagnosis.consumer_groups)?;
-        let rows = diagnosis.incidents.iter().flat_map(Incident::rows).filter(Incident::is_of_group);
+pub(super) fn write(folder: &Path, findings: &Findings) -> Result<()> {
+    if !findings.consumer_groups.is_empty() {
+        super::group_files::write(folder, &findings.consumer_groups)?;
+        let rows = findings.incidents.iter().flat_map(Incident::rows).filter(Incident::is_of_group);
         replace_table(&folder.join("group-incidents.csv"), COLUMNS, rows.map(|row| cells(&row)))?;
     }
-    if !diagnosis.apps.is_empty() {
-        super::app_files::write(folder, &diagnosis.apps)?;
+    if !findings.apps.is_empty() {
+        super::app_files::write(folder, &findings.apps)?;
     }
-    if !diagnosis.flows.is_empty() {
-        super::text::flows::write_csv(folder, diagnosis)?;
+    if !findings.flows.is_empty() {
+        super::text::flows::write_csv(folder, findings)?;
     }
-    replace_table(&folder.join(INCIDENTS), COLUMNS, diagnosis.incidents.iter().map(cells))
+    replace_table(&folder.join(INCIDENTS), COLUMNS, findings.incidents.iter().map(cells))
 }
 
 fn cells(incident: &Incident) -> [String; 19] {

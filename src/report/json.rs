@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
-use super::problems::{self, Problem};
-use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::Findings;
 use crate::record::event::RunStarted;
 
@@ -26,12 +24,8 @@ struct RunFile<'a> {
     /// Start of the baseline: time 0 of every other file.
     steady_at: &'a str,
     ended_at: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    problems: Option<Vec<Problem>>,
     #[serde(flatten)]
     findings: &'a Findings,
-    #[serde(flatten)]
-    diagnosis: Option<&'a Diagnosis>,
     #[serde(flatten)]
     left_out: LeftOut,
     plan_text: String,
@@ -46,20 +40,8 @@ pub struct LeftOut {
     pub layer_rows_left_out: u64,
 }
 
-/// The fields of `run.json` that [`Findings`] holds, ending with a new line. [`Replay::json`](super::replay::Replay::json) has all fields.
-///
-/// # Errors
-/// If serialization fails.
-pub fn run_file(run: &RunStarted, findings: &Findings, left_out: LeftOut) -> Result<String, serde_json::Error> {
-    document(run, findings, None, left_out)
-}
-
-pub(super) fn document(
-    run: &RunStarted,
-    findings: &Findings,
-    diagnosis: Option<&Diagnosis>,
-    left_out: LeftOut,
-) -> Result<String, serde_json::Error> {
+/// The content of `run.json`, ending with a new line.
+pub(super) fn document(run: &RunStarted, findings: &Findings, left_out: LeftOut) -> Result<String, serde_json::Error> {
     let text = |time_us| after_steady(run, time_us).map(|at| format!("{at:.3}"));
     let file = RunFile {
         format: crate::record::format::FORMAT,
@@ -73,9 +55,7 @@ pub(super) fn document(
         started_at: text(-run.phases_us[0]),
         steady_at: &run.steady_at,
         ended_at: findings.ended_ms.and_then(|ms| text(ms * 1000)),
-        problems: diagnosis.map(|diagnosis| problems::of(findings, diagnosis)),
         findings,
-        diagnosis,
         left_out,
         // Earlier releases stored node commands.
         plan_text: crate::model::secret::mask_plan(&run.plan_text),

@@ -22,7 +22,7 @@ mod incidents;
 pub mod json;
 pub mod junit;
 pub(crate) mod markdown;
-pub(crate) mod problems;
+pub(crate) mod problem;
 pub mod replay;
 pub mod results;
 pub(crate) mod scorecard;

@@ -174,9 +174,15 @@ impl Replay {
         self.view(View::Screen, has_page, colour)
     }
 
+    /// The summary as Markdown.
+    #[must_use]
+    pub fn markdown(&self) -> String {
+        self.view(View::Markdown, false, false)
+    }
+
     pub(crate) fn view(&self, view: View, has_page: bool, colour: bool) -> String {
         let location = Place { folder: &self.folder, has_page };
-        Summary { run: self.run(), findings: &self.findings, diagnosis: self.analysis.diagnosis(), location, view }.render(colour)
+        Summary { run: self.run(), findings: &self.findings, location, view }.render(colour)
     }
 
     /// Writes the run's page and `incidents.csv` into its folder, and returns the page's path.
@@ -187,7 +193,7 @@ impl Replay {
         let content = page_of(&self.analysis, &self.findings)?.ok_or_else(|| ReplayError::NoRun { folder: self.folder.clone() })?;
         let path = self.folder.join(REPORT);
         replace(&path, content.as_bytes())?;
-        incidents::write(&self.folder, self.analysis.diagnosis())?;
+        incidents::write(&self.folder, &self.findings)?;
         Ok(path)
     }
 
@@ -203,7 +209,7 @@ impl Replay {
     /// If the run's first event is missing.
     pub fn json(&self) -> Result<String, ReplayError> {
         let run = self.analysis.run().ok_or_else(|| ReplayError::NoRun { folder: self.folder.clone() })?;
-        Ok(document(run, &self.findings, Some(self.analysis.diagnosis()), self.left_out)?)
+        Ok(document(run, &self.findings, self.left_out)?)
     }
 }
 

@@ -12,7 +12,7 @@ use crate::record::event::{Event, TimedEvent};
 use crate::record::files::{Files, Interval, RECOVERY, RUN, RecoveryRow, replace, write_recovery, write_recovery_rows};
 use crate::record::folder::RunFolder;
 use crate::record::histogram::LatencyHistogram;
-use crate::report::html::{Content, REPORT, diagnosed_page};
+use crate::report::html::{Content, REPORT, page};
 use crate::report::incidents;
 use crate::report::json::{LeftOut, document};
 
@@ -104,13 +104,12 @@ impl Results {
     }
 
     fn write_run(&self, findings: &Findings) -> Result<()> {
-        incidents::write(self.folder.path(), self.analysis.diagnosis())?;
+        incidents::write(self.folder.path(), findings)?;
         let path = self.folder.file(RUN);
         let Some(run) = self.analysis.run() else { return Ok(()) };
         let left_out =
             LeftOut { metadata_rows_left_out: self.files.metadata_rows_left_out(), layer_rows_left_out: self.files.layer_rows_left_out() };
-        let content = document(run, findings, Some(self.analysis.diagnosis()), left_out)
-            .map_err(|source| RecordError::Json { path: path.clone(), source })?;
+        let content = document(run, findings, left_out).map_err(|source| RecordError::Json { path: path.clone(), source })?;
         replace(&path, content.as_bytes())
     }
 }
@@ -118,7 +117,7 @@ impl Results {
 /// The run's HTML report; `None` if the first event is missing.
 pub(super) fn page_of(analysis: &Analysis, findings: &Findings) -> std::result::Result<Option<String>, serde_json::Error> {
     let Some(run) = analysis.run() else { return Ok(None) };
-    diagnosed_page(Content { run, findings, series: &analysis.series(), errors: analysis.errors() }, analysis.diagnosis()).map(Some)
+    page(Content { run, findings, series: &analysis.series(), errors: analysis.errors() }).map(Some)
 }
 
 /// Outages of one group at one step, and the time that they span.
@@ -193,7 +192,7 @@ mod tests {
         let (_, _, findings) = write(&first, &sample().events).finish().unwrap();
         let events: Vec<TimedEvent> = EventReader::open(&first).unwrap().map(Result::unwrap).collect();
         let (_, _, replayed) = write(&second, &events).finish().unwrap();
-        assert_eq!(findings, replayed);
+        assert_eq!(serde_json::json!(findings), serde_json::json!(replayed));
         let names: Vec<String> = texts(&first).into_keys().collect();
         assert_eq!(
             names,

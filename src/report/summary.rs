@@ -1,29 +1,27 @@
 //! The one-screen summary of a run, for the terminal or as Markdown.
 
-use self::Omitted::{Bystanders, Figures, FurtherWarnings, GroupsAndNotes, Incidents, Nothing};
-use crate::analyze::diagnosis::Diagnosis;
+use self::Omitted::{Bystanders, Figures, FurtherWarnings, GroupsAndNotes, Nothing};
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::incident::model::Incident;
 use crate::analyze::incident::parts::stated_ms;
 use crate::analyze::load_test::model::Limit;
-use crate::analyze::summary::{notes, overlaps};
-use crate::analyze::{audit, storm};
-use crate::digits::capitalize;
+use crate::analyze::problems::{Kind, OBSERVATIONS_MAX, Problem};
+use crate::analyze::storm;
+use crate::analyze::summary::{audit_sentence, notes, overlaps};
+use crate::digits::{capitalize, moment_ms};
 use crate::judge::cause::Cause;
 use crate::ordering::Order;
 use crate::record::event::RunStarted;
 use crate::report::headline::{Headline, HeadlineRow};
 use crate::report::html::REPORT;
 use crate::report::markdown::{self, escape};
-use crate::report::problems::text::{WIDTH, advice_markdown, command_lines, indented, sentences};
-use crate::report::problems::{self, Kind, Problem};
-use crate::report::text::format::{moment_ms, wrapped};
+use crate::report::problem::{self, Detail, WIDTH, advice_markdown, command_lines, indented, sentences};
+use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
-use crate::report::text::table::{Table, fitted};
+use crate::report::text::table::Table;
 use crate::report::text::{self, Place, apps, consumer_groups};
 
 const LABEL_WIDTH: usize = 12;
-const NAME_WIDTH: usize = 42;
 const INCIDENT_COLUMNS: [&str; 4] = ["<Incident", "Stalled", "Longest", "<Cause"];
 
 /// Limits that keep the summary on one screen. `--details` has none.
@@ -38,11 +36,10 @@ const SCREEN_LINES: [usize; 3] = [20, 30, 40];
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Omitted {
     Nothing,
-    /// The incidents and applications without an outage or a problem.
+    /// The applications without a problem.
     Bystanders,
     GroupsAndNotes,
     FurtherWarnings,
-    Incidents,
     /// All but the counts of records.
     Figures,
 }
@@ -60,22 +57,21 @@ pub(crate) enum View {
 pub(crate) struct Summary<'a> {
     pub(crate) run: Option<&'a RunStarted>,
     pub(crate) findings: &'a Findings,
-    pub(crate) diagnosis: &'a Diagnosis,
     pub(crate) location: Place<'a>,
     pub(crate) view: View,
 }
 
 impl Summary<'_> {
     pub(crate) fn render(self, colour: bool) -> String {
-        let problems = problems::of(self.findings, self.diagnosis);
-        let this = Summary { diagnosis: &self.diagnosis.in_rows(), ..self };
-        let paragraphs = if self.view == View::Markdown { this.markdown(&problems) } else { this.text(&problems, Style { colour }) };
+        let problems = &self.findings.problems;
+        let this = Summary { findings: &self.findings.in_rows(), ..self };
+        let paragraphs = if self.view == View::Markdown { this.markdown(problems) } else { this.text(problems, Style { colour }) };
         let paragraphs: Vec<String> = paragraphs.iter().filter(|lines| !lines.is_empty()).map(|lines| lines.join("\n")).collect();
         paragraphs.join("\n\n") + "\n"
     }
 
     fn text(self, problems: &[Problem], style: Style) -> Paragraphs {
-        let (rest, is_first_told) = self.first_line(problems);
+        let (rest, is_first_told) = self.first_line();
         let (name, verdict) = (self.name(), self.findings.verdict);
         let width = WIDTH.saturating_sub(name.chars().count() + verdict.word().len() + 2).max(WIDTH / 2);
         let (start, rest) = rest.split_at(rest.find(' ').unwrap_or(0) + 1);
@@ -89,27 +85,22 @@ impl Summary<'_> {
             top.extend(if below[0].is_empty() { std::mem::take(&mut below[1]) } else { Vec::new() });
             return [vec![top], below].concat();
         }
-        let mut blocks = vec![top];
-        for (at, problem) in problems.iter().enumerate() {
-            let lines = problem.lines(self.view == View::Screen);
-            if at == 0 && is_first_told {
-                blocks[0].extend(lines);
-                blocks.push(Vec::new());
-            } else {
-                blocks.push(prose(&[capitalize(&problem.effect)]).iter().map(|line| style.heading(line)).chain(lines).collect());
-            }
-        }
         let length =
             |paragraphs: &Paragraphs| paragraphs.iter().filter(|lines| !lines.is_empty()).map(|lines| lines.len() + 1).sum::<usize>() - 1;
         let has_several = |count: usize| usize::from(count > 1);
         let available =
-            self.limit(SCREEN_LINES[has_several(problems.len()) * (1 + has_several(apps::overview(self.diagnosis).rows().len()))]);
+            self.limit(SCREEN_LINES[has_several(problems.len()) * (1 + has_several(apps::overview(self.findings).rows().len()))]);
         // A doubt about the run must not hide the worst thing that happened to a client.
         let first_of_client = problems.iter().position(|one| !matches!(one.kind, Kind::EndedEarly | Kind::NotMet | Kind::Unknown));
         let reasons = problems.iter().take_while(|one| !one.reasons.is_empty()).count();
         let needed = reasons.max(first_of_client.map_or(1, |at| at + 1)).min(ITEMS_MAX);
+        let detail = if self.view == View::Screen { Detail::BRIEF } else { Detail::FULL };
+        // Whole observations go last. The table of incidents always stays.
+        let mut attempts = Vec::from([Nothing, Bystanders, GroupsAndNotes, FurtherWarnings, Figures].map(|omitted| (omitted, detail)));
+        attempts.extend((1..OBSERVATIONS_MAX).rev().map(|observations| (Figures, detail.with_observations(observations))));
         let mut shortest = Vec::new();
-        for omitted in [Nothing, Bystanders, GroupsAndNotes, FurtherWarnings, Incidents, Figures] {
+        for (omitted, detail) in attempts {
+            let blocks = blocks(&top, problems, is_first_told, detail, style);
             let below = self.below(problems, omitted, style);
             for count in (needed..=problems.len().min(available)).rev() {
                 shortest = [&blocks[..=count], &[self.others(&problems[count..])], &below[..]].concat();
@@ -129,10 +120,9 @@ impl Summary<'_> {
         };
         let mut rows = self.rows(problems);
         rows.truncate(if omitted < Figures { usize::MAX } else { 1 });
-        let (mut applications, (mut listed, footnotes)) = (self.applications(problems), self.listed(problems));
+        let (mut applications, (listed, footnotes)) = (self.applications(problems), self.listed(problems));
         let mut passed = 0;
         if omitted >= Bystanders {
-            listed.retain(|incident| incident.cause != Cause::None);
             let is_bystander = |row: &[String]| row[1] == Verdict::Pass.word() && !problems.iter().any(|one| one.clients.contains(&row[0]));
             passed = applications.remove_rows(is_bystander, BYSTANDERS_MIN);
         }
@@ -140,11 +130,11 @@ impl Summary<'_> {
         let mut below = vec![[text_lines(applications, style), passed].concat(), rows.iter().flat_map(row_lines).collect()];
         below.push(unless(GroupsAndNotes, prose(&self.notes(problems))));
         below.extend(self.load_limit().map(limit_lines));
-        below.push(unless(GroupsAndNotes, text_lines(consumer_groups::overview(self.diagnosis), style)));
-        below.push(unless(Incidents, [text_lines(table(&listed), style), prose(&footnotes)].concat()));
+        below.push(unless(GroupsAndNotes, text_lines(consumer_groups::overview(self.findings), style)));
+        below.push([text_lines(table(&listed), style), prose(&footnotes)].concat());
         if self.view == View::Details {
-            below.extend(self.diagnosis.by_severity().into_iter().map(explanation_lines));
-            below.push(text::details(self.run, self.findings, self.diagnosis, style));
+            below.extend(self.findings.by_severity().into_iter().map(explanation_lines));
+            below.push(text::details(self.run, self.findings, style));
         }
         below.push(self.ending_text(problems, omitted, style));
         below
@@ -152,12 +142,15 @@ impl Summary<'_> {
 
     /// The problems that have no room for a block.
     fn others(self, problems: &[Problem]) -> Vec<String> {
-        let effects = self.limited(problems.iter().map(|problem| fitted(&problem.effect, WIDTH - LABEL_WIDTH)).collect());
-        effects.iter().enumerate().map(|(at, effect)| format!("{:LABEL_WIDTH$}{effect}", if at == 0 { "Also" } else { "" })).collect()
+        let mut lines = Vec::new();
+        for effect in self.limited(problems.iter().map(|problem| problem.effect.clone()).collect()) {
+            lines.extend(labelled(if lines.is_empty() { "Also" } else { "" }, &effect));
+        }
+        lines
     }
 
     fn markdown(self, problems: &[Problem]) -> Paragraphs {
-        let (rest, is_first_told) = self.first_line(problems);
+        let (rest, is_first_told) = self.first_line();
         let mut paragraphs = vec![vec![format!("## {}: {}{}", escape(self.name()), self.findings.verdict.word(), escape(&rest))]];
         for (at, problem) in problems.iter().enumerate().take(INCIDENTS_MAX) {
             paragraphs.extend((at > 0 || !is_first_told).then(|| vec![format!("### {}", escape(&capitalize(&problem.effect)))]));
@@ -180,32 +173,30 @@ impl Summary<'_> {
         let (listed, footnotes) = self.listed(problems);
         let mut table = Table::new(&INCIDENT_COLUMNS);
         listed.iter().for_each(|incident| table.row(cells(incident, usize::MAX)));
-        paragraphs.extend([markdown_lines(&consumer_groups::overview(self.diagnosis)), markdown_lines(&table)]);
+        paragraphs.extend([markdown_lines(&consumer_groups::overview(self.findings)), markdown_lines(&table)]);
         paragraphs.push(footnotes.iter().map(|footnote| escape(footnote)).collect());
         paragraphs
     }
 
     /// What follows the verdict, and whether that is the effect of the first problem.
-    fn first_line(self, problems: &[Problem]) -> (String, bool) {
-        let (text, is_effect) = match problems::worst(problems, self.diagnosis) {
-            None => (format!(" ({})", Headline::of(self.findings, self.diagnosis).qualifier), false),
-            Some((text, is_effect)) => {
-                (format!("{} {text}", if self.findings.verdict == Verdict::Pass { ", but" } else { ":" }), is_effect)
-            }
+    fn first_line(self) -> (String, bool) {
+        let (text, is_effect) = match problem::worst(self.findings) {
+            None => (format!(" ({})", Headline::of(self.findings).qualifier), false),
+            Some((text, is_effect)) => (format!("{} {text}", problem::connective(self.findings.verdict)), is_effect),
         };
-        let unchecked = problems::unchecked_losses(self.findings, self.diagnosis).map(|remark| format!("; {remark}"));
+        let unchecked = problem::unchecked_losses(self.findings).map(|remark| format!("; {remark}"));
         (text + &unchecked.unwrap_or_default(), is_effect)
     }
 
     /// One application without problems has its rows instead.
     fn applications(self, problems: &[Problem]) -> Table {
-        let table = apps::overview(self.diagnosis);
+        let table = apps::overview(self.findings);
         if table.rows().len() > 1 || !problems.is_empty() { table } else { Table::new(&[]) }
     }
 
     /// What only feeds or checks an application is a detail.
     fn rows(self, problems: &[Problem]) -> Vec<HeadlineRow> {
-        let Headline { flows, apps, commands, feeder, rows, .. } = Headline::of(self.findings, self.diagnosis);
+        let Headline { flows, apps, commands, feeder, rows, .. } = Headline::of(self.findings);
         let is_detailed = self.view == View::Details;
         let mut all = Vec::new();
         if is_detailed || self.applications(problems).rows().is_empty() {
@@ -223,7 +214,7 @@ impl Summary<'_> {
     }
 
     fn load_limit(&self) -> Option<&Limit> {
-        self.diagnosis.load_test.as_ref()?.limit.as_ref()
+        self.findings.load_test.as_ref()?.limit.as_ref()
     }
 
     fn name(&self) -> &str {
@@ -242,10 +233,9 @@ impl Summary<'_> {
 
     /// The Metadata load is the subject of a plan with requesters, and a detail otherwise.
     fn notes(self, problems: &[Problem]) -> Vec<String> {
-        let mut notes = notes(self.findings, self.diagnosis);
-        if self.view != View::Details && problems.iter().any(|problem| problem.kind == Kind::Lost) {
-            let lost = self.findings.audit.as_ref().and_then(audit::sentence);
-            notes.retain(|note| Some(note) != lost.as_ref());
+        let mut notes = notes(self.findings);
+        if self.view == View::Details || problems.iter().all(|problem| problem.kind != Kind::Lost) {
+            notes.splice(0..0, audit_sentence(self.findings));
         }
         if self.view == View::Details || !self.findings.requesters.is_empty() {
             notes.extend(storm::text::sentences(self.findings));
@@ -257,20 +247,20 @@ impl Summary<'_> {
     fn listed(&self, problems: &[Problem]) -> (Vec<&Incident>, Vec<String>) {
         let is_subject = |row: &Incident| !row.is_of_app && !row.is_feeder && row.longest_outage_ms > 0;
         let has_apps = !self.applications(problems).rows().is_empty();
-        let is_told = match &self.diagnosis.incidents[..] {
+        let is_told = match &self.findings.incidents[..] {
             [only] if only.is_of_group() => !problems.is_empty(),
             all => has_apps && !all.iter().any(is_subject),
         };
         if self.view != View::Details && is_told {
             return (Vec::new(), Vec::new());
         }
-        let mut listed = self.diagnosis.by_severity();
-        listed.extend(self.diagnosis.incidents.iter().filter(|incident| incident.cause == Cause::None));
+        let mut listed = self.findings.by_severity();
+        listed.extend(self.findings.incidents.iter().filter(|incident| incident.cause == Cause::None));
         let rest = listed.split_off(self.limit(INCIDENTS_MAX).min(listed.len()));
         listed.order_by_key(|incident| (incident.incident, incident.is_of_group()));
         let stalling = rest.iter().filter(|incident| incident.stalled_pairs > 0 || incident.is_hang).count();
         let more = (!rest.is_empty()).then(|| format!("{} more with --details, {stalling} of them with an outage.", rest.len()));
-        (listed, more.into_iter().chain(self.limited(overlaps(self.diagnosis))).collect())
+        (listed, more.into_iter().chain(self.limited(overlaps(self.findings))).collect())
     }
 
     fn ending_text(self, problems: &[Problem], omitted: Omitted, style: Style) -> Vec<String> {
@@ -286,6 +276,21 @@ impl Summary<'_> {
         end.extend(needs_hint.then(|| style.faint("For all tables, run `chaos report --details` on that directory.")));
         end
     }
+}
+
+/// The first line, and a block for each problem. If the first line is the effect of the first problem, that block joins it.
+fn blocks(top: &[String], problems: &[Problem], is_first_told: bool, detail: Detail, style: Style) -> Paragraphs {
+    let mut blocks = vec![top.to_vec()];
+    for (position, problem) in problems.iter().enumerate() {
+        let lines = problem.lines(detail);
+        if position == 0 && is_first_told {
+            blocks[0].extend(lines);
+            blocks.push(Vec::new());
+        } else {
+            blocks.push(prose(&[capitalize(&problem.effect)]).iter().map(|line| style.heading(line)).chain(lines).collect());
+        }
+    }
+    blocks
 }
 
 /// An incident's explanation, and all that changed.
@@ -324,7 +329,8 @@ pub(super) fn labelled(label: &str, text: &str) -> impl Iterator<Item = String> 
 fn table(incidents: &[&Incident]) -> Table {
     let titles = INCIDENT_COLUMNS;
     let width = |at: usize| incidents.iter().map(|incident| cells(incident, 0)[at].chars().count()).fold(titles[at].len(), usize::max) + 2;
-    let available = WIDTH.saturating_sub(width(0) + width(1) + width(2));
+    // A long name wraps, and leaves room for the causes.
+    let available = WIDTH.saturating_sub(width(0).min(WIDTH / 2) + width(1) + width(2));
     let mut table = Table::new(&titles);
     for incident in incidents {
         let mut row = cells(incident, available);
@@ -345,7 +351,7 @@ fn cells(incident: &Incident, available: usize) -> [String; 4] {
         0 => "-".to_owned(),
         ms => format!("{}{}", if incident.is_open() { "> " } else { "" }, moment_ms(ms)),
     };
-    [format!("{} {}", incident.incident, fitted(&incident.name, NAME_WIDTH)), incident.stalled_text(), longest, causes(incident, available)]
+    [format!("{} {}", incident.incident, incident.name), incident.stalled_text(), longest, causes(incident, available)]
 }
 
 /// `controller election 3.8 s + session timeout 9.1 s + other 1.4 s`. Minor causes are named only while there is room.

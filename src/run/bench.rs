@@ -200,10 +200,7 @@ impl BenchRunner<'_> {
             }
         };
         if ended.taken.findings.verdict != Verdict::Interrupted {
-            new.as_mut()
-                .or(bench.runs.get_mut(index))
-                .into_iter()
-                .for_each(|run| run.complete(&ended.taken.findings, ended.taken.diagnosis()));
+            new.as_mut().or(bench.runs.get_mut(index)).into_iter().for_each(|run| run.complete(&ended.taken.findings));
             new.into_iter().for_each(|run| self.add(bench, run));
         }
         Ok(())

@@ -32,7 +32,7 @@ pub(crate) async fn find_capacity(
             let options = prepared.options(workers, Some(folder.join(&name)));
             let ended = series.run(&options, &series.screen.of_a_part()).await?;
             if ended.taken.findings.verdict != Verdict::Interrupted {
-                let point = SearchRun::of(name, load, &ended.taken.findings, ended.taken.diagnosis());
+                let point = SearchRun::of(name, load, &ended.taken.findings);
                 let (tone, reason) =
                     point.reason.as_ref().map_or((Tone::Good, String::new()), |reason| (Tone::Warning, format!(": {reason}")));
                 series.screen.note(tone, &format!("{head}: {}{reason}", report::label(point.outcome)));

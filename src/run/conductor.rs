@@ -447,6 +447,9 @@ impl Run<'_> {
         run.unapplied = self.unapplied.get().cloned().unwrap_or_default();
         events.emit(now, Event::RunStarted(Box::new(run)));
         started::criteria(scenario).for_each(|event| events.emit(now, event));
+        if let Some(nodes) = cluster.map(Deployment::unkillable_nodes).filter(|nodes| !nodes.is_empty()) {
+            events.emit(now, RunEvent::Unkillable { nodes }.into_event());
+        }
         Ok((events, intake, checking))
     }
 

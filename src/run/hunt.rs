@@ -157,7 +157,7 @@ impl Hunt<'_> {
         // A process that printed nothing has an empty file, and one that did not start has none.
         let log = Masked::new(&String::from_utf8_lossy(&std::fs::read(folder.join("apps/app-0.log")).unwrap_or_default()));
         let fed = Vec::from_iter(self.base.plan.producers.iter().flat_map(|group| &group.topics).map(TopicName::as_str));
-        let outcome = Outcome::of(trial, &ended.taken.findings, ended.taken.diagnosis(), &log, &namespace, &fed);
+        let outcome = Outcome::of(trial, &ended.taken.findings, &log, &namespace, &fed);
         if !outcome.is_worth_keeping() && !trial.is_clean_run() {
             let _ = std::fs::remove_dir_all(&folder);
         }

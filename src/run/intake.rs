@@ -16,7 +16,6 @@ use super::narrate::Narrator;
 use super::stop::{Stop, StopCause};
 use super::supervisor::Supervisor;
 use crate::analyze::Analysis;
-use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::live::Live;
 use crate::analyze::meters::Meters;
@@ -73,16 +72,11 @@ impl RunResults {
         // A run has an HTML report if its first event was recorded.
         let has_report = self.analysis.run().is_some();
         let place = Place { folder: self.folder.path(), has_page: has_report };
-        Summary { run: self.analysis.run(), findings: &self.findings, diagnosis: self.analysis.diagnosis(), location: place, view }
-            .render(colours)
+        Summary { run: self.analysis.run(), findings: &self.findings, location: place, view }.render(colours)
     }
 
     pub(super) fn started(&self) -> Option<&RunStarted> {
         self.analysis.run()
-    }
-
-    pub(crate) fn diagnosis(&self) -> &Diagnosis {
-        self.analysis.diagnosis()
     }
 
     /// The run as a JUnit suite.

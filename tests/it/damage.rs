@@ -39,10 +39,10 @@ fn each_cause_has_its_incident_and_a_fix_above_the_incidents() {
             assert!(summary.split(table).next().unwrap().replace('\\', "").contains(advice), "{summary}");
         }
         let page = std::fs::read_to_string(folder.path().join("report.html")).unwrap();
-        assert!(
-            page.contains(&format!("<dd class=\"fix\"><code>{}</code>", all[0]["advice"][0]["setting"].as_str().unwrap())),
-            "{recording}"
-        );
+        let [setting, new_value] = ["setting", "new_value"].map(|key| all[0]["advice"][0][key].as_str().unwrap());
+        let fix = page.split("<dd class=\"fix\">").nth(1).unwrap();
+        let starts = [format!("Set {setting}={new_value}"), format!("Set the {setting} to {new_value}")];
+        assert!(starts.iter().any(|start| fix.starts_with(start)), "{recording}: {starts:?}");
     }
 }
 

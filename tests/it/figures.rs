@@ -4,17 +4,21 @@
 mod consistency;
 #[path = "../support/invariants.rs"]
 mod invariants;
+#[path = "../support/views.rs"]
+mod views;
 
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command;
 
 use flate2::Compression;
+use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use kafka_chaos::report::replay::Replay;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use self::views::Views;
 use crate::program::{chaos, text};
 use crate::released::{files, rewritten, runs_in, unpack};
 
@@ -47,6 +51,7 @@ fn replay(name: &str, run: &Path, violations: &mut Vec<String>) -> (String, Stri
     violations.extend(repeated.map(|(_, problem)| format!("{name}: listed twice: {}", problem["effect"])));
     violations.extend((problems.len() == 1 && summary.lines().count() > 20).then(|| format!("{name}: over 20 lines for one problem")));
     violations.extend(consistency::violations(run, &json, &summary).into_iter().map(|violation| format!("{name}: {violation}")));
+    violations.extend(Views::of(&replay).violations().into_iter().map(|violation| format!("{name}: {violation}")));
     (json, summary)
 }
 
@@ -126,4 +131,62 @@ fn the_drain_is_not_in_the_headline_of_a_load_test() {
         let (_, summary) = replay(run, &loads.path().join(run), &mut Vec::new());
         assert!(summary.contains(expected), "{summary}");
     }
+}
+
+/// The views of a run whose events were changed, or left out if the change returns `false`.
+fn views_with(folder: &Path, events: &str, change: impl Fn(&mut Value) -> bool) -> Views {
+    let mut changed = String::new();
+    for line in events.lines() {
+        let mut event: Value = serde_json::from_str(line).unwrap();
+        if change(&mut event) {
+            changed += &format!("{event}\n");
+        }
+    }
+    fs::write(folder.join("facts.jsonl"), changed).unwrap();
+    let replay = Replay::read(folder).unwrap();
+    replay.write_page().unwrap();
+    Views::of(&replay)
+}
+
+fn names_a_loss(views: &Views, effect: &str) -> [bool; 4] {
+    let is_listed = views.problems().iter().any(|problem| problem["kind"] == "lost");
+    [is_listed, views.summary.contains(effect), views.markdown.contains(effect), views.page.contains(effect)]
+}
+
+#[test]
+fn a_loss_of_a_flow_that_is_removed_from_the_events_is_in_no_view() {
+    let folder = with_histories("apps/histories/killed-writer");
+    let events = fs::read_to_string(folder.path().join("facts.jsonl")).unwrap();
+    let effect = "flume-memory lost 83 of 381 records";
+    let lost_in_scorecard = |views: &Views| {
+        let apps = views.scorecard.as_ref().unwrap()["apps"].as_array().unwrap();
+        apps.iter().map(|app| app["lost"].as_u64().unwrap()).sum::<u64>()
+    };
+
+    let lossy = views_with(folder.path(), &events, |_| true);
+    assert_eq!((names_a_loss(&lossy, effect), lossy.junit.contains(effect), lost_in_scorecard(&lossy)), ([true; 4], true, 83));
+    let whole = views_with(folder.path(), &events, |event| {
+        if event["event"] == "flow" && event["counts"]["missing"] == 83 {
+            (event["counts"]["missing"], event["counts"]["delivered"], event["counts"]["outputs"]) = (0.into(), 381.into(), 381.into());
+            event["findings"] = Value::Array(Vec::new());
+        }
+        true
+    });
+    assert_eq!((names_a_loss(&whole, effect), whole.junit.as_str(), lost_in_scorecard(&whole)), ([false; 4], "", 0));
+    assert!(whole.summary.starts_with("flume-kill pass"), "{}", whole.summary);
+}
+
+#[test]
+fn a_loss_of_the_audit_that_is_removed_from_the_events_is_in_no_view() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = File::open(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/damage/power-loss.jsonl.gz")).unwrap();
+    let events = std::io::read_to_string(GzDecoder::new(file)).unwrap();
+    assert_eq!(names_a_loss(&views_with(folder.path(), &events, |_| true), " were lost"), [true; 4]);
+    let whole = views_with(folder.path(), &events, |event| {
+        if event["fact"] == "audit_pair" {
+            (event["lost"], event["found"]) = (0.into(), event["acknowledged"].clone());
+        }
+        event["fact"] != "lost_records"
+    });
+    assert_eq!((names_a_loss(&whole, " were lost"), whole.junit.contains(" were lost")), ([false; 4], false));
 }

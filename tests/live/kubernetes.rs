@@ -272,6 +272,7 @@ fn brokers_are_restarted(namespace: &Namespace) {
     assert!(uids().split(' ').all(|uid| !before.contains(uid)));
 
     let deleted = namespace.run("kill-0", &kill(0), &faults(1));
-    assert_all_finished(&deleted, 1);
+    assert_eq!(deleted.run["reason_codes"], serde_json::json!(["kill_not_a_crash"]), "{}", deleted.stdout);
+    deleted.assert_all_acknowledged("native");
     assert!(deleted.run["warnings"].to_string().contains("shareProcessNamespace"), "{}", deleted.stdout);
 }

@@ -15,7 +15,7 @@ fn analyse(events: impl FnOnce(Sample) -> Sample) -> (App, usize) {
         .at(-10_000, AppEvent::Started { kind: AppKind::Process, tracks_progress: true, has_history: true }.of("app"))
         .at(-9_000, AppEvent::Second(Box::new(AppSecond { second: -10, counts, ..AppSecond::default() })).of("app"));
     let analysis = Analysis::of_sample(&events(run).end(30_000));
-    (analysis.diagnosis().apps[0].clone(), analysis.diagnosis().incidents.len())
+    (analysis.findings().apps[0].clone(), analysis.findings().incidents.len())
 }
 
 #[test]

@@ -13,7 +13,6 @@ use super::findings::{Findings, StepFinding, Verdict};
 use super::load_test::model::{Backlog, Limit, LimitKind, LoadTest};
 use super::load_test::window::Measurement;
 use super::verdict::{Class, DRAIN_CUT_SHORT, RECORDS_FAILED};
-use crate::analyze::diagnosis::Diagnosis;
 use crate::digits::{grouped, listed};
 use crate::ids::BrokerId;
 
@@ -185,23 +184,23 @@ impl BenchRun {
     }
 
     /// Adds what is known once the run has ended. Rates that it has already stay, because later runs were chosen by them.
-    pub(crate) fn complete(&mut self, findings: &Findings, diagnosis: &Diagnosis) {
+    pub(crate) fn complete(&mut self, findings: &Findings) {
         // Near its limit a machine is busy. The latency includes that lateness, and the rates are still exact.
         let is_late = |class: Class| class == Class::GeneratorLate;
         let texts = if findings.verdict == Verdict::Pass { &[] } else { findings.reasons.as_slice() };
         // Failed records are in `errors`: they show an overload, which the search needs to see.
-        let reasons = || diagnosis.reason_codes.iter().zip(texts).filter(|(code, _)| ![DRAIN_CUT_SHORT, RECORDS_FAILED].contains(code));
-        let is_measured = diagnosis.load_test.is_some() || diagnosis.backlogs.iter().any(|backlog| backlog.drained.is_some());
+        let reasons = || findings.reason_codes.iter().zip(texts).filter(|(code, _)| ![DRAIN_CUT_SHORT, RECORDS_FAILED].contains(code));
+        let is_measured = findings.load_test.is_some() || findings.backlogs.iter().any(|backlog| backlog.drained.is_some());
         let unmeasured = (!is_measured).then(|| "the load ended before a whole second was measured".to_owned());
         let problem = reasons().find(|(code, _)| !is_late(code.class)).map(|(_, reason)| reason.clone()).or(unmeasured);
-        let lost = diagnosis.load_test.as_ref().and_then(LoadTest::describe_lost_brokers);
-        self.problem = lost.clone().or(problem).map(|problem| diagnosis.with_errors(problem));
-        self.errors = diagnosis.errors();
+        let lost = findings.load_test.as_ref().and_then(LoadTest::describe_lost_brokers);
+        self.problem = lost.clone().or(problem).map(|problem| findings.with_errors(problem));
+        self.errors = findings.errors();
         self.is_problem_of_cluster =
             lost.is_some() || reasons().any(|(code, _)| matches!(code.class, Class::Aborted | Class::Invalid | Class::Damage(_)));
         self.is_late = reasons().any(|(code, _)| is_late(code.class));
-        self.backlogs.clone_from(&diagnosis.backlogs);
-        if let Some(test) = &diagnosis.load_test {
+        self.backlogs.clone_from(&findings.backlogs);
+        if let Some(test) = &findings.load_test {
             let own = self.load_test.get_or_insert_with(|| test.clone());
             (own.curves, own.lost_brokers) = (test.curves.clone(), test.lost_brokers.clone());
             self.catch_up = CatchUp::of(&findings.steps, test);

@@ -222,7 +222,7 @@ fn a_stall_is_no_hang_if_the_benchmark_did_not_wait_for_it() {
         let sample = cluster().started(|run| run.plan_text = plan.to_owned()).at(0, event.into_event()).observed(second..40, &throttle);
         let analysis = Analysis::of_sample(&sample.gap(STEADY, second * 1_000, None).end(40_000));
         let (findings, mut run) = (analysis.finish(), BenchRun::new(String::new(), Variation::PLAN));
-        run.complete(&findings, analysis.diagnosis());
+        run.complete(&findings);
         let problem = (verdict == Verdict::Hang).then_some("1 producer-partition pair of group `steady` had not recovered by the end");
         assert_eq!((findings.verdict, run.problem.as_deref(), run.records_per_second()), (verdict, problem, Some(100.0)), "{second}");
     }

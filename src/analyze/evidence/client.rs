@@ -79,8 +79,11 @@ impl ClientEvidence {
         let (ending, mut parts) = (proof.ending(group), proof.parts(group));
         let own = self.causes.iter().filter(|period| period.reason.cause == proof.reason.cause && period.is_within(stall_us));
         let message = own.map(|period| period.message.trim_end_matches('.')).find(|message| !ending.contains(message));
-        let message = message.map(|message| parts.remark(format!("the message was: {message}")));
-        (format!("{ending}.{}", message.unwrap_or_default()), parts)
+        parts.message = message.map(str::to_owned);
+        match message {
+            Some(message) => (format!("{ending}. The message was: {message}."), parts),
+            None => (format!("{ending}."), parts),
+        }
     }
 }
 

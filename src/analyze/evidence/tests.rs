@@ -27,7 +27,7 @@ fn healthy() -> Sample {
 fn incident(rows: &[(Range<i64>, SignalRow)]) -> Incident {
     let stream = rows.iter().fold(healthy(), |stream, (seconds, row)| stream.observed(seconds.clone(), std::slice::from_ref(row)));
     let analysis = Analysis::of_sample(&stream.gap(STEADY, STALL.start * 1_000, Some(STALL.end * 1_000)).end(40_000));
-    let [incident] = &analysis.diagnosis().incidents[..] else { panic!("{:#?}", analysis.diagnosis().incidents) };
+    let [incident] = &analysis.findings().incidents[..] else { panic!("{:#?}", analysis.findings().incidents) };
     incident.clone()
 }
 
@@ -179,8 +179,8 @@ fn another_brokers_throttle_and_a_partitions_own_backlog_prove_nothing() {
 fn a_lasting_problem_without_a_stall_is_reported_and_a_brief_one_is_not() {
     let others = |seconds| {
         let analysis = Analysis::of_sample(&cluster().observed(-2..40, RESPONSES).observed(seconds, &[error(PRODUCE, 87, "")]).end(40_000));
-        assert!(analysis.diagnosis().incidents.is_empty());
-        Vec::from_iter(analysis.diagnosis().other_changes.iter().map(|change| (change.kind, change.start_ms, change.end_ms)))
+        assert!(analysis.findings().incidents.is_empty());
+        Vec::from_iter(analysis.findings().other_changes.iter().map(|change| (change.kind, change.start_ms, change.end_ms)))
     };
     assert_eq!([others(STALL), others(20..22)], [vec![(ChangeKind::Error, 20_000, 30_000)], vec![]]);
 }
@@ -216,7 +216,7 @@ fn the_most_frequent_error_is_not_one_that_healthy_clients_get() {
 #[test]
 fn log_lines_are_bounded_masked_and_grouped_without_their_numbers() {
     let mut all = Observations::default();
-    let long = format!("ERROR {}", "x".repeat(1_000));
+    let long = format!("ERROR {}", "x".repeat(2_000));
     let lines = [
         "2027-01-01 10:00:00,123 WARN retry 1 of offset 17",
         "2027-01-01 10:00:01,456 WARN retry 2 of offset 18",
@@ -229,7 +229,7 @@ fn log_lines_are_bounded_masked_and_grouped_without_their_numbers() {
     lines.iter().for_each(|line| all.add_line(&(*line).into()));
     let found = all.take(Source::Client("app".to_owned()), 0).unwrap().observations;
     assert_eq!(Vec::from_iter(found.iter().map(|one| one.count)), [1, 1, 2]);
-    assert_eq!((found[0].text.len(), &*found[2].text), (243, "WARN retry 1 of offset 17"));
+    assert_eq!((found[0].text.len(), &*found[2].text), (1_000, "WARN retry 1 of offset 17"));
     assert!(!format!("{found:?}").contains("hunter2") && !found[1].text.contains('\x1b'), "{found:?}");
 }
 

@@ -340,7 +340,7 @@ mod tests {
     fn whole_outages(second_kill_ms: i64, until_ms: Option<i64>) -> Vec<Option<WholeOutages>> {
         let stream = cluster().step(1, "kill", "2", 10_000).step(2, "kill", "3", second_kill_ms).gap(STEADY, 10_000, until_ms);
         let analysis = Analysis::of_sample(&stream.end(90_000));
-        analysis.diagnosis().incidents.iter().map(|incident| incident.by_client.get("steady")?.whole_outages).collect()
+        analysis.findings().incidents.iter().map(|incident| incident.by_client.get("steady")?.whole_outages).collect()
     }
 
     const CONTINUED: WholeOutages = WholeOutages { longest_ms: 0, is_open: false, continues_earlier: true };

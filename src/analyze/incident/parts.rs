@@ -42,6 +42,8 @@ pub(crate) struct Parts {
     /// For a stall it lacks the length, as in "writes to orders/0 waited".
     pub(crate) effect: String,
     pub(crate) cause: Option<String>,
+    /// What a broker or the client said with the cause.
+    pub(crate) message: Option<String>,
     /// Each with its start, if that is known.
     pub(crate) observations: Vec<(Option<i64>, String)>,
 }
@@ -169,6 +171,9 @@ pub(crate) struct Advice {
     pub(crate) setting: String,
     /// Its value in this run; `None`: unknown.
     pub(crate) value: Option<String>,
+    /// The value to try; `None` if only the direction is known.
+    #[serde(default)]
+    pub(crate) new_value: Option<String>,
     pub(crate) change: String,
     pub(crate) trade_off: String,
     /// A shell command that measures the change. `None` if the plan cannot vary the setting.

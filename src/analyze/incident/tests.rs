@@ -20,7 +20,7 @@ fn analysis(stream: Sample) -> Analysis {
 }
 
 fn incidents(stream: Sample) -> Vec<Incident> {
-    analysis(stream).diagnosis().incidents.clone()
+    analysis(stream).findings().incidents.clone()
 }
 
 fn outline(stream: Sample) -> Vec<(Vec<u32>, Cause, i64)> {
@@ -35,7 +35,7 @@ fn planned(stream: Sample, plan: &str) -> Sample {
 fn a_stall_that_begins_after_later_steps_belongs_to_the_fault_that_caused_it() {
     let stream = killed().step(2, "start", "2", 14_000).step(3, "config", "orders", 15_000).gap(Pair("steady", 1, 0), 16_000, Some(19_300));
     let analysis = analysis(stream);
-    let stalled: Vec<_> = analysis.diagnosis().incidents.iter().map(|incident| (&incident.steps[..], incident.stalled_pairs)).collect();
+    let stalled: Vec<_> = analysis.findings().incidents.iter().map(|incident| (&incident.steps[..], incident.stalled_pairs)).collect();
     assert_eq!(stalled, [(&[1, 2][..], 3), (&[3][..], 0)]);
     let own: Vec<_> = analysis.finish().steps.iter().map(|step| step.outages[0].own_ms.map(|own| own.count)).collect();
     assert_eq!(own, [Some(3), None, None]);
@@ -45,7 +45,7 @@ fn a_stall_that_begins_after_later_steps_belongs_to_the_fault_that_caused_it() {
 fn a_stall_long_after_the_last_step_is_unexplained_and_still_fails_an_expectation() {
     let stream = || killed().expect("outage.max", "<", 10_000.0).gap(STEADY, 60_000, Some(72_000));
     assert_eq!(outline(stream()), [(vec![1], Cause::SessionTimeout, 9_280), (vec![], Cause::Unknown, 12_000)]);
-    assert_eq!(Vec::from_iter(analysis(stream()).diagnosis().reason_codes.iter().map(|code| code.name)), ["expectation_not_met"]);
+    assert_eq!(Vec::from_iter(analysis(stream()).findings().reason_codes.iter().map(|code| code.name)), ["expectation_not_met"]);
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn a_later_stall_of_a_partition_does_not_hide_rejected_sends() {
     let stream = || cluster().expect("outage.max", "<", 5_000.0).step(1, "kill", "2", 2_900).gap(STEADY, 19_000, Some(20_000));
     let rejected = || stream().gap(Pair("steady", 0, -1), 3_000, Some(20_000));
     assert_eq!(incidents(rejected()).iter().map(|incident| incident.longest_outage_ms).max(), Some(17_000));
-    let fails = |stream| analysis(stream).diagnosis().reason_codes.iter().any(|code| code.name == "expectation_not_met");
+    let fails = |stream| analysis(stream).findings().reason_codes.iter().any(|code| code.name == "expectation_not_met");
     assert_eq!([fails(rejected()), fails(stream())], [true, false]);
 }
 

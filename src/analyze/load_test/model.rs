@@ -54,6 +54,16 @@ pub(crate) struct LoadTest {
 }
 
 impl LoadTest {
+    /// `None` if the rate was sustained.
+    pub(crate) fn describe_shortfall(&self) -> Option<String> {
+        let mut why = self.shortfall.clone()?;
+        // Their errors are reported separately.
+        if self.unacknowledged > 0 {
+            why = format!("in the measured {:.0} s, {}", self.seconds, Self::unacknowledged_text(self.unacknowledged));
+        }
+        Some(format!("the rate was not sustained: {why}"))
+    }
+
     pub(crate) fn describe_lost_brokers(&self) -> Option<String> {
         self.lost_brokers.iter().map(LostBroker::describe).reduce(|first, next| format!("{first}, and {next}"))
     }

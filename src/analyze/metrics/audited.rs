@@ -3,7 +3,6 @@
 use super::Unknown;
 use super::scope::{Scope, count};
 use crate::analyze::apps::model::App;
-use crate::analyze::audit::remarks;
 use crate::model::{Audited, FlowMetric};
 use crate::record::effects::FlowResult;
 
@@ -14,8 +13,8 @@ impl Scope<'_> {
             return Err(Unknown::NotAudited(why.to_owned()));
         };
         let group = self.group.filter(|_| !matches!(what, Audited::Corrupt | Audited::Foreign));
-        if !audit.is_complete(group) {
-            return Err(Unknown::NotWhole(remarks(audit).pop().unwrap_or_default()));
+        if let Some(gap) = audit.gap(group) {
+            return Err(Unknown::NotWhole(gap));
         }
         let counts = audit.counts(group);
         let of_producers = match what {
@@ -31,7 +30,12 @@ impl Scope<'_> {
                 audit.foreign.saturating_sub(of_apps.flatten().sum())
             }
         };
-        Ok(count(of_producers + self.of_apps(what)?))
+        let deleted = if what == Audited::Lost { self.measured.findings.deleted_records(group) } else { 0 };
+        let total = (of_producers + self.of_apps(what)?).saturating_sub(deleted);
+        match what {
+            Audited::OutOfOrder => self.bounded_by_apps(total, |app| app.audit.out_of_order.is_some()).map(count),
+            _ => Ok(count(total)),
+        }
     }
 
     pub(super) fn of_flows(&self, metric: FlowMetric) -> Result<f64, Unknown> {

@@ -49,13 +49,26 @@ impl Scope<'_> {
             reported => reported?,
         };
         if is_whole_run {
-            return Ok(reported.failed + absent + dropped);
+            return self.bounded_by_apps(reported.failed + absent + dropped, App::is_verifiable);
         }
         if dropped > 0 || (absent > 0 && reported.indeterminate > 0) {
             let why = "further records are not in the log, and it is unknown in which window they failed".to_owned();
             return Err(Unknown::AtLeast { count: reported.failed, why });
         }
-        Ok(reported.failed)
+        self.bounded_by_apps(reported.failed, App::is_verifiable)
+    }
+
+    /// A sum is only a lower bound if it has a writing application whose part is unknown. A flow checks an application's outputs itself.
+    pub(super) fn bounded_by_apps(&self, sum: u64, is_known: impl Fn(&App) -> bool) -> Result<u64, Unknown> {
+        let analysis = self.measured.analysis;
+        for app in self.groups().filter_map(|group| analysis.apps.process(&group.name)) {
+            let has_flow = analysis.effects.flow_results().iter().any(|flow| flow.apps.contains(&app.name));
+            if app.writes() && !is_known(app) && !has_flow {
+                let why = format!("`{}` does not report it; give the expectation a `group`, or add a flow", app.name);
+                return Err(Unknown::AtLeast { count: sum, why });
+            }
+        }
+        Ok(sum)
     }
 
     /// A benchmark does not wait for its last records, so they have not failed. An abort purges those of its transaction, and is counted

@@ -3,6 +3,7 @@
 use super::checks::reason_if;
 use super::{Evidence, step_name};
 use crate::analyze::apps::model::{App, AppExit, OpenTransaction, Timed};
+use crate::analyze::problems::{Key, Problem};
 use crate::digits::{counted, seconds};
 use crate::record::course::EndCause;
 use crate::record::event::StepOutcome;
@@ -146,7 +147,9 @@ fn at(exit: &Timed<AppExit>, app: &App) -> String {
     format!("at {:.1} s, {}", exit.at_ms as f64 / 1e3, exit.what.describe(&app.name))
 }
 
-pub(super) fn crashed(_: &Evidence<'_>, app: &App) -> Vec<String> {
+pub(super) fn crashed(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
+    let Key::Crash(name) = &problem.key else { return Vec::new() };
+    let Some(app) = run.app(name) else { return Vec::new() };
     let crashes = app.exits.iter().filter(|exit| exit.what.is_crash);
     let unsupported = crashes.clone().next_back().and_then(|last| unsupported_before(last.at_ms, app));
     let in_loop = format!("`{}` keeps crashing, and was restarted {} times; ", app.name, app.restarts());

@@ -12,6 +12,7 @@ use crate::analyze::effects::Flow;
 use crate::analyze::findings::{ExpectationFinding, GroupFinding, UnplannedFinding, Verdict};
 use crate::analyze::groups::model::{ConsumerGroup, TimedFailure};
 use crate::analyze::parts::RunPart;
+use crate::analyze::problems::Problem;
 use crate::analyze::summary::pairs;
 use crate::analyze::workers::Worker;
 use crate::record::apps::{APP_ENGINE, owner_of};
@@ -64,20 +65,20 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     (DRAIN_CUT_SHORT.name, DRAIN_CUT_SHORT.class, Rule::Producers(drain_cut_short)),
     ("nothing_acknowledged", Hang, Rule::Producers(nothing_acknowledged)),
     ("group_not_resumed", Hang, Rule::ConsumerGroup(group_not_resumed)),
-    ("app_crashed", Damage(Crash), Rule::App(apps::crashed)),
+    ("app_crashed", Damage(Crash), Rule::Problem(apps::crashed)),
     ("app_exited", Damage(Exit), Rule::App(apps::exited)),
-    ("flow_broken", Damage(BrokenFlow), Rule::Flow(|flow| flow.broken.iter().map(|how| format!("flow `{}`: {how}", flow.name)).collect())),
+    ("flow_broken", Damage(BrokenFlow), Rule::Problem(harm::broken_flow)),
     ("check_failed", Damage(FailedCheck), Rule::Command(CommandKind::Check, Verdict::Fail)),
     ("helper_failed", NotMet, Rule::Command(CommandKind::Helper, Verdict::Fail)),
-    ("records_lost", Damage(Lost), Rule::Records(harm::lost)),
-    ("records_skipped", Damage(Skipped), Rule::Records(harm::skipped)),
+    ("records_lost", Damage(Lost), Rule::Problem(harm::lost)),
+    ("records_skipped", Damage(Skipped), Rule::Problem(harm::skipped)),
     ("records_corrupt", Damage(Inconsistent), Rule::Audit(harm::corrupt)),
     ("transactions_not_atomic", Damage(Inconsistent), Rule::Records(harm::not_atomic)),
-    ("records_reordered", Damage(Reordered), Rule::Records(harm::reordered)),
-    ("records_duplicated", Damage(Duplicated), Rule::Records(harm::duplicated)),
-    ("client_bug", Damage(ClientBug), Rule::Records(client_bug)),
-    (RECORDS_FAILED.name, RECORDS_FAILED.class, Rule::Records(harm::failed)),
-    ("records_rejected", NotWritten, Rule::Records(harm::rejected)),
+    ("records_reordered", Damage(Reordered), Rule::Problem(harm::reordered)),
+    ("records_duplicated", Damage(Duplicated), Rule::Problem(harm::duplicated)),
+    ("client_bug", Damage(ClientBug), Rule::Problem(harm::client_bug)),
+    (RECORDS_FAILED.name, RECORDS_FAILED.class, Rule::Problem(harm::failed)),
+    ("records_rejected", NotWritten, Rule::Problem(harm::rejected)),
     ("rule_failed", NotInjected, Rule::Rules(apps::rule_failed)),
     ("step_no_op", NotInjected, Rule::Step(Some(StepOutcome::NoOp), "changed nothing")),
     ("step_failed", NotInjected, Rule::Step(Some(StepOutcome::Failed), "failed")),
@@ -91,6 +92,7 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     ("helper_unknown", NotMeasured, Rule::Command(CommandKind::Helper, Verdict::Unknown)),
     (NOT_AUDITED.name, NOT_AUDITED.class, Rule::Records(harm::not_audited)),
     ("step_without_work", NotCovered, Rule::DoneStep(untested::step_without_work)),
+    ("kill_not_a_crash", NotCovered, Rule::DoneStep(untested::kill_not_a_crash)),
     ("app_without_work", NotCovered, Rule::AppInRun(untested::app_without_work)),
     ("expectation_not_measured", NotMeasured, Rule::Expectation(expectation_not_measured)),
 ];
@@ -123,6 +125,8 @@ pub(super) enum Rule {
     /// The `[[rule]]` tables of an application.
     Rules(fn(&App) -> Vec<String>),
     Records(fn(&Evidence<'_>, &str) -> Vec<String>),
+    /// Judges each problem of the subject that is in the run's list.
+    Problem(fn(&Evidence<'_>, &Problem) -> Vec<String>),
     Audit(fn(&Evidence<'_>) -> Vec<String>),
     Flow(fn(&Flow) -> Vec<String>),
     /// A command of this kind has this verdict.
@@ -273,7 +277,7 @@ fn no_baseline(Evidence { analysis, findings, .. }: &Evidence<'_>) -> Vec<String
 
 impl Evidence<'_> {
     /// Finds an application, or a group that runs behind the proxy.
-    fn app(&self, name: &str) -> Option<&App> {
+    pub(super) fn app(&self, name: &str) -> Option<&App> {
         self.apps.iter().find(|app| app.name == name)
     }
 
@@ -350,14 +354,6 @@ fn group_not_resumed(run: &Evidence<'_>, ConsumerGroup { name, history, .. }: &C
     let count = history.pauses.iter().filter(|(_, pause)| pause.is_hang()).count();
     let text = format!("consumer group `{name}` had not resumed {count} of its partitions by the end");
     reason_if(count > 0 && !run.expects_hangs(name), text)
-}
-
-/// Only in a strict run, because the thresholds of these checkers have false positives.
-fn client_bug(run: &Evidence<'_>, name: &str) -> Vec<String> {
-    if !run.analysis.settings.is_strict() {
-        return Vec::new();
-    }
-    run.app(name).iter().flat_map(|app| &app.bugs).map(|bug| format!("client bug: {}", bug.evidence.trim_end_matches('.'))).collect()
 }
 
 fn expectation_not_met(ExpectationFinding { text, met, value_in_words, .. }: &ExpectationFinding) -> Vec<String> {

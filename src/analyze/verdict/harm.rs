@@ -5,28 +5,29 @@
 use super::Evidence;
 use super::checks::reason_if;
 use crate::analyze::apps::model::RejectedRecords;
-use crate::analyze::incident::damage::model::{Damage, Harm};
-use crate::analyze::metrics::{MetricKey, MetricSource, Unknown};
+use crate::analyze::count::Count;
+use crate::analyze::problems::{Key, Problem};
 use crate::digits::counted;
-use crate::model::{Audited, Fate, GroupMetric, MetricId, ProducerSpec, Window};
+use crate::model::{Audited, Fate, GroupMetric, MetricId, ProducerSpec};
 
-fn records(count: u64) -> String {
-    counted(count as usize, "record")
-}
+const FAILED: MetricId = MetricId::Records(Fate::Failed);
 
 impl Evidence<'_> {
-    /// Whether an expectation judges this metric for this client.
-    fn expects(&self, metric: MetricId, client: &str) -> bool {
+    /// Whether an expectation without a `group` counts this client. Some metrics leave out the applications if the plan has own groups.
+    pub(super) fn is_in_total(&self, metric: MetricId, client: &str) -> bool {
         let settings = &self.analysis.settings;
         let has_planned_groups = match metric {
             MetricId::Group(GroupMetric::NotAtomic) => settings.plan.as_ref().is_some_and(|plan| !plan.transactions.is_empty()),
             MetricId::Group(_) => !settings.consumer_groups().is_empty(),
             _ => false,
         };
-        // Without a `group`, those metrics leave out the applications.
-        let is_in_total = !has_planned_groups || self.process(client).is_none();
+        !has_planned_groups || self.process(client).is_none()
+    }
+
+    /// Whether an expectation judges this metric for this client.
+    fn expects(&self, metric: MetricId, client: &str) -> bool {
         let mut on_metric = self.analysis.expected.iter().filter(|expected| expected.is_on(metric));
-        on_metric.any(|expected| expected.group().map_or(is_in_total, |group| group == client))
+        on_metric.any(|expected| expected.group().map_or_else(|| self.is_in_total(metric, client), |group| group == client))
     }
 
     fn allows_loss(&self, metric: MetricId, client: &str) -> bool {
@@ -34,9 +35,9 @@ impl Evidence<'_> {
     }
 
     fn expects_failures(&self, client: &str) -> bool {
-        self.expects(MetricId::Records(Fate::Failed), client)
+        self.expects(FAILED, client)
             || self.expects(MetricId::RecordsFailedPercent, client)
-            || self.expects_acks(client)
+            || self.analysis.expected.iter().any(|expected| expected.requires_failures(client))
     }
 
     /// A benchmark closes its clients after the measured time, with whatever they still hold.
@@ -46,11 +47,6 @@ impl Evidence<'_> {
         failures.all(|(_, sum)| sum.first_us >= end_us)
     }
 
-    /// A flow has its own check.
-    fn damage_of<'a>(&'a self, client: &'a str, kind: Harm) -> impl Iterator<Item = &'a Damage> {
-        self.damage.iter().filter(move |damage| damage.kind == kind && damage.flow.is_none() && damage.group.as_deref() == Some(client))
-    }
-
     fn is_idempotent(&self, client: &str) -> bool {
         let settings = &self.analysis.settings;
         let is_transactional = settings.plan.as_ref().is_some_and(|plan| plan.transactions.contains_key(client));
@@ -58,77 +54,80 @@ impl Evidence<'_> {
     }
 }
 
-pub(super) fn lost(run: &Evidence<'_>, name: &str) -> Vec<String> {
-    let mut lost = 0;
-    if !run.allows_loss(MetricId::Audited(Audited::Lost), name) {
-        let of_producers = run.findings.audit.as_ref().map_or(0, |audit| audit.counts(Some(name)).lost);
-        let of_app = run.process(name).and_then(|app| app.audit.lost).unwrap_or(0);
-        let deleted: u64 = run.damage_of(name, Harm::Lost).filter(|damage| damage.is_planned).map(|damage| damage.records).sum();
-        lost += (of_producers + of_app).saturating_sub(deleted);
-    }
-    if !run.allows_loss(MetricId::Group(GroupMetric::OutputLost), name) {
-        lost += run.consumer_group(name).and_then(|group| group.output_lost).unwrap_or(0);
-    }
-    reason_if(lost > 0, format!("`{name}` lost {}", records(lost)))
+/// The metric, the client and the count in words, if the problem is about the records of a client.
+fn harmed(problem: &Problem) -> Option<(MetricId, &str, String)> {
+    let Key::Records(metric, client) = &problem.key else { return None };
+    Some((*metric, client, problem.records?.records()))
 }
 
-pub(super) fn skipped(run: &Evidence<'_>, name: &str) -> Vec<String> {
-    if run.allows_loss(MetricId::Group(GroupMetric::Skipped), name) {
-        return Vec::new();
+pub(super) fn lost(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
+    match harmed(problem) {
+        Some((metric @ (MetricId::Audited(Audited::Lost) | MetricId::Group(GroupMetric::OutputLost)), name, records)) => {
+            reason_if(!run.allows_loss(metric, name), format!("`{name}` lost {records}"))
+        }
+        _ => Vec::new(),
     }
-    let skipped = match run.process(name) {
-        Some(app) => app.audit.skipped.unwrap_or_else(|| app.skipped_on_wire()),
-        None => run.consumer_group(name).and_then(|group| group.totals.skipped).unwrap_or(0),
-    };
-    reason_if(skipped > 0, format!("`{name}` skipped {}", records(skipped)))
+}
+
+pub(super) fn skipped(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
+    let Some((metric @ MetricId::Group(GroupMetric::Skipped), name, records)) = harmed(problem) else { return Vec::new() };
+    reason_if(!run.allows_loss(metric, name), format!("`{name}` skipped {records}"))
 }
 
 /// The failures that a client reports, and its indeterminate records that the audit did not find.
-pub(super) fn failed(run: &Evidence<'_>, name: &str) -> Vec<String> {
-    if run.expects_failures(name) || run.process(name).is_some_and(|app| !app.is_verifiable()) || run.failed_only_when_cut_off(name) {
-        return Vec::new();
-    }
-    let key = MetricKey { metric: MetricId::Records(Fate::Failed), group: Some(name.to_owned()), window: Window::Run };
-    let failed = match MetricSource::of(run.analysis, run.findings).value_of(&key, &[]) {
-        Ok(count) => count as u64,
-        Err(Unknown::AtLeast { count, .. }) => count,
-        // A consumer group sends nothing.
-        Err(_) => 0,
-    };
-    reason_if(failed > 0, format!("`{name}` failed to write {}", records(failed)))
+pub(super) fn failed(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
+    let Some((FAILED, name, records)) = harmed(problem) else { return Vec::new() };
+    let is_reported = run.process(name).is_none_or(|app| app.failed > Some(0));
+    let is_allowed = run.expects_failures(name) || run.failed_only_when_cut_off(name);
+    reason_if(is_reported && !is_allowed, format!("`{name}` failed to write {records}"))
 }
 
 /// What the wire proves of an application's failures.
-pub(super) fn rejected(run: &Evidence<'_>, name: &str) -> Vec<String> {
+pub(super) fn rejected(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
+    let Some((FAILED, name, _)) = harmed(problem) else { return Vec::new() };
     let Some(app) = run.process(name) else { return Vec::new() };
     // An application that reports its failures has the check above.
     if !run.analysis.settings.is_strict() && (app.is_verifiable() || run.expects_failures(name)) {
         return Vec::new();
     }
     let mut reasons = Vec::new();
-    for RejectedRecords { error, records: count, message, .. } in &app.rejected_records {
-        let message = message.trim_end_matches('.');
-        reasons.push(format!("`{name}` got {error} for {}, and did not send them again: {message}", records(*count)));
+    for RejectedRecords { error, records, message, .. } in &app.rejected_records {
+        let (records, message) = (Count::exactly(*records).records(), message.trim_end_matches('.'));
+        reasons.push(format!("`{name}` got {error} for {records}, and did not send them again: {message}"));
     }
     reasons
 }
 
 /// An application can repeat a record itself, which idempotence does not prevent. Only a flow can judge that.
-pub(super) fn duplicated(run: &Evidence<'_>, name: &str) -> Vec<String> {
-    if let Some(group) = run.consumer_group(name).filter(|group| !group.is_app) {
-        let count = group.output_duplicated.unwrap_or(0);
-        let is_broken = count > 0 && group.transactions.is_some() && !run.expects(MetricId::Group(GroupMetric::OutputDuplicated), name);
-        return reason_if(is_broken, format!("`{name}` duplicated {} in its output, despite transactions", records(count)));
+pub(super) fn duplicated(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
+    match harmed(problem) {
+        Some((metric @ MetricId::Audited(Audited::Duplicated), name, records)) => {
+            reason_if(run.is_idempotent(name) && !run.expects(metric, name), format!("`{name}` duplicated {records}, despite idempotence"))
+        }
+        Some((metric @ MetricId::Group(GroupMetric::OutputDuplicated), name, records)) => {
+            let is_transactional = run.consumer_group(name).is_some_and(|group| group.transactions.is_some());
+            let text = format!("`{name}` duplicated {records} in its output, despite transactions");
+            reason_if(is_transactional && !run.expects(metric, name), text)
+        }
+        _ => Vec::new(),
     }
-    let count = run.findings.audit.as_ref().map_or(0, |audit| audit.counts(Some(name)).duplicated);
-    let is_broken = count > 0 && run.is_idempotent(name) && !run.expects(MetricId::Audited(Audited::Duplicated), name);
-    reason_if(is_broken, format!("`{name}` duplicated {}, despite idempotence", records(count)))
 }
 
-pub(super) fn reordered(run: &Evidence<'_>, name: &str) -> Vec<String> {
-    let count = run.findings.audit.as_ref().map_or(0, |audit| audit.counts(Some(name)).out_of_order);
-    let is_broken = count > 0 && run.is_idempotent(name) && !run.expects(MetricId::Audited(Audited::OutOfOrder), name);
-    reason_if(is_broken, format!("`{name}` wrote {} out of order, despite idempotence", records(count)))
+pub(super) fn reordered(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
+    let Some((metric @ MetricId::Audited(Audited::OutOfOrder), name, records)) = harmed(problem) else { return Vec::new() };
+    reason_if(run.is_idempotent(name) && !run.expects(metric, name), format!("`{name}` wrote {records} out of order, despite idempotence"))
+}
+
+pub(super) fn broken_flow(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
+    let Key::Flow(name, kind) = &problem.key else { return Vec::new() };
+    let flows = run.flows.iter().filter(|flow| flow.name == *name);
+    let broken = flows.flat_map(|flow| flow.broken_kinds.iter().zip(&flow.broken)).filter(|(broken, _)| *broken == kind);
+    broken.map(|(_, how)| format!("flow `{name}`: {how}")).collect()
+}
+
+/// Only in a strict run, because the thresholds of these checkers have false positives.
+pub(super) fn client_bug(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
+    reason_if(matches!(problem.key, Key::Bug(..)) && run.analysis.settings.is_strict(), &problem.effect)
 }
 
 pub(super) fn not_atomic(run: &Evidence<'_>, name: &str) -> Vec<String> {
@@ -140,7 +139,7 @@ pub(super) fn not_atomic(run: &Evidence<'_>, name: &str) -> Vec<String> {
 pub(super) fn corrupt(run: &Evidence<'_>) -> Vec<String> {
     let count = run.findings.audit.as_ref().map_or(0, |audit| audit.corrupt);
     let is_expected = run.analysis.expected.iter().any(|expected| expected.is_on(MetricId::Audited(Audited::Corrupt)));
-    reason_if(count > 0 && !is_expected, format!("the audit found {} with a wrong checksum", records(count)))
+    reason_if(count > 0 && !is_expected, format!("the audit found {} with a wrong checksum", Count::exactly(count).records()))
 }
 
 /// The audit that these checks rely on is missing or incomplete. Only a strict run requires one that the plan has ruled out.

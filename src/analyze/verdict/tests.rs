@@ -1,11 +1,14 @@
 //! Each rule on a harmed run, and on its healthy twin.
 
-use super::{Class, ReasonCode, Ruling, VerdictReason};
+use super::{Class, Reason, ReasonCode, Ruling};
 use crate::analyze::Analysis;
+use crate::analyze::count::Count;
 use crate::analyze::expect::expected;
 use crate::analyze::findings::Verdict;
-use crate::ids::{LeaderEpoch, PartitionIndex, TopicPartition};
+use crate::analyze::problems::Kind;
+use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicPartition};
 use crate::record::audit::{AuditCounts, AuditPartition, LostPlace};
+use crate::record::course::RunEvent;
 use crate::record::event::Event;
 use crate::record::histogram::LatencyHistogram;
 use crate::record::sample::Sample;
@@ -33,7 +36,7 @@ fn audited(sample: Sample, counts: AuditCounts) -> Sample {
 
 fn result(sample: Sample) -> (Verdict, Vec<&'static str>) {
     let analysis = Analysis::of_sample(&sample.end(22_000));
-    (analysis.finish().verdict, analysis.diagnosis().reason_codes.iter().map(|code| code.name).collect())
+    (analysis.finish().verdict, analysis.findings().reason_codes.iter().map(|code| code.name).collect())
 }
 
 fn expecting(metric: &str, is: &str) -> String {
@@ -61,6 +64,40 @@ fn each_harm_fails_unless_an_expectation_on_its_metric_allows_it() {
 }
 
 #[test]
+fn only_an_expectation_that_limits_the_acknowledged_records_allows_failed_ones() {
+    let with = |is: &str| {
+        let plan = format!("{IDEMPOTENT}expect = [{{ metric = 'records.ok', group = 'g', is = '{is}' }}]\n");
+        result(audited(run(&plan, 20), AuditCounts { indeterminate: 5, ..AuditCounts::default() }))
+    };
+    assert_eq!(with("> 100"), (Verdict::Fail, vec!["records_failed"]));
+    assert_eq!(with("<= 2200"), PASS);
+}
+
+#[test]
+fn a_corrupt_record_fails() {
+    let with = |plan: &str| {
+        let log = AuditPartition {
+            corrupt: 1,
+            ..AuditPartition::empty(TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) }, 0)
+        };
+        result(run(plan, 20).at(21_000, Event::AuditPartition(Box::new(log))).audit_ended(21_000, |_| {}))
+    };
+    assert_eq!(with(IDEMPOTENT), (Verdict::Fail, vec!["records_corrupt"]));
+    assert_eq!(with(&expecting("records.corrupt", "<= 1")), PASS);
+}
+
+#[test]
+fn a_loss_is_one_problem_with_its_unmet_expectation_and_fails_both_cases() {
+    let sample = run(&expecting("records.lost", "== 0"), 20).lost(21_000, 0, "g", 5, (0, 1_000), WITHIN_EPOCH);
+    let analysis = Analysis::of_sample(&audited(sample, AuditCounts { lost: 5, ..AuditCounts::default() }).end(22_000));
+    let findings = analysis.findings();
+    let [problem] = &findings.problems[..] else { panic!("{:#?}", findings.problems) };
+    assert_eq!((problem.kind, problem.records, &problem.reasons[..]), (Kind::Lost, Some(Count::exactly(5)), &[0][..]));
+    let failed = findings.checks.iter().filter(|check| check.verdict == Verdict::Fail).map(|check| check.name.as_str());
+    assert_eq!(Vec::from_iter(failed), ["no harm to the records of `g` but what the plan allows", "records.lost == 0"]);
+}
+
+#[test]
 fn what_the_settings_allow_and_what_arrived_after_a_timeout_pass() {
     let counts = AuditCounts { duplicated: 5, out_of_order: 5, indeterminate: 7, indeterminate_found: 7, ..AuditCounts::default() };
     assert_eq!(result(audited(run(PLAIN, 20), counts)), PASS);
@@ -74,7 +111,7 @@ fn a_strict_run_accepts_no_loss_but_what_retention_has_deleted() {
     };
     let strict = format!("checks = 'strict'\n{}", expecting("records.lost", ">= 0"));
     assert_eq!(with(&strict, WITHIN_EPOCH), (Verdict::Fail, vec!["records_lost"]));
-    for plan in [&strict, IDEMPOTENT] {
+    for plan in [&strict, IDEMPOTENT, &expecting("records.lost", "== 0")] {
         assert_eq!(with(plan, LostPlace::BeforeStart { log_start_offset: 5 }), PASS);
     }
 }
@@ -106,6 +143,17 @@ fn a_fault_after_the_last_record_is_not_tested() {
 }
 
 #[test]
+fn a_kill_that_began_with_sigterm_did_not_test_a_crash() {
+    let with = |action: &str, node: &str| {
+        let sample = run(IDEMPOTENT, 20).at(-2_000, RunEvent::Unkillable { nodes: vec![BrokerId(1)] }.into_event());
+        result(audited(sample.step(1, action, node, 12_000), AuditCounts::default()))
+    };
+    assert_eq!(with("kill", "1"), (Verdict::Unknown, vec!["kill_not_a_crash"]));
+    assert_eq!(with("kill", "2"), PASS);
+    assert_eq!(with("stop", "1"), PASS);
+}
+
+#[test]
 fn a_latency_without_a_window_must_also_hold_after_the_baseline() {
     let with = |keys: &str, slowest_us| {
         let plan = format!("{IDEMPOTENT}expect = [{{ metric = 'latency.max', is = '< 100ms'{keys} }}]\n");
@@ -124,10 +172,13 @@ fn a_latency_without_a_window_must_also_hold_after_the_baseline() {
 
 #[test]
 fn the_missing_measurements_of_one_application_cast_doubt_only_on_its_own_hang() {
-    let reason = |name, client: &str| VerdictReason {
+    let reason = |name, client: &str| Reason {
         code: ReasonCode { name, class: Class::of(name) },
         text: String::new(),
         clients: vec![client.to_owned()],
+        problem: None,
+        check: String::new(),
+        cases: Vec::new(),
     };
     for (doubt, hanging, expected) in [
         ("app_not_decoded", "legacy", Verdict::Unknown),

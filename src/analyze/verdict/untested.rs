@@ -22,6 +22,18 @@ pub(super) fn step_without_work(run: &Evidence<'_>, step: &StepRecord) -> Vec<St
     reason_if(is_untested, format!("{} tested nothing, because no client had work left; lengthen the load", step_name(step)))
 }
 
+/// A broker that gets SIGTERM can hand over its partitions, which one that crashes does not.
+pub(super) fn kill_not_a_crash(run: &Evidence<'_>, step: &StepRecord) -> Vec<String> {
+    let is_kill = step.action == "kill" && step.outcome == Some(StepOutcome::Done);
+    reason_if(
+        is_kill && step.nodes.iter().any(|node| run.analysis.unkillable.contains(node)),
+        format!(
+            "{} did not test a crash, because the broker got SIGTERM first; set `shareProcessNamespace: true` in its pod",
+            step_name(step)
+        ),
+    )
+}
+
 fn has_work_after(analysis: &Analysis, at_us: i64) -> bool {
     let is_due = analysis.loads.iter().any(|(_, load)| load.due_until_us > at_us);
     let is_waiting = analysis.intervals.intervals.iter().any(|stall| stall.first_ok_us.is_none_or(|ok_us| ok_us > at_us));

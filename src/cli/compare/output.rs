@@ -93,8 +93,7 @@ fn errors(variants: &[VariantRuns], folders: &[PathBuf]) -> anyhow::Result<Vec<S
         for folder in folders.iter().filter(|folder| folder.ends_with(&run.name)) {
             let replay = Replay::read(folder)?;
             // Runs in different directories can have one name.
-            let errors =
-                replay.run().filter(|started| started.steady_at == run.started_at).and_then(|_| replay.analysis().diagnosis().errors());
+            let errors = replay.run().filter(|started| started.steady_at == run.started_at).and_then(|_| replay.findings().errors());
             all.extend(errors.map(|errors| format!("in a run of {}, {errors}", variant.name)));
         }
     }

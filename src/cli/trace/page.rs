@@ -5,13 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::analyze::layers::text::leader;
-use crate::digits::{grouped, joined};
+use crate::digits::{grouped, joined, span_ms};
 use crate::ids::{BrokerId, TopicId};
 use crate::probe::trace::{
     AddressRow, ClusterSnapshot, ControllerRow, LoggedRow, NodeRow, Outcome, PartitionRow, Responder, Role, TraceReport, VersionRow,
     ZooKeeperRow,
 };
-use crate::report::text::format::{span_ms, wrapped};
+use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
 use crate::report::text::table::{Table, WIDTH};
 use crate::ui::colour::{Painter, Tone};

@@ -348,6 +348,10 @@ impl Deployment for ExistingCluster {
         [super::warnings(&self.shared.mapping, &self.survey, &self.needs), self.admission.warnings.clone()].concat()
     }
 
+    fn unkillable_nodes(&self) -> Vec<BrokerId> {
+        self.shared.mapping.unkillable_nodes()
+    }
+
     fn topology(&self) -> Vec<String> {
         self.shared.mapping.topology(&self.endpoint, &self.survey).lines()
     }

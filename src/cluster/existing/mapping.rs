@@ -59,6 +59,12 @@ pub(super) struct Mapping {
 }
 
 impl Mapping {
+    pub(super) fn unkillable_nodes(&self) -> Vec<BrokerId> {
+        let Some(pods) = &self.clients.pods else { return Vec::new() };
+        let unkillable = self.controls.iter().filter(|(_, control)| matches!(control, NodeControl::Pod(name) if !pods.can_kill(name)));
+        unkillable.map(|(node, _)| *node).collect()
+    }
+
     /// Changes nothing, and runs none of the user's commands. `targets` are the nodes that the plan may act on.
     pub(super) async fn resolve(
         map: &NodeMap,

@@ -72,6 +72,10 @@ impl BrokerPods {
         is_persistent(&self.pods[name], directory)
     }
 
+    pub(crate) fn can_kill(&self, name: &str) -> bool {
+        !self.unkillable.contains(name)
+    }
+
     pub(crate) fn warning(&self) -> Option<String> {
         let pod = self.unkillable.first()?;
         Some(format!(
@@ -88,7 +92,7 @@ impl BrokerPods {
         let pod = self.kube.get("pods", name).await?;
         let before =
             running(&pod).filter(|_| !is_deleted(&pod)).ok_or_else(|| ClusterError::unusable(format!("the pod {name} is not running")))?;
-        if action == NodeAction::Kill && !self.unkillable.contains(name) {
+        if action == NodeAction::Kill && self.can_kill(name) {
             self.kube.shell(name, container_of(&pod), &format!("{FIND_JVM}; kill -9 $pid")).await?;
         } else {
             // With 0, the API server would forget the pod while its broker still runs, and a second one could start on the same volume.

@@ -5,13 +5,12 @@ use maud::{Markup, html};
 use super::summary::{AT_LEAST, level_cells};
 use super::{LATENCIES, Report, p99_spread_us, p99_us};
 use crate::analyze::bench::{BenchRun, Goal};
-use crate::digits::grouped;
+use crate::digits::{grouped, span_us};
 use crate::report::headline::HeadlineRow;
 use crate::report::html::frame::static_page;
 use crate::report::html::plot::{Line, Scale, Stroke, plot};
 use crate::report::html::table::{TableAttrs, table};
 use crate::report::html::{about, load_test, overview, summary};
-use crate::report::text::format::span_us;
 use crate::report::text::table::{Table, Titled};
 
 impl Report<'_> {

@@ -6,12 +6,11 @@ use std::path::Path;
 use super::{LATENCIES, PAGE, Report, p99_spread_us};
 use crate::analyze::bench::{BenchRun, Capacity, CatchUp, DEFAULT_BATCH_BYTES, Goal, Level, Purpose, describe_changes};
 use crate::analyze::load_test::model::{LimitKind, LoadTest};
-use crate::digits::{counted, grouped, listed};
+use crate::digits::{counted, grouped, listed, span_us};
 use crate::ordering::Tree;
 use crate::record::unapplied::Unapplied;
 use crate::report::headline::{HeadlineRow, traffic};
 use crate::report::summary::{labelled, limit_lines};
-use crate::report::text::format::span_us;
 use crate::report::text::style::Style;
 
 pub(super) const AT_LEAST: &str = "at least ";
@@ -145,7 +144,7 @@ impl Report<'_> {
             let remark = if test.limit.is_some() { ", with the wait in the clients' queues" } else { "" };
             rows.extend(LATENCIES.into_iter().filter_map(|(label, of)| Some(row(label, traffic::distribution(of(test)?) + remark, false))));
             let label = if test.limit.is_some() { "Overload" } else { "Shortfall" };
-            rows.extend(traffic::shortfall(test).map(|text| row(label, text, true)));
+            rows.extend(test.describe_shortfall().map(|text| row(label, text, true)));
         }
         rows.extend(run.backlogs.iter().map(traffic::backlog));
         let problem = run.problem.clone().map(|problem| row("Problem", problem, true));

@@ -1,31 +1,29 @@
 //! The rows of the headline that show throughput and latency. Each row covers one window.
 
 use super::HeadlineRow;
-use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::{Findings, Quantiles};
 use crate::analyze::load_test::model::{Backlog, Drained, LoadTest};
 use crate::analyze::metrics::traffic::{Traffic, WindowTraffic};
-use crate::digits::{bytes, counted, grouped};
+use crate::digits::{bytes, counted, grouped, span_us};
 use crate::record::run::UNOPTIMISED;
-use crate::report::text::format::span_us;
 
-pub(super) fn rows(findings: &Findings, diagnosis: &Diagnosis) -> [Option<HeadlineRow>; 2] {
+pub(super) fn rows(findings: &Findings) -> [Option<HeadlineRow>; 2] {
     // An application that only reads has no throughput.
     if findings.totals.due == 0 {
         return [None, None];
     }
-    let Traffic { baseline, after, .. } = &diagnosis.traffic;
-    let source = if diagnosis.has_feeder { " from the feeder" } else { "" };
+    let Traffic { baseline, after, .. } = &findings.traffic;
+    let source = if findings.has_feeder { " from the feeder" } else { "" };
     if !findings.steps.is_empty() {
         // A rule can fire before the first step.
-        let name = if diagnosis.apps.iter().all(|app| app.rules.is_empty()) { "before faults" } else { "in the baseline" };
+        let name = if findings.apps.iter().all(|app| app.rules.is_empty()) { "before faults" } else { "in the baseline" };
         return [
             row("Throughput", [rate(baseline, &format!("{source} {name}")), tails(baseline)]),
             row("With faults", [rate(after, source), tails(after)]),
         ];
     }
     let (window, name) = if baseline.seconds.is_some() { (baseline, "in the baseline") } else { (after, "after the warm-up") };
-    let whose = if diagnosis.has_feeder { " for the feeder" } else { "" };
+    let whose = if findings.has_feeder { " for the feeder" } else { "" };
     let latencies = [window.latency.map(distribution), window.end_to_end.map(|times| tail("end-to-end ", times))];
     let latency = row("Latency", latencies).map(|row| HeadlineRow { text: format!("{}{whose} {name}", row.text), ..row });
     [row("Throughput", [rate(window, &format!("{source} {name}")), None]), latency]
@@ -50,14 +48,6 @@ pub(in crate::report) fn per_second(records: f64, bytes_per_second: Option<u64>)
         if records < 10.0 { format!("{records:.1} records/s") } else { format!("{} records/s", grouped(records.round() as u64)) };
     text.extend(bytes_per_second.map(|rate| format!(" ({}/s)", bytes(rate))));
     text
-}
-
-pub(in crate::report) fn shortfall(test: &LoadTest) -> Option<String> {
-    let shortfall = test.shortfall.clone()?;
-    // The errors have their own row.
-    let failures = format!("in the measured {:.0} s, {}", test.seconds, LoadTest::unacknowledged_text(test.unacknowledged));
-    let why = if test.unacknowledged > 0 { failures } else { shortfall };
-    Some(format!("the rate was not sustained: {why}"))
 }
 
 pub(super) fn lost_brokers(test: &LoadTest) -> Option<HeadlineRow> {

@@ -7,7 +7,7 @@ use super::sections::Input;
 use super::table::{more, truncated};
 use super::time_chart::{Line, Unit, time_chart};
 use crate::analyze::apps::model::{App, OffsetSample};
-use crate::analyze::diagnosis::Diagnosis;
+use crate::analyze::findings::Findings;
 use crate::judge::processes::Sample;
 use crate::ordering::Order;
 use crate::record::apps::Progress;
@@ -15,9 +15,8 @@ use crate::report::headline::HeadlineRow;
 
 const APPS_MAX: usize = 10;
 
-pub(crate) fn overview(Input { diagnosis, headline, problems, .. }: Input<'_>) -> Markup {
-    let Some(headline) = headline else { return html! {} };
-    let apps = Vec::from_iter(diagnosis.apps.iter().filter(|app| app.is_process()).zip(&headline.apps));
+pub(crate) fn overview(Input { content, headline, problems, .. }: Input<'_>) -> Markup {
+    let apps = Vec::from_iter(content.findings.apps.iter().filter(|app| app.is_process()).zip(&headline.apps));
     let others = Vec::from_iter(headline.commands.iter().chain(&headline.feeder));
     html! {
         @if !headline.flows.is_empty() { (list(&headline.flows)) }
@@ -55,9 +54,9 @@ pub(super) fn progress(app: &App) -> Markup {
     time_chart(&format!("{}: {what}", truncated(&app.name)), Unit::Count, file, &lines)
 }
 
-pub(crate) fn section(diagnosis: &Diagnosis) -> Markup {
-    let readers: Vec<&App> = diagnosis.apps.iter().filter(|app| app.is_process() && !app.offsets.is_empty()).collect();
-    let instances = diagnosis.apps.iter().flat_map(|app| {
+pub(crate) fn section(findings: &Findings) -> Markup {
+    let readers: Vec<&App> = findings.apps.iter().filter(|app| app.is_process() && !app.offsets.is_empty()).collect();
+    let instances = findings.apps.iter().flat_map(|app| {
         let all = app.processes.samples.iter();
         all.map(|(instance, samples)| (format!("{}/{instance}", truncated(&app.name)), samples))
     });

@@ -10,11 +10,10 @@ use super::data::{BANDS_MAX, Band, bands};
 use super::sections::Input;
 use super::table::{more, truncated};
 use crate::analyze::groups::model::{ConsumerGroup, History, length_ms};
-use crate::digits::grouped;
+use crate::digits::{grouped, span_ms};
 use crate::judge::cause::code;
 use crate::ordering::CollectTree;
 use crate::record::groups::Sample;
-use crate::report::text::format::span_ms;
 use crate::report::text::table::fitted;
 
 const GROUPS_MAX: usize = 10;
@@ -31,11 +30,12 @@ const LANE: usize = 15;
 const LAG_HEIGHT: usize = 90;
 const GAP: usize = 16;
 
-pub(crate) fn section(Input { content, diagnosis, .. }: Input<'_>) -> Markup {
-    let (shown, faults) = (content.series.from_ms * 1_000..content.series.to_ms * 1_000, bands(&diagnosis.incidents));
+pub(crate) fn section(Input { content, .. }: Input<'_>) -> Markup {
+    let findings = content.findings;
+    let (shown, faults) = (content.series.from_ms * 1_000..content.series.to_ms * 1_000, bands(&findings.incidents));
     html! {
-        @for group in diagnosis.consumer_groups.iter().take(GROUPS_MAX) { (group_chart(group, shown.clone(), &faults)) }
-        (more(diagnosis.consumer_groups.len().saturating_sub(GROUPS_MAX), "groups"))
+        @for group in findings.consumer_groups.iter().take(GROUPS_MAX) { (group_chart(group, shown.clone(), &faults)) }
+        (more(findings.consumer_groups.len().saturating_sub(GROUPS_MAX), "groups"))
     }
 }
 

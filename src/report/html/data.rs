@@ -6,16 +6,14 @@ use super::Content;
 use super::frame::escape_for_script;
 use super::incidents::by_severity;
 use super::layers::{STAGES_MAX, shown};
-use super::steps::longest_ms;
 use super::table::truncated;
 use crate::analyze::Spread;
-use crate::analyze::findings::{Findings, GroupFinding, StepFinding};
+use crate::analyze::findings::{Findings, GroupFinding};
 use crate::analyze::incident::model::Incident;
 use crate::analyze::layers::results::{LayerFinding, SegmentFinding, StageFinding};
 use crate::analyze::series::charts::{
     Caches, Lanes, NodeLines, OutageCell, OutageColumn, OutageMap, OutageRow, PercentileCurve, PhaseSpan, Points, SeriesFinding, Timeline,
 };
-use crate::ordering::Order;
 use crate::record::layer_events::Layer;
 use crate::report::text::steps::step_label;
 
@@ -112,10 +110,10 @@ struct FirstAckStage {
 }
 
 /// The data as JSON that is safe inside a `script` element.
-pub(super) fn json(content: Content<'_>, incidents: Option<&[Incident]>) -> Result<String, serde_json::Error> {
+pub(super) fn json(content: Content<'_>) -> Result<String, serde_json::Error> {
     let Content { findings, series, .. } = content;
     let SeriesFinding { from_ms, to_ms, phases, timeline, brokers, percentiles, partitions, caches, outages } = series;
-    let bands = incidents.map_or_else(|| step_marks(findings), bands);
+    let bands = bands(&findings.incidents);
     let shown = shown(findings);
     let with_first_ack = || findings.groups.iter().filter(|group| group.first_ack_stages_ms.acknowledged.is_some());
     let data = ChartData {
@@ -145,16 +143,6 @@ pub(super) fn bands(incidents: &[Incident]) -> Vec<Band> {
     let all = by_severity(incidents).into_iter().filter(|incident| seen.insert(incident.incident));
     let faults = all.filter(|incident| !incident.steps.is_empty() && !incident.is_partial);
     faults.map(|incident| Band { label: truncated(&incident.name), from_ms: incident.start_ms, to_ms: incident.end_ms }).collect()
-}
-
-/// Without a diagnosis, faults are not paired with their repairs, so each step is marked at its request.
-fn step_marks(findings: &Findings) -> Vec<Band> {
-    let mut steps: Vec<&StepFinding> = findings.steps.iter().filter(|step| !step.has_parts && !step.is_kind("wait")).collect();
-    steps.order_by_key(|step| std::cmp::Reverse(longest_ms(step)));
-    steps
-        .iter()
-        .map(|step| Band { label: truncated(&step_label(step)), from_ms: step.requested_ms, to_ms: Some(step.requested_ms) })
-        .collect()
 }
 
 /// A step's label, or `step 7` if the step is unknown.

@@ -5,22 +5,21 @@ use maud::{Markup, html};
 use super::Content;
 use super::inline_code::with_code;
 use super::sections::Input;
-use super::table::truncated;
 use crate::analyze::findings::Verdict;
 use crate::record::event::RunStarted;
-use crate::report::problems::{unchecked_losses, worst};
+use crate::report::problem::{unchecked_losses, worst};
 use crate::report::text::head::all_warnings;
 
-pub(super) fn header(Input { content, diagnosis, headline, problems, .. }: Input<'_>) -> Markup {
+pub(super) fn header(Input { content, headline, .. }: Input<'_>) -> Markup {
     let Content { run, findings, .. } = content;
     let warnings = all_warnings(findings).len();
     html! {
         h1 { (run.plan) }
         (badge(findings.verdict))
-        @if let Some((text, _)) = worst(problems, diagnosis) {
-            p class="worst" { @if findings.verdict == Verdict::Pass { "but " } (with_code(&truncated(&text))) }
-        } @else if let Some(headline) = headline { p class="qualifier" { (headline.qualifier) } }
-        @if let Some(remark) = unchecked_losses(findings, diagnosis) { p class="qualifier" { (with_code(&remark)) } }
+        @if let Some((text, _)) = worst(findings) {
+            p class="worst" { @if findings.verdict == Verdict::Pass { "but " } (with_code(&text)) }
+        } @else { p class="qualifier" { (headline.qualifier) } }
+        @if let Some(remark) = unchecked_losses(findings) { p class="qualifier" { (with_code(&remark)) } }
         @if warnings > 0 { a class="warning-count" href="#warnings" { (warnings) @if warnings == 1 { " warning" } @else { " warnings" } } }
         p class="facts" { (subtitle(run)) }
     }

@@ -10,10 +10,9 @@ use super::inline_code::with_code;
 use super::table::{more, truncated};
 use crate::analyze::incident::model::Incident;
 use crate::analyze::incident::parts::Advice;
-use crate::digits::{grouped, joined};
+use crate::digits::{grouped, joined, moment_ms, span_ms};
 use crate::judge::cause::Cause;
 use crate::ordering::{CollectTree, Order};
-use crate::report::text::format::{moment_ms, span_ms};
 
 /// Incidents on the first screen.
 const FIRST_MAX: usize = 6;
@@ -74,6 +73,7 @@ pub(super) fn advice_card(advice: &Advice) -> Markup {
         article class="advice" {
             h3 {
                 (advice.setting)
+                @if let Some(value) = &advice.new_value { " = " (truncated(value)) }
                 @if let Some(value) = &advice.value { " " span class="note" { "in this run: " (truncated(value)) } }
             }
             p { (with_code(&advice.change)) }

@@ -37,8 +37,8 @@ pub(super) mod tests;
 use self::assets::RUN_SCRIPTS;
 use self::frame::{HtmlPage, document};
 use self::sections::{CHAPTERS, FIRST_COLLAPSED, Input};
-use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::Findings;
+use crate::analyze::incident::model::Incident;
 use crate::analyze::series::charts::SeriesFinding;
 use crate::record::error_sums::ErrorLedger;
 use crate::record::event::RunStarted;
@@ -60,32 +60,11 @@ pub struct Content<'a> {
     pub errors: &'a ErrorLedger,
 }
 
-/// The page without key numbers, incidents and advice, which need more than [`Content`] holds. `chaos report` writes the full page.
-///
-/// # Errors
-/// If the chart data cannot be serialized.
-pub fn page(content: Content<'_>) -> Result<String, serde_json::Error> {
-    render(content, None)
-}
-
-/// The full page.
-pub(crate) fn diagnosed_page(content: Content<'_>, diagnosis: &Diagnosis) -> Result<String, serde_json::Error> {
-    render(content, Some(diagnosis))
-}
-
-fn render(content: Content<'_>, diagnosis: Option<&Diagnosis>) -> Result<String, serde_json::Error> {
+/// The whole page.
+pub(crate) fn page(content: Content<'_>) -> Result<String, serde_json::Error> {
     let Content { run, findings, .. } = content;
-    let headline = diagnosis.map(|diagnosis| Headline::of(findings, diagnosis));
-    let incidents = diagnosis.map(|diagnosis| diagnosis.incidents.as_slice());
-    let rows = diagnosis.map(Diagnosis::in_rows).unwrap_or_default();
-    let problems = diagnosis.map(|diagnosis| crate::report::problems::of(findings, diagnosis)).unwrap_or_default();
-    let input = Input {
-        content,
-        problems: &problems,
-        diagnosis: &rows,
-        headline: headline.as_ref(),
-        incidents: diagnosis.and(Some(&rows.incidents)),
-    };
+    let rows = Vec::from_iter(findings.incidents.iter().flat_map(Incident::rows));
+    let input = Input { content, problems: &findings.problems, headline: &Headline::of(findings), incidents: &rows };
     let page = HtmlPage {
         title: format!("{}: {}", run.plan, findings.verdict.word()),
         version: head::version(run, "chaos"),
@@ -93,7 +72,7 @@ fn render(content: Content<'_>, diagnosis: Option<&Diagnosis>) -> Result<String,
         sections: sections::chapters(&CHAPTERS[..FIRST_COLLAPSED], input),
         collapsed: sections::chapters(&CHAPTERS[FIRST_COLLAPSED..], input),
         footer: head::footer(run),
-        data: &data::json(content, incidents)?,
+        data: &data::json(content)?,
         scripts: RUN_SCRIPTS,
     };
     Ok(document(page))

@@ -5,7 +5,6 @@ use maud::{Markup, html};
 use super::chart::placeholder;
 use super::inline_code::with_code;
 use super::sections::Input;
-use super::summary::list;
 use super::table::{TableAttrs, table, truncated};
 use super::{Content, incidents, problems};
 use crate::analyze::incident::model::Incident;
@@ -13,22 +12,14 @@ use crate::report::headline::HeadlineRow;
 use crate::report::text::apps;
 use crate::report::text::table::Titled;
 
-/// The reasons and the sentences that a page without a diagnosis has in place of problems and key numbers.
-const LINES_MAX: usize = 2;
-
-pub(crate) fn section(input @ Input { content, diagnosis, headline, incidents, .. }: Input<'_>) -> Markup {
+pub(crate) fn section(input @ Input { content, headline, incidents, .. }: Input<'_>) -> Markup {
     let findings = content.findings;
     html! {
         (problems::first(input))
-        @if let Some(headline) = headline {
-            (table(&Titled::new("Applications", apps::overview(diagnosis)), TableAttrs::with_id("table-applications")))
-            @if !headline.rows.is_empty() { dl class="key-numbers" { @for row in &headline.rows { (key_number(row)) } } }
-        } @else {
-            (list("reasons", &findings.reasons[..findings.reasons.len().min(LINES_MAX)], "reasons"))
-            (list("lines", &findings.summary[..findings.summary.len().min(LINES_MAX)], "observations"))
-        }
+        (table(&Titled::new("Applications", apps::overview(findings)), TableAttrs::with_id("table-applications")))
+        @if !headline.rows.is_empty() { dl class="key-numbers" { @for row in &headline.rows { (key_number(row)) } } }
         @if has_load(content) && !problems::has_timeline(input) { (placeholder("records", "Timeline", "seconds.csv")) }
-        @if let Some(incidents) = incidents { (incidents::overview(incidents)) }
+        (incidents::overview(incidents))
         @if shows_latency(incidents) { (latency(content)) }
     }
 }
@@ -38,8 +29,8 @@ pub(crate) fn has_load(content: Content<'_>) -> bool {
 }
 
 /// Without incidents, the latency chart takes their place.
-pub(super) fn shows_latency(incidents: Option<&[Incident]>) -> bool {
-    incidents.unwrap_or_default().is_empty()
+pub(super) fn shows_latency(incidents: &[Incident]) -> bool {
+    incidents.is_empty()
 }
 
 pub(super) fn latency(content: Content<'_>) -> Markup {

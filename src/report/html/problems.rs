@@ -5,20 +5,20 @@ use maud::{Markup, html};
 use super::chart::placeholder;
 use super::inline_code::with_code;
 use super::sections::Input;
-use super::table::{more, truncated};
+use super::table::more;
 use super::{apps, overview};
 use crate::analyze::apps::model::App;
 use crate::analyze::incident::parts::Advice;
-use crate::digits::capitalize;
-use crate::report::problems::{Observation, Problem, worst};
-use crate::report::text::format::moment_ms;
+use crate::analyze::problems::{Observation, Problem};
+use crate::digits::{capitalize, moment_ms};
+use crate::report::problem::{Detail, instruction, worst};
 
 /// Further ones are folded.
 const OPEN_MAX: usize = 6;
 const SHOWN_MAX: usize = 50;
 
 fn app_of<'a>(problem: &Problem, input: Input<'a>) -> Option<&'a App> {
-    input.diagnosis.apps.iter().find(|app| app.is_process() && problem.clients.first() == Some(&app.name))
+    input.content.findings.apps.iter().find(|app| app.is_process() && problem.clients.first() == Some(&app.name))
 }
 
 /// Whether the worst problem has the timeline of the plan's own clients beside it.
@@ -28,7 +28,7 @@ pub(super) fn has_timeline(input: Input<'_>) -> bool {
 
 /// The header of the page has its effect, unless it sums up several problems.
 pub(super) fn first(input: Input<'_>) -> Markup {
-    let Some((problem, (_, is_in_header))) = input.problems.first().zip(worst(input.problems, input.diagnosis)) else { return html! {} };
+    let Some((problem, (_, is_in_header))) = input.problems.first().zip(worst(input.content.findings)) else { return html! {} };
     let chart = match app_of(problem, input) {
         Some(app) => apps::progress(app),
         None => html! { @if has_timeline(input) { (placeholder("records", "Timeline", "seconds.csv")) } },
@@ -58,18 +58,18 @@ pub(super) fn shows(app: &App, problems: &[Problem]) -> bool {
 }
 
 pub(in crate::report) fn block(problem: &Problem, has_effect: bool, chart: &Markup) -> Markup {
-    let (shown, all) = (problem.shown_observations(true), problem.shown_observations(false));
+    let (shown, all) = (problem.shown_observations(Detail::BRIEF), problem.shown_observations(Detail::FULL));
     let rows = |observations: &[Observation]| {
-        html! { @for one in observations { dt { (one.at_ms.map(moment_ms).unwrap_or_default()) } dd { (with_code(&truncated(&one.text))) } } }
+        html! { @for one in observations { dt { (one.at_ms.map(moment_ms).unwrap_or_default()) } dd { (with_code(&one.text)) } } }
     };
     let (first_fix, other_fixes) = problem.fixes.split_at(problem.fixes.len().min(1));
     html! {
         article class="problem" {
             div class="facts" {
-                @if has_effect { h3 { (with_code(&truncated(&capitalize(&problem.effect)))) } }
+                @if has_effect { h3 { (with_code(&capitalize(&problem.effect))) } }
                 dl {
                     (rows(&shown))
-                    @if let Some(cause) = problem.cause_sentence() { dt { b { "Cause" } } dd { (with_code(&truncated(&cause))) } }
+                    @if let Some(cause) = problem.cause_sentence() { dt { b { "Cause" } } dd { (with_code(&cause)) } }
                     @for advice in first_fix { (fix(advice)) }
                 }
                 @if !other_fixes.is_empty() { details { summary { "Other fixes" } dl { @for advice in other_fixes { (fix(advice)) } } } }
@@ -84,8 +84,7 @@ fn fix(advice: &Advice) -> Markup {
     html! {
         dt { b { "Fix" } }
         dd class="fix" {
-            code { (advice.setting) } @if let Some(value) = &advice.value { " = " (truncated(value)) } ": "
-            (with_code(&advice.change)) " " span class="note" { (with_code(&advice.trade_off)) }
+            (with_code(&instruction(advice))) " " span class="note" { (with_code(&advice.trade_off)) }
             @if let Some(command) = &advice.command { pre { code { (command) } } }
         }
     }

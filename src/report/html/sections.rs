@@ -8,16 +8,14 @@ use super::chart::placeholder;
 use super::inline_code::with_code;
 use super::table::{TableAttrs, more, table, truncated};
 use super::{Content, frame, overview};
-use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Incident;
-use crate::digits::grouped;
+use crate::analyze::problems::Problem;
+use crate::digits::{grouped, moment_ms};
 use crate::ordering::Order;
 use crate::record::files::{cell, millis};
 use crate::report::headline::Headline;
-use crate::report::problems::Problem;
 use crate::report::sections::{SECTIONS, Section};
-use crate::report::text::format::moment_ms;
 use crate::report::text::layers::{fast_poll_timeouts, probe_costs};
 use crate::report::text::table::{Table, Titled};
 
@@ -49,14 +47,14 @@ pub(crate) const CHAPTERS: [(&str, &str); 21] = [
 /// The chapters from this index on start collapsed.
 pub(super) const FIRST_COLLAPSED: usize = 7;
 
-/// The input of the sections. On a page without a diagnosis, `diagnosis` is empty and the options are `None`.
+/// The input of the sections.
 #[derive(Clone, Copy)]
 pub(crate) struct Input<'a> {
     pub(crate) content: Content<'a>,
-    pub(crate) diagnosis: &'a Diagnosis,
     pub(crate) problems: &'a [Problem],
-    pub(crate) headline: Option<&'a Headline>,
-    pub(crate) incidents: Option<&'a [Incident]>,
+    pub(crate) headline: &'a Headline,
+    /// With a row for each affected group.
+    pub(crate) incidents: &'a [Incident],
 }
 
 pub(super) fn chapters(chapters: &[(&'static str, &'static str)], input: Input<'_>) -> Vec<frame::HtmlSection> {
@@ -64,11 +62,11 @@ pub(super) fn chapters(chapters: &[(&'static str, &'static str)], input: Input<'
     chapters.iter().map(|&(id, title)| (id, title, body(id))).collect()
 }
 
-fn markup(section: &Section, input @ Input { content, diagnosis, .. }: Input<'_>) -> Markup {
+fn markup(section: &Section, input @ Input { content, .. }: Input<'_>) -> Markup {
     match section {
-        Section::Table(_, id, of) => table(&of(content.findings, diagnosis), TableAttrs::with_id(id)),
+        Section::Table(_, id, of) => table(&of(content.findings), TableAttrs::with_id(id)),
         Section::Tables(_, of) => {
-            html! { @for (id, titled) in of(content.findings, diagnosis) { (table(&titled, TableAttrs::with_id(id))) } }
+            html! { @for (id, titled) in of(content.findings) { (table(&titled, TableAttrs::with_id(id))) } }
         }
         Section::Html(_, render) => render(input),
         Section::Chart(_, name, caption, file, has_data) => html! { @if has_data(content) { (placeholder(name, caption, file)) } },

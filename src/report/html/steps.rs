@@ -54,6 +54,6 @@ pub(super) fn link(findings: &Findings, step: u32, name: &Markup) -> Markup {
 }
 
 /// The longest outage of any group; 0 if there was none.
-pub(super) fn longest_ms(step: &StepFinding) -> i64 {
+fn longest_ms(step: &StepFinding) -> i64 {
     step.outages.iter().filter_map(|outage| outage.outage_ms).map(|spread| spread.max).max().unwrap_or(0)
 }

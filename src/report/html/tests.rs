@@ -17,12 +17,12 @@ fn page_of(stream: &Sample) -> String {
     page_with(stream, |_| {})
 }
 
-fn page_with(stream: &Sample, change: impl FnOnce(&mut Diagnosis)) -> String {
+fn page_with(stream: &Sample, change: impl FnOnce(&mut Findings)) -> String {
     let analysis = Analysis::of_sample(stream);
-    let (findings, series, mut diagnosis) = (analysis.finish(), analysis.series(), analysis.diagnosis().clone());
-    change(&mut diagnosis);
+    let (mut findings, series) = (analysis.finish(), analysis.series());
+    change(&mut findings);
     let content = Content { run: analysis.run().unwrap(), findings: &findings, series: &series, errors: analysis.errors() };
-    diagnosed_page(content, &diagnosis).unwrap()
+    page(content).unwrap()
 }
 
 /// The page without its own styles and scripts.

@@ -7,13 +7,13 @@ use maud::{Markup, html};
 
 use super::diagram::diagram;
 use super::{Problems, command, coverage, headline, repeats, trial_folder};
+use crate::analyze::problems::Problem;
 use crate::hunt::{FaultCoverage, FaultResult, Finding, Summary};
 use crate::ordering::CollectTree;
 use crate::report::html::frame::static_page;
 use crate::report::html::head::badge;
 use crate::report::html::inline_code::{list, with_code};
 use crate::report::html::problems::block;
-use crate::report::problems::Problem;
 
 pub(crate) fn html(summary: &Summary, problems: &Problems, folder: &Path) -> String {
     let all = |findings: &[Finding]| html! { @for (one, number) in findings.iter().zip(1..) { (finding(one, problems.of(one), number, folder)) } };

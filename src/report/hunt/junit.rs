@@ -3,9 +3,9 @@
 
 use super::Problems;
 use crate::analyze::findings::Verdict;
+use crate::analyze::problems::Problem;
 use crate::hunt::{FaultCoverage, FaultResult, Finding, Summary};
 use crate::report::junit::cases::{Case, ERROR, FAILURE, SKIPPED, suites};
-use crate::report::problems::Problem;
 
 pub(crate) fn junit(summary: &Summary, problems: &Problems) -> String {
     let message = |one: &Finding| {

@@ -10,7 +10,7 @@ use std::path::Path;
 pub(crate) use self::html::html;
 pub(crate) use self::junit::junit;
 pub(crate) use self::problems::Problems;
-use super::problems::text::indented;
+use super::problem::{Detail, indented};
 use super::text::style::Style;
 use crate::digits::{capitalize, counted, listed, shell_quote};
 use crate::hunt::{FaultResult, Finding, Summary};
@@ -74,7 +74,7 @@ pub(crate) fn text(summary: &Summary, problems: &Problems, folder: &Path, colour
     let style = Style { colour };
     let block = |finding: &Finding| {
         let problem = problems.of(finding).into_iter();
-        let lines = problem.flat_map(|problem| indented("", &capitalize(&problem.effect), INDENT).chain(problem.lines(true)));
+        let lines = problem.flat_map(|problem| indented("", &capitalize(&problem.effect), INDENT).chain(problem.lines(Detail::BRIEF)));
         Vec::from_iter(lines.chain([format!("{:INDENT$}{}  {}", "", repeats(finding), command(finding, folder))]))
     };
     let mut lines = vec![style.heading(&headline(summary))];

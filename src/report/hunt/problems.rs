@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::trial_namespace;
+use crate::analyze::problems::{Kind, Problem};
 use crate::hunt::{Finding, SymptomKind};
-use crate::report::problems::{Kind, Problem};
 
 /// By trial. The trials of releases before 1.2 have none.
 #[derive(Debug, Default)]

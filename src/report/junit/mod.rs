@@ -10,8 +10,9 @@ use std::path::Path;
 
 use self::cases::{ERROR, FAILURE};
 use self::xml::Element;
-use super::problems::Problem;
-use super::text::{self, Place};
+use super::problem::Detail;
+use super::summary::{Summary, View};
+use super::text::Place;
 use crate::analyze::findings::{CheckFinding, Findings, Verdict};
 use crate::record::event::RunStarted;
 
@@ -29,25 +30,20 @@ pub struct Suite<'a> {
 impl Suite<'_> {
     /// Renders the suite into a value that no longer borrows from the run.
     #[must_use]
-    pub fn told(&self) -> Told {
-        self.with_problems(&[])
-    }
-
-    /// A failed case has the blocks of the problems that stand for its reasons.
-    pub(crate) fn with_problems(&self, problems: &[Problem]) -> Told {
-        Told { element: suite(self, problems) }
+    pub fn render(&self) -> RenderedSuite {
+        RenderedSuite { element: suite(self) }
     }
 }
 
 /// A rendered suite.
 #[derive(Clone, Debug)]
-pub struct Told {
+pub struct RenderedSuite {
     element: Element,
 }
 
 /// The document for these suites, ending with a newline.
 #[must_use]
-pub fn document(suites: impl IntoIterator<Item = Told>) -> String {
+pub fn document(suites: impl IntoIterator<Item = RenderedSuite>) -> String {
     let root = Element::new("testsuites").attribute("name", "chaos");
     xml::document(&counted(suites.into_iter().fold(root, |root, suite| root.child(suite.element))))
 }
@@ -57,17 +53,15 @@ pub fn document(suites: impl IntoIterator<Item = Told>) -> String {
 pub fn unfinished(plan: &str, reason: &str) -> String {
     let error = Element::new("error").attribute("message", reason).attribute("type", Verdict::Interrupted.word()).text(reason);
     let case = Element::new("testcase").attribute("classname", plan).attribute("name", "the run came to its end").child(error);
-    document([Told { element: counted(Element::new("testsuite").attribute("name", plan).child(case)) }])
+    document([RenderedSuite { element: counted(Element::new("testsuite").attribute("name", plan).child(case)) }])
 }
 
-fn suite(suite: &Suite<'_>, problems: &[Problem]) -> Element {
+fn suite(suite: &Suite<'_>) -> Element {
     let Suite { run, findings, folder } = *suite;
     let name = run.map_or("(unnamed run)", |run| run.plan.as_str());
     let mut element = Element::new("testsuite").attribute("name", name).child(properties(run, findings, folder));
     for check in &findings.checks {
-        let own =
-            problems.iter().filter(|problem| problem.reasons.first().is_some_and(|at| check.reasons.contains(&findings.reasons[*at])));
-        element = element.child(case(name, check, &Vec::from_iter(own)));
+        element = element.child(case(name, check, findings));
     }
     element = counted(element);
     if let Some(length_ms) = findings.ended_ms.zip(run).map(|(ended_ms, run)| ended_ms + run.phases_us[0] / 1000) {
@@ -77,7 +71,8 @@ fn suite(suite: &Suite<'_>, problems: &[Problem]) -> Element {
         // Strict parsers accept neither fractional seconds nor a time zone. The time is UTC.
         element = element.attribute("timestamp", &began_at.strftime("%Y-%m-%dT%H:%M:%S").to_string());
     }
-    element.child(Element::new("system-out").text(&text::render(run, findings, Some(Place { folder, has_page: false }), false)))
+    let summary = Summary { run, findings, location: Place { folder, has_page: false }, view: View::Details };
+    element.child(Element::new("system-out").text(&summary.render(false)))
 }
 
 fn properties(run: Option<&RunStarted>, findings: &Findings, folder: &Path) -> Element {
@@ -90,7 +85,9 @@ fn properties(run: Option<&RunStarted>, findings: &Findings, folder: &Path) -> E
     run.versions.iter().fold(properties, |properties, (name, version)| properties.child(property(&format!("version.{name}"), version)))
 }
 
-fn case(plan: &str, check: &CheckFinding, problems: &[&Problem]) -> Element {
+/// A case that did not pass has the blocks of its problems.
+fn case(plan: &str, check: &CheckFinding, findings: &Findings) -> Element {
+    let problems = Vec::from_iter(check.problems.iter().map(|position| &findings.problems[*position]));
     let class = format!("{plan}.{}", check.check.name());
     let mut case = Element::new("testcase").attribute("classname", &class).attribute("name", &check.name);
     if let Some(for_ms) = check.for_ms {
@@ -102,7 +99,8 @@ fn case(plan: &str, check: &CheckFinding, problems: &[&Problem]) -> Element {
         Verdict::Unknown | Verdict::Interrupted => ERROR,
     };
     let message = problems.first().map(|problem| &problem.effect).or(check.reasons.first()).map_or("", String::as_str);
-    let blocks = Vec::from_iter(problems.iter().flat_map(|problem| [problem.effect.clone()].into_iter().chain(problem.lines(false))));
+    let blocks =
+        Vec::from_iter(problems.iter().flat_map(|problem| [problem.effect.clone()].into_iter().chain(problem.lines(Detail::FULL))));
     let failure = Element::new(kind).attribute("message", message).attribute("type", check.verdict.word());
     case.child(failure.text(&if blocks.is_empty() { &check.reasons } else { &blocks }.join("\n")))
 }

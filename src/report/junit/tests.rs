@@ -11,7 +11,7 @@ use crate::record::sample::{Pair, Sample};
 fn xml_of(stream: &Sample) -> String {
     let analysis = Analysis::of_sample(stream);
     let findings = analysis.finish();
-    document([Suite { run: analysis.run(), findings: &findings, folder: Path::new("results/a run") }.told()])
+    document([Suite { run: analysis.run(), findings: &findings, folder: Path::new("results/a run") }.render()])
 }
 
 fn killed() -> Sample {
@@ -70,7 +70,7 @@ fn each_check_behind_the_verdict_is_a_test_case() {
     let property = |name: &str| properties.iter().find(|node| node.attribute("name") == Some(name)).unwrap().attribute("value");
     assert_eq!((property("verdict"), property("seed"), property("version.kafka")), (Some("FAIL"), Some("7"), Some("4.3.0")));
     let out = suite.children().find(|node| node.has_tag_name("system-out")).unwrap();
-    assert!(out.text().unwrap().starts_with("sample  FAIL\n"), "{:?}", out.text());
+    assert!(out.text().unwrap().starts_with("sample  FAIL: expected outage.max"), "{:?}", out.text());
 }
 
 #[test]
@@ -100,11 +100,11 @@ fn several_runs_are_several_suites() {
     let analysis = Analysis::of_sample(&killed().end(20_000));
     let findings = analysis.finish();
     let suite = Suite { run: analysis.run(), findings: &findings, folder: Path::new("results") };
-    let text = document([suite.told(), suite.told()]);
+    let text = document([suite.render(), suite.render()]);
     let document = Document::parse(&text).unwrap();
     assert_eq!(document.root_element().children().filter(Node::is_element).count(), 2);
     assert_eq!(counts(document.root_element()), ["16", "2", "2"]);
-    assert_eq!(super::document([suite.told(), suite.told()]), text, "the same bytes each time");
+    assert_eq!(super::document([suite.render(), suite.render()]), text, "the same bytes each time");
 }
 
 proptest! {

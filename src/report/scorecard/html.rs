@@ -8,6 +8,7 @@ use crate::analyze::findings::Verdict;
 use crate::report::html::frame::static_page;
 use crate::report::html::head::badge;
 use crate::report::html::inline_code::{list, with_code};
+use crate::report::html::problems::block;
 use crate::report::html::table::{TableAttrs, table};
 
 impl Scorecard {
@@ -20,8 +21,11 @@ impl Scorecard {
             ul class="lines" { @for fault in &self.faults { li { strong { (fault.name) } ": " (fault.description) } } }
             @for note in LEGEND { p class="note" { (with_code(note)) } }
         };
-        let header = html! { h1 { "Scorecard" } (badge(self.verdict)) p class="facts" { (self.subtitle()) } };
+        let header = html! { h1 { "Scorecard" } (badge(self.verdict))
+        @if let Some(worst) = self.worst() { p class="worst" { @if self.verdict == Verdict::Pass { "but " } (with_code(&worst)) } }
+        p class="facts" { (self.subtitle()) } };
         let sections = vec![
+            ("problems", "Problems", html! { @for problem in self.blocks() { (block(&problem, true, &Markup::default())) } }),
             ("outages", "Outages", self.outage_table()),
             ("totals", "Totals", table(&self.totals(), TableAttrs::NONE)),
             ("findings", "Findings", list("lines", &self.findings())),

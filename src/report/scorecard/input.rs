@@ -8,10 +8,10 @@ use super::FAULTS;
 use crate::analyze::findings::{CheckFinding, Verdict};
 use crate::analyze::incident::model::WholeOutages;
 use crate::analyze::labels::Labelled;
+use crate::analyze::problems::{Kind, Problem, harmed_records};
 use crate::analyze::verdict::{Class, Damage, app_setup_case};
 use crate::masking::Masked;
 use crate::model::suite::FaultSet;
-use crate::report::problems::Problem;
 
 /// The steps of 0.1.0 had no labels. For each of its faults: the name, the action, and which top-level step with that action it is, or
 /// `None` for all.
@@ -39,7 +39,16 @@ pub(crate) struct Run {
 impl Run {
     /// Reads the text of a `run.json`.
     pub(crate) fn parse(number: u32, json: &str) -> Result<Self, serde_json::Error> {
-        let file: RunFile = serde_json::from_str(json)?;
+        let mut file: RunFile = serde_json::from_str(json)?;
+        super::stored::add_counts(&mut file);
+        // An application's own counts are only those of its audit. Its problems also have those of its flows.
+        for app in &mut file.apps {
+            for (kind, count) in [(Kind::Lost, &mut app.lost), (Kind::Duplicated, &mut app.duplicated)] {
+                if let Some(records) = harmed_records(&file.problems, &app.name, kind) {
+                    *count = Some(records.at_least).filter(|records| *records > 0);
+                }
+            }
+        }
         Ok(Self { number, file: (file.verdict != Verdict::Interrupted).then_some(file) })
     }
 
@@ -59,7 +68,7 @@ pub(super) struct RunFile {
     reasons: Reasons,
     /// Runs before 1.2.0 have none.
     #[serde(default)]
-    problems: Vec<Problem>,
+    pub(super) problems: Vec<Problem>,
     #[serde(default)]
     checks: Vec<CheckFinding>,
     #[serde(default)]
@@ -113,7 +122,7 @@ pub(super) struct Flow {
 pub(super) struct FlowFinding {
     #[serde(flatten)]
     pub(super) records: crate::record::effects::FlowFinding,
-    incident: Option<u32>,
+    pub(super) incident: Option<u32>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -341,8 +350,23 @@ impl RunFile {
         }
     }
 
-    pub(super) fn fault_behind(&self, finding: &FlowFinding) -> Option<&'static str> {
-        Some(FAULTS[self.fault_of(self.incidents.iter().find(|incident| Some(incident.incident) == finding.incident)?)?].name)
+    pub(super) fn fault_of_incident(&self, number: u32) -> Option<usize> {
+        self.fault_of(self.incidents.iter().find(|incident| incident.incident == number)?)
+    }
+
+    /// The records that the application lost during a fault.
+    pub(super) fn lost_during(&self, app: &App, fault: usize) -> u64 {
+        let during = |problem: &Problem| -> u64 {
+            let shares = problem.incidents.iter().filter(|share| self.fault_of_incident(share.incident) == Some(fault));
+            shares.filter_map(|share| share.records).sum()
+        };
+        self.problems.iter().filter(|problem| problem.kind == Kind::Lost && problem.concerns(&app.name)).map(during).max().unwrap_or(0)
+    }
+
+    /// Whether one of its reasons is a failure of a client, and not one of the experiment.
+    pub(super) fn blames_client(&self, problem: &Problem) -> bool {
+        let mut codes = problem.reasons.iter().filter_map(|position| self.reasons.reason_codes.get(*position));
+        codes.any(|code| Class::of(code).blames_client())
     }
 
     /// The application's incidents during a fault, or before the first fault.

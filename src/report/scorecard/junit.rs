@@ -2,26 +2,33 @@
 
 use super::{AppScore, FaultScore, Scorecard};
 use crate::analyze::findings::Verdict;
-use crate::digits::grouped;
+use crate::analyze::problems::{Kind, Problem};
 use crate::report::junit::cases::{self, ERROR, FAILURE, SKIPPED};
+use crate::report::problem::Detail;
 
 type Case = cases::Case<'static>;
 
 impl Scorecard {
     pub(crate) fn junit(&self) -> String {
-        let mut suites: Vec<(&str, Vec<Case>)> = self.apps.iter().map(|app| (app.name.as_str(), cases(app))).collect();
+        let blocks = self.blocks();
+        let mut suites: Vec<(&str, Vec<Case>)> = self.apps.iter().map(|app| (app.name.as_str(), cases(app, &blocks))).collect();
         suites.extend(self.incompleteness().map(|why| ("suite", vec![("every run finished", Some((ERROR, why)))])));
         cases::suites(&suites)
     }
 }
 
-fn cases(app: &AppScore) -> Vec<Case> {
+fn cases(app: &AppScore, blocks: &[Problem]) -> Vec<Case> {
+    let mut losses = Vec::new();
+    for block in blocks.iter().filter(|block| block.kind == Kind::Lost && block.concerns(&app.name)) {
+        losses.push(block.effect.clone());
+        losses.extend(block.lines(Detail::FULL));
+    }
     let untrusted = || Some((ERROR, app.unknown.join("\n")));
     let lost = match app.lost {
-        Some(lost @ 1..) => Some((FAILURE, format!("acknowledged records missing from the log: {}", grouped(lost)))),
+        _ if !losses.is_empty() => Some((FAILURE, losses.join("\n"))),
         _ if app.trusted_runs == 0 => untrusted(),
         None => Some((SKIPPED, "loss could not be checked".to_owned())),
-        Some(0) => None,
+        Some(_) => None,
     };
     let bugs: Vec<String> = app.bugs.iter().map(|bug| bug.describe(app.runs)).collect();
     let bugs = match bugs[..] {
@@ -36,9 +43,11 @@ fn cases(app: &AppScore) -> Vec<Case> {
     };
     let others = [("no acknowledged record lost", lost), ("no known client bug", bugs), ("the application could be measured", measured)];
     // Without this case, a failure that belongs to no fault would leave the file green.
-    let is_uncovered = app.verdict == Verdict::Fail && !app.faults.iter().any(|cell| cell.verdict == Some(Verdict::Fail));
-    let uncovered = [&app.failures[..], if app.early_failures == 0 { &app.crashes } else { &[] }].concat();
-    let worked = (is_uncovered && !uncovered.is_empty()).then(|| ("the application did its work", Some((FAILURE, uncovered.join("\n")))));
+    let is_covered = others.iter().any(|(_, outcome)| matches!(outcome, Some((FAILURE, _))))
+        || app.faults.iter().any(|cell| cell.verdict == Some(Verdict::Fail));
+    let uncovered = [&app.failures[..], &app.crashes].concat();
+    let is_needed = app.verdict == Verdict::Fail && !is_covered && !uncovered.is_empty();
+    let worked = is_needed.then(|| ("the application did its work", Some((FAILURE, uncovered.join("\n")))));
     app.faults.iter().map(|cell| fault(app, cell)).chain(others).chain(worked).collect()
 }
 

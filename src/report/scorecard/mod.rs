@@ -1,8 +1,8 @@
 //! The scorecard of `chaos suite`: how each application fared in each standard fault, over one or more runs.
 //!
 //! ```text
-//! run.json -> input (one run) -> score (all runs) -> tables -> text, Markdown, html
-//!                                                 \-> junit, JSON
+//! run.json -> input (one run) -> score, problems (all runs) -> tables -> text, Markdown, html
+//!                                                           \-> junit, JSON
 //! ```
 //!
 //! Everything here is pure. Scorecards get published, so text from a run loses its control characters and absolute paths. Called by `cli`.
@@ -11,7 +11,9 @@ pub(crate) mod gate;
 mod html;
 mod input;
 mod junit;
+mod problems;
 mod score;
+mod stored;
 mod tables;
 mod text;
 
@@ -46,6 +48,9 @@ pub(crate) struct Scorecard {
     /// The faults that were selected and applied to at least one application.
     #[serde(skip_deserializing)]
     faults: Vec<&'static SuiteFault>,
+    /// The worst first.
+    #[serde(default)]
+    problems: Vec<problems::SuiteProblem>,
     apps: Vec<AppScore>,
     /// A sentence for each flow of each run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -104,6 +109,9 @@ struct FaultScore {
     outage_ms: Option<SummaryStats>,
     hangs: usize,
     crashes: usize,
+    /// The records that it lost during this fault, in the worst run. `None` if no loss is attributed to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    lost: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]

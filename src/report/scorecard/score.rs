@@ -7,12 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::input::{App, Client, Exit, FaultSample, Flow, Run, RunFile};
 use super::{AppScore, BugScore, FAULTS, FaultScore, Scorecard, SummaryStats};
 use crate::analyze::findings::Verdict;
-use crate::digits::grouped;
+use crate::digits::{grouped, moment_ms};
 use crate::ordering::{Order, Tree};
-use crate::report::text::format::moment_ms;
-use crate::report::text::table::fitted;
-
-const TEXT_MAX: usize = 600;
 
 /// Characters after which a slash starts an absolute path.
 const PATH_DELIMITERS: &str = " \"'`()[]{}=,;";
@@ -62,6 +58,7 @@ impl Scorecard {
             runs: finished.iter().map(|(number, _)| Run::folder(*number)).collect(),
             unfinished_runs,
             faults: faults.iter().map(|fault| &FAULTS[*fault]).collect(),
+            problems: super::problems::of(&finished),
             apps,
             flows,
             warnings,
@@ -73,12 +70,12 @@ impl Scorecard {
 fn flow_text(file: &RunFile, flow: &Flow) -> String {
     let mut by_fault = BTreeMap::new();
     for finding in &flow.findings {
-        by_fault.entry((finding.records.kind, file.fault_behind(finding))).or_insert((0, finding.records.examples.first())).0 +=
-            finding.records.count;
+        let fault = finding.incident.and_then(|incident| file.fault_of_incident(incident));
+        by_fault.entry((finding.records.kind, fault)).or_insert((0, finding.records.examples.first())).0 += finding.records.count;
     }
     let mut text = format!("flow {}", flow.summary);
     for ((kind, fault), (count, example)) in by_fault {
-        let when = fault.map_or_else(|| "with no known fault".to_owned(), |fault| format!("at {fault}"));
+        let when = fault.map_or_else(|| "with no known fault".to_owned(), |fault| format!("at {}", FAULTS[fault].name));
         let example = example.map(|example| format!(", such as {}", example.place)).unwrap_or_default();
         text += &format!("; {} {} {when}{example}", grouped(count), kind.label());
     }
@@ -96,7 +93,7 @@ fn verdict(is_failure: bool, is_unknown: bool) -> Verdict {
 /// `entries` is not empty.
 fn score(entries: &[AppRun<'_>], included: &[usize]) -> AppScore {
     let trusted: Vec<AppRun<'_>> = entries.iter().copied().filter(|entry| entry.file.invalid_reasons(entry.app).is_empty()).collect();
-    let faults: Vec<FaultScore> = included.iter().map(|fault| fault_score(&trusted, *fault)).collect();
+    let faults: Vec<FaultScore> = included.iter().map(|fault| fault_score(entries, &trusted, *fault)).collect();
     let median = |of: fn(&App) -> u64| {
         summary_stats(trusted.iter().map(|entry| i64::try_from(of(entry.app)).unwrap_or(i64::MAX)).collect()).map(|stats| stats.median)
     };
@@ -147,15 +144,17 @@ fn score(entries: &[AppRun<'_>], included: &[usize]) -> AppScore {
     }
 }
 
-fn fault_score(trusted: &[AppRun<'_>], fault: usize) -> FaultScore {
+/// A loss needs no trusted measurement.
+fn fault_score(entries: &[AppRun<'_>], trusted: &[AppRun<'_>], fault: usize) -> FaultScore {
+    let lost = entries.iter().map(|entry| entry.file.lost_during(entry.app, fault)).max().filter(|lost| *lost > 0);
     let samples: Vec<FaultSample> = trusted.iter().map(|entry| entry.file.sample(entry.app, Some(fault))).collect();
     let hangs = samples.iter().filter(|sample| sample.is_hang).count();
     let crashes = samples.iter().filter(|sample| sample.is_crash).count();
     let outage_ms = summary_stats(samples.iter().filter_map(|sample| sample.outage_ms).collect());
-    let is_failure = hangs + crashes > 0;
+    let is_failure = hangs + crashes > 0 || lost.is_some();
     let is_unknown = trusted.is_empty();
     let verdict = (is_failure || is_unknown || outage_ms.is_some()).then(|| verdict(is_failure, is_unknown));
-    FaultScore { fault: FAULTS[fault].name, verdict, outage_ms, hangs, crashes }
+    FaultScore { fault: FAULTS[fault].name, verdict, outage_ms, hangs, crashes, lost }
 }
 
 fn summary_stats(mut values: Vec<i64>) -> Option<SummaryStats> {
@@ -233,11 +232,11 @@ fn with_run_prefix(number: u32, text: &str) -> String {
     format!("{}: {}", Run::folder(number), sanitize(text))
 }
 
-/// One bounded line without control characters, with absolute paths reduced to their last component.
+/// One line without control characters, with absolute paths reduced to their last component.
 pub(super) fn sanitize(text: &str) -> String {
     let line = text.replace(char::is_control, " ");
     let words = line.trim().split_inclusive(|character: char| PATH_DELIMITERS.contains(character));
-    fitted(&words.map(without_directories).collect::<String>(), TEXT_MAX)
+    words.map(without_directories).collect()
 }
 
 fn without_directories(word: &str) -> String {

@@ -2,8 +2,7 @@
 
 use super::{AppScore, BugScore, FaultScore, Scorecard};
 use crate::analyze::findings::Verdict;
-use crate::digits::{grouped, joined};
-use crate::report::text::format::{moment_ms, span_ms};
+use crate::digits::{grouped, joined, moment_ms, span_ms};
 use crate::report::text::table::{Table, Titled};
 
 pub(super) const OUTAGES: &str = "Longest outage by fault";
@@ -12,7 +11,7 @@ const UNKNOWN: &str = "unknown";
 
 pub(super) const LEGEND: [&str; 3] = [
     "Outages are measured on the wire. 0: no outage above 1 s. hang: a partition never recovered. crash: the process failed. \
-     -: not measured, because the application was idle, stalled or down, or the fault was not injected.",
+     lost: records that were lost during this fault. -: not measured, because the application was idle, stalled or down, or the fault was not injected.",
     "Over several runs, outages and traffic are medians; failed, lost and duplicated records are from the worst run.",
     "Failed records and exact duplicates are known only if the application prints verifiable-client JSON lines. \
      A flow counts duplicates without them. `reference` is the built-in producer.",
@@ -61,12 +60,18 @@ impl Scorecard {
         Titled::new("Records, Metadata requests and known bugs", table)
     }
 
-    /// Bugs, crashes and reasons for unknown results, each with its application, after the results of the flows.
+    /// Bugs, crashes and reasons for unknown results, each with its application, after the results of the flows. Other failures are listed
+    /// only if the application has no block.
     pub(super) fn findings(&self) -> Vec<String> {
         let mut lines = self.flows.clone();
         for app in &self.apps {
             let bugs = app.bugs.iter().map(|bug| bug.describe(app.runs));
-            let all = bugs.chain(app.early_failure()).chain(app.crashes.iter().chain(&app.failures).chain(&app.unknown).cloned());
+            let has_block = self
+                .problems
+                .iter()
+                .any(|listed| listed.has_block() && !listed.problem.reasons.is_empty() && listed.problem.concerns(&app.name));
+            let failures = if has_block { &[] } else { &app.failures[..] };
+            let all = bugs.chain(app.early_failure()).chain(app.crashes.iter().chain(failures).chain(&app.unknown).cloned());
             lines.extend(all.map(|line| format!("{}: {line}", app.name)));
         }
         lines
@@ -103,6 +108,7 @@ impl FaultScore {
     pub(super) fn summary(&self, runs: usize) -> String {
         match self.outage_ms {
             _ if self.crashes > 0 => format!("crash{}", share(self.crashes, runs)),
+            _ if self.lost.is_some() => format!("lost {}", grouped(self.lost.unwrap_or_default())),
             _ if self.hangs > 0 => format!("hang{}", share(self.hangs, runs)),
             Some(outage) => span_ms(outage.median),
             None if self.verdict == Some(Verdict::Unknown) => UNKNOWN.to_owned(),
@@ -113,7 +119,7 @@ impl FaultScore {
     /// Details that the summary omits; may be empty.
     pub(super) fn detail(&self, runs: usize) -> String {
         let mut parts = Vec::new();
-        if self.crashes > 0 && self.hangs > 0 {
+        if (self.crashes > 0 || self.lost.is_some()) && self.hangs > 0 {
             parts.push(format!("hang{}", share(self.hangs, runs)));
         }
         if let Some(outage) = self.outage_ms {

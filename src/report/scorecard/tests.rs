@@ -311,3 +311,30 @@ fn the_published_page_matches_its_data() {
     let introduction = std::fs::read_to_string(path("../../examples/scorecard-introduction.md")).unwrap();
     super::generated::assert_current(&path("README.md"), &(introduction + scorecard.markdown().split_once('\n').unwrap().1));
 }
+
+#[test]
+fn the_loss_of_a_flow_leads_and_has_one_count_under_its_faults() {
+    let finding = |incident: u32, count: u64| json!({"kind": "missing", "count": count, "examples": [], "incident": incident});
+    let mut stored = run();
+    stored["flows"] = json!([{"summary": "orders", "apps": ["app"], "missing": 118, "findings": [finding(2, 59), finding(7, 59)]}]);
+    let mut current = stored.clone();
+    current["problems"] = json!([{
+        "kind": "lost", "clients": ["app"], "records": {"at_least": 118, "is_exact": true}, "effect": "`app` lost 118 records",
+        "incidents": [{"incident": 2, "records": 59}, {"incident": 7, "records": 59}], "observations": [], "fixes": [], "reasons": []
+    }]);
+    for lossy in [stored, current] {
+        let scorecard = score(std::slice::from_ref(&lossy));
+        assert_eq!(row(&scorecard), "FAIL|0|lost 59|0|0|0|0|lost 59|0");
+        assert_eq!(scorecard.apps[0].lost, Some(118));
+        let text = scorecard.text(false);
+        assert!(text.starts_with("FAIL: `app` lost 118 records\n          59 during `kill`, 59 during `error`\n"), "{text}");
+        assert!(
+            scorecard.markdown().lines().next().unwrap().ends_with("lost 118 records") && scorecard.html().contains("lost 118 records")
+        );
+        // The two faults, and the case of lost records.
+        assert_eq!(junit_counts(&scorecard), [11, 3, 0, 0]);
+        let gated = super::gate::subjects(&[Run::parse(1, &lossy.to_string()).unwrap()]);
+        assert_eq!(gated[0].values[&("records.lost", String::new())], [118.0]);
+    }
+    assert!(score(&[run()]).text(false).starts_with("PASS\n"));
+}

@@ -2,16 +2,29 @@
 
 use super::Scorecard;
 use super::tables::LEGEND;
+use crate::digits::capitalize;
 use crate::report::markdown::{self, escape};
-use crate::report::text::format::wrapped;
+use crate::report::problem::Detail;
+use crate::report::text::format::wrapped_strictly;
 use crate::report::text::style::Style;
-use crate::report::text::table::{WIDTH, fitted, push_section};
+use crate::report::text::table::{WIDTH, push_section};
 
 impl Scorecard {
     /// Lines of at most 120 columns.
     pub(crate) fn text(&self, colour: bool) -> String {
         let style = Style { colour };
-        let mut lines = vec![format!("{}  {}", style.verdict(self.verdict), fitted(&self.subtitle(), WIDTH - 10))];
+        let word = self.verdict.word();
+        let mut lines = wrapped_strictly(&format!("{word}{}", self.after_verdict()), WIDTH);
+        lines[0] = lines[0].replacen(word, &style.verdict(self.verdict), 1);
+        for block in self.blocks() {
+            if Some(&block.effect) != self.worst().as_ref() {
+                lines.push(String::new());
+                lines.extend(wrapped_strictly(&capitalize(&block.effect), WIDTH).iter().map(|line| style.heading(line)));
+            }
+            lines.extend(block.lines(Detail::BRIEF));
+        }
+        lines.push(String::new());
+        lines.extend(wrapped_strictly(&self.subtitle(), WIDTH));
         for titled in [self.outages(), self.totals()] {
             push_section(&mut lines, titled.title, titled.table.lines(style), style);
         }
@@ -29,7 +42,13 @@ impl Scorecard {
 
     /// `scorecard.md`.
     pub(crate) fn markdown(&self) -> String {
-        let mut text = format!("# Scorecard: {}\n\n{}\n", self.verdict.word(), escape(&self.subtitle()));
+        let mut text = format!("# Scorecard: {}{}\n\n{}\n", self.verdict.word(), escape(&self.after_verdict()), escape(&self.subtitle()));
+        for block in self.blocks() {
+            text += &format!("\n## {}\n", escape(&capitalize(&block.effect)));
+            for lines in block.markdown().iter().filter(|lines| !lines.is_empty()) {
+                text += &format!("\n{}\n", lines.join("\n"));
+            }
+        }
         if !self.apps.is_empty() {
             // Empty columns are left out, as in the other formats.
             for titled in [self.outages(), self.totals()] {
@@ -48,6 +67,6 @@ impl Scorecard {
 }
 
 fn paragraph(text: &str) -> Vec<String> {
-    let lines = wrapped(text, WIDTH - 4).into_iter().enumerate();
-    lines.map(|(at, line)| fitted(&format!("{}{line}", if at == 0 { "  " } else { "    " }), WIDTH)).collect()
+    let lines = wrapped_strictly(text, WIDTH - 4).into_iter().enumerate();
+    lines.map(|(at, line)| format!("{}{line}", if at == 0 { "  " } else { "    " })).collect()
 }

@@ -14,11 +14,11 @@ use crate::record::sample::{Pair, Sample};
 use crate::report::replay::Replay;
 use crate::report::results::Results;
 
-fn written(stream: &Sample, folder: &Path) -> (Replay, Diagnosis) {
+fn written(stream: &Sample, folder: &Path) -> (Replay, Findings) {
     let mut results = Results::create(RunFolder::exactly(folder).unwrap()).unwrap();
     stream.events.iter().for_each(|event| results.write(event).unwrap());
-    let diagnosis = results.finish().unwrap().1.diagnosis().clone();
-    (Replay::read(folder).unwrap(), diagnosis)
+    let findings = results.finish().unwrap().1.findings().clone();
+    (Replay::read(folder).unwrap(), findings)
 }
 
 fn rows(folder: &Path, file: &str) -> Vec<BTreeMap<String, String>> {
@@ -62,17 +62,17 @@ proptest! {
             }
         }
         let folder = tempfile::tempdir().unwrap();
-        let (replay, diagnosis) = written(&stream.end(60_000), folder.path());
+        let (replay, findings) = written(&stream.end(60_000), folder.path());
         let [seconds, recovery, incidents] = ["seconds.csv", "recovery.csv", "incidents.csv"].map(|file| rows(folder.path(), file));
         let screen = replay.view(View::Screen, false, false);
         let details = replay.view(View::Details, false, false);
         prop_assert!(screen.lines().all(|line| line.len() <= WIDTH || line.starts_with("Files")), "{screen}");
         let [ok, failed] = ["ok", "failed"].map(|column| grouped(seconds.iter().map(|row| row[column].parse::<u64>().unwrap()).sum()));
         prop_assert!(screen.contains(&format!("Records     {ok} acknowledged, {failed} failed;")), "{screen}");
-        prop_assert_eq!(incidents.len(), diagnosis.incidents.len());
+        prop_assert_eq!(incidents.len(), findings.incidents.len());
 
         let outage_ms = |row: &BTreeMap<String, String>| row["outage_ms"].parse::<i64>().unwrap();
-        for (incident, row) in diagnosis.incidents.iter().zip(&incidents) {
+        for (incident, row) in findings.incidents.iter().zip(&incidents) {
             let end_ms = incident.breakdown.iter().fold(None, |end_ms, part| {
                 assert!(part.duration_ms > 0 && end_ms.is_none_or(|end_ms| end_ms == part.start_ms), "{incident:?}");
                 Some(part.start_ms + part.duration_ms)
@@ -87,7 +87,7 @@ proptest! {
             let total_ms = incident.overlap.as_ref().map_or(0, |overlap| overlap.outage_ms).max(incident.longest_outage_ms);
             prop_assert_eq!(of_step().map(outage_ms).max().unwrap_or(0), total_ms);
         }
-        let longest = diagnosis.incidents.iter().flat_map(|one| [Some(one.longest_outage_ms), one.overlap.as_ref().map(|of| of.outage_ms)]);
+        let longest = findings.incidents.iter().flat_map(|one| [Some(one.longest_outage_ms), one.overlap.as_ref().map(|of| of.outage_ms)]);
         prop_assert_eq!(longest.flatten().max().unwrap_or(0), recovery.iter().map(outage_ms).max().unwrap_or(0));
     }
 }

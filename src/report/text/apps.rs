@@ -1,14 +1,14 @@
 //! The sentences and tables of applications.
 
 use super::consumer_groups::known;
-use super::format::{moment_ms, span_ms, span_us};
 use super::head::or_dash;
-use super::table::{Table, Titled, fitted};
+use super::table::{Table, Titled};
 use crate::analyze::apps::model::{App, Timed};
-use crate::analyze::diagnosis::Diagnosis;
+use crate::analyze::count::Count;
 use crate::analyze::effects::Flow;
-use crate::analyze::findings::Verdict;
-use crate::digits::{bytes, counted, grouped};
+use crate::analyze::findings::{Findings, Verdict};
+use crate::analyze::problems::{Kind, Problem, harmed_records};
+use crate::digits::{bytes, counted, grouped, moment_ms, span_ms};
 use crate::ordering::Order;
 use crate::record::apps::Resumed;
 
@@ -16,15 +16,14 @@ use crate::record::apps::Resumed;
 const RESUMED_MAX: usize = 40;
 
 /// One application for the headline, and whether it has lost or duplicated records.
-pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, bool) {
+pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App, problems: &[Problem]) -> (String, bool) {
     let mut parts = Vec::new();
     let work = app.work.as_ref();
     if counts.requests.contains_key("Produce") {
-        let count =
-            |count: Option<u64>, what| count.map_or_else(|| format!("{what} unknown"), |count| format!("{} {what}", grouped(count)));
         parts.extend(app.writes_without_acks().then(|| format!("{} sent with acks=0", grouped(counts.sent_without_acks))));
-        let failed = at_least_failed(app).map_or_else(|| count(app.failed, "failed"), |at_least| format!("{at_least} failed"));
-        parts.extend([format!("{} acknowledged", grouped(counts.acknowledged)), failed, count(audit.lost, "lost")]);
+        parts.push(format!("{} acknowledged", grouped(counts.acknowledged)));
+        parts.push(failed(app).labelled("failed"));
+        parts.push(lost(app, audit.lost, problems).labelled("lost"));
         if let Some((unsent, lost)) = app.lost_without_ack().filter(|unsent| *unsent > 0).zip(parts.last_mut()) {
             *lost += &format!(" ({} reported as sent, but acknowledged by no broker)", grouped(unsent));
         }
@@ -33,7 +32,7 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
             (None, Some(0), _) => "0 identical records".to_owned(),
             (None, Some(identical), _) => format!("duplicated unknown ({})", counted(identical as usize, "identical record")),
             (None, None, Some(written)) => format!("duplicated unknown ({} written without an acknowledgement)", grouped(written)),
-            (duplicated, ..) => count(duplicated, "duplicated"),
+            (duplicated, ..) => Count::from(duplicated).labelled("duplicated"),
         });
         parts.extend(work.and_then(|work| work.uncommitted).map(|count| format!("{} uncommitted", grouped(count))));
         let commit_unknown = work.and_then(|work| work.commit_unknown).filter(|count| *count > 0);
@@ -68,7 +67,7 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
         (ms, true) => format!("longest outage at least {}", moment_ms(ms)),
     };
     let software = app.software();
-    let software = if software.is_empty() { software } else { format!(" ({})", fitted(&software, 60)) };
+    let software = if software.is_empty() { software } else { format!(" ({software})") };
     let verdict = work.map_or_else(String::new, |work| format!("{}; ", work.verdict.word()));
     let text = if counts.connections == 0 {
         format!("{name}: {verdict}never connected")
@@ -82,52 +81,41 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
 }
 
 /// The wire shows the records that brokers rejected, but not those that the client failed by itself.
-fn at_least_failed(app: &App) -> Option<String> {
-    (app.failed.is_none() && app.rejected() > 0).then(|| format!("at least {}", grouped(app.rejected())))
+fn failed(app: &App) -> Count {
+    app.failed.map_or_else(|| Count::at_least(app.rejected()), Count::exactly)
 }
 
-/// That an application makes progress, but more slowly than its input arrives; and where its time goes.
-pub(crate) fn lag(app @ App { name, .. }: &App) -> Option<(String, Option<String>)> {
-    if let Some((partition, offset)) = &app.held_offset {
-        return Some((
-            format!("`{name}` held the committed offset of {partition} at {offset}, while it wrote outputs for later records"),
-            None,
-        ));
-    }
-    let last =
-        app.progress.iter().rev().find(|one| one.what.input.is_some()).filter(|_| app.is_falling_behind() && !app.running.is_empty())?;
-    let (done, input) = (grouped(last.what.done), grouped(last.what.input?));
-    let first = app.progress.iter().find(|one| one.at_ms >= 0)?;
-    let per_record_us = (1_000 * (last.at_ms - first.at_ms).unsigned_abs()).checked_div(last.what.done.saturating_sub(first.what.done));
-    let time = per_record_us.zip(app.waited_per_second.filter(|share| *share < 1.0 && app.longest_outage_ms == 0)).map(|(us, share)| {
-        let waited = span_us((us as f64 * share).ceil() as u64);
-        format!("of {} per record, it waited at most {waited} for responses other than Fetch", span_us(us))
-    });
-    Some((format!("`{name}` fell behind its input: at {}, it had got through {done} of {input} offsets", moment_ms(last.at_ms)), time))
+/// The records of its problems. Without any, it has lost none if `measured` has a value.
+fn lost(app: &App, measured: Option<u64>, problems: &[Problem]) -> Count {
+    harmed_records(problems, &app.name, Kind::Lost).unwrap_or_else(|| measured.map(|_| 0).into())
 }
 
 /// One row for each application, and for each flow that is not that of one application. The worst come first.
-pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
+pub(crate) fn overview(findings: &Findings) -> Table {
     let mut table = Table::new(&["<Application", "<Result", "In", "Out", "Failed", "Lost", "Duplicated", "Unread", "Longest outage"]);
     let own_flow = |app: &App| {
-        let mut flows = diagnosis.flows.iter().filter(|flow| flow.apps.contains(&app.name));
+        let mut flows = findings.flows.iter().filter(|flow| flow.apps.contains(&app.name));
         flows.next().filter(|flow| flow.apps.len() == 1 && flows.next().is_none())
     };
-    let of_flow = |flow: &Flow| [flow.counts.inputs, flow.counts.outputs, flow.counts.missing, flow.counts.duplicated].map(known);
-    let apps = Vec::from_iter(diagnosis.apps.iter().filter_map(|app| Some((app, app.work.as_ref()?))));
-    let has_failures = apps.iter().any(|(app, _)| app.failed.is_some() || app.rejected() > 0);
+    // That nothing was missing in the part that was checked says nothing about the rest.
+    let missing = |flow: &Flow| flow.counts.missing.filter(|_| flow.verdict != Verdict::Unknown);
+    let of_flow = |flow: &Flow| [flow.counts.inputs, flow.counts.outputs, missing(flow), flow.counts.duplicated].map(known);
+    let apps = Vec::from_iter(findings.apps.iter().filter_map(|app| Some((app, app.work.as_ref()?))));
+    // A flow counts the outputs of failed sends as lost. Without one, "Lost 0" alone would hide that failures are unknown.
+    let shows_failures = apps.iter().any(|(app, _)| app.writes() && (own_flow(app).is_none() || failed(app) != Count::UNKNOWN));
     let mut rows = Vec::new();
     for &(app @ App { counts, audit, .. }, work) in &apps {
         let if_used = |is_used: bool, count| if is_used { known(count) } else { String::new() };
         let measured = |count: u64| (!app.is_unmeasured()).then_some(count);
         let (reads, writes, written) = (app.reads(), app.writes(), measured(counts.acknowledged + counts.sent_without_acks));
-        let on_wire = [(reads, measured(counts.fetched)), (writes, written), (writes, audit.lost), (writes, audit.duplicated)];
-        let [input, output, mut lost, duplicated] = own_flow(app).map_or(on_wire.map(|(is_used, count)| if_used(is_used, count)), of_flow);
-        // It can lose records that are no outputs of its flow, or that it has written again.
-        if audit.lost > Some(0) && own_flow(app).is_some_and(|flow| flow.counts.missing < audit.lost) {
-            lost = known(audit.lost);
-        }
-        let failed = at_least_failed(app).unwrap_or_else(|| if_used(has_failures && app.writes(), app.failed));
+        let flow = own_flow(app);
+        let [input, output, _, duplicated] = match flow {
+            Some(flow) => of_flow(flow),
+            None => [if_used(reads, measured(counts.fetched)), if_used(writes, written), String::new(), if_used(writes, audit.duplicated)],
+        };
+        let lost = lost(app, flow.map_or(audit.lost, missing), &findings.problems);
+        let lost = if writes || flow.is_some() || lost.at_least > 0 { lost.to_string() } else { String::new() };
+        let failed = if shows_failures && writes { failed(app).to_string() } else { String::new() };
         let unread = own_flow(app).and_then(|flow| flow.counts.unread).or(work.not_fetched).or(work.unread);
         let outage = match (app.longest_outage_ms, app.is_unmeasured() || app.has_unseen_outages()) {
             (0, is_unseen) => if is_unseen { "unknown" } else { "none seen" }.to_owned(),
@@ -138,7 +126,7 @@ pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
         let unread = if_used(app.reads() && app.tracks_progress && !has_read_hang, unread.filter(|_| !app.is_unmeasured()));
         rows.push((work.verdict, app.name.clone(), [input, output, failed, lost, duplicated, unread, outage]));
     }
-    for flow in diagnosis.flows.iter().filter(|flow| !apps.iter().any(|(app, _)| own_flow(app).is_some_and(|own| own.name == flow.name))) {
+    for flow in findings.flows.iter().filter(|flow| !apps.iter().any(|(app, _)| own_flow(app).is_some_and(|own| own.name == flow.name))) {
         let [input, output, lost, duplicated] = of_flow(flow);
         let unread = flow.counts.unread.map(grouped).unwrap_or_default();
         rows.push((flow.verdict, format!("flow {}", flow.name), [input, output, String::new(), lost, duplicated, unread, String::new()]));
@@ -158,7 +146,7 @@ pub(crate) fn resumed(App { name, resumed, .. }: &App) -> Option<String> {
 }
 
 /// The tables, each with its HTML ID.
-pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
+pub(crate) fn tables(findings: &Findings) -> [(&'static str, Titled); 6] {
     let mut records =
         Table::new(&["<application", "acknowledged", "failed", "lost", "duplicated", "written without ack", "fetched", "longest outage"]);
     let mut wire = Table::new(&[
@@ -177,14 +165,14 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
     let mut requests = Table::new(&["<application", "<request or error", "count"]);
     let mut resumed = Table::new(&["<instance", "time", "<partition", "resumed at", "previous position", "committed"]);
     let mut exits = Table::new(&["<instance", "time", "exit code", "<ended by", "<last output"]);
-    for app @ App { name, counts, audit, .. } in &diagnosis.apps {
+    for app @ App { name, counts, audit, .. } in &findings.apps {
         let counted =
             [Some(counts.acknowledged), app.failed, audit.lost, audit.duplicated, audit.written_without_ack, Some(counts.fetched)];
         let counted = if app.is_unmeasured() { [None; 6] } else { counted };
         let outage = if app.is_unmeasured() || app.has_unseen_outages() { known(None) } else { span_ms(app.longest_outage_ms) };
         let mut counted = counted.map(known);
-        if let Some(at_least) = at_least_failed(app) {
-            counted[1] = at_least;
+        if !app.is_unmeasured() {
+            counted[1] = failed(app).to_string();
         }
         records.row([name.clone()].into_iter().chain(counted).chain([outage]));
         let first = [counts.connections, counts.lost_connections, counts.metadata_requests].map(grouped);
@@ -193,7 +181,7 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
         wire.row([name.clone()].into_iter().chain(first).chain([bytes(counts.metadata_response_bytes)]).chain(rest));
         for impact in &app.incidents {
             let incident =
-                diagnosis.incidents.iter().find(|incident| incident.incident == impact.incident).map_or("", |incident| &incident.name);
+                findings.incidents.iter().find(|incident| incident.incident == impact.incident).map_or("", |incident| &incident.name);
             let cause = if impact.is_active || impact.stalled_pairs > 0 { impact.cause.label() } else { "not active".to_owned() };
             let stalled = grouped(impact.stalled_pairs);
             let longest = or_dash((impact.stalled_pairs > 0).then(|| span_ms(impact.longest_outage_ms)));

@@ -1,10 +1,9 @@
 //! The audit tables: topic contents after the load, compared with the outcomes that producers saw.
 
-use super::format::moment_ms;
 use super::table::{Table, Titled};
 use crate::analyze::audit::{findings::LostFinding, remarks};
 use crate::analyze::findings::Findings;
-use crate::digits::grouped;
+use crate::digits::{grouped, moment_ms};
 use crate::record::files::cell;
 
 pub(crate) fn audit(findings: &Findings) -> Titled {

@@ -1,11 +1,10 @@
 //! The tables of consumer groups and transactions.
 
-use super::format::{moment_ms, span_ms};
 use super::head::or_dash;
 use super::table::{Table, Titled};
-use crate::analyze::diagnosis::Diagnosis;
+use crate::analyze::findings::Findings;
 use crate::analyze::groups::model::{ConsumerGroup, length_ms};
-use crate::digits::grouped;
+use crate::digits::{grouped, moment_ms, span_ms};
 use crate::judge::cause::code;
 use crate::record::files::{cell, millis};
 
@@ -16,9 +15,9 @@ pub(super) fn known(count: Option<u64>) -> String {
     count.map_or("unknown".to_owned(), grouped)
 }
 
-pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
+pub(crate) fn overview(findings: &Findings) -> Table {
     let mut table = Table::new(&["<Group", "Processed", "Reprocessed", "Skipped", "Unread", "Rebalances", "Revoked", "Pause"]);
-    for ConsumerGroup { name, totals, unread, .. } in diagnosis.consumer_groups.iter().filter(|group| !group.is_app) {
+    for ConsumerGroup { name, totals, unread, .. } in findings.consumer_groups.iter().filter(|group| !group.is_app) {
         let counts = [Some(totals.processed), totals.reprocessed, totals.skipped, *unread, Some(totals.rebalances), Some(totals.revoked)];
         let pause = or_dash((totals.longest_pause_ms > 0).then(|| moment_ms(totals.longest_pause_ms)));
         table.row([name.clone()].into_iter().chain(counts.map(known)).chain([pause]));
@@ -27,12 +26,12 @@ pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
 }
 
 /// The tables, each with its HTML ID.
-pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 4] {
+pub(crate) fn tables(findings: &Findings) -> [(&'static str, Titled); 4] {
     let mut lag =
         Table::new(&["<group", "max lag", "final", "max committed lag", "final", "catch-up", "new partition", "blocked", "failed commits"]);
     let mut audit = Table::new(&["<group", "reprocessed", "skipped", "out of order", "truncated", "two owners", "aborted seen", "unread"]);
     let mut rebalances = Table::new(&["<group", "step", "generation", "start", "duration", "<trigger", "revoked", "moved"]);
-    for group @ ConsumerGroup { name, totals, history, .. } in &diagnosis.consumer_groups {
+    for group @ ConsumerGroup { name, totals, history, .. } in &findings.consumer_groups {
         let lags = [totals.max_lag, group.final_lag, totals.max_committed_lag, group.final_committed_lag].map(known);
         let catch_up = totals.catch_up_ms.map_or("never".to_owned(), span_ms);
         let times = [catch_up, or_dash(totals.new_partition_ms.map(span_ms)), span_ms(totals.longest_blocked_ms)];
@@ -61,7 +60,7 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 4] {
         }
     }
     let mut transactions = Table::new(&["<group", "committed", "aborted", "indeterminate", "longest", "not atomic"]);
-    for (name, counts) in &diagnosis.transactions {
+    for (name, counts) in &findings.transactions {
         let rest = [span_ms(counts.longest_ms.cast_signed()), or_dash(counts.not_atomic.map(grouped))];
         transactions
             .row([name.clone()].into_iter().chain([counts.committed, counts.aborted, counts.indeterminate].map(grouped)).chain(rest));

@@ -1,11 +1,10 @@
 //! The tables of consumers: records read, end-to-end latency and errors.
 
-use super::format::span_us;
 use super::head::or_dash;
 use super::table::{Table, Titled};
 use crate::analyze::consumers::ConsumerError;
 use crate::analyze::findings::{Findings, Quantiles};
-use crate::digits::grouped;
+use crate::digits::{grouped, span_us};
 
 /// Each consumer, by window.
 pub(crate) fn consumers(findings: &Findings) -> Titled {

@@ -2,12 +2,11 @@
 
 use std::path::Path;
 
-use super::format::{moment_ms, span_ms};
 use super::table::{Table, Titled};
 use crate::analyze::P99_COUNT_MIN;
-use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::effects::{AttributedFinding, Flow};
-use crate::digits::{grouped, joined};
+use crate::analyze::findings::Findings;
+use crate::digits::{grouped, joined, moment_ms, span_ms};
 use crate::record::effects::Example;
 use crate::record::error::Result;
 use crate::record::files::{cell, replace_table};
@@ -21,8 +20,8 @@ pub(crate) fn sentence(flow: &Flow) -> String {
     flow.summary.clone() + &latency.unwrap_or_default()
 }
 
-fn all(diagnosis: &Diagnosis) -> impl Iterator<Item = (&Flow, &AttributedFinding)> {
-    diagnosis.flows.iter().flat_map(|flow| flow.findings.iter().map(move |finding| (flow, finding)))
+fn all(findings: &Findings) -> impl Iterator<Item = (&Flow, &AttributedFinding)> {
+    findings.flows.iter().flat_map(|flow| flow.findings.iter().map(move |finding| (flow, finding)))
 }
 
 fn time(finding: &AttributedFinding) -> String {
@@ -32,8 +31,8 @@ fn time(finding: &AttributedFinding) -> String {
     }
 }
 
-fn incident(finding: &AttributedFinding, diagnosis: &Diagnosis) -> String {
-    let incident = diagnosis.incidents.iter().find(|incident| Some(incident.incident) == finding.incident);
+fn incident(finding: &AttributedFinding, findings: &Findings) -> String {
+    let incident = findings.incidents.iter().find(|incident| Some(incident.incident) == finding.incident);
     let without = if finding.is_at_final_stop {
         "the final stop"
     } else if finding.records.first_ms.is_none() {
@@ -44,13 +43,13 @@ fn incident(finding: &AttributedFinding, diagnosis: &Diagnosis) -> String {
     incident.map_or_else(|| without.to_owned(), |incident| format!("{} {}", incident.incident, incident.name))
 }
 
-pub(crate) fn findings(diagnosis: &Diagnosis) -> Titled {
+pub(crate) fn findings(findings: &Findings) -> Titled {
     let mut table = Table::new(&["<flow", "<finding", "records", "<sent at", "<incident", "<examples"]);
-    for (flow, finding @ AttributedFinding { records, .. }) in all(diagnosis) {
+    for (flow, finding @ AttributedFinding { records, .. }) in all(findings) {
         let example = |Example { id, place }: &Example| id.as_ref().map_or_else(|| place.clone(), |id| format!("{id} ({place})"));
         let kind = records.kind.label().to_owned();
         let examples = joined(records.examples.iter().map(example), ", ");
-        table.row([flow.name.clone(), kind, grouped(records.count), time(finding), incident(finding, diagnosis), examples]);
+        table.row([flow.name.clone(), kind, grouped(records.count), time(finding), incident(finding, findings), examples]);
     }
     Titled::new("Findings of flows", table)
 }
@@ -60,7 +59,7 @@ fn as_text(cell: String) -> String {
     if cell.trim_start().starts_with(['=', '+', '-', '@']) { format!("'{cell}") } else { cell }
 }
 
-pub(crate) fn write_csv(folder: &Path, diagnosis: &Diagnosis) -> Result<()> {
+pub(crate) fn write_csv(folder: &Path, findings: &Findings) -> Result<()> {
     let cells = |(flow, AttributedFinding { records, incident, .. }): (&Flow, &AttributedFinding)| {
         let example = records.examples.first();
         [
@@ -74,9 +73,5 @@ pub(crate) fn write_csv(folder: &Path, diagnosis: &Diagnosis) -> Result<()> {
             as_text(cell(example.map(|example| &example.place))),
         ]
     };
-    replace_table(
-        &folder.join("flows.csv"),
-        "flow,kind,count,first_ms,last_ms,incident,example_id,example_place",
-        all(diagnosis).map(cells),
-    )
+    replace_table(&folder.join("flows.csv"), "flow,kind,count,first_ms,last_ms,incident,example_id,example_place", all(findings).map(cells))
 }

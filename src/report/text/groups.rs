@@ -2,20 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use super::format::{span_ms, span_us};
 use super::head::or_dash;
 use super::table::{Table, Titled};
 use crate::analyze::Spread;
 use crate::analyze::consumers::error_name;
-use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::{Findings, ProcessFinding, Quantiles, WindowFinding};
-use crate::digits::{bytes, grouped};
+use crate::digits::{bytes, grouped, span_ms, span_us};
 use crate::ordering::Order;
 use crate::record::apps::APP_ENGINE;
 use crate::record::event::Totals;
 
 /// Records of each group.
-pub(crate) fn records(findings: &Findings, diagnosis: &Diagnosis) -> Titled {
+pub(crate) fn records(findings: &Findings) -> Titled {
     let mut table = Table::new(&[
         "<group",
         "<engine",
@@ -35,7 +33,7 @@ pub(crate) fn records(findings: &Findings, diagnosis: &Diagnosis) -> Titled {
     };
     for group in &findings.groups {
         // The wire does not show when an application gives up on a record.
-        let knows_failures = group.engine != APP_ENGINE || diagnosis.apps.iter().any(|app| app.name == group.name && app.failed.is_some());
+        let knows_failures = group.engine != APP_ENGINE || findings.apps.iter().any(|app| app.name == group.name && app.failed.is_some());
         let counts = |totals: &Totals| {
             let failed = Some(totals.failed).filter(|failed| knows_failures || *failed > 0);
             [Some(totals.due), Some(totals.sent), Some(totals.ok), failed, Some(totals.indeterminate)]

@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::TextPage;
-use super::format::{bullet, moment_ms, span_ms, wrapped};
+use super::format::{bullet, wrapped};
 use super::table::{Table, WIDTH};
 use crate::analyze::findings::{Findings, StepFinding};
 use crate::analyze::layers::results::{LayerFinding, NOT_PROBED, ProbeFinding, StageFinding, Waterfall};
-use crate::digits::{bytes, grouped, joined};
+use crate::digits::{bytes, grouped, joined, moment_ms, span_ms};
 use crate::ordering::{CollectTree, Order};
 use crate::record::layer_events::Layer;
 

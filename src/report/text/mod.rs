@@ -21,7 +21,6 @@ pub(crate) mod workers;
 
 use std::path::Path;
 
-use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::Findings;
 use crate::record::event::RunStarted;
 use crate::report::sections::{SECTIONS, Section};
@@ -37,34 +36,19 @@ pub struct Place<'a> {
     pub has_page: bool,
 }
 
-/// Renders the full report. `run` is `None` if the run's first event is missing. Without `location`, no files are listed.
-#[must_use]
-pub fn render(run: Option<&RunStarted>, findings: &Findings, location: Option<Place<'_>>, colour: bool) -> String {
-    let mut page = TextPage { style: Style { colour }, lines: Vec::new() };
-    head::head(&mut page, run, findings);
-    tables(&mut page, run, findings, &Diagnosis::default());
-    head::warnings(&mut page, findings);
-    head::files(&mut page, location);
-    page.lines.join("\n") + "\n"
-}
-
-/// Only the tables.
-pub(crate) fn details(run: Option<&RunStarted>, findings: &Findings, diagnosis: &Diagnosis, style: Style) -> Vec<String> {
+/// `run` is `None` if the run's first event is missing.
+pub(crate) fn details(run: Option<&RunStarted>, findings: &Findings, style: Style) -> Vec<String> {
     let mut page = TextPage { style, lines: Vec::new() };
-    tables(&mut page, run, findings, diagnosis);
-    page.lines
-}
-
-fn tables(page: &mut TextPage, run: Option<&RunStarted>, findings: &Findings, diagnosis: &Diagnosis) {
-    head::identity(page, run);
+    head::identity(&mut page, run);
     for section in SECTIONS {
         match section {
-            Section::Table(_, _, of) => page.table(&of(findings, diagnosis)),
-            Section::Tables(_, of) => of(findings, diagnosis).iter().for_each(|(_, table)| page.table(table)),
-            Section::Text(write) => write(page, findings),
+            Section::Table(_, _, of) => page.table(&of(findings)),
+            Section::Tables(_, of) => of(findings).iter().for_each(|(_, table)| page.table(table)),
+            Section::Text(write) => write(&mut page, findings),
             Section::Html(..) | Section::Chart(..) => {}
         }
     }
+    page.lines
 }
 
 #[derive(Debug)]

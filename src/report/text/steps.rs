@@ -1,9 +1,8 @@
 //! The tables of steps and their outages.
 
-use super::format::{moment_ms, span_ms};
 use super::table::{Table, Titled};
 use crate::analyze::findings::{Findings, OutageMetrics, StepFinding};
-use crate::digits::{grouped, joined};
+use crate::digits::{grouped, joined, moment_ms, span_ms};
 
 /// The steps that `shown` accepts, with a row for each group.
 pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -> Titled {

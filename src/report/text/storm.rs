@@ -1,11 +1,10 @@
 //! Metadata requests by window of the run: count, size, round-trip time, and the nodes' CPU use.
 
-use super::format::span_us;
 use super::groups::{UNKNOWN, min_median_max, or_unknown};
 use super::table::{Table, Titled};
 use crate::analyze::findings::Findings;
 use crate::analyze::storm::findings::{BrokerFinding, ClientFinding, StormFinding};
-use crate::digits::{bytes, grouped};
+use crate::digits::{bytes, grouped, span_us};
 
 const SHOWN_MAX: usize = 14;
 

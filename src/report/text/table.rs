@@ -1,7 +1,8 @@
-//! Aligned plain-text tables, by default at most 120 characters wide. Empty columns are omitted.
+//! Aligned plain-text tables, by default at most 120 characters wide. Empty columns are omitted, and long cells wrap.
 
 use std::borrow::Cow;
 
+use super::format::wrapped_strictly;
 use super::style::Style;
 
 /// The default maximum line width.
@@ -91,8 +92,11 @@ impl Table {
         }
         let widths = self.widths();
         let titles: Vec<String> = self.columns.iter().map(|(title, _)| title.clone().into_owned()).collect();
-        let header = style.faint(&self.line(&titles, &widths));
-        std::iter::once(header).chain(self.rows.iter().map(|row| self.line(row, &widths))).collect()
+        let mut lines = Vec::from_iter(self.row_lines(&titles, &widths).iter().map(|line| style.faint(line)));
+        for row in &self.rows {
+            lines.extend(self.row_lines(row, &widths));
+        }
+        lines
     }
 
     /// The width of each column; `None` for an empty column, which is omitted.
@@ -113,19 +117,27 @@ impl Table {
         widths
     }
 
-    fn line(&self, cells: &[String], widths: &[Option<usize>]) -> String {
-        let mut line = String::new();
+    fn row_lines(&self, cells: &[String], widths: &[Option<usize>]) -> Vec<String> {
+        let mut columns = Vec::new();
         for ((cell, width), (_, align)) in cells.iter().zip(widths).zip(&self.columns) {
-            let Some(width) = width else { continue };
-            let cell = fitted(cell, *width);
-            let padding = " ".repeat(width - length(&cell));
-            line.push_str(INDENT);
-            match align {
-                Align::Left => line.extend([cell, padding]),
-                Align::Right => line.extend([padding, cell]),
-            }
+            let Some(width) = *width else { continue };
+            let parts = if length(cell) <= width { vec![cell.clone()] } else { wrapped_strictly(cell, width) };
+            columns.push((parts, width, *align));
         }
-        line.trim_end().to_owned()
+        let height = columns.iter().map(|(parts, ..)| parts.len()).max().unwrap_or(1);
+        let mut lines = Vec::new();
+        for number in 0..height {
+            let mut line = String::new();
+            for (parts, width, align) in &columns {
+                let part = parts.get(number).map_or("", String::as_str);
+                line += &match align {
+                    Align::Left => format!("{INDENT}{part:<width$}"),
+                    Align::Right => format!("{INDENT}{part:>width$}"),
+                };
+            }
+            lines.push(line.trim_end().to_owned());
+        }
+        lines
     }
 }
 
@@ -164,11 +176,12 @@ mod tests {
     }
 
     #[test]
-    fn a_line_never_exceeds_the_width() {
+    fn a_long_cell_wraps_and_loses_nothing() {
         let mut table = Table::new(&["<what", "<why", "n"]);
         table.row(["w".repeat(200), "y".repeat(90), "123".to_owned()]);
         let lines = table.lines(PLAIN);
         assert!(lines.iter().all(|line| length(line) <= WIDTH), "{lines:?}");
-        assert!(lines[1].ends_with("..  123"), "{lines:?}");
+        let text = lines[1..].concat();
+        assert!(lines[1].ends_with("y  123") && (text.matches('w').count(), text.matches('y').count()) == (200, 90), "{lines:?}");
     }
 }

@@ -1,7 +1,5 @@
 //! The exact text report of synthetic runs.
 
-use std::path::Path;
-
 use super::*;
 use crate::analyze::Analysis;
 use crate::ids::ProducerIndex;
@@ -12,13 +10,14 @@ use crate::record::sample::scenarios::{STEADY, cluster, killed};
 use crate::record::sample::{Pair, Sample};
 
 fn page(stream: &Sample) -> String {
+    styled(stream, Style { colour: false })
+}
+
+/// The sentences of `run.json`, and the tables.
+fn styled(stream: &Sample, style: Style) -> String {
     let analysis = Analysis::of_sample(stream);
-    render(
-        analysis.run(),
-        &analysis.finish(),
-        Some(Place { folder: Path::new("results/2026-11-29T10-00-00Z-sample"), has_page: true }),
-        false,
-    )
+    let sentences = analysis.findings().summary.iter().flat_map(|sentence| format::wrapped(sentence, table::WIDTH));
+    Vec::from_iter(sentences.chain(details(analysis.run(), analysis.findings(), style))).join("\n") + "\n"
 }
 
 fn first_ack(producer: u32, ack_us: u64) -> Event {
@@ -133,11 +132,9 @@ fn a_run_without_delays_reports_none() {
 #[test]
 fn no_line_is_wider_than_a_screen_and_colours_only_add_to_the_text() {
     for stream in [rolling(), layered(), storm()] {
-        let analysis = Analysis::of_sample(&stream);
-        let findings = analysis.finish();
-        let plain = render(analysis.run(), &findings, None, false);
+        let plain = page(&stream);
         assert!(plain.lines().all(|line| line.chars().count() <= 120), "{plain}");
-        let coloured = render(analysis.run(), &findings, None, true);
+        let coloured = styled(&stream, Style { colour: true });
         let mut bare = String::new();
         for part in coloured.split('\x1b') {
             bare.push_str(part.strip_prefix('[').and_then(|part| part.split_once('m')).map_or(part, |(_, text)| text));

@@ -1,9 +1,8 @@
 //! The workers of a run: a sentence for the summary, and a table.
 
-use super::format::{moment_ms, span_us};
 use super::table::{Table, Titled};
 use crate::analyze::workers::{State, Worker};
-use crate::digits::{bytes, grouped};
+use crate::digits::{bytes, grouped, moment_ms, span_us};
 
 /// `None` for a run without workers.
 pub(crate) fn sentence(workers: &[Worker]) -> Option<String> {

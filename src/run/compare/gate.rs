@@ -8,13 +8,11 @@ use super::manifest::{Manifest, RUNS};
 use super::order::Role;
 use super::state::{State, states};
 use crate::analyze::compare::gate::GateSubject;
-use crate::analyze::verdict::{Class, Damage, NOT_AUDITED, classes};
-use crate::digits::{grouped, joined};
+use crate::analyze::problems::Kind;
+use crate::analyze::verdict::{NOT_AUDITED, classes};
+use crate::digits::joined;
 use crate::model::Window;
 use crate::report::replay::Replay;
-
-/// Above 0, these are problems even if the plan allows them.
-const LOSSES: [&str; 4] = ["flow.missing", "records.lost", "group.skipped", "group.output.lost"];
 
 /// One subject for each variant. Control and unusable runs add their problems, but no values.
 pub(crate) fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<GateSubject>, CompareError> {
@@ -29,7 +27,7 @@ pub(crate) fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<GateSub
         }
         let replay = Replay::read(&folder.join(RUNS).join(&run.folder))?;
         subject.caveats.extend(unproven(&replay).map(|reason| format!("{} is unreliable, but {reason}", run.folder)));
-        if replay.analysis().diagnosis().reason_codes.contains(&NOT_AUDITED) {
+        if replay.findings().reason_codes.contains(&NOT_AUDITED) {
             subject.caveats.push(format!("the audit of {} did not finish", run.folder));
         }
         for (key, problem) in problems(&replay) {
@@ -63,36 +61,21 @@ fn add_values(replay: &Replay, subject: &mut GateSubject) {
 
 /// Failures that a doubt about their run outranks. They are no regression, but the gate cannot pass either.
 fn unproven(replay: &Replay) -> impl Iterator<Item = &String> {
-    let all = classes(&replay.analysis().diagnosis().reason_codes);
+    let all = classes(&replay.findings().reason_codes);
     let reasons = replay.findings().reasons.iter().zip(all.clone());
     reasons.filter(move |(_, class)| class.blames_client() && !class.is_proven(&all)).map(|(reason, _)| reason)
 }
 
+/// By key: the proven failures, and the losses and client bugs even if the plan allows them.
 fn problems(replay: &Replay) -> BTreeMap<String, String> {
-    let (findings, diagnosis) = (replay.findings(), replay.analysis().diagnosis());
-    let mut all = BTreeMap::new();
-    let classes = classes(&diagnosis.reason_codes);
-    for (reason, code) in findings.reasons.iter().zip(&diagnosis.reason_codes) {
-        // A run has these reasons only if its plan does not allow that damage, so they are read from the counts below.
-        let is_counted = matches!(code.class, Class::Damage(Damage::Lost | Damage::Skipped | Damage::ClientBug));
-        if is_counted || !code.class.is_proven(&classes) {
-            continue;
-        }
-        let check = findings.checks.iter().find(|check| check.reasons.contains(reason)).map_or("", |check| &check.name);
-        all.insert(format!("{} {check}", code.name), reason.clone());
-    }
-    for metric in replay.analysis().metrics(findings).iter().filter(|metric| LOSSES.contains(&metric.key.metric.name())) {
-        if let (Some(group), Ok(count @ 1.0..)) = (&metric.key.group, &metric.value) {
-            let key = format!("{} of {group}", metric.key.metric.name());
-            all.insert(key.clone(), format!("{key} is {count}"));
+    let findings = replay.findings();
+    let classes = classes(&findings.reason_codes);
+    let mut gated = BTreeMap::new();
+    for problem in &findings.problems {
+        let is_proven = problem.reasons.iter().any(|position| classes[*position].is_proven(&classes));
+        if is_proven || matches!(problem.kind, Kind::Lost | Kind::ClientBug) {
+            gated.entry(format!("{:?}", problem.key)).or_insert_with(|| problem.effect.clone());
         }
     }
-    for app in &diagnosis.apps {
-        for (verb, count) in [("lost", app.audit.lost), ("skipped", app.audit.skipped)] {
-            let count = count.filter(|count| *count > 0 && app.is_process());
-            all.extend(count.map(|count| (format!("{verb} {}", app.name), format!("`{}` {verb} {} records", app.name, grouped(count)))));
-        }
-        all.extend(app.bugs.iter().map(|bug| (format!("{:?} {}", bug.bug, app.name), bug.evidence.trim_end_matches('.').to_owned())));
-    }
-    all
+    gated
 }

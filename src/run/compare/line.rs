@@ -1,6 +1,8 @@
 //! A one-line summary of a comparison's run: its verdict and key metrics.
 
+use crate::analyze::count::Count;
 use crate::analyze::findings::{Findings, Verdict};
+use crate::analyze::problems::Kind;
 use crate::digits::grouped;
 use crate::ui::colour::Tone;
 
@@ -11,13 +13,21 @@ pub(super) fn run_line(findings: &Findings) -> (Tone, String) {
         Verdict::Unknown | Verdict::Interrupted => Tone::Warning,
     };
     let mut parts = vec![findings.verdict.word().to_owned()];
-    parts.extend(findings.reasons.first().cloned());
+    // Outages and failed records have their own parts.
+    let worst = findings.problems.first().filter(|problem| !problem.reasons.is_empty() || problem.kind <= Kind::Lag);
+    parts.extend(worst.map(|problem| problem.effect.clone()));
     let outages = findings.steps.iter().filter(|step| !step.has_parts).flat_map(|step| &step.outages);
-    let longest_ms = outages.filter_map(|outages| Some(outages.outage_ms?.max)).max();
-    parts.extend(longest_ms.map(|ms| format!("longest outage {}.{} s", ms / 1000, ms % 1000 / 100)));
+    if let Some(ms) = outages.filter_map(|outages| Some(outages.outage_ms?.max)).max() {
+        parts.push(format!("longest outage {}.{} s", ms / 1000, ms % 1000 / 100));
+    }
     let totals = &findings.totals;
-    let not_ok = totals.failed + totals.indeterminate;
-    parts.push(format!("{} of {} records failed or indeterminate", grouped(not_ok), grouped(totals.due)));
+    // The wire shows neither the records that an application was due to send, nor all that it gave up.
+    let is_exact = findings.apps.iter().all(|app| !app.is_process() || !app.writes() || app.is_verifiable());
+    parts.push(match (Count { at_least: totals.failed + totals.indeterminate, is_exact }) {
+        Count::UNKNOWN => "failed records unknown".to_owned(),
+        count if is_exact => format!("{count} of {} records failed or indeterminate", grouped(totals.due)),
+        count => format!("{} failed or indeterminate", count.records()),
+    });
     (tone, parts.join("; "))
 }
 

@@ -83,7 +83,7 @@ pub(super) fn run_metrics(folder: &Path, order: u32, common_plan_sha256: Option<
         unconfirmed: unconfirmed(&replay.findings().checks),
         unapplied: run.unapplied.clone(),
         is_variant_unapplied: false,
-        lacks_only_audit: verdict::lacks_only_audit(replay.analysis().diagnosis().reason_codes.iter().map(|code| code.name)),
+        lacks_only_audit: verdict::lacks_only_audit(replay.findings().reason_codes.iter().map(|code| code.name)),
         figures: metrics,
         series: Vec::new(),
         latencies,

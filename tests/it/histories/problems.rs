@@ -9,12 +9,12 @@ fn lines(name: &str) -> Vec<String> {
 #[test]
 fn the_decisive_fact_is_in_the_first_ten_lines() {
     for (name, first_line, fact, most_lines) in [
-        ("dropped-sends", "PASS, but `svc` logged at least 75 errors", "not published after", 30),
+        ("dropped-sends", "PASS, but `svc` wrote about ", "not published after", 30),
         ("killed-writer", "FAIL: `flume-memory` lost 83 of 381 records", "its process ended at 13.1 s", 30),
         ("missing-codec", "HANG: `svc` stopped reading at 15.4 s", "Snappy compression not implemented", 20),
         ("offsets-one-replica", "PASS, but `billing` did not process", "__consumer_offsets/9 has 1 replica", 20),
         ("short-timeout", "FAIL: `logback-5s` lost 106 of 548 records", "failed with NOT_ENOUGH_REPLICAS", 25),
-        ("six-applications", "FAIL: 3 of 6 applications lost records", "`flume-memory` lost 101 of 745 records", 40),
+        ("six-applications", "FAIL: 3 of 6 applications lost records", "`logback-5s` lost 108 of 728 records", 40),
         ("slow-writes", "PASS, but `svc` fell behind its input", "per record, it waited at most", 20),
         ("transaction-log", "HANG: ", "Auto topic creation failed for __transaction_state", 20),
         ("two-voters", "PASS, but writes of `feed` waited up to 42.4 s", "the controllers had no quorum", 20),
@@ -61,4 +61,13 @@ fn two_applications_in_one_group_do_not_pass() {
     let summary = summary("one-group-for-two", &[]);
     assert!(summary.contains("UNKNOWN: flow `orders-to-shipments`: 377 inputs had no output"), "{summary}");
     assert!(summary.contains("`shipping` and `mailer` were both in the group shop"), "{summary}");
+}
+
+#[test]
+fn a_steady_writer_that_gives_up_has_a_shortfall_and_no_loss() {
+    // It logged 75 records as not published. Half a second of its 20 records/s is the error of an estimate from whole seconds.
+    let run = judged("dropped-sends");
+    let first = &run["problems"][0];
+    assert!(first["kind"] == "shortfall" && (65..=85).contains(&first["estimated_records"].as_u64().unwrap()), "{first}");
+    assert!(summary("dropped-sends", &[]).contains(" Failed Lost "));
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use kafka_chaos::run::compare::Manifest;
 
-use super::{THROUGHPUT, assert_stored, assert_superset, chaos_in, comparable, printed_json, read_json, remove_throughput, unpack};
+use super::{THROUGHPUT, assert_stored, assert_superset, chaos_in, printed_json, read_json, remove_throughput, unpack};
 use crate::program::text;
 
 #[test]
@@ -19,8 +19,13 @@ fn a_suite_gives_the_same_scorecard() {
         }
         let output = chaos_in(folder.path(), &["suite", "--report", "."]);
         assert_eq!(output.status.code(), Some(code), "{}", text(&output));
-        for file in FILES {
-            assert_stored(&format!("{archive}/{file}"), &stored.path().join(file), fs::read(folder.path().join(file)).unwrap());
+        let json = |folder: &Path| read_json(&folder.join("scorecard.json"));
+        assert_superset(archive, &json(stored.path()), &json(folder.path()), &[]);
+        assert_stored(archive, &stored.path().join("scorecard.xml"), fs::read(folder.path().join("scorecard.xml")).unwrap());
+        let markdown = |folder: &Path| fs::read_to_string(folder.join("scorecard.md")).unwrap();
+        let found = markdown(folder.path());
+        for line in markdown(stored.path()).lines().filter(|line| line.starts_with(['|', '-'])) {
+            assert!(found.contains(line), "{line}\n{found}");
         }
     }
 }
@@ -31,17 +36,16 @@ fn a_suite_gives_its_scorecard_in_the_order_in_which_the_faults_ran() {
     let (stored, folder) = (unpack("0cbd7b34/suite"), unpack("0cbd7b34/suite"));
     let output = chaos_in(folder.path(), &["suite", "--report", "."]);
     assert_eq!(output.status.code(), Some(1), "{}", text(&output));
-    let read = |folder: &Path, file: &str| fs::read_to_string(folder.join(file)).unwrap();
-    let markdown = read(folder.path(), "scorecard.md");
-    assert!(markdown.contains("| verdict | app-kill | error |") && markdown.contains("| FAIL | 6.02 s | 6.24 s |"), "{markdown}");
-    for file in ["scorecard.json", "scorecard.md", "scorecard.xml"] {
-        let [stored_words, words] = comparable(&read(stored.path(), file), &read(folder.path(), file)).map(|text| {
-            let mut words = Vec::from_iter(text.split([' ', ',', '\n']).map(str::to_owned));
-            words.sort();
-            words
-        });
-        assert_eq!(words, stored_words, "{file}");
+    let markdown = fs::read_to_string(folder.path().join("scorecard.md")).unwrap();
+    assert!(markdown.contains("| verdict | app-kill | error |") && markdown.contains("| FAIL | 6.02 s | lost 100 |"), "{markdown}");
+    let [mut stored, found] = [stored, folder].map(|folder| read_json(&folder.path().join("scorecard.json")));
+    stored["faults"].as_array_mut().unwrap().reverse();
+    for app in stored["apps"].as_array_mut().unwrap() {
+        app["faults"].as_array_mut().unwrap().reverse();
     }
+    // The release left the 100 missing records of the flow out of `lost`, and passed the fault that lost them.
+    (stored["apps"][0]["lost"], stored["apps"][0]["faults"][1]["verdict"]) = (100.into(), "FAIL".into());
+    assert_superset("scorecard.json", &stored, &found, &[]);
 }
 
 #[test]

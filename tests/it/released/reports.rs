@@ -21,10 +21,10 @@ const SEVENTH_RELEASE: &str = "e4750a79";
 const PROSE: [&str; 7] = ["summary", "explanation", "in_words", "remarks", "warnings", "breakdown", "waterfall/segments"];
 
 /// The fields of `run.json` that hold an explanation.
-const EXPLAINING: [&str; 8] = ["cause", "layer", "node", "advice", "held", "held_median", "changes", "limit/evidence"];
+const EXPLAINING: [&str; 9] = ["cause", "layer", "node", "advice", "held", "held_median", "changes", "wait_states", "limit/evidence"];
 
 /// The fields that today's rules decide.
-const JUDGING: [&str; 5] = ["verdict", "reasons", "reason_codes", "checks", "problems"];
+const JUDGING: [&str; 6] = ["verdict", "reasons", "reason_codes", "checks", "problems", "bugs"];
 
 /// The files that repeat those fields.
 const EXPLAINING_FILES: [&str; 8] =

@@ -10,16 +10,35 @@ use crate::ordering::Order;
 use crate::plan::command::{COMMAND_MARK, SET_MARK, TOPIC_MARK};
 use crate::record::step::StepLedger;
 
-/// A setting, its value in this run, and the arguments of `--vary` and `--along` that change it.
+/// A key of the plan, and the two values that a comparison gives it.
+pub(in crate::analyze) struct VariedKey {
+    path: String,
+    from: String,
+    to: String,
+}
+
+/// A setting, its value in this run, the value to try, and the arguments of `--vary` and `--along` that change it.
 pub(in crate::analyze) struct Trial {
     pub(in crate::analyze) setting: &'static str,
     pub(in crate::analyze) value: Option<String>,
-    pub(in crate::analyze) changes: Vec<String>,
+    pub(in crate::analyze) new_value: Option<String>,
+    pub(in crate::analyze) changes: Vec<VariedKey>,
 }
 
 impl Trial {
+    /// The first change is that of the setting.
+    pub(in crate::analyze) fn new(setting: &'static str, value: Option<String>, changes: Vec<VariedKey>) -> Self {
+        Self { setting, value, new_value: changes.first().map(|change| change.to.clone()), changes }
+    }
+
+    /// For a setting that the plan cannot always vary, or varies under another name.
+    pub(in crate::analyze) fn with_new_value(self, value: impl Display) -> Self {
+        Self { new_value: Some(value.to_string()), ..self }
+    }
+
     pub(in crate::analyze) fn advice(self, settings: &Settings, change: &str, trade_off: &str) -> Advice {
-        let Self { setting, value, changes } = self;
+        let Self { setting, value, new_value, changes } = self;
+        let changes = Vec::from_iter(changes.iter().map(|VariedKey { path, from, to }| format!("{path}={from},{to}")));
         // A comparison can neither reconfigure an existing cluster nor repeat the faults of a watch run.
         let is_fixed = settings.existing().is_some() && changes.iter().any(|change| change.starts_with("cluster."));
         let can_compare = !changes.is_empty() && !is_fixed && settings.plan.as_ref().is_some_and(|plan| plan.watch.is_none());
@@ -30,7 +49,7 @@ impl Trial {
             let varied: Vec<String> = changes.iter().map(|change| shell_quote(&unprefixed(change))).collect();
             format!("chaos compare {path}{} --vary {}{}", overrides(text, &changes), varied.join(" --along "), additions(settings, text))
         });
-        Advice { setting: setting.to_owned(), value, change: change.to_owned(), trade_off: trade_off.to_owned(), command }
+        Advice { setting: setting.to_owned(), value, new_value, change: change.to_owned(), trade_off: trade_off.to_owned(), command }
     }
 }
 
@@ -71,8 +90,8 @@ fn command_options(app: &toml::Value) -> Vec<String> {
     options
 }
 
-pub(in crate::analyze) fn change(path: &str, from: impl Display, to: impl Display) -> String {
-    format!("{path}={from},{to}")
+pub(in crate::analyze) fn change(path: &str, from: impl Display, to: impl Display) -> VariedKey {
+    VariedKey { path: path.to_owned(), from: from.to_string(), to: to.to_string() }
 }
 
 /// The position in the plan's text of the top-level step that this one is a part of, and its arguments if it has this action.
@@ -116,7 +135,7 @@ mod tests {
         let settings =
             Settings { plan: Some(std::sync::Arc::new(crate::plan::read("p.toml", &text).unwrap().plan)), ..Settings::default() };
         let changes = vec![change("cluster.config.\"broker.session.timeout.ms\"", 6_000, 3_000)];
-        let advice = Trial { setting: "", value: None, changes }.advice(&settings, "", "");
+        let advice = Trial::new("", None, changes).advice(&settings, "", "");
         let expected = "chaos compare p.toml --vary cluster.nodes=5 --vary 'cluster.config.\"broker.session.timeout.ms\"=6000,3000'";
         assert_eq!(advice.command.as_deref(), Some(expected));
     }

@@ -7,7 +7,7 @@ mod rules;
 
 use std::ops::Range;
 
-pub(in crate::analyze) use self::command::{Trial, change, entry, planned, topic_path};
+pub(in crate::analyze) use self::command::{Trial, VariedKey, change, entry, planned, topic_path};
 use self::rules::RULES;
 use super::damage::model::DamageCause;
 use super::parts::Advice;
@@ -124,7 +124,7 @@ impl<'a> Case<'a> {
 fn lowered(owner: &str, property: Property, value: Option<i64>, lower: impl Fn(i64) -> i64) -> Trial {
     let path = format!("{owner}.config.\"{}\"", property.name);
     let changes = value.filter(|value| lower(*value) < *value).map(|value| change(&path, value, lower(value)));
-    Trial { setting: property.name, value: value.map(|value| value.to_string()), changes: changes.into_iter().collect() }
+    Trial::new(property.name, value.map(|value| value.to_string()), changes.into_iter().collect())
 }
 
 /// `None` if the value is known, and cannot be lowered.

@@ -54,7 +54,7 @@ impl Case<'_> {
         let value = self.analysis.settings.group(self.client).and_then(|spec| spec.config.get(setting).map(String::as_str).or(default));
         let path = format!("{}.config.\"{setting}\"", entry("producers", self.client));
         let changes = value.filter(|value| *value != to).map(|value| change(&path, value, to));
-        Trial { setting, value: value.map(str::to_owned), changes: changes.into_iter().collect() }
+        Trial::new(setting, value.map(str::to_owned), changes.into_iter().collect())
     }
 
     fn of_members(&self, property: Property) -> Option<i64> {
@@ -68,7 +68,7 @@ impl Case<'_> {
     /// `key` is below the group's entry in the plan.
     fn set_of_members(&self, setting: &'static str, key: &str, from: &str, to: &str) -> Option<Trial> {
         let path = format!("{}.{key}", entry("consumer-groups", self.client));
-        (from != to).then(|| Trial { setting, value: Some(from.to_owned()), changes: vec![change(&path, from, to)] })
+        (from != to).then(|| Trial::new(setting, Some(from.to_owned()), vec![change(&path, from, to)]))
     }
 
     fn set_property_of_members(&self, property: &'static str, from: &str, to: &str) -> Option<Trial> {
@@ -92,7 +92,7 @@ impl Case<'_> {
 
 fn shortened(owner: &str, setting: &'static str, now: Duration, then: Duration) -> Option<Trial> {
     let changes = vec![change(&format!("{owner}.{setting}"), format!("{}ms", now.as_millis()), format!("{}ms", then.as_millis()))];
-    (then < now).then(|| Trial { setting, value: Some(show_duration(now)), changes })
+    (then < now).then(|| Trial::new(setting, Some(show_duration(now)), changes))
 }
 
 pub(super) fn all_acks(case: &Case<'_>) -> Option<Trial> {
@@ -144,7 +144,7 @@ pub(super) fn member_metadata_age(case: &Case<'_>) -> Option<Trial> {
 pub(super) fn commit_after_processing(case: &Case<'_>) -> Option<Trial> {
     match case.members() {
         Some(spec) => case.set_of_members("commit", "commit", spec.commit.name(), "sync"),
-        None => Some(Trial { setting: "commit", value: None, changes: Vec::new() }),
+        None => Some(Trial::new("commit", None, Vec::new())),
     }
 }
 
@@ -171,7 +171,7 @@ pub(super) fn member_session_timeout(case: &Case<'_>) -> Option<Trial> {
     let minimum = case.of_members(HEARTBEAT_INTERVAL).map(|ms| 2 * ms).max(case.analysis.settings.of_brokers(MIN_SESSION_TIMEOUT));
     match case.group_of_app().map(|group| group.session_timeout_ms) {
         Some(now) if now.map(u64::cast_signed).zip(minimum).is_some_and(|(now, minimum)| now <= minimum) => None,
-        Some(now) => Some(Trial { setting: SESSION_TIMEOUT.name, value: now.map(|ms| ms.to_string()), changes: Vec::new() }),
+        Some(now) => Some(Trial::new(SESSION_TIMEOUT.name, now.map(|ms| ms.to_string()), Vec::new())),
         None => case.lower_of_members(SESSION_TIMEOUT, |now| (now / 3_000 * 1_000).max(minimum.unwrap_or(now))),
     }
 }

@@ -1,6 +1,6 @@
 //! The conditions and trials of the rules that change brokers or topics.
 
-use super::{Case, Proven, Trial, change, if_lower, lowered, planned, third, topic_path};
+use super::{Case, Proven, Trial, VariedKey, change, if_lower, lowered, planned, third, topic_path};
 use crate::analyze::settings::{HEARTBEAT_INTERVAL, MIN_ISR, Property, QUORUM_FETCH_TIMEOUT, REPLICA_LAG, UNCLEAN_ELECTIONS, property};
 use crate::ids::{BrokerId, GroupProtocol};
 use crate::judge::segment::Why;
@@ -25,7 +25,7 @@ impl Case<'_> {
         self.partition.as_ref().map_or("", |partition| partition.topic.as_str())
     }
 
-    fn on_topic(&self, setting: &'static str, from: &str, to: &str) -> Vec<String> {
+    fn on_topic(&self, setting: &'static str, from: &str, to: &str) -> Vec<VariedKey> {
         let settings = &self.analysis.settings;
         let path = format!("{}.config.\"{setting}\"", topic_path(settings, self.topic()));
         Vec::from_iter(settings.topic(self.topic()).map(|_| change(&path, from, to)))
@@ -38,7 +38,7 @@ impl Case<'_> {
 
 pub(super) fn clean_elections(case: &Case<'_>) -> Option<Trial> {
     let changes = case.on_topic(UNCLEAN_ELECTIONS, "true", "false");
-    let trial = Trial { setting: UNCLEAN_ELECTIONS, value: Some("true".to_owned()), changes };
+    let trial = Trial::new(UNCLEAN_ELECTIONS, Some("true".to_owned()), changes).with_new_value(false);
     case.analysis.settings.allows_unclean_elections(case.topic()).then_some(trial)
 }
 
@@ -46,7 +46,7 @@ pub(super) fn eligible_leaders(case: &Case<'_>) -> Option<Trial> {
     let settings = &case.analysis.settings;
     let kafka = &settings.plan.as_ref().filter(|plan| !plan.cluster.uses_zookeeper)?.cluster.kafka;
     let is_before_elr = kafka.split('.').filter_map(|part| part.parse::<u32>().ok()).lt(ELR_SINCE);
-    let trial = Trial { setting: "Kafka version", value: Some(kafka.clone()), changes: vec![change("cluster.kafka", kafka, WITH_ELR)] };
+    let trial = Trial::new("Kafka version", Some(kafka.clone()), vec![change("cluster.kafka", kafka, WITH_ELR)]);
     // A replica is eligible only if it left an ISR that was at its minimum.
     (is_before_elr && settings.of_topic(case.topic(), MIN_ISR) > Some(1)).then_some(trial)
 }
@@ -55,7 +55,7 @@ pub(super) fn flush_every_write(case: &Case<'_>) -> Option<Trial> {
     const FLUSH: &str = "flush.messages";
     let value = case.analysis.settings.topic(case.topic()).and_then(|topic| topic.config.get(FLUSH)).cloned();
     let changes = case.on_topic(FLUSH, value.as_deref().unwrap_or("9223372036854775807"), "1");
-    (value.as_deref() != Some("1")).then_some(Trial { setting: FLUSH, value, changes })
+    (value.as_deref() != Some("1")).then_some(Trial::new(FLUSH, value, changes).with_new_value(1))
 }
 
 /// Only for a partition that cannot lose a single replica. With more, several had failed, and one more may not be enough.
@@ -67,7 +67,7 @@ pub(super) fn spare_replica(case: &Case<'_>) -> Option<Trial> {
     if i64::try_from(factor) != Ok(needed) {
         return None;
     }
-    let mut trial = Trial { setting: "replication factor", value: Some(factor.to_string()), changes: Vec::new() };
+    let mut trial = Trial::new("replication factor", Some(factor.to_string()), Vec::new()).with_new_value(factor + 1);
     let Some((plan, topic)) = settings.plan.as_ref().zip(settings.topic(name)) else { return Some(trial) };
     trial.changes.push(match &topic.replication {
         Replication::Factor(_) => change(&format!("{}.replication", topic_path(settings, name)), factor, factor + 1),
@@ -94,11 +94,7 @@ pub(super) fn offsets_replicas(case: &Case<'_>) -> Option<Trial> {
     let (plan, replicas) = (case.analysis.settings.plan.as_ref()?, case.analysis.layers.internal_replicas(InternalTopic::Offsets)?);
     let brokers = plan.existing.as_ref().map_or_else(|| plan.cluster.layout.brokers().len(), |existing| existing.brokers.len());
     let changes = vec![change(&format!("cluster.config.\"{FACTOR}\""), replicas, OFFSETS_REPLICAS)];
-    (replicas < OFFSETS_REPLICAS && brokers >= OFFSETS_REPLICAS).then(|| Trial {
-        setting: FACTOR,
-        value: Some(replicas.to_string()),
-        changes,
-    })
+    (replicas < OFFSETS_REPLICAS && brokers >= OFFSETS_REPLICAS).then(|| Trial::new(FACTOR, Some(replicas.to_string()), changes))
 }
 
 pub(super) fn session_timeout(case: &Case<'_>) -> Option<Trial> {
@@ -117,7 +113,7 @@ pub(super) fn controlled_shutdown(case: &Case<'_>) -> Option<Trial> {
         let is_kill = arguments.get(key).is_none_or(|how| how.as_str().is_some_and(|how| how.eq_ignore_ascii_case("kill")));
         is_kill.then(|| format!("step.{at}.{action}.{key}"))
     })?;
-    Some(Trial { setting: "restart procedure", value: Some("kill".to_owned()), changes: vec![change(&path, "kill", "stop")] })
+    Some(Trial::new("restart procedure", Some("kill".to_owned()), vec![change(&path, "kill", "stop")]))
 }
 
 /// In ZooKeeper mode no setting governs the election: the first broker to create `/controller` wins.
@@ -132,7 +128,7 @@ pub(super) fn more_controllers(case: &Case<'_>) -> Option<Trial> {
         Layout::Dedicated { .. } => "cluster.controllers",
     };
     let changes = vec![change(path, voters, 2 * down + 1)];
-    (voters <= 2 * down).then(|| Trial { setting: "controllers", value: Some(voters.to_string()), changes })
+    (voters <= 2 * down).then(|| Trial::new("controllers", Some(voters.to_string()), changes))
 }
 
 pub(super) fn replica_lag(case: &Case<'_>) -> Option<Trial> {
@@ -150,14 +146,14 @@ pub(super) fn more_cpu(case: &Case<'_>) -> Option<Trial> {
     let used = case.analysis.signals.cores_used(case.node, &case.during_us);
     let changes = vec![change(&format!("step.{at}.limit.cpus"), cpus, (2.0 * cpus).max(0.5))];
     let is_busy = used.iter().any(|(node, used)| limited.contains(node) && *used >= BUSY_SHARE * cpus);
-    is_busy.then(|| Trial { setting: "broker CPU limit", value: Some(cpus.to_string()), changes })
+    is_busy.then(|| Trial::new("broker CPU limit", Some(cpus.to_string()), changes))
 }
 
 pub(super) fn larger_disk(case: &Case<'_>) -> Option<Trial> {
     let disk = case.analysis.settings.plan.as_ref()?.cluster.disk.filter(|disk| Some(disk.broker) == case.node)?;
     let mib = disk.size_bytes.div_ceil(1 << 20);
     let changes = vec![change("cluster.disk.size", format!("{mib}MiB"), format!("{}MiB", 8 * mib))];
-    Some(Trial { setting: "disk size", value: Some(format!("{mib} MiB")), changes })
+    Some(Trial::new("disk size", Some(format!("{mib} MiB")), changes))
 }
 
 /// With the consumer protocol, the brokers have the timeout and its minimum. A session must hold two heartbeats.

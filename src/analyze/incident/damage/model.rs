@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use crate::analyze::incident::parts::Advice;
+use crate::model::{Audited, GroupMetric, MetricId};
 
 /// What happened to the records, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -15,6 +16,15 @@ pub(crate) enum Harm {
 }
 
 impl Harm {
+    pub(crate) fn metric(self) -> MetricId {
+        match self {
+            Self::Lost => MetricId::Audited(Audited::Lost),
+            Self::Skipped => MetricId::Group(GroupMetric::Skipped),
+            Self::Duplicated => MetricId::Audited(Audited::Duplicated),
+            Self::Reordered => MetricId::Audited(Audited::OutOfOrder),
+        }
+    }
+
     pub(crate) fn word(self) -> &'static str {
         match self {
             Self::Lost => "lost",

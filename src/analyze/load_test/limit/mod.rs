@@ -109,7 +109,7 @@ impl Evidence<'_> {
     /// A limit with advice. `make advice` applies the changes of each kind that has some.
     fn found(&self, kind: LimitKind, evidence: String, setting: &'static str, changes: &[Change], texts: [&str; 2]) -> Limit {
         let value = changes.first().map(|Change(_, from, _)| from.clone());
-        let trial = Trial { setting, value, changes: changes.iter().map(|Change(path, from, to)| change(path, from, to)).collect() };
+        let trial = Trial::new(setting, value, changes.iter().map(|Change(path, from, to)| change(path, from, to)).collect());
         Limit { advice: Some(trial.advice(&self.analysis.settings, texts[0], texts[1])), ..self.lifted_by(kind, evidence, changes) }
     }
 

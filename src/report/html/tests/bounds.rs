@@ -14,7 +14,7 @@ use crate::record::event::{Event, RunStarted, TimedEvent};
 use crate::record::layer_events::Layer;
 use crate::record::sample::Pair;
 use crate::record::sample::scenarios::killed;
-use crate::report::html::{Content, diagnosed_page};
+use crate::report::html::{Content, page};
 
 const BYTES_MAX: usize = 5_000_000;
 
@@ -35,10 +35,9 @@ fn a_run_page_at_all_limits_is_below_five_megabytes() {
     cluster_at_bounds(&mut series);
     outages_at_bounds(&mut series);
     let run = RunStarted { plan_text: "[[step]]\n".repeat(100_000), ..analysis.run().unwrap().clone() };
-    let mut diagnosis = analysis.diagnosis().clone();
-    diagnosis.incidents = super::incidents::copies(&diagnosis.incidents[0], 1_500);
+    findings.incidents = super::incidents::copies(&findings.incidents[0], 1_500);
     let content = Content { run: &run, findings: &findings, series: &series, errors: &errors_beyond_bounds() };
-    let page = diagnosed_page(content, &diagnosis).unwrap();
+    let page = page(content).unwrap();
     assert!(page.len() < BYTES_MAX, "{} bytes", page.len());
     assert!(page.len() > BYTES_MAX / 2, "{} bytes: the bounds are not reached any more", page.len());
     assert_links_resolve(&markup(&page));

@@ -3,12 +3,10 @@
 use serde_json::json;
 
 use super::{assert_links_resolve, data, markup, page_with};
-use crate::analyze::Analysis;
 use crate::analyze::incident::model::Incident;
 use crate::analyze::incident::parts::{Advice, CauseSegment, Change, ChangeKind};
 use crate::judge::cause::Cause;
 use crate::record::sample::scenarios::killed;
-use crate::report::html::{Content, page};
 
 /// Numbered copies, each with a longer outage than the one before.
 pub(super) fn copies(incident: &Incident, count: u32) -> Vec<Incident> {
@@ -17,9 +15,9 @@ pub(super) fn copies(incident: &Incident, count: u32) -> Vec<Incident> {
 }
 
 fn page_of_copies(count: u32, change: impl FnOnce(&mut [Incident])) -> String {
-    markup(&page_with(&killed().end(40_000), |diagnosis| {
-        diagnosis.incidents = copies(&diagnosis.incidents[0], count);
-        change(&mut diagnosis.incidents);
+    markup(&page_with(&killed().end(40_000), |findings| {
+        findings.incidents = copies(&findings.incidents[0], count);
+        change(&mut findings.incidents);
     }))
 }
 
@@ -62,19 +60,17 @@ fn an_unrepaired_fault_has_an_open_band_and_other_stalls_have_none() {
 }
 
 #[test]
-fn repeated_advice_appears_once_and_stays_text() {
+fn a_fix_stays_text() {
     let text = || "<img>".to_owned();
-    let page = page_of_copies(3, |incidents| {
-        for incident in incidents {
+    let page = markup(&page_with(&killed().end(40_000), |findings| {
+        for incident in &mut findings.incidents {
             (incident.name, incident.explanation) = (text(), text());
-            for own in incident.by_client.values_mut() {
-                own.advice =
-                    vec![Advice { setting: text(), value: Some(text()), change: text(), trade_off: text(), command: Some(text()) }];
-            }
         }
-    });
+        let (value, new_value, command) = (Some(text()), Some(text()), Some(text()));
+        findings.problems[0].fixes = vec![Advice { setting: text(), value, new_value, change: text(), trade_off: text(), command }];
+    }));
     let advice = between(&page, "<dd class=\"fix\">", "</dd>");
-    assert_eq!((advice.len(), advice[0].matches("&lt;img&gt;").count()), (1, 5));
+    assert_eq!((advice.len(), advice[0].matches("&lt;img&gt;").count()), (1, 6));
     assert!(!page.contains("<img"));
 }
 
@@ -91,15 +87,4 @@ fn changes_stay_text_and_start_collapsed_without_a_stall() {
     let item = "<li><span class=\"note\">3.0 to 12.0 s</span> logged &lt;img&gt;</li>";
     assert_eq!(between(&page, "<div class=\"changes\">", "</div>"), [format!("<h3>What changed</h3><ul>{item}{item}</ul>")]);
     assert_eq!(between(&page, "<details class=\"changes\">", "</details>"), [format!("<summary>What changed</summary><ul>{item}</ul>")]);
-}
-
-#[test]
-fn a_page_without_a_diagnosis_marks_steps_and_makes_no_claim_about_incidents() {
-    let analysis = Analysis::of_sample(&killed().step(2, "wait", "isr-full", 14_000).end(40_000));
-    let (findings, series) = (analysis.finish(), analysis.series());
-    let content = Content { run: analysis.run().unwrap(), findings: &findings, series: &series, errors: analysis.errors() };
-    let page = markup(&page(content).unwrap());
-    assert_eq!(data(&page)["bands"], json!([{"label": "kill node 2", "from_ms": 10_000, "to_ms": 10_000}]));
-    assert!(page.contains("id=\"fig-records\"") && !page.contains("No incidents"), "{page}");
-    assert_links_resolve(&page);
 }

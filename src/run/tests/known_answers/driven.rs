@@ -269,7 +269,11 @@ pub(super) fn every_record_is_rejected() -> Case {
             experiment(&[&phases("1s", "3s", "0s"), &producers("g", "rate = '100/s'", "")], Program { faults, ..delayed(3) }).record()
         },
         answers: vec![is("records.failed", 400), is("records.ok", 0)],
-        summary: &["p HANG:", "-1.0 s 400 records of `g` failed with INVALID_RECORD:", "Records 0 acknowledged, 400 failed,"],
+        summary: &[
+            "p HANG:",
+            "400 records of `g` failed with INVALID_RECORD -1.0 s INVALID_RECORD first occurred,",
+            "Records 0 acknowledged, 400 failed,",
+        ],
     }
 }
 

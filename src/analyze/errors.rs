@@ -23,6 +23,15 @@ const SHOWN_MAX: usize = 3;
 /// A batch that times out was last retried at most this long before.
 const LAST_RETRY_US: i64 = 5 * SECOND_US;
 
+/// What the count of an error is that of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Counted {
+    FailedRecords,
+    IndeterminateRecords,
+    /// Those of requests, retries or a consumer.
+    Errors,
+}
+
 /// One error of one client.
 #[derive(Clone, Debug)]
 pub(crate) struct ClientError {
@@ -30,18 +39,24 @@ pub(crate) struct ClientError {
     pub(crate) first_us: i64,
     pub(crate) count: u64,
     pub(crate) is_retry: bool,
+    pub(crate) counted: Counted,
+    /// Such as `INVALID_RECORD`.
+    pub(crate) name: String,
     /// Such as "20 records of `g` failed with INVALID_RECORD".
     pub(crate) what: String,
     message: Masked,
 }
 
 impl ClientError {
+    /// Without its full stop.
+    pub(crate) fn message(&self) -> Option<&str> {
+        let message = self.message.strip_suffix('.').filter(|rest| !rest.ends_with('.')).unwrap_or(&self.message);
+        Some(message).filter(|message| !message.is_empty())
+    }
+
     /// `: "Too large"`, or nothing.
     fn quotation(&self) -> String {
-        match self.message.strip_suffix('.').filter(|rest| !rest.ends_with('.')).unwrap_or(&self.message) {
-            "" => String::new(),
-            message => format!(": \"{message}\""),
-        }
+        self.message().map_or_else(String::new, |message| format!(": \"{message}\""))
     }
 
     pub(crate) fn describe(&self) -> String {
@@ -108,7 +123,16 @@ impl Analysis {
             for (kind, (count, seconds)) in consumer.error_times.iter().filter(|(_, (_, seconds))| seconds.end > from_second) {
                 let what = format!("`{}` had {}", consumer.name, counted(*count as usize, &format!("{} error", error_name(kind))));
                 let (client, first_us) = (consumer.name.clone(), seconds.start * SECOND_US);
-                let error = ClientError { client, first_us, count: *count, is_retry: false, what, message: Masked::default() };
+                let error = ClientError {
+                    client,
+                    first_us,
+                    count: *count,
+                    is_retry: false,
+                    counted: Counted::Errors,
+                    name: error_name(kind),
+                    what,
+                    message: Masked::default(),
+                };
                 all.extend((error.first_us < during_us.end && seconds.end * SECOND_US > during_us.start).then_some(error));
             }
         }
@@ -138,7 +162,16 @@ fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
     }
     let error = |((api, error), (count, second)): ((&str, &str), (u64, i64))| {
         let what = format!("{} of `{}` failed with {error}", counted(count as usize, &format!("{api} request")), app.name);
-        ClientError { client: app.name.clone(), first_us: second * SECOND_US, count, is_retry: false, what, message: Masked::default() }
+        ClientError {
+            client: app.name.clone(),
+            first_us: second * SECOND_US,
+            count,
+            is_retry: false,
+            counted: Counted::Errors,
+            name: error.to_owned(),
+            what,
+            message: Masked::default(),
+        }
     };
     sums.into_iter().map(error).collect()
 }
@@ -146,14 +179,25 @@ fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
 fn of_records((key, sum): (&ErrorKey, &ErrorSum)) -> ClientError {
     let name = broker_code(&key.kind, key.code).map_or_else(|| one_line(&key.kind).into(), |code| ErrorCode(code).name());
     let (records, group) = (counted(sum.count as usize, "record"), &key.group);
-    let what = match key.outcome.as_str() {
+    let (unit, what) = match key.outcome.as_str() {
         // One event can stand for several batches.
-        _ if key.is_retry() => format!("`{group}` retried at least {} after {name}", counted(sum.count as usize, "time")),
-        "failed" => format!("{records} of `{group}` failed with {name}"),
-        _ => format!("{records} of `{group}` became indeterminate with {name}"),
+        _ if key.is_retry() => {
+            (Counted::Errors, format!("`{group}` retried at least {} after {name}", counted(sum.count as usize, "time")))
+        }
+        "failed" => (Counted::FailedRecords, format!("{records} of `{group}` failed with {name}")),
+        _ => (Counted::IndeterminateRecords, format!("{records} of `{group}` became indeterminate with {name}")),
     };
     let message = if key.is_retry() { Masked::default() } else { one_line(sum.message(key)) };
-    ClientError { client: group.clone(), first_us: sum.first_us, count: sum.count, is_retry: key.is_retry(), what, message }
+    ClientError {
+        client: group.clone(),
+        first_us: sum.first_us,
+        count: sum.count,
+        is_retry: key.is_retry(),
+        counted: unit,
+        name,
+        what,
+        message,
+    }
 }
 
 #[cfg(test)]

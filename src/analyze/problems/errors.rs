@@ -1,0 +1,159 @@
+//! Errors and warnings. They are evidence for a client's worst problem, and a problem of their own only if it has no other.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Kind, OBSERVATIONS_MAX, Observation, Problem};
+use crate::analyze::apps::model::App;
+use crate::analyze::errors::{ClientError, Counted};
+use crate::analyze::findings::Findings;
+use crate::analyze::incident::parts::{Change, ChangeKind};
+use crate::digits::{counted, grouped};
+
+/// `problems` are ranked.
+pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
+    let mut by_client: BTreeMap<String, Vec<ClientError>> = BTreeMap::new();
+    for error in findings.main_error.all(&findings.apps) {
+        by_client.entry(error.client.clone()).or_default().push(error);
+    }
+    for (client, errors) in by_client {
+        add_failures(problems, &client, errors);
+    }
+    for app in &findings.apps {
+        add_failed_requests(problems, app);
+        add_log(problems, app, Kind::LoggedErrors);
+        add_log(problems, app, Kind::Warnings);
+    }
+    for change in retried_errors(findings) {
+        match change.client.as_ref().and_then(|client| worst_of(problems, client, Kind::Warnings)) {
+            Some(worst) => insert(worst, OBSERVATIONS_MAX - 1, vec![Observation::from_change(change)]),
+            None => problems.push(Problem::new(Kind::Warnings, Vec::from_iter(change.client.clone()), change.description.clone())),
+        }
+    }
+}
+
+/// The client's worst problem that is worse than this kind. Errors say more about a hang or an outage than about its duplicates.
+fn worst_of<'a>(problems: &'a mut [Problem], client: &str, kind: Kind) -> Option<&'a mut Problem> {
+    let worse = problems.iter_mut().filter(|problem| problem.kind < kind && problem.kind != Kind::Deleted && problem.concerns(client));
+    worse.min_by_key(|problem| (matches!(problem.kind, Kind::Reordered | Kind::Duplicated), problem.kind))
+}
+
+/// The first new observation gets this position, and the others go to the end.
+fn insert(problem: &mut Problem, position: usize, observations: Vec<Observation>) {
+    let known = problem.observations.len();
+    for observation in observations {
+        problem.add(observation);
+    }
+    if problem.observations.len() > known {
+        let first = problem.observations.remove(known);
+        problem.observations.insert(position.min(known), first);
+    }
+}
+
+fn observation(error: &ClientError) -> Observation {
+    Observation {
+        error: Some(error.name.clone()),
+        message: error.message().map(str::to_owned),
+        ..Observation::new(Some(error.first_us / 1_000), error.describe())
+    }
+}
+
+/// The errors with which a client's records, commits or requests failed.
+fn add_failures(problems: &mut Vec<Problem>, client: &str, mut errors: Vec<ClientError>) {
+    let Some(main) = (0..errors.len()).max_by_key(|position| (!errors[*position].is_retry, errors[*position].count)) else { return };
+    errors[..=main].rotate_right(1);
+    let main = &errors[0];
+    // Indeterminate records are a problem even if the audit has found them, or could not look for them.
+    let kind = if main.counted == Counted::Errors { Kind::Warnings } else { Kind::Failed };
+    let mut observations = Vec::from_iter(errors.iter().map(observation));
+    // Where the effect has the count of the main error, this is what remains of its observation.
+    let mut first_occurrence = observations[0].clone();
+    first_occurrence.text = format!("{} first occurred", main.name);
+    if let Some(message) = main.message() {
+        first_occurrence.text += &format!(", with the message \"{message}\"");
+    }
+
+    if let Some(failed) = problems.iter_mut().find(|problem| problem.kind == Kind::Failed && problem.concerns(client)) {
+        if main.counted == Counted::FailedRecords && main.count == failed.proven_records() {
+            let is_exact = failed.records.is_some_and(|count| count.is_exact);
+            failed.effect = if is_exact { main.what.clone() } else { format!("at least {}", main.what) };
+            observations[0] = first_occurrence;
+        }
+        lead_with(failed, observations);
+    } else if let Some(worst) = worst_of(problems, client, kind.max(Kind::FailedRequests)) {
+        lead_with(worst, observations);
+    } else {
+        observations[0] = first_occurrence;
+        problems.push(Problem { observations, ..Problem::of_client(kind, client, main.what.clone()) });
+    }
+}
+
+/// Failures have exact counts, so they replace any other observation of their errors. `failures` is not empty.
+fn lead_with(problem: &mut Problem, mut failures: Vec<Observation>) {
+    problem.observations.retain(|known| !failures.iter().any(|failure| known.repeats(failure)));
+    problem.observations.insert(0, failures.remove(0));
+    problem.observations.append(&mut failures);
+}
+
+fn add_failed_requests(problems: &mut Vec<Problem>, app: &App) {
+    let name = &app.name;
+    let mut all = Vec::new();
+    if let Some(failures) = app.work.as_ref().and_then(|work| work.commit_failures.as_ref()) {
+        all.push((failures.explanation.clone(), failures.advice.clone()));
+    }
+    for (instance, error) in app.never_served() {
+        all.push((format!("`{name}/{instance}` never read or wrote a record, and got the error {error}"), None));
+    }
+    for (effect, advice) in all {
+        match worst_of(problems, name, Kind::FailedRequests) {
+            Some(worst) => insert(worst, 0, vec![Observation::new(None, effect)]),
+            None => problems.push(Problem { fixes: Vec::from_iter(advice), ..Problem::of_client(Kind::FailedRequests, name, effect) }),
+        }
+    }
+}
+
+/// `kind` selects its errors or its warnings.
+fn add_log(problems: &mut Vec<Problem>, app: &App, kind: Kind) {
+    let name = &app.name;
+    let is_error = kind == Kind::LoggedErrors;
+    let mut count = 0_u64;
+    let mut observations = Vec::new();
+    for lines in app.logged.iter().filter(|lines| lines.is_error == is_error) {
+        count = count.saturating_add(lines.count);
+        let times = if lines.count > 1 { format!(" at least {} times", grouped(lines.count)) } else { String::new() };
+        observations.push(Observation::quoting(Some(lines.start_ms), &format!("`{name}` logged{times}"), &lines.message));
+    }
+    if observations.is_empty() {
+        return;
+    }
+    match worst_of(problems, name, kind) {
+        // A brief block has one line of the log beside what the wire shows: its first error, or else its first warning.
+        Some(worst) if is_error => insert(worst, 0, observations),
+        Some(worst) if app.logged.iter().any(|lines| lines.is_error) => insert(worst, usize::MAX, observations),
+        Some(worst) => insert(worst, OBSERVATIONS_MAX - 1, observations),
+        None => {
+            let effect = format!("`{name}` logged at least {}", counted(count as usize, if is_error { "error" } else { "warning" }));
+            problems.push(Problem { observations, ..Problem::of_client(kind, name, effect) });
+        }
+    }
+}
+
+/// The lasting errors of clients that did not stall.
+fn retried_errors(findings: &Findings) -> Vec<&Change> {
+    let mut changes = Vec::new();
+    for client in findings.incidents.iter().flat_map(|incident| &incident.clients) {
+        if client.longest_outage_ms.is_none() {
+            changes.extend(client.changes.iter().find(|change| change.client.is_some() && change.kind.is_problem()));
+        }
+    }
+    for change in &findings.other_changes {
+        // An application's log has its own observations.
+        let is_of_app = findings.apps.iter().any(|app| app.is_process() && Some(&app.name) == change.client.as_ref());
+        if change.kind != ChangeKind::Logged || !is_of_app {
+            changes.push(change);
+        }
+    }
+    // A change that lasts through several incidents is in each of them.
+    let mut seen = BTreeSet::new();
+    changes.retain(|change| seen.insert((change.start_ms, &change.description)));
+    changes
+}

@@ -1,0 +1,249 @@
+//! A problem as a plain value. Field names and kinds are an interface: `run.json` holds them.
+
+use serde::{Deserialize, Serialize};
+
+use crate::analyze::count::Count;
+use crate::analyze::incident::model::Incident;
+use crate::analyze::incident::parts::{Advice, Change, ChangeKind};
+use crate::digits::moment_ms;
+use crate::judge::bug::BugKind;
+use crate::model::{FlowMetric, MetricId};
+use crate::record::effects::FindingKind;
+
+/// A shorter message can be a part of those of different errors.
+const DISTINCTIVE_LENGTH: usize = 30;
+
+/// The worst first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Kind {
+    EndedEarly,
+    /// Also skipped records, and the missing outputs of a flow.
+    Lost,
+    /// Sends failed, or an application dropped rejected records.
+    Failed,
+    Crash,
+    Hang,
+    Reordered,
+    Duplicated,
+    /// An expectation, a check or a step failed.
+    NotMet,
+    /// The machine was overloaded, or something else was not measured.
+    Unknown,
+    ClientBug,
+    /// An application's commits kept failing, or an instance got only errors.
+    FailedRequests,
+    /// A steady writer did not make up a stall.
+    Shortfall,
+    Lag,
+    Outage,
+    /// Retention or a step deleted records.
+    Deleted,
+    LoggedErrors,
+    /// Warnings, and errors that were retried.
+    Warnings,
+}
+
+/// Identifies a problem, within a run and between runs of the same plan.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Key {
+    /// The records of a client that this metric counts.
+    Records(MetricId, String),
+    Flow(String, FindingKind),
+    Crash(String),
+    Bug(String, BugKind),
+    Hang(Vec<String>),
+    GeneratorLate,
+    NotInjected,
+    /// Any other reason for the verdict: its code, and the name of its check.
+    Check(&'static str, String),
+    /// A problem that no check judges.
+    #[default]
+    Remark,
+}
+
+impl Key {
+    /// The metric with which an expectation limits the problem.
+    pub(crate) fn metric(&self) -> Option<MetricId> {
+        match self {
+            Self::Records(metric, _) => Some(*metric),
+            Self::Flow(_, FindingKind::Missing) => Some(MetricId::Flow(FlowMetric::Missing)),
+            Self::Flow(_, FindingKind::Duplicated) => Some(MetricId::Flow(FlowMetric::Duplicated)),
+            Self::Flow(_, FindingKind::OutOfOrder) => Some(MetricId::Flow(FlowMetric::OutOfOrder)),
+            _ => None,
+        }
+    }
+}
+
+/// An entry of `problems` in `run.json`. Its texts begin in lower case, and have no full stop.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Problem {
+    pub(crate) kind: Kind,
+    #[serde(skip)]
+    pub(crate) key: Key,
+    pub(crate) clients: Vec<String>,
+    /// The records that it has harmed.
+    #[serde(default)]
+    pub(crate) records: Option<Count>,
+    /// The records that a shortfall amounts to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) estimated_records: Option<u64>,
+    /// The length of an outage.
+    #[serde(default)]
+    pub(crate) duration_ms: Option<i64>,
+    /// The incidents during which it happened, as far as that is known.
+    #[serde(default)]
+    pub(crate) incidents: Vec<IncidentShare>,
+    pub(crate) effect: String,
+    /// The step during which it happened, unless the effect names it.
+    pub(crate) step: Option<Observation>,
+    /// The most telling first.
+    pub(crate) observations: Vec<Observation>,
+    /// `None` without a proof.
+    pub(crate) cause: Option<String>,
+    pub(crate) fixes: Vec<Advice>,
+    /// The positions in the run's `reasons` that it stands for.
+    pub(crate) reasons: Vec<usize>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct IncidentShare {
+    pub(crate) incident: u32,
+    /// `None` if the problem is not about records.
+    pub(crate) records: Option<u64>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Observation {
+    pub(crate) at_ms: Option<i64>,
+    pub(crate) text: String,
+    /// The name of the error that it is about.
+    #[serde(skip)]
+    pub(super) error: Option<String>,
+    /// The message of a client or a broker that it quotes.
+    #[serde(skip)]
+    pub(super) message: Option<String>,
+}
+
+impl Observation {
+    pub(crate) fn new(at_ms: Option<i64>, text: impl Into<String>) -> Self {
+        Self { at_ms, text: text.into(), ..Self::default() }
+    }
+
+    pub(super) fn quoting(at_ms: Option<i64>, source: &str, message: &str) -> Self {
+        Self { message: Some(message.to_owned()), ..Self::new(at_ms, format!("{source}: {message}")) }
+    }
+
+    pub(super) fn from_change(change: &Change) -> Self {
+        let error = change.code.clone().filter(|_| change.kind == ChangeKind::Error);
+        Self { error, ..Self::new(Some(change.start_ms), &change.description) }
+    }
+
+    /// Whether it adds nothing to a known one. A log, the wire and a client's result can all show the same error.
+    pub(super) fn repeats(&self, known: &Self) -> bool {
+        match (&self.message, &known.message) {
+            (Some(new), Some(old)) => new == old || (new.len() > DISTINCTIVE_LENGTH && old.contains(new)),
+            (Some(_), None) => false,
+            (None, _) => self.text == known.text || (self.error.is_some() && self.error == known.error),
+        }
+    }
+}
+
+impl Problem {
+    pub(crate) fn new(kind: Kind, clients: Vec<String>, effect: String) -> Self {
+        Self {
+            kind,
+            key: Key::Remark,
+            clients,
+            records: None,
+            estimated_records: None,
+            duration_ms: None,
+            incidents: Vec::new(),
+            effect,
+            step: None,
+            observations: Vec::new(),
+            cause: None,
+            fixes: Vec::new(),
+            reasons: Vec::new(),
+        }
+    }
+
+    pub(super) fn of_client(kind: Kind, client: &str, effect: String) -> Self {
+        Self::new(kind, vec![client.to_owned()], effect)
+    }
+
+    pub(crate) fn concerns(&self, client: &str) -> bool {
+        self.clients.iter().any(|name| name == client)
+    }
+
+    pub(super) fn shares_client(&self, other: &Self) -> bool {
+        self.clients.iter().any(|client| other.concerns(client))
+    }
+
+    /// The records that it has provably harmed.
+    pub(crate) fn proven_records(&self) -> u64 {
+        self.records.map_or(0, |count| count.at_least)
+    }
+
+    /// The same words without a message or a time can be about another event.
+    pub(super) fn has_same_event(&self, observation: &Observation) -> bool {
+        match (&observation.message, observation.at_ms) {
+            (Some(_), _) => self.knows(observation),
+            (None, Some(_)) => self.observations.iter().any(|known| known.at_ms == observation.at_ms && known.text == observation.text),
+            (None, None) => false,
+        }
+    }
+
+    fn knows(&self, observation: &Observation) -> bool {
+        self.observations.iter().any(|known| observation.repeats(known))
+    }
+
+    /// Appends an observation, unless it is empty or known.
+    pub(super) fn add(&mut self, observation: Observation) {
+        if !observation.text.is_empty() && !self.knows(&observation) {
+            self.observations.push(observation);
+        }
+    }
+
+    pub(super) fn observe(&mut self, at_ms: Option<i64>, text: impl Into<String>) {
+        self.add(Observation::new(at_ms, text));
+    }
+
+    /// Adds records to those of an incident.
+    pub(crate) fn attribute(&mut self, incident: u32, records: u64) {
+        match self.incidents.iter_mut().find(|share| share.incident == incident) {
+            Some(share) => *share.records.get_or_insert(0) += records,
+            None => self.incidents.push(IncidentShare { incident, records: Some(records) }),
+        }
+    }
+
+    /// Names the incident's step, unless the problem has one.
+    pub(super) fn observe_step(&mut self, incident: &Incident) {
+        if self.records.is_none() && self.incidents.is_empty() {
+            self.incidents.push(IncidentShare { incident: incident.incident, records: None });
+        }
+        let Some(mut text) = incident.step.clone() else { return };
+        if let Some(end_ms) = incident.end_ms
+            && end_ms - incident.start_ms >= 1_000
+        {
+            text += &format!(", until {}", moment_ms(end_ms));
+        }
+        self.step.get_or_insert(Observation::new(Some(incident.start_ms), text));
+    }
+}
+
+/// The records of a client that the problems of one kind have harmed. `None` if it has no such problem.
+///
+/// Two problems can be about the same records, and one that several clients share does not say whose they are.
+pub(crate) fn harmed_records(problems: &[Problem], client: &str, kind: Kind) -> Option<Count> {
+    let mut total: Option<Count> = None;
+    for problem in problems.iter().filter(|problem| problem.kind == kind && problem.concerns(client)) {
+        let Some(records) = problem.records else { continue };
+        let records = if problem.clients.len() == 1 { records } else { Count::UNKNOWN };
+        total = Some(match total {
+            None => records,
+            Some(known) => Count::at_least(known.at_least.max(records.at_least)),
+        });
+    }
+    total
+}

@@ -1,0 +1,256 @@
+//! The problems of records: lost, skipped, failed, reordered, duplicated or deleted.
+
+use std::cmp::Reverse;
+
+use super::{Key, Kind, Problem};
+use crate::analyze::Analysis;
+use crate::analyze::apps::model::App;
+use crate::analyze::count::Count;
+use crate::analyze::effects::Flow;
+use crate::analyze::findings::{Findings, Verdict};
+use crate::analyze::incident::damage::model::{Damage, DamageCause, Harm};
+use crate::analyze::metrics::{MetricKey, MetricSource, Unknown};
+use crate::digits::{counted, grouped, joined, seconds};
+use crate::model::{Audited, Fate, GroupMetric, MetricId, Window};
+use crate::ordering::Order;
+use crate::record::apps::WireCounts;
+use crate::record::effects::FindingKind;
+
+const FAILED: MetricId = MetricId::Records(Fate::Failed);
+
+/// One problem for each flow or client, and each way in which its records were harmed. Those of flows come first.
+pub(super) fn find(analysis: &Analysis, findings: &Findings) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for flow in &findings.flows {
+        for (kind, how) in flow.broken_kinds.iter().zip(&flow.broken) {
+            problems.push(of_flow(flow, *kind, how));
+        }
+        if let Some(duplicated @ 1..) = flow.counts.duplicated
+            && !flow.is_exactly_once
+        {
+            let how = format!("{} had more than one output", counted(duplicated as usize, "input"));
+            problems.push(of_flow(flow, FindingKind::Duplicated, &how));
+        }
+    }
+    for client in findings.clients() {
+        for (metric, count) in counts(client, analysis, findings) {
+            if count.at_least > 0 {
+                problems.push(of_client(client, metric, count));
+            }
+        }
+    }
+    for damage in findings.damage.iter().filter(|damage| damage.is_planned) {
+        let mut problem = Problem::new(Kind::Deleted, Vec::from_iter(damage.group.clone()), damage.effect.clone());
+        problem.records = Some(Count::exactly(damage.records));
+        add_causes(&mut problem, vec![damage], findings);
+        problems.push(problem);
+    }
+    problems
+}
+
+/// What the audit, the wire and the client itself show of its records.
+fn counts(client: &str, analysis: &Analysis, findings: &Findings) -> Vec<(MetricId, Count)> {
+    let app = findings.apps.iter().find(|app| app.is_process() && app.name == client);
+    let group = findings.consumer_groups.iter().find(|group| group.name == client);
+    let (audited, is_exact) = match (app, &findings.audit) {
+        (Some(App { audit, .. }), _) => {
+            ([audit.lost, audit.duplicated, audit.out_of_order].map(Option::unwrap_or_default), audit.not_audited.is_none())
+        }
+        (None, Some(audit)) => {
+            let counts = audit.counts(Some(client));
+            ([counts.lost, counts.duplicated, counts.out_of_order], audit.is_complete(Some(client)))
+        }
+        (None, None) => ([0; 3], false),
+    };
+    let [lost, duplicated, reordered] = audited.map(|at_least| Count { at_least, is_exact });
+    let lost = Count { at_least: lost.at_least.saturating_sub(findings.deleted_records(Some(client))), ..lost };
+
+    let skipped = match app {
+        // An application that reports what it reads cannot report the records that were deleted before it got there.
+        Some(app) => Some(app.audit.skipped.filter(|skipped| *skipped > 0).unwrap_or_else(|| {
+            findings.damage.iter().filter(|damage| is_of_client(damage, client, Harm::Skipped)).map(|damage| damage.records).sum()
+        })),
+        None => group.and_then(|group| group.totals.skipped),
+    };
+
+    let key = MetricKey { metric: FAILED, group: Some(client.to_owned()), window: Window::Run };
+    let mut failed = match MetricSource::of(analysis, findings).value_of(&key, &[]) {
+        Ok(count) => Count::exactly(count as u64),
+        Err(Unknown::AtLeast { count, .. }) => Count::at_least(count),
+        Err(_) => Count::UNKNOWN,
+    };
+    // A strict run does not rely on an application's own report of its failures.
+    if let Some(app) = app.filter(|app| analysis.settings.is_strict() && app.rejected() > failed.at_least) {
+        failed = Count::at_least(app.rejected());
+    }
+
+    vec![
+        (MetricId::Audited(Audited::Lost), lost),
+        (MetricId::Group(GroupMetric::Skipped), skipped.into()),
+        (MetricId::Group(GroupMetric::OutputLost), group.and_then(|group| group.output_lost).into()),
+        (FAILED, failed),
+        (MetricId::Audited(Audited::OutOfOrder), reordered),
+        (MetricId::Audited(Audited::Duplicated), duplicated),
+        (
+            MetricId::Group(GroupMetric::OutputDuplicated),
+            group.filter(|group| !group.is_app).and_then(|group| group.output_duplicated).into(),
+        ),
+    ]
+}
+
+fn of_client(client: &str, metric: MetricId, count: Count) -> Problem {
+    let was = if count.at_least == 1 { "was" } else { "were" };
+    let (kind, what) = match metric {
+        MetricId::Audited(Audited::Lost) => (Kind::Lost, format!("{was} lost")),
+        MetricId::Group(GroupMetric::Skipped) => (Kind::Lost, format!("{was} skipped")),
+        MetricId::Group(GroupMetric::OutputLost) => (Kind::Lost, format!("{was} lost in its output")),
+        MetricId::Audited(Audited::OutOfOrder) => (Kind::Reordered, format!("{was} reordered")),
+        MetricId::Audited(Audited::Duplicated) => (Kind::Duplicated, format!("{was} duplicated")),
+        MetricId::Group(GroupMetric::OutputDuplicated) => (Kind::Duplicated, format!("{was} duplicated in its output")),
+        _ => (Kind::Failed, "failed".to_owned()),
+    };
+    let effect = format!("{} of `{client}` {what}", count.records());
+    Problem { key: Key::Records(metric, client.to_owned()), records: Some(count), ..Problem::of_client(kind, client, effect) }
+}
+
+fn of_flow(flow: &Flow, finding_kind: FindingKind, how: &str) -> Problem {
+    let findings = Vec::from_iter(flow.findings.iter().filter(|finding| finding.records.kind == finding_kind));
+    let first_ms = findings.iter().filter_map(|finding| finding.records.first_ms).min();
+    let last_ms = findings.iter().filter_map(|finding| finding.records.last_ms).max();
+    let sent = match first_ms.zip(last_ms) {
+        Some((first_ms, last_ms)) => format!(", sent from {} to {} s", seconds(first_ms * 1_000), seconds(last_ms * 1_000)),
+        None => String::new(),
+    };
+    let in_flow = format!("in the flow `{}`, {how}", flow.name);
+    let (kind, count, effect) = match (finding_kind, flow.counts.missing) {
+        (FindingKind::Missing, Some(missing)) if !flow.may_be_filter && !flow.apps.is_empty() => {
+            let (apps, inputs) = (joined(&flow.apps, "` and `"), counted(flow.counts.inputs.unwrap_or(0) as usize, "record"));
+            (Kind::Lost, Some(missing), format!("`{apps}` lost {} of {inputs}{sent}", grouped(missing)))
+        }
+        (FindingKind::Missing, missing) => (Kind::Lost, missing, in_flow),
+        (FindingKind::Duplicated, _) => (Kind::Duplicated, flow.counts.duplicated, in_flow + &sent),
+        (FindingKind::OutOfOrder, _) => (Kind::Reordered, flow.counts.out_of_order, in_flow + &sent),
+        _ => (Kind::NotMet, flow.counts.unexpected, in_flow),
+    };
+    let mut problem = Problem::new(kind, flow.apps.clone(), effect);
+    problem.key = Key::Flow(flow.name.clone(), finding_kind);
+    problem.records = Some(count.into());
+    for finding in findings {
+        if let Some(incident) = finding.incident {
+            problem.attribute(incident, finding.records.count);
+        }
+    }
+    problem
+}
+
+/// Adds the steps, causes and fixes. The problem of a flow takes in those of its applications that can be about the same records.
+pub(super) fn explain(problems: Vec<Problem>, findings: &Findings) -> Vec<Problem> {
+    let mut merged: Vec<(Problem, Vec<&Damage>)> = Vec::new();
+    for problem in problems {
+        let damage = Vec::from_iter(findings.damage.iter().filter(|damage| explains(damage, &problem)));
+        match merged.iter_mut().find(|(flow, _)| includes(flow, &problem)) {
+            Some((flow, damage_of_flow)) => {
+                flow.reasons.extend(problem.reasons);
+                flow.observations.extend(problem.observations);
+                damage_of_flow.extend(damage);
+            }
+            None => merged.push((problem, damage)),
+        }
+    }
+    let mut explained = Vec::new();
+    for (mut problem, damage) in merged {
+        add_causes(&mut problem, damage, findings);
+        explained.push(problem);
+    }
+    explained
+}
+
+fn includes(flow: &Problem, part: &Problem) -> bool {
+    // An output that was never written is missing too.
+    let kind = if part.kind == Kind::Failed { Kind::Lost } else { part.kind };
+    matches!((&flow.key, &part.key), (Key::Flow(..), Key::Records(..)))
+        && flow.kind == kind
+        && flow.shares_client(part)
+        && flow.proven_records() >= part.proven_records()
+}
+
+fn is_of_client(damage: &Damage, client: &str, harm: Harm) -> bool {
+    damage.kind == harm && damage.flow.is_none() && !damage.is_planned && damage.group.as_deref() == Some(client)
+}
+
+fn explains(damage: &Damage, problem: &Problem) -> bool {
+    match &problem.key {
+        Key::Records(metric, client) => *metric == damage.kind.metric() && is_of_client(damage, client, damage.kind),
+        Key::Flow(name, FindingKind::Missing) => damage.flow.as_ref() == Some(name) && damage.kind == Harm::Lost,
+        Key::Flow(name, FindingKind::Duplicated) => damage.flow.as_ref() == Some(name) && damage.kind == Harm::Duplicated,
+        _ => false,
+    }
+}
+
+fn add_causes(problem: &mut Problem, mut all_damage: Vec<&Damage>, findings: &Findings) {
+    all_damage.order_by_key(|damage| Reverse(damage.records));
+    let incident = |number: u32| findings.incidents.iter().find(|incident| incident.incident == number);
+    if let Some(largest) = problem.incidents.iter().max_by_key(|share| share.records).and_then(|share| incident(share.incident)) {
+        problem.observe_step(largest);
+    }
+    let is_of_flow = matches!(problem.key, Key::Flow(..));
+    let mut causes = Vec::new();
+    for damage in &all_damage {
+        if let Some(likeliest) = damage.incidents.first().and_then(|number| incident(*number)) {
+            problem.observe_step(likeliest);
+        }
+        // A flow knows the times of its records. Of several possible incidents, none gets the others' records.
+        if let [only] = damage.incidents[..]
+            && !is_of_flow
+        {
+            problem.attribute(only, damage.records);
+        }
+        let is_whole = damage.records == problem.proven_records() && all_damage.len() == 1;
+        match damage.cause {
+            DamageCause::Unknown => {
+                if !is_whole || is_of_flow {
+                    problem.observe(None, &damage.effect);
+                }
+                problem.observe(None, &damage.why);
+            }
+            _ if is_whole => causes.push(damage.why.clone()),
+            _ => causes.push(format!("{} because {}", damage.effect, damage.why)),
+        }
+        problem.fixes.extend(damage.advice.iter().cloned());
+    }
+    if !causes.is_empty() {
+        problem.cause = Some(causes.join("; "));
+    }
+}
+
+/// For the worst problem of a flow, if it has no cause: what the wire shows of the application's writes, and who shares its group.
+pub(super) fn observe_outputs(problems: &mut [Problem], app: &App, findings: &Findings) {
+    let name = &app.name;
+    let is_alone = |clients: &[String]| clients == std::slice::from_ref(name);
+    if !findings.flows.iter().any(|flow| flow.to.is_some() && is_alone(&flow.apps) && flow.verdict != Verdict::Pass) {
+        return;
+    }
+    let is_of_outputs = |problem: &Problem| matches!(problem.kind, Kind::Lost | Kind::Reordered | Kind::Duplicated | Kind::Unknown);
+    let worst = problems.iter_mut().find(|problem| is_alone(&problem.clients) && is_of_outputs(problem));
+    let Some(problem) = worst.filter(|problem| problem.cause.is_none()) else { return };
+
+    let group_of = |app: &App| app.work.as_ref()?.group.as_ref()?.id.clone();
+    if let Some(group) = group_of(app) {
+        for other in findings.apps.iter().filter(|other| other.name != *name && group_of(other).as_ref() == Some(&group)) {
+            problem.observe(None, format!("`{name}` and `{}` were both in the group {group}", other.name));
+        }
+    }
+    if app.has_unseen_outages() || app.is_unmeasured() {
+        return;
+    }
+    let WireCounts { rejected_batches, unanswered_batches, acknowledged, .. } = app.counts;
+    let text = if !app.counts.requests.contains_key("Produce") {
+        format!("`{name}` sent no Produce request")
+    } else if rejected_batches + unanswered_batches == 0 {
+        format!("the brokers acknowledged {} of `{name}`, and rejected none", counted(acknowledged as usize, "record"))
+    } else {
+        let noun = if rejected_batches == 1 { "batch" } else { "batches" };
+        format!("`{name}` got an error for {} {noun}, and no response for {}", grouped(rejected_batches), grouped(unanswered_batches))
+    };
+    problem.observe(None, text);
+}
