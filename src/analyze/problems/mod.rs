@@ -20,6 +20,7 @@ use super::Analysis;
 use super::findings::Findings;
 use super::verdict::{Class, Damage, Reason};
 use crate::ordering::Order;
+use crate::record::course::Watched;
 
 /// What a brief block has of a problem, beside its step.
 pub(crate) const OBSERVATIONS_MAX: usize = 3;
@@ -40,7 +41,7 @@ pub(super) fn complete(mut problems: Vec<Problem>, reasons: &[Reason], analysis:
         add_reason(&mut problems, position, reason, findings);
     }
     let mut problems = records::explain(problems, findings);
-    if findings.watch.as_ref().is_some_and(|watch| watch.is_early()) {
+    if findings.watch.as_ref().is_some_and(Watched::is_early) {
         problems.push(Problem::new(Kind::EndedEarly, Vec::new(), "it ended early".to_owned()));
     }
     problems.extend(apps::not_exposed(&findings.apps));

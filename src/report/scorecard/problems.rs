@@ -119,7 +119,7 @@ impl SuiteProblem {
             block.step = Some(Observation::new(at_ms, joined(self.faults.iter().map(share), ", ")));
         }
         if all_runs > 1 {
-            block.effect += &format!(" ({}, the worst of {} of {all_runs} runs)", self.run, self.runs);
+            block.effect += &format!(" (in {} of {all_runs} runs; this is {})", self.runs, self.run);
         }
         block
     }

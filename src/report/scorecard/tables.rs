@@ -106,10 +106,16 @@ impl BugScore {
 impl FaultScore {
     /// The worst outcome, or the median outage.
     pub(super) fn summary(&self, runs: usize) -> String {
+        if self.crashes > 0 {
+            return format!("crash{}", share(self.crashes, runs));
+        }
+        if let Some(lost) = self.lost {
+            return format!("lost {}", grouped(lost));
+        }
+        if self.hangs > 0 {
+            return format!("hang{}", share(self.hangs, runs));
+        }
         match self.outage_ms {
-            _ if self.crashes > 0 => format!("crash{}", share(self.crashes, runs)),
-            _ if self.lost.is_some() => format!("lost {}", grouped(self.lost.unwrap_or_default())),
-            _ if self.hangs > 0 => format!("hang{}", share(self.hangs, runs)),
             Some(outage) => span_ms(outage.median),
             None if self.verdict == Some(Verdict::Unknown) => UNKNOWN.to_owned(),
             None => "-".to_owned(),

@@ -9,7 +9,7 @@ use super::order::Role;
 use super::state::{State, states};
 use crate::analyze::compare::gate::GateSubject;
 use crate::analyze::problems::Kind;
-use crate::analyze::verdict::{NOT_AUDITED, classes};
+use crate::analyze::verdict::{Class, Damage, NOT_AUDITED, classes};
 use crate::digits::joined;
 use crate::model::Window;
 use crate::report::replay::Replay;
@@ -75,6 +75,12 @@ fn problems(replay: &Replay) -> BTreeMap<String, String> {
         let is_proven = problem.reasons.iter().any(|position| classes[*position].is_proven(&classes));
         if is_proven || matches!(problem.kind, Kind::Lost | Kind::ClientBug) {
             gated.entry(format!("{:?}", problem.key)).or_insert_with(|| problem.effect.clone());
+        }
+        // A known loss can newly exceed the limit that the plan has set on it.
+        for position in problem.reasons.iter().filter(|position| classes[**position] == Class::Damage(Damage::Expectation)) {
+            if problem.kind == Kind::Lost {
+                gated.insert(format!("limit of {:?}", problem.key), findings.reasons[*position].clone());
+            }
         }
     }
     gated
