@@ -79,7 +79,7 @@ fn a_chart_is_on_the_first_screen_and_those_of_applications_share_the_timeline_a
 fn the_worst_problem_is_on_the_first_screen_beside_its_timeline() {
     let Some(mut browser) = start() else { return };
     for (name, words, has_fix) in [
-        ("six-applications", "although its writes had been unacknowledged", false),
+        ("six-applications", "failed with NOT_ENOUGH_REPLICAS", false),
         ("missing-codec", "Snappy compression not implemented", false),
         ("offsets-one-replica", "has 1 replica", true),
     ] {
