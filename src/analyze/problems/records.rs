@@ -196,8 +196,13 @@ fn add_causes(problem: &mut Problem, mut all_damage: Vec<&Damage>, findings: &Fi
     let is_of_flow = matches!(problem.key, Key::Flow(..));
     let mut causes = Vec::new();
     for damage in &all_damage {
-        if let Some(likeliest) = damage.incidents.first().and_then(|number| incident(*number)) {
-            problem.observe_step(likeliest);
+        // Positions in the log and the times of a flow show which of several incidents has most records. Retries do not.
+        let is_app = findings.apps.iter().any(|app| app.is_process() && damage.group.as_ref() == Some(&app.name));
+        let is_dated = damage.flow.is_some() || (!is_app && matches!(damage.kind, Harm::Lost | Harm::Skipped));
+        if let Some(first) = damage.incidents.first().and_then(|number| incident(*number))
+            && (is_dated || damage.incidents.len() == 1)
+        {
+            problem.observe_step(first);
         }
         // A flow knows the times of its records. Of several possible incidents, none gets the others' records.
         if let [only] = damage.incidents[..]

@@ -71,3 +71,13 @@ fn a_steady_writer_that_gives_up_has_a_shortfall_and_no_loss() {
     assert!(first["kind"] == "shortfall" && (65..=85).contains(&first["estimated_records"].as_u64().unwrap()), "{first}");
     assert!(summary("dropped-sends", &[]).contains(" Failed Lost "));
 }
+
+#[test]
+fn a_loss_without_a_position_is_not_given_to_one_of_several_elections() {
+    // sarama wrote with acks=1. Its log has 347 offsets that were acknowledged twice, from the freeze and the isolation, and none from
+    // the kill before them. The recording has only the events of this application and of the cluster.
+    let run = report(unpack("several-elections").path());
+    let problems = run["problems"].as_array().unwrap();
+    let loss = problems.iter().find(|problem| problem["kind"] == "lost" && problem["clients"] == json!(["sarama"])).unwrap();
+    assert_eq!((&loss["incidents"], &loss["step"]), (&json!([]), &Value::Null), "{loss}");
+}

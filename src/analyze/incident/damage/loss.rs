@@ -1,5 +1,7 @@
 //! Finds the cause of lost records from their position in the log, the elections and the restarts of their leaders.
 
+use std::collections::BTreeSet;
+
 use super::model::{DamageCause, Harm};
 use super::{DamageBuilder, DamageFinding};
 use crate::analyze::Analysis;
@@ -69,7 +71,20 @@ impl<'a> Loss<'a> {
 
 impl DamageBuilder<'_> {
     pub(super) fn explain_loss(&self, loss: &Loss<'_>, records: u64) -> DamageFinding {
-        let (cause, at_us, why) = self.cause_of(loss);
+        let (cause, mut at_us, mut why) = self.cause_of(loss);
+        // Without their position in the log, nothing tells in which of several incidents an election removed them.
+        let incidents = loss.elections.iter().filter_map(|election| self.incident_at(millis(election.at_us)));
+        let incidents = BTreeSet::from_iter(incidents.map(|incident| incident.incident)).len();
+        if loss.place.is_none() && incidents > 1 {
+            match cause {
+                DamageCause::AcksBeforeReplication => {
+                    (at_us, why) = (None, "they were acknowledged before a later leader had replicated them".to_owned());
+                }
+                DamageCause::Unknown => (at_us, why) = (None, format!("its partitions got new leaders during {incidents} incidents")),
+                DamageCause::NoAcks => at_us = None,
+                _ => {}
+            }
+        }
         DamageFinding {
             partition: loss.partition.clone(),
             incidents: at_us.and_then(|at_us| self.incident_at(millis(at_us))).map(|incident| incident.incident).into_iter().collect(),
