@@ -213,7 +213,7 @@ bench-proxy: setup ## benchmark the protocol-aware proxy; CHAOS_BENCH_TOXIPROXY 
 	cargo bench $(LOCKED) --all-features --bench proxy
 
 .PHONY: scorecard
-scorecard: setup build ## run "chaos suite" three times on the example clients; rewrites results/clients (10 minutes after the build)
+scorecard: setup build ## run "chaos suite" three times on the example clients; rewrites results/clients (12 minutes after the build)
 	scripts/setup examples
 	examples/build
 	rm -rf $(TARGET)/scorecard

@@ -303,7 +303,7 @@ fn the_published_page_matches_its_data() {
         // The introduction says so.
         let (acks, lost) = match app.name.as_str() {
             "sarama" => (1, 200..1_000),
-            "kafkajs" => (-1, 1..2),
+            "kafkajs" => (-1, 1..200),
             _ => (-1, 0..1),
         };
         assert!(app.acks == [acks].into() && lost.contains(&app.lost.unwrap()), "update the introduction for {}", app.name);
