@@ -104,15 +104,19 @@ fn what_the_settings_allow_and_what_arrived_after_a_timeout_pass() {
 }
 
 #[test]
-fn a_strict_run_accepts_no_loss_but_what_retention_has_deleted() {
+fn a_strict_run_accepts_no_loss_but_what_its_own_retention_has_deleted() {
     let with = |plan: &str, place| {
         let sample = run(plan, 20).lost(21_000, 0, "g", 5, (0, 1_000), place);
         result(audited(sample, AuditCounts { lost: 5, ..AuditCounts::default() }))
     };
     let strict = format!("checks = 'strict'\n{}", expecting("records.lost", ">= 0"));
     assert_eq!(with(&strict, WITHIN_EPOCH), (Verdict::Fail, vec!["records_lost"]));
+    let before_start = LostPlace::BeforeStart { log_start_offset: 5 };
     for plan in [&strict, IDEMPOTENT, &expecting("records.lost", "== 0")] {
-        assert_eq!(with(plan, LostPlace::BeforeStart { log_start_offset: 5 }), PASS);
+        let with_retention = format!("{plan}cluster = {{ config = {{ 'log.retention.ms' = 2000 }} }}\n");
+        assert_eq!(with(&with_retention, before_start), PASS);
+        // The plan did not remove them.
+        assert_eq!(with(plan, before_start).0, Verdict::Fail);
     }
 }
 

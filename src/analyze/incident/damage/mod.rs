@@ -227,9 +227,13 @@ impl DamageBuilder<'_> {
         findings
     }
 
-    /// Another user of the cluster can delete a topic too.
+    /// Another user of the cluster can delete records or a topic too.
     fn is_planned_deletion(&self, cause: DamageCause) -> bool {
-        cause == DamageCause::Retention || (cause == DamageCause::TopicDeleted && !self.analysis.deleted_topics().is_empty())
+        match cause {
+            DamageCause::Retention => self.analysis.settings.removes_old_records(),
+            DamageCause::TopicDeleted => !self.analysis.deleted_topics().is_empty(),
+            _ => false,
+        }
     }
 
     fn complete(&self, finding: DamageFinding, flow: Option<String>) -> Damage {
