@@ -50,6 +50,7 @@ mod processes;
 mod replication;
 mod requesters;
 mod requests;
+mod retention;
 pub mod series;
 mod settings;
 mod spread;

@@ -127,16 +127,6 @@ impl Settings {
         number(self.topic(topic)?.config.get(property.name), self.of_brokers(property))
     }
 
-    /// Whether the plan sets a retention or deletes records. Otherwise, somebody else has moved the start of a log.
-    pub(crate) fn removes_old_records(&self) -> bool {
-        let Some(plan) = &self.plan else { return false };
-        let mut properties = Vec::from_iter(plan.topics.iter().flat_map(|topic| topic.config.keys()));
-        if self.existing().is_none() {
-            properties.extend(plan.cluster.config.keys());
-        }
-        properties.iter().any(|name| name.contains("retention.")) || self.written.get("step").is_some_and(has_removal)
-    }
-
     pub(crate) fn allows_unclean_elections(&self, topic: &str) -> bool {
         let of_brokers = || self.plan.as_ref()?.cluster.config.get(UNCLEAN_ELECTIONS);
         let value = self.topic(topic).and_then(|topic| topic.config.get(UNCLEAN_ELECTIONS)).or_else(of_brokers);
@@ -174,16 +164,6 @@ fn use_actual_values(topics: &mut [TopicSpec], unapplied: &[Unapplied]) {
                 (_, Found::Absent | Found::Unknown(_)) => {}
             }
         }
-    }
-}
-
-fn has_removal(step: &toml::Value) -> bool {
-    match step {
-        toml::Value::Array(steps) => steps.iter().any(has_removal),
-        toml::Value::Table(keys) => {
-            keys.iter().any(|(key, value)| key == "delete-records" || key.contains("retention") || has_removal(value))
-        }
-        _ => false,
     }
 }
 

@@ -416,6 +416,16 @@ mod tests {
     }
 
     #[test]
+    fn an_existing_cluster_gets_no_isolation_unless_it_is_named() {
+        let additions = Additions::default();
+        let on_existing = |faults| Options { faults, existing: Some(&additions), ..Options::default() };
+        let named = [ISOLATION.to_owned()];
+        assert!(why_without_isolation(on_existing(&[])).is_some_and(|why| why.contains("existing cluster")));
+        assert_eq!(why_without_isolation(on_existing(&named)), None);
+        assert_eq!(why_without_isolation(Options::default()), None);
+    }
+
+    #[test]
     fn a_set_leaves_isolation_out_beside_slow_links_but_its_name_does_not() {
         let plan = flow_plan(&["cluster", "slow"]).unwrap();
         assert!(steps_of(&plan, "isolation").is_empty() && !steps_of(&plan, "slow-link").is_empty());

@@ -131,7 +131,8 @@ pub(in crate::report) fn instruction(advice: &Advice) -> String {
     let present = advice.value.as_ref().map_or_else(String::new, |value| format!(" (it is {value})"));
     // A name of several words describes a setting, and cannot be typed.
     let assignment = if setting.contains(' ') { format!("the {setting} to {new_value}") } else { format!("{setting}={new_value}") };
-    format!("Set {assignment}{present}. {change}")
+    let along = if advice.along.is_empty() { String::new() } else { format!(", and {}", advice.along.join(", ")) };
+    format!("Set {assignment}{present}{along}. {change}")
 }
 
 pub(in crate::report) fn sentences(advice: &Advice) -> String {

@@ -61,14 +61,18 @@ pub(crate) fn alerts(variants: &[VariantRuns]) -> Vec<String> {
         ("records.duplicated", "duplicated"),
         ("records.out-of-order", "reordered"),
     ];
-    kinds.into_iter().filter_map(|(metric, what)| integrity(variants, metric, what)).collect()
+    let mut alerts = Vec::from_iter(integrity(variants, "skipped", |run| Some(run.skipped as f64)));
+    for (metric, what) in kinds {
+        let count = |run: &RunMetrics| run.figures.iter().find(|found| found.name.metric == metric && found.name.group.is_none())?.value;
+        alerts.extend(integrity(variants, what, count));
+    }
+    alerts
 }
 
 /// Totals over all runs, including controls and excluded runs: a median would hide a loss in one of them.
-fn integrity(variants: &[VariantRuns], metric: &str, what: &str) -> Option<String> {
-    let count = |run: &RunMetrics| run.figures.iter().find(|found| found.name.metric == metric && found.name.group.is_none())?.value;
+fn integrity(variants: &[VariantRuns], what: &str, count: impl Fn(&RunMetrics) -> Option<f64>) -> Option<String> {
     let of_variant = |variant: &VariantRuns| {
-        let counts: Vec<f64> = variant.runs.iter().filter_map(count).filter(|count| *count > 0.0).collect();
+        let counts: Vec<f64> = variant.runs.iter().filter_map(&count).filter(|count| *count > 0.0).collect();
         let total = value(Unit::Count, counts.iter().sum());
         let runs = if variant.is_control { "controls" } else { "runs" };
         (!counts.is_empty()).then(|| format!("{total} in variant {} ({} of {} {runs})", variant.name, counts.len(), variant.runs.len()))

@@ -55,6 +55,9 @@ pub struct RunMetrics {
     /// It is UNKNOWN only because its audit did not finish.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_only_audit: bool,
+    /// The records that its groups and applications have provably skipped. For an application, the metric is often unknown.
+    #[serde(skip)]
+    pub(crate) skipped: u64,
     /// Every metric, most important first. Names are unique.
     pub figures: Vec<RunMetric>,
     /// Per-second series, used when a variant has a single run. May be empty.
@@ -187,6 +190,7 @@ impl RunMetrics {
             unapplied: Vec::new(),
             is_variant_unapplied: false,
             lacks_only_audit: false,
+            skipped: 0,
             figures: metrics,
             series: Vec::new(),
             latencies: Vec::new(),

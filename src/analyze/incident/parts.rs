@@ -174,6 +174,9 @@ pub(crate) struct Advice {
     /// The value to try; `None` if only the direction is known.
     #[serde(default)]
     pub(crate) new_value: Option<String>,
+    /// The settings that must change with it, such as `acks=all`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) along: Vec<String>,
     pub(crate) change: String,
     pub(crate) trade_off: String,
     /// A shell command that measures the change. `None` if the plan cannot vary the setting.

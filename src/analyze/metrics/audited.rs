@@ -33,7 +33,7 @@ impl Scope<'_> {
         let deleted = if what == Audited::Lost { self.measured.findings.deleted_records(group) } else { 0 };
         let total = (of_producers + self.of_apps(what)?).saturating_sub(deleted);
         match what {
-            Audited::OutOfOrder => self.bounded_by_apps(total, |app| app.audit.out_of_order.is_some()).map(count),
+            Audited::OutOfOrder => self.bounded_by_apps(total, |app| app.audit.out_of_order.is_some(), |flow| flow.keeps_order).map(count),
             _ => Ok(count(total)),
         }
     }

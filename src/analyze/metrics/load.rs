@@ -2,11 +2,12 @@
 
 use super::Unknown;
 use super::scope::{Scope, count, ms, seconds};
-use crate::analyze::apps::model::App;
+use crate::analyze::apps::model::{App, apps_of_flow};
 use crate::analyze::findings::GroupFinding;
 use crate::analyze::load::{GroupLoad, merged};
 use crate::model::{Fate, Quantile, Since};
 use crate::record::apps::APP_ENGINE;
+use crate::record::effects::FlowResult;
 use crate::record::event::Totals;
 use crate::record::histogram::LatencyHistogram;
 
@@ -49,22 +50,25 @@ impl Scope<'_> {
             reported => reported?,
         };
         if is_whole_run {
-            return self.bounded_by_apps(reported.failed + absent + dropped, App::is_verifiable);
+            return self.bounded_by_apps(reported.failed + absent + dropped, App::is_verifiable, |_| true);
         }
         if dropped > 0 || (absent > 0 && reported.indeterminate > 0) {
             let why = "further records are not in the log, and it is unknown in which window they failed".to_owned();
             return Err(Unknown::AtLeast { count: reported.failed, why });
         }
-        self.bounded_by_apps(reported.failed, App::is_verifiable)
+        self.bounded_by_apps(reported.failed, App::is_verifiable, |_| true)
     }
 
-    /// A sum is only a lower bound if it has a writing application whose part is unknown. A flow checks an application's outputs itself.
-    pub(super) fn bounded_by_apps(&self, sum: u64, is_known: impl Fn(&App) -> bool) -> Result<u64, Unknown> {
+    /// A sum is only a lower bound if it has a writing application whose part is unknown, unless a flow checks the same in its outputs.
+    pub(super) fn bounded_by_apps(&self, sum: u64, is_known: fn(&App) -> bool, checks: fn(&FlowResult) -> bool) -> Result<u64, Unknown> {
         let analysis = self.measured.analysis;
+        let mut checked_apps = Vec::new();
+        for flow in analysis.effects.flow_results().iter().filter(|flow| checks(flow)) {
+            checked_apps.extend(apps_of_flow(flow, analysis.apps.iter()));
+        }
         for app in self.groups().filter_map(|group| analysis.apps.process(&group.name)) {
-            let has_flow = analysis.effects.flow_results().iter().any(|flow| flow.apps.contains(&app.name));
-            if app.writes() && !is_known(app) && !has_flow {
-                let why = format!("`{}` does not report it; give the expectation a `group`, or add a flow", app.name);
+            if app.writes() && !is_known(app) && !checked_apps.contains(&app.name) {
+                let why = format!("`{}` does not report it; give the expectation a `group`, or add a flow that checks it", app.name);
                 return Err(Unknown::AtLeast { count: sum, why });
             }
         }

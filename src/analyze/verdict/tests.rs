@@ -10,6 +10,7 @@ use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicPartition};
 use crate::record::audit::{AuditCounts, AuditPartition, LostPlace};
 use crate::record::course::RunEvent;
 use crate::record::event::Event;
+use crate::record::groups::{GroupAudit, GroupEvent, TransactionCounts};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::sample::Sample;
 
@@ -118,6 +119,36 @@ fn a_strict_run_accepts_no_loss_but_what_its_own_retention_has_deleted() {
         // The plan did not remove them.
         assert_eq!(with(plan, before_start).0, Verdict::Fail);
     }
+}
+
+#[test]
+fn a_transaction_that_is_not_atomic_fails_the_run() {
+    for (not_atomic, expected) in [(0, PASS), (1, (Verdict::Fail, vec!["transactions_not_atomic"]))] {
+        let counts = TransactionCounts { committed: 20, not_atomic: Some(not_atomic), ..TransactionCounts::default() };
+        let sample = run(IDEMPOTENT, 20).at(21_000, GroupEvent::Transactions(counts).of("g"));
+        assert_eq!(result(audited(sample, AuditCounts::default())), expected);
+    }
+}
+
+#[test]
+fn duplicated_output_fails_only_a_group_with_transactions() {
+    let has_reason = |keys: &str, duplicated| {
+        let plan =
+            format!("{IDEMPOTENT}consumer-groups = [{{ name = 'copy', engine = 'java', topics = ['orders'], output = 'copies'{keys} }}]\n");
+        let topics = PLAN.replace("}]", "}, { name = 'copies', partitions = 1, replication = 1 }]");
+        let mut sample = run(IDEMPOTENT, 20).started(|run| run.plan_text = format!("{topics}{plan}"));
+        let audit = GroupAudit { output_duplicated: Some(duplicated), output_lost: Some(0), ..GroupAudit::default() };
+        sample = sample.at(-2_000, GroupEvent::Formed { group_id: "copy".to_owned() }.of("copy"));
+        sample = sample.at(21_000, GroupEvent::Audited(audit).of("copy"));
+        if !keys.is_empty() {
+            sample = sample.at(21_000, GroupEvent::Transactions(TransactionCounts::default()).of("copy"));
+        }
+        result(audited(sample, AuditCounts::default())).1.contains(&"records_duplicated")
+    };
+    let transactions = ", transaction = { duration = '1s' }";
+    assert!(has_reason(transactions, 3));
+    assert!(!has_reason(transactions, 0));
+    assert!(!has_reason("", 3));
 }
 
 #[test]

@@ -231,6 +231,17 @@ fn rewording_the_warning_of_a_loss_does_not_clear_the_runs() {
 }
 
 #[test]
+fn skipped_records_lead_although_the_audit_found_no_loss() {
+    let mut variants = variants(6);
+    add(&mut variants, "records.lost", "run", Unit::Count, |_, _| Some(0.0));
+    add(&mut variants, "records.duplicated", "run", Unit::Count, |_, _| Some(0.0));
+    assert!(screen_of(&variants).contains("No records were lost"));
+    variants[1].runs[0].skipped = 95;
+    let screen = screen_of(&variants);
+    assert!(screen.contains("12 runs Records skipped: 95 in variant 600s") && !screen.contains("No records were lost"), "{screen}");
+}
+
+#[test]
 fn a_flow_leads_and_an_unknown_count_clears_nothing() {
     let screen_with = |metrics: &[(&str, [Option<f64>; 2])]| {
         let mut variants = variants(6);

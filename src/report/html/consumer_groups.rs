@@ -14,7 +14,6 @@ use crate::digits::{grouped, span_ms};
 use crate::judge::cause::code;
 use crate::ordering::CollectTree;
 use crate::record::groups::Sample;
-use crate::report::text::table::fitted;
 
 const GROUPS_MAX: usize = 10;
 const PARTITIONS_MAX: usize = 48;
@@ -112,7 +111,7 @@ impl Chart<'_> {
         let lanes = || self.history.owners.iter().take(PARTITIONS_MAX).zip((0..).step_by(LANE));
         html! {
             @for ((name, _), y) in lanes() {
-                text x=(LEFT - 6.0) y=(y + 11) text-anchor="end" { (fitted(name.topic.as_str(), 15)) "/" (name.partition.0) }
+                text x=(LEFT - 6.0) y=(y + 11) text-anchor="end" { (console::truncate_str(name.topic.as_str(), 15, "..")) "/" (name.partition.0) }
             }
             @for (y, (member, during)) in lanes().flat_map(|((_, owners), y)| owners.iter().map(move |owner| (y, owner))).take(MARKS_MAX) {
                 (self.bar(&format!("member-{}", member % COLOURS), during, (y, LANE - 2), &format!("member {member}")))

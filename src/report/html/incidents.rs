@@ -76,6 +76,7 @@ pub(super) fn advice_card(advice: &Advice) -> Markup {
                 @if let Some(value) = &advice.new_value { " = " (truncated(value)) }
                 @if let Some(value) = &advice.value { " " span class="note" { "in this run: " (truncated(value)) } }
             }
+            @if !advice.along.is_empty() { p { "Also set " code { (truncated(&advice.along.join(", "))) } "." } }
             p { (with_code(&advice.change)) }
             p { strong { "Trade-off: " } (with_code(&advice.trade_off)) }
             @if let Some(command) = &advice.command { pre { code { (command) } } }

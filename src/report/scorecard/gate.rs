@@ -4,6 +4,7 @@ use super::input::{App, Run, RunFile};
 use super::score::sanitize;
 use super::{FAULTS, Scorecard};
 use crate::analyze::compare::gate::GateSubject;
+use crate::analyze::problems::Kind;
 use crate::digits::grouped;
 
 /// The metrics that a suite measures for each application. The first one is per fault.
@@ -41,6 +42,12 @@ fn add(file: &RunFile, app: &App, subject: &mut GateSubject) {
     problems.extend(app.lost.filter(|lost| *lost > 0).map(|lost| ("lost".to_owned(), format!("loses {} records", grouped(lost)))));
     problems.extend(app.bugs.iter().map(|bug| (bug.bug.clone(), format!("{}: {}", bug.bug, bug.evidence))));
     problems.extend(app.failures().into_iter().map(|(code, reason)| (code.to_owned(), reason.to_owned())));
+    if app.lower_bounds.contains(&Kind::Lost) {
+        let caveat = "its lost records are known only in part, so their number may have grown".to_owned();
+        if !subject.caveats.contains(&caveat) {
+            subject.caveats.push(caveat);
+        }
+    }
     if is_trusted {
         let flows = Vec::from_iter(file.flows.iter().filter(|flow| flow.apps.contains(&app.name)));
         let missing = if flows.is_empty() { None } else { flows.iter().map(|flow| flow.missing).sum() };

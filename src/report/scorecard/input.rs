@@ -46,6 +46,9 @@ impl Run {
             for (kind, count) in [(Kind::Lost, &mut app.lost), (Kind::Duplicated, &mut app.duplicated)] {
                 if let Some(records) = harmed_records(&file.problems, &app.name, kind) {
                     *count = Some(records.at_least).filter(|records| *records > 0);
+                    if !records.is_exact {
+                        app.lower_bounds.push(kind);
+                    }
                 }
             }
         }
@@ -174,6 +177,9 @@ pub(super) struct App {
     pub(super) duplicated: Option<u64>,
     pub(super) written_without_ack: Option<u64>,
     pub(super) identical: Option<u64>,
+    /// Those of `lost` and `duplicated` that are known only in part.
+    #[serde(skip)]
+    pub(super) lower_bounds: Vec<Kind>,
     /// Groups, and the runs of 0.1.0, have none.
     verdict: Option<Verdict>,
     #[serde(flatten)]

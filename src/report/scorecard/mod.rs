@@ -29,6 +29,7 @@ use serde::Serialize;
 
 pub(crate) use self::input::Run;
 use crate::analyze::findings::Verdict;
+use crate::analyze::problems::Kind;
 use crate::model::suite::{FAULTS, SuiteFault};
 
 /// The content of `scorecard.json`. Field names are an interface.
@@ -86,6 +87,9 @@ struct AppScore {
     written_without_ack: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     identical: Option<u64>,
+    /// Those of `lost` and `duplicated` that some run knows only in part.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    lower_bounds: BTreeSet<Kind>,
     bugs: Vec<BugScore>,
     /// The first crash of each run, trusted or not.
     crashes: Vec<String>,

@@ -136,6 +136,7 @@ fn score(entries: &[AppRun<'_>], included: &[usize]) -> AppScore {
         duplicated: worst(|app| app.duplicated),
         identical: worst(|app| app.identical),
         written_without_ack: worst(|app| app.written_without_ack),
+        lower_bounds: entries.iter().flat_map(|entry| &entry.app.lower_bounds).copied().collect(),
         bugs,
         crashes,
         failures,

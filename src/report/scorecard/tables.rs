@@ -1,7 +1,9 @@
 //! The wording and tables that all formats of a scorecard share.
 
 use super::{AppScore, BugScore, FaultScore, Scorecard};
+use crate::analyze::count::Count;
 use crate::analyze::findings::Verdict;
+use crate::analyze::problems::Kind;
 use crate::digits::{grouped, joined, moment_ms, span_ms};
 use crate::report::text::table::{Table, Titled};
 
@@ -44,6 +46,10 @@ impl Scorecard {
         let median = |median: Option<i64>| count(median.map(i64::unsigned_abs));
         let list = |names: Vec<&str>, empty: &str| if names.is_empty() { empty.to_owned() } else { names.join(", ") };
         for app in &self.apps {
+            let harmed = |records: Option<u64>, kind| match records {
+                Some(at_least) => Count { at_least, is_exact: !app.lower_bounds.contains(&kind) }.to_string(),
+                None => UNKNOWN.to_owned(),
+            };
             table.row([
                 app.name.clone(),
                 list(app.clients.iter().map(String::as_str).collect(), UNKNOWN),
@@ -51,8 +57,8 @@ impl Scorecard {
                 median(app.acknowledged),
                 if has_consumers { median(app.fetched) } else { String::new() },
                 count(app.failed),
-                count(app.lost),
-                count(app.duplicated),
+                harmed(app.lost, Kind::Lost),
+                harmed(app.duplicated, Kind::Duplicated),
                 median(app.metadata_requests),
                 list(app.bugs.iter().map(|bug| bug.bug.as_str()).collect(), if app.trusted_runs == 0 { UNKNOWN } else { "none" }),
             ]);

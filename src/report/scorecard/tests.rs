@@ -89,6 +89,20 @@ fn the_gate_accepts_the_problems_of_the_baseline_and_no_others() {
 }
 
 #[test]
+fn a_loss_that_is_known_only_in_part_stays_a_lower_bound() {
+    for (is_exact, lost, verdict) in [(true, "5", Verdict::Pass), (false, "at least 5", Verdict::Unknown)] {
+        let mut lossy = run();
+        lossy["problems"] = json!([{
+            "kind": "lost", "clients": ["app"], "records": {"at_least": 5, "is_exact": is_exact},
+            "effect": "", "observations": [], "fixes": [], "reasons": []
+        }]);
+        let subjects = super::gate::subjects(&[Run::parse(1, &lossy.to_string()).unwrap()]);
+        assert_eq!(score(&[lossy]).totals().table.rows()[0][6], lost);
+        assert_eq!(Gate::of(&subjects, &subjects, &[]).verdict(), verdict);
+    }
+}
+
+#[test]
 fn a_hang_or_crash_in_one_run_fails() {
     let (mut hung, mut crashed) = (run(), run());
     hung["apps"][0]["incidents"][7]["never_recovered"] = json!(6);

@@ -145,13 +145,6 @@ fn length(text: &str) -> usize {
     text.chars().count()
 }
 
-pub(crate) fn fitted(cell: &str, width: usize) -> String {
-    if length(cell) <= width {
-        return cell.to_owned();
-    }
-    cell.chars().take(width.saturating_sub(2)).chain("..".chars()).collect()
-}
-
 /// Appends a section, unless `body` is empty.
 pub(crate) fn push_section(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
     if !body.is_empty() {

@@ -11,7 +11,9 @@ use super::state::states;
 use super::{CompareError, metrics, seconds};
 use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
 use crate::analyze::findings::{CheckFinding, Verdict};
+use crate::analyze::problems::Problem;
 use crate::analyze::verdict;
+use crate::model::{GroupMetric, MetricId};
 use crate::ordering::{CollectTree, Order};
 use crate::record::unapplied::TopicSetting;
 use crate::report::replay::{Replay, ReplayError};
@@ -84,11 +86,17 @@ pub(super) fn run_metrics(folder: &Path, order: u32, common_plan_sha256: Option<
         unapplied: run.unapplied.clone(),
         is_variant_unapplied: false,
         lacks_only_audit: verdict::lacks_only_audit(replay.findings().reason_codes.iter().map(|code| code.name)),
+        skipped: skipped_records(&replay.findings().problems),
         figures: metrics,
         series: Vec::new(),
         latencies,
     };
     Ok((metrics, run.seed))
+}
+
+fn skipped_records(problems: &[Problem]) -> u64 {
+    let skips = problems.iter().filter(|problem| problem.key.metric() == Some(MetricId::Group(GroupMetric::Skipped)));
+    skips.map(Problem::proven_records).sum()
 }
 
 /// Describes the first step that did not take effect as planned.

@@ -17,6 +17,14 @@ pub(in crate::analyze) struct VariedKey {
     to: String,
 }
 
+impl VariedKey {
+    /// Such as `acks=all`. A Kafka property has its own name, and any other key its path in the plan.
+    fn assignment(&self) -> String {
+        let name = self.path.split_once(".config.").map_or(self.path.as_str(), |(_, property)| property.trim_matches('"'));
+        format!("{name}={}", self.to)
+    }
+}
+
 /// A setting, its value in this run, the value to try, and the arguments of `--vary` and `--along` that change it.
 pub(in crate::analyze) struct Trial {
     pub(in crate::analyze) setting: &'static str,
@@ -38,6 +46,7 @@ impl Trial {
 
     pub(in crate::analyze) fn advice(self, settings: &Settings, change: &str, trade_off: &str) -> Advice {
         let Self { setting, value, new_value, changes } = self;
+        let along = changes.iter().skip(1).map(VariedKey::assignment).collect();
         let changes = Vec::from_iter(changes.iter().map(|VariedKey { path, from, to }| format!("{path}={from},{to}")));
         // A comparison can neither reconfigure an existing cluster nor repeat the faults of a watch run.
         let is_fixed = settings.existing().is_some() && changes.iter().any(|change| change.starts_with("cluster."));
@@ -49,7 +58,7 @@ impl Trial {
             let varied: Vec<String> = changes.iter().map(|change| shell_quote(&unprefixed(change))).collect();
             format!("chaos compare {path}{} --vary {}{}", overrides(text, &changes), varied.join(" --along "), additions(settings, text))
         });
-        Advice { setting: setting.to_owned(), value, new_value, change: change.to_owned(), trade_off: trade_off.to_owned(), command }
+        Advice { setting: setting.to_owned(), value, new_value, along, change: change.to_owned(), trade_off: trade_off.to_owned(), command }
     }
 }
 
@@ -128,6 +137,17 @@ pub(in crate::analyze) fn entry(list: &str, name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_fix_names_the_settings_that_must_change_with_it() {
+        let changes = vec![
+            change("producers.p.config.\"enable.idempotence\"", false, true),
+            change("producers.p.config.\"acks\"", 1, "all"),
+            change("cluster.nodes", 1, 3),
+        ];
+        let advice = Trial::new("enable.idempotence", None, changes).advice(&Settings::default(), "", "");
+        assert_eq!((advice.new_value.as_deref(), advice.along.join(" ").as_str()), (Some("true"), "acks=all cluster.nodes=3"));
+    }
 
     #[test]
     fn a_suggested_comparison_repeats_the_overrides_that_it_does_not_vary() {

@@ -7,7 +7,8 @@ use super::{DamageBuilder, DamageFinding};
 use crate::analyze::Analysis;
 use crate::analyze::apps::model::App;
 use crate::analyze::audit::{Election, LossAtPosition, Restart};
-use crate::ids::TopicPartition;
+use crate::analyze::retention;
+use crate::ids::{TopicName, TopicPartition};
 use crate::ordering::Order;
 use crate::record::audit::LostPlace;
 use crate::record::files::millis;
@@ -24,6 +25,8 @@ pub(super) struct Loss<'a> {
     due_us: (Option<i64>, Option<i64>),
     /// `None`: all in-sync replicas, or unknown.
     acks: Option<i16>,
+    /// Their topic. For an application, one of its topics that was deleted.
+    topic: Option<TopicName>,
     /// When their topic was deleted.
     deleted_us: Option<i64>,
 }
@@ -49,6 +52,7 @@ impl<'a> Loss<'a> {
             elections: all.iter().filter(is_between).filter(|election| election.epoch.0 > 0).copied().collect(),
             due_us,
             acks: acks.filter(|acks| *acks >= 0),
+            topic: Some(partition.topic.clone()),
             deleted_us: analysis.audit.deleted_at(&partition.topic),
         }
     }
@@ -57,6 +61,7 @@ impl<'a> Loss<'a> {
         let mut elections = Vec::from_iter(app.topics.iter().flat_map(|topic| analysis.audit.elections_in(topic)));
         elections.order_by_key(|(_, election)| election.at_us);
         elections.retain(|(_, election)| election.epoch.0 > 0);
+        let deleted = app.topics.iter().find_map(|topic| Some((topic, analysis.audit.deleted_at(topic)?)));
         Self {
             group: &app.name,
             partition: elections.iter().find(|(_, election)| election.is_unclean).map(|(partition, _)| (*partition).clone()),
@@ -64,32 +69,43 @@ impl<'a> Loss<'a> {
             elections: elections.into_iter().map(|(_, election)| election).collect(),
             due_us: (None, None),
             acks: app.acks.iter().copied().find(|acks| *acks >= 0),
-            deleted_us: app.topics.iter().find_map(|topic| analysis.audit.deleted_at(topic)),
+            topic: deleted.map(|(topic, _)| topic.clone()),
+            deleted_us: deleted.map(|(_, at_us)| at_us),
         }
     }
 }
 
 impl DamageBuilder<'_> {
     pub(super) fn explain_loss(&self, loss: &Loss<'_>, records: u64) -> DamageFinding {
-        let (cause, mut at_us, mut why) = self.cause_of(loss);
-        // Without their position in the log, nothing tells in which of several incidents an election removed them.
-        let incidents = loss.elections.iter().filter_map(|election| self.incident_at(millis(election.at_us)));
-        let incidents = BTreeSet::from_iter(incidents.map(|incident| incident.incident)).len();
-        if loss.place.is_none() && incidents > 1 {
-            match cause {
-                DamageCause::AcksBeforeReplication => {
-                    (at_us, why) = (None, "they were acknowledged before a later leader had replicated them".to_owned());
-                }
-                DamageCause::Unknown => (at_us, why) = (None, format!("its partitions got new leaders during {incidents} incidents")),
-                DamageCause::NoAcks => at_us = None,
-                _ => {}
-            }
-        }
+        let (cause, at_us, why) = self.cause_of(loss);
         DamageFinding {
             partition: loss.partition.clone(),
             incidents: at_us.and_then(|at_us| self.incident_at(millis(at_us))).map(|incident| incident.incident).into_iter().collect(),
+            is_planned: loss.topic.as_ref().is_some_and(|topic| self.is_planned_deletion(cause, topic)),
             ..DamageFinding::new(Harm::Lost, cause, records, Some(loss.group), &why)
         }
+    }
+
+    /// Another user of the cluster can delete records or a topic too.
+    fn is_planned_deletion(&self, cause: DamageCause, topic: &TopicName) -> bool {
+        let analysis = self.analysis;
+        match cause {
+            DamageCause::Retention => {
+                let warm_up = analysis.settings.plan.as_ref().map_or(0, |plan| plan.phases.warmup.as_millis() as i64);
+                retention::can_remove_records(&analysis.settings, topic.as_str(), warm_up + millis(analysis.last_us))
+            }
+            DamageCause::TopicDeleted => analysis.deleted_topics().contains_key(topic),
+            _ => false,
+        }
+    }
+
+    /// The number of incidents with an election that could have removed the records. A position in the log leaves no such doubt.
+    fn candidate_incidents(&self, loss: &Loss<'_>) -> usize {
+        if loss.place.is_some() {
+            return 1;
+        }
+        let incidents = loss.elections.iter().filter_map(|election| self.incident_at(millis(election.at_us)));
+        BTreeSet::from_iter(incidents.map(|incident| incident.incident)).len()
     }
 
     /// The cause, the time of its event, and what was observed. The most specific evidence is checked first.
@@ -111,6 +127,7 @@ impl DamageBuilder<'_> {
         };
         let restart = self.analysis.audit.restarts().iter().filter(has_led_again).max_by_key(|restart| restart.lost_whole_disk);
         let (unclean, first) = (loss.elections.iter().find(|election| election.is_unclean), loss.elections.first());
+        let incidents = self.candidate_incidents(loss);
         match (restart, unclean, first) {
             (Some(&Restart { node, at_us, lost_whole_disk: Some(true) }), ..) => {
                 (DamageCause::DiskReplaced, Some(at_us), format!("broker {node} became the leader again with an empty disk"))
@@ -125,8 +142,13 @@ impl DamageBuilder<'_> {
             }
             _ if loss.acks == Some(0) => {
                 let why = "with acks=0 the producer does not learn that a write has failed".to_owned();
-                (DamageCause::NoAcks, first.map(|election| election.at_us).or(loss.due_us.1), why)
+                let at_us = first.map(|election| election.at_us).or(loss.due_us.1);
+                (DamageCause::NoAcks, at_us.filter(|_| incidents <= 1), why)
             }
+            (None, ..) if incidents > 1 && loss.acks.is_some() => {
+                (DamageCause::AcksBeforeReplication, None, "they were acknowledged before a later leader had replicated them".to_owned())
+            }
+            _ if incidents > 1 => (DamageCause::Unknown, None, format!("its partitions got new leaders during {incidents} incidents")),
             (Some(&Restart { node, at_us, .. }), ..) => {
                 (DamageCause::Unknown, Some(at_us), format!("broker {node} had restarted, and then became the leader{of_partition}"))
             }

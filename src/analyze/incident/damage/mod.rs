@@ -45,6 +45,8 @@ struct DamageFinding {
     group: Option<String>,
     partition: Option<TopicPartition>,
     incidents: Vec<u32>,
+    /// The plan itself has deleted the records.
+    is_planned: bool,
     /// The rest of a sentence after "because". Without a cause, an observation or nothing.
     why: String,
 }
@@ -52,7 +54,8 @@ struct DamageFinding {
 impl DamageFinding {
     /// Without a partition and incidents.
     fn new(kind: Harm, cause: DamageCause, records: u64, group: Option<&str>, why: &str) -> Self {
-        Self { kind, cause, records, group: group.map(str::to_owned), partition: None, incidents: Vec::new(), why: why.to_owned() }
+        let group = group.map(str::to_owned);
+        Self { kind, cause, records, group, partition: None, incidents: Vec::new(), is_planned: false, why: why.to_owned() }
     }
 }
 
@@ -92,10 +95,10 @@ impl DamageBuilder<'_> {
 
     /// One finding per group and cause, with the partition and reason of its largest part.
     fn losses(&self) -> Vec<DamageFinding> {
-        let mut parts: BTreeMap<(&str, DamageCause), Vec<DamageFinding>> = BTreeMap::new();
+        let mut parts: BTreeMap<(&str, DamageCause, bool), Vec<DamageFinding>> = BTreeMap::new();
         for lost in self.analysis.audit.lost_by_position() {
             let finding = self.explain_loss(&Loss::of_producers(self.analysis, &lost), lost.records);
-            parts.entry((lost.group, finding.cause)).or_default().push(finding);
+            parts.entry((lost.group, finding.cause, finding.is_planned)).or_default().push(finding);
         }
         let merged = |mut parts: Vec<DamageFinding>| {
             parts.order_by_key(|part| Reverse(part.records));
@@ -227,22 +230,12 @@ impl DamageBuilder<'_> {
         findings
     }
 
-    /// Another user of the cluster can delete records or a topic too.
-    fn is_planned_deletion(&self, cause: DamageCause) -> bool {
-        match cause {
-            DamageCause::Retention => self.analysis.settings.removes_old_records(),
-            DamageCause::TopicDeleted => !self.analysis.deleted_topics().is_empty(),
-            _ => false,
-        }
-    }
-
     fn complete(&self, finding: DamageFinding, flow: Option<String>) -> Damage {
         let case = Case::new(self.analysis, finding.group.as_deref().unwrap_or_default(), vec![Proven::Damage(finding.cause)]);
         let advice = Case { partition: finding.partition.clone(), ..case }.advice();
-        let DamageFinding { kind, cause, records, group, partition, incidents, why } = finding;
+        let DamageFinding { kind, cause, records, group, partition, incidents, is_planned, why } = finding;
         let of_group = group.as_ref().map_or_else(String::new, |group| format!(" of `{group}`"));
         let verb = if records == 1 { "was" } else { "were" };
-        let is_planned = kind == Harm::Lost && self.is_planned_deletion(cause);
         let effect =
             format!("{}{of_group} {verb} {}", counted(records as usize, "record"), if is_planned { "deleted" } else { kind.word() });
         let mut explanation = match cause {

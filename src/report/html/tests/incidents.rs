@@ -67,7 +67,8 @@ fn a_fix_stays_text() {
             (incident.name, incident.explanation) = (text(), text());
         }
         let (value, new_value, command) = (Some(text()), Some(text()), Some(text()));
-        findings.problems[0].fixes = vec![Advice { setting: text(), value, new_value, change: text(), trade_off: text(), command }];
+        findings.problems[0].fixes =
+            vec![Advice { setting: text(), value, new_value, along: vec![text()], change: text(), trade_off: text(), command }];
     }));
     let advice = between(&page, "<dd class=\"fix\">", "</dd>");
     assert_eq!((advice.len(), advice[0].matches("&lt;img&gt;").count()), (1, 6));
