@@ -64,14 +64,23 @@ RESULTS_REPEAT ?= 6
 RESULTS_WORK ?= $(TARGET)/results
 
 BASH_SCRIPTS := scripts/optimise-library scripts/clippy-and-compile .ci/run scripts/setup scripts/kubernetes \
-  scripts/action scripts/bench-hunt scripts/build-estimate scripts/dist scripts/same-features \
+  scripts/action scripts/build-estimate scripts/dist scripts/same-features \
   images/kafka/build clients/java/build examples/build
 SH_SCRIPTS := clients/java/run $(addprefix images/kafka/root/, etc/kafka/docker/run \
   $(addprefix opt/kafka/bin/, kafka-run-class.sh log-options make-class-archive tool))
 
+# "make help" lists these first.
+EVERYDAY := setup demo build unit it quick lint test test-full clean
+
 .PHONY: help
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+help:
+	@awk -F ':.*## ' -v everyday='$(EVERYDAY)' ' \
+	  /^[a-z-]+:.*## / { names[++count] = $$1; about[$$1] = $$2 } \
+	  function show(name) { printf "  %-16s %s\n", name, about[name]; delete about[name] } \
+	  END { \
+	    first = split(everyday, listed, " "); for (i = 1; i <= first; i++) show(listed[i]); \
+	    print "\nLess often:"; for (i = 1; i <= count; i++) if (names[i] in about) show(names[i]) \
+	  }' $(firstword $(MAKEFILE_LIST))
 	@printf '\n  KAFKA=%s  KAFKA_TEST_VERSIONS="%s"  PLAN="%s"\n' '$(KAFKA)' '$(KAFKA_TEST_VERSIONS)' '$(PLAN)'
 
 .PHONY: demo
@@ -116,7 +125,7 @@ test-long: live-setup ## test every shipped plan and older Kafka versions; run t
 	scripts/setup flows $(COMPOSE)
 	examples/build confluent-kafka avro schemas spring streams connect
 	$(if $(SKIP_ROOT),@echo 'not root: leaving out the tests named as_root_*')
-	PATH='$(COMPOSE)/bin':"$$PATH" $(LIVE) full::$(ONLY) $(if $(ONLY),,$(LONG))
+	PATH='$(COMPOSE)/bin':"$$PATH" $(LIVE) $(or $(ONLY),full:: $(LONG))
 
 .PHONY: test-build
 test-build: c-toolchain
@@ -127,18 +136,6 @@ live-setup:
 	scripts/setup librdkafka
 	scripts/setup all 4.3.0 3.9.2
 	scripts/setup java 4.3.0
-
-.PHONY: blind
-blind: live-setup ## diagnose 40 faults whose kind is hidden from the analysis (15 minutes)
-	$(LIVE) full::blind::causes
-
-.PHONY: thresholds
-thresholds: c-toolchain ## halve and double the judge's thresholds, and replay the recorded histories (20 minutes)
-	python3 tools/thresholds/sweep.py $(ONLY)
-
-.PHONY: advice
-advice: live-setup ## run the comparison that each piece of advice suggests (45 minutes)
-	$(LIVE) full::blind::advice full::groups::advice full::damage::advice full::limits::advice
 
 .PHONY: torture
 torture: setup ## kill, interrupt, suspend and starve chaos during runs; rewrites results/torture (15 minutes)
@@ -189,28 +186,6 @@ bench-sink: setup ## benchmark the generator, the other clients and the floor ag
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
 	$(BENCH) about --command '$(strip make bench-sink $(MAKEOVERRIDES))' --part sink --out $(BENCH_OUT)
 	$(BENCH) sink --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_SINK_FLAGS)
-
-.PHONY: bench-observers
-bench-observers: setup c-toolchain browser ## benchmark the probes, the metadata log reader, "chaos trace" and report.html
-	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' cargo bench $(LOCKED) --all-features --bench observers
-
-.PHONY: bench-members
-bench-members: setup ## benchmark the throughput and memory of consumer group members
-	cargo bench $(LOCKED) --all-features --bench members
-
-.PHONY: bench-flows
-bench-flows: setup ## benchmark templates against binary records, and the check of a flow of 10 million records
-	cargo bench $(LOCKED) --all-features --bench flows
-
-.PHONY: bench-hunt
-bench-hunt: setup build ## benchmark "chaos hunt" on a Go producer, in ranked and in random order (6 minutes)
-	scripts/setup examples
-	examples/build franz-go
-	scripts/bench-hunt $(CHAOS) --parallel 4 --for 3m -- examples/out/franz-go orders
-
-.PHONY: bench-proxy
-bench-proxy: setup ## benchmark the protocol-aware proxy; CHAOS_BENCH_TOXIPROXY names toxiproxy-server for a comparison
-	cargo bench $(LOCKED) --all-features --bench proxy
 
 .PHONY: scorecard
 scorecard: setup build ## run "chaos suite" three times on the example clients; rewrites results/clients (12 minutes after the build)
@@ -278,7 +253,7 @@ fuzz: c-toolchain ## fuzz the response decoders, the proxy, the readers of recor
 .PHONY: lint
 lint: lint-format c-toolchain ## run rustfmt, shellcheck, clippy with and without features, and rustdoc
 	$(DEV) cargo clippy $(LOCKED) --all-features --all-targets -- -D warnings
-	$(DEV) cargo clippy $(LOCKED) --all-features --test live --bench observers --bench members -- -D warnings
+	$(DEV) cargo clippy $(LOCKED) --all-features --test live -- -D warnings
 	$(DEV) cargo clippy $(LOCKED) --no-default-features --examples -- -D warnings
 	RUSTDOCFLAGS='-D warnings' $(DEV) cargo doc $(LOCKED) --all-features --lib --no-deps --quiet
 
@@ -298,10 +273,6 @@ lint-examples: ## run the linters and type checkers of the example applications 
 	javac -Xlint:all -Werror -d $(TARGET)/catalog tools/catalog/Catalog.java
 	examples/build lint
 
-.PHONY: librdkafka
-librdkafka: c-toolchain
-	cargo build --release $(LOCKED) --features librdkafka
-
 .PHONY: browser
 browser:
 	@scripts/setup browser
@@ -309,7 +280,7 @@ browser:
 # Only asked for where librdkafka is built.
 .PHONY: c-toolchain
 c-toolchain:
-	@$(if $(or $(CARGO_FEATURES),$(filter librdkafka bench conformance fuzz,$(MAKECMDGOALS))),scripts/setup librdkafka)
+	@$(if $(or $(CARGO_FEATURES),$(filter bench conformance fuzz,$(MAKECMDGOALS))),scripts/setup librdkafka)
 
 .PHONY: setup
 setup: c-toolchain ## check Rust and the C toolchain, set up Docker, and pull or build the image for KAFKA
@@ -325,5 +296,5 @@ java: ## build the Java driver for KAFKA, e.g. make java KAFKA=4.3.0
 	@scripts/setup java $(KAFKA)
 
 .PHONY: clean
-clean: build ## remove the containers and networks left by killed runs
-	$(CHAOS) clean
+clean: ## remove the containers and networks left by killed runs, with a chaos that is already built or installed
+	$(firstword $(wildcard $(CHAOS) $(TARGET)/debug/chaos) chaos) clean

@@ -52,11 +52,6 @@ pub mod figures {
     pub use crate::analyze::metrics::{Figure, FigureKey, Unknown};
 }
 
-/// Measures clients from the wire: puts them behind a protocol-aware proxy, and turns its observations into events.
-pub mod wire {
-    pub use crate::engine::traffic::BenchProxy;
-}
-
 /// The results of a comparison as plain values, for the tables and `compare.json`.
 pub mod compare_findings {
     pub use crate::analyze::compare::results::{

@@ -32,7 +32,6 @@ pub(crate) mod traffic;
 mod witness;
 pub(crate) mod workload;
 
-pub use crate::compat::paths::wire;
 
 use std::fmt::Debug;
 use std::sync::Arc;

@@ -46,7 +46,6 @@ mod program;
 mod proofs;
 mod released;
 mod repository;
-mod seams;
 mod services;
 mod shell;
 mod structure;

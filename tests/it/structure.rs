@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use self::paths::{code_of, expand, paths_of};
+use self::paths::{code_of, paths_of};
 
 /// Maximum length of a source file.
 const LINES_MAX: usize = 500;
@@ -235,19 +235,6 @@ fn only_compat_knows_the_released_encodings_and_entry_points() {
         violations.extend(found.map(|name| format!("{}: {name}", file.display())));
     }
     assert_eq!(violations, Vec::<String>::new());
-}
-
-/// The names directly below `used::` that the non-test code of a top-level module refers to, in imports or expressions.
-pub(crate) fn names_used(module: &str, used: &str) -> BTreeSet<String> {
-    let head = format!("{used}::");
-    let mut paths = Vec::new();
-    for (_, text) in sources().iter().filter(|(file, _)| file.starts_with(module) && !is_test(file)) {
-        let code = code_of(without_tests(text));
-        for (start, _) in code.match_indices(&head) {
-            expand(&code[start + head.len()..], "", &mut paths);
-        }
-    }
-    paths.iter().filter_map(|path| path.split("::").next()).filter(|name| *name != "self").map(str::to_owned).collect()
 }
 
 fn is_test(file: &Path) -> bool {

@@ -131,38 +131,3 @@ fn no_proxy(name: &str, error: &io::Error) -> EngineError {
     EngineError::App { app: name.to_owned(), reason: format!("cannot start its proxy: {error}"), is_plan_fault: false }
 }
 
-/// The proxy of an application, outside a run. For `benches/proxy.rs`.
-#[doc(hidden)]
-#[derive(Debug)]
-pub struct BenchProxy {
-    wire: Wire,
-    bootstrap: Vec<HostPort>,
-}
-
-impl BenchProxy {
-    pub fn start(brokers: &[HostPort], clock: &Clock) -> io::Result<Self> {
-        Self::start_with_history(brokers, None, clock)
-    }
-
-    pub fn start_with_history(brokers: &[HostPort], history: Option<&Path>, clock: &Clock) -> io::Result<Self> {
-        let bootstrap = (1..).map(BrokerId).zip(brokers.iter().cloned()).collect();
-        let wire = Wire::with(
-            ProxyConfig { group: "bench".to_owned(), bootstrap, ..ProxyConfig::default() },
-            Role::App,
-            Settings::default(),
-            history,
-            clock,
-        )?;
-        Ok(Self { bootstrap: wire.proxy.bootstrap(Some(0))?, wire })
-    }
-
-    #[must_use]
-    pub fn bootstrap(&self) -> Vec<HostPort> {
-        self.bootstrap.clone()
-    }
-
-    #[must_use]
-    pub fn acknowledged(&self) -> u64 {
-        self.wire.tracker().acknowledged_in_second(0)
-    }
-}

@@ -1,4 +1,4 @@
-//! Records that are written while the metadata log is followed. How soon they are seen is measured by `benches/observers`.
+//! Records that are written while the metadata log is followed.
 
 use kafka_chaos::clock::Clock;
 use kafka_chaos::kafka::admin::Admin;

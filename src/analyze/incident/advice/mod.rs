@@ -73,7 +73,7 @@ struct Rule {
     setting: Setting,
     change: &'static str,
     trade_off: &'static str,
-    /// The scenarios of `make advice` that apply it, each with the setting that is printed there.
+    /// The scenarios of `make test-long ONLY=advice` that apply it, each with the setting that is printed there.
     #[cfg_attr(not(test), expect(dead_code, reason = "a test checks that they exist"))]
     experiments: &'static [(&'static str, &'static str)],
 }

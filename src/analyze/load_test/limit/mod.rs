@@ -106,7 +106,7 @@ impl Evidence<'_> {
         &self.analysis.load_test.observed
     }
 
-    /// A limit with advice. `make advice` applies the changes of each kind that has some.
+    /// A limit with advice. `make test-long ONLY=advice` applies the changes of each kind that has some.
     fn found(&self, kind: LimitKind, evidence: String, setting: &'static str, changes: &[Change], texts: [&str; 2]) -> Limit {
         let value = changes.first().map(|Change(_, from, _)| from.clone());
         let trial = Trial::new(setting, value, changes.iter().map(|Change(path, from, to)| change(path, from, to)).collect());
