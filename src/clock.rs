@@ -3,15 +3,15 @@
 //! Pure code takes a [`Moment`], and I/O code a [`Clock`]. Callers sleep through [`Clock::instant_of`]. The real clock reads tokio's, so
 //! that tokio's paused time drives it in tests.
 
-pub(crate) mod as_micros;
+pub mod as_micros;
 #[cfg(test)]
-pub(crate) mod loopback;
+pub mod loopback;
 
 use std::ops::{Add, Sub};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-pub(crate) const SECOND_US: i64 = 1_000_000;
+pub const SECOND_US: i64 = 1_000_000;
 
 /// A point on the process's monotonic clock, in microseconds since the clock was created. It includes a fixed offset, so that subtracting a
 /// configured age never underflows.
@@ -37,12 +37,12 @@ impl Moment {
 }
 
 /// Whole microseconds, saturating.
-pub(crate) fn micros(span: Duration) -> u64 {
+pub fn micros(span: Duration) -> u64 {
     u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }
 
 /// Whole milliseconds, saturating.
-pub(crate) fn millis(span: Duration) -> u64 {
+pub fn millis(span: Duration) -> u64 {
     u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }
 
@@ -116,7 +116,7 @@ impl Clock {
     }
 
     /// Sleeps until `moment`, or forever if it is `None`.
-    pub(crate) async fn sleep_until(&self, moment: Option<Moment>) {
+    pub async fn sleep_until(&self, moment: Option<Moment>) {
         match moment {
             Some(moment) => tokio::time::sleep_until(self.instant_of(moment)).await,
             None => std::future::pending().await,
@@ -153,7 +153,7 @@ impl Clock {
     }
 
     /// [`Self::unix_time_of`] in microseconds.
-    pub(crate) fn unix_us_of(&self, moment: Moment) -> i64 {
+    pub fn unix_us_of(&self, moment: Moment) -> i64 {
         i64::try_from(self.unix_time_of(moment).as_micros()).unwrap_or(0)
     }
 }

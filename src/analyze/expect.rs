@@ -7,7 +7,7 @@ use crate::model::{Audited, Comparison, Expectation, ExpectationText, Fate, Grou
 use crate::record::event::Event;
 
 /// The event that records an expectation, so that the verdict follows from events alone.
-pub(crate) fn expected(expectation: &Expectation) -> Event {
+pub fn expected(expectation: &Expectation) -> Event {
     Event::Expected {
         metric: expectation.metric.name().to_owned(),
         group: expectation.group.clone(),
@@ -27,7 +27,7 @@ pub(super) fn invalidate(finding: &mut ExpectationFinding, why: String) {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Expected {
+pub struct Expected {
     /// The recorded metric name, which this version may not know.
     name: String,
     metric: Option<MetricId>,
@@ -40,7 +40,7 @@ pub(crate) struct Expected {
 }
 
 impl Expected {
-    pub(crate) fn from_event(event: &Event) -> Option<Self> {
+    pub fn from_event(event: &Event) -> Option<Self> {
         let Event::Expected { metric, group, window, except, comparison, value } = event else { return None };
         Some(Self {
             name: metric.clone(),
@@ -55,7 +55,7 @@ impl Expected {
 
     /// Whether it names this group and sets its acknowledged records, or requires some to fail. The plan then overrides the built-in check
     /// for a group without any acknowledgement.
-    pub(crate) fn covers_acks(&self, group: &str) -> bool {
+    pub fn covers_acks(&self, group: &str) -> bool {
         let applies = match self.metric {
             Some(MetricId::Records(Fate::Ok)) => true,
             Some(MetricId::Records(Fate::Failed | Fate::Indeterminate) | MetricId::RecordsFailedPercent) => !self.allows_zero(),
@@ -65,13 +65,13 @@ impl Expected {
     }
 
     /// Whether it names this group, and can be met only if sends fail: it limits the acknowledged records, or requires others.
-    pub(crate) fn requires_failures(&self, group: &str) -> bool {
+    pub fn requires_failures(&self, group: &str) -> bool {
         let allows_any_acknowledged = self.is_on(MetricId::Records(Fate::Ok)) && !self.is_upper_bound();
         self.covers_acks(group) && !allows_any_acknowledged
     }
 
     /// Whether it is about lost, duplicated, skipped or hanging records, which no lateness of the generator can cause.
-    pub(crate) fn is_about_damage(&self) -> bool {
+    pub fn is_about_damage(&self) -> bool {
         use GroupMetric::{PausedAtEnd, Unread};
         self.is_upper_bound()
             && match self.metric {
@@ -84,25 +84,25 @@ impl Expected {
     }
 
     /// Whether it limits this kind of harm to the group's records.
-    pub(crate) fn covers(&self, harm: Harm, group: Option<&str>) -> bool {
+    pub fn covers(&self, harm: Harm, group: Option<&str>) -> bool {
         self.is_on(harm.metric()) && (self.group.is_none() || self.group.as_deref() == group)
     }
 
-    pub(crate) fn is_on(&self, metric: MetricId) -> bool {
+    pub fn is_on(&self, metric: MetricId) -> bool {
         self.metric == Some(metric)
     }
 
-    pub(crate) fn group(&self) -> Option<&str> {
+    pub fn group(&self) -> Option<&str> {
         self.group.as_deref()
     }
 
     /// Whether it limits a metric over all groups, and `group` alone exceeds the limit.
-    pub(crate) fn is_exceeded_by(&self, group: &str, measured: &MetricSource<'_>) -> bool {
+    pub fn is_exceeded_by(&self, group: &str, measured: &MetricSource<'_>) -> bool {
         let own = Self { group: Some(group.to_owned()), ..self.clone() };
         self.group.is_none() && self.is_upper_bound() && own.check(measured).met == Some(false)
     }
 
-    pub(crate) fn is_upper_bound(&self) -> bool {
+    pub fn is_upper_bound(&self) -> bool {
         self.comparison().is_some_and(|comparison| !comparison.holds(f64::MAX, self.value)) && self.allows_zero()
     }
 
@@ -116,7 +116,7 @@ impl Expected {
     }
 
     /// Whether it names this group and sets how many of its pairs may never recover.
-    pub(crate) fn covers_hangs(&self, group: &str) -> bool {
+    pub fn covers_hangs(&self, group: &str) -> bool {
         let is_of_hangs = |metric| matches!(metric, MetricId::OutageHang | MetricId::Group(GroupMetric::PausedAtEnd));
         self.metric.is_some_and(is_of_hangs) && self.group.as_deref() == Some(group) && self.is_whole_run()
     }
@@ -127,7 +127,7 @@ impl Expected {
     }
 
     /// A metric whose default window is the baseline must also hold after it. Pooling the two would dilute a percentile.
-    pub(crate) fn check(&self, measured: &MetricSource<'_>) -> ExpectationFinding {
+    pub fn check(&self, measured: &MetricSource<'_>) -> ExpectationFinding {
         let Some(metric) = self.metric else { return self.finding(Err(Unknown::Metric)) };
         let measure =
             |window: &Window| measured.value_of(&MetricKey { metric, group: self.group.clone(), window: window.clone() }, &self.except);

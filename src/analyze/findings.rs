@@ -24,7 +24,7 @@ use crate::analyze::labels::Labelled;
 use crate::analyze::layers::results::{LayerFinding, ProbeFinding};
 use crate::analyze::load_test::model::{Backlog, LoadTest, Overload};
 use crate::analyze::metrics::traffic::Traffic;
-pub(crate) use crate::analyze::outage::OutageMetrics;
+pub use crate::analyze::outage::OutageMetrics;
 pub use crate::analyze::outage::OutageMetrics as OutageFigures;
 use crate::analyze::problems::Problem;
 use crate::analyze::spread::Spread;
@@ -73,7 +73,7 @@ impl Verdict {
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Findings {
     /// The worst first. Every view of the run derives from this list.
-    pub(crate) problems: Vec<Problem>,
+    pub problems: Vec<Problem>,
     /// The outcome in one word.
     pub verdict: Verdict,
     /// Why it is not PASS, most severe first.
@@ -123,86 +123,86 @@ pub struct Findings {
     /// End of the run in milliseconds since the start of `steady`; `None`: it was cut off.
     pub ended_ms: Option<i64>,
     /// One for each of the verdict's reasons, in their order.
-    pub(crate) reason_codes: Vec<ReasonCode>,
+    pub reason_codes: Vec<ReasonCode>,
     /// The worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) damage: Vec<Damage>,
+    pub damage: Vec<Damage>,
     /// In order of time.
-    pub(crate) incidents: Vec<Incident>,
+    pub incidents: Vec<Incident>,
     /// Lasting problems of clients that no incident lists.
-    pub(crate) other_changes: Vec<Change>,
-    pub(crate) traffic: Traffic,
-    pub(crate) consumer_errors: Vec<ConsumerError>,
-    pub(crate) consumer_groups: Vec<ConsumerGroup>,
-    pub(crate) apps: Vec<App>,
+    pub other_changes: Vec<Change>,
+    pub traffic: Traffic,
+    pub consumer_errors: Vec<ConsumerError>,
+    pub consumer_groups: Vec<ConsumerGroup>,
+    pub apps: Vec<App>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) flows: Vec<Flow>,
+    pub flows: Vec<Flow>,
     /// Checks and helpers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) commands: Vec<Command>,
+    pub commands: Vec<Command>,
     /// By producer group or consumer group.
-    pub(crate) transactions: BTreeMap<String, TransactionCounts>,
+    pub transactions: BTreeMap<String, TransactionCounts>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) workers: Vec<Worker>,
+    pub workers: Vec<Worker>,
     /// The steps that ran, by the plan's `label`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) step_labels: BTreeMap<String, Labelled>,
+    pub step_labels: BTreeMap<String, Labelled>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) load_test: Option<LoadTest>,
+    pub load_test: Option<LoadTest>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) watch: Option<Watched>,
+    pub watch: Option<Watched>,
     #[serde(skip)]
-    pub(crate) overload: Option<Overload>,
+    pub overload: Option<Overload>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) backlogs: Vec<Backlog>,
+    pub backlogs: Vec<Backlog>,
     #[serde(skip)]
-    pub(crate) main_error: Errors,
+    pub main_error: Errors,
     /// The plan's producers write what an application reads.
     #[serde(skip)]
-    pub(crate) has_feeder: bool,
+    pub has_feeder: bool,
     /// The writers whose losses the plan chose not to check.
     #[serde(skip)]
-    pub(crate) unaudited: Vec<String>,
+    pub unaudited: Vec<String>,
     #[serde(skip)]
-    pub(crate) is_unoptimised: bool,
+    pub is_unoptimised: bool,
     /// Those of the run's warnings that a hunt repeats.
     #[serde(skip)]
-    pub(crate) program_warnings: Vec<String>,
+    pub program_warnings: Vec<String>,
     #[serde(skip)]
-    pub(crate) deleted_topics: BTreeMap<TopicName, u32>,
+    pub deleted_topics: BTreeMap<TopicName, u32>,
 }
 
 impl Findings {
     /// The producer groups, applications and consumer groups.
-    pub(crate) fn clients(&self) -> impl Iterator<Item = &str> {
+    pub fn clients(&self) -> impl Iterator<Item = &str> {
         let consumer_groups = self.consumer_groups.iter().filter(|group| !group.is_app).map(|group| group.name.as_str());
         self.groups.iter().map(|group| group.name.as_str()).chain(consumer_groups)
     }
 
     /// The acknowledged records that the audit missed because retention or a step had deleted them. `None` selects all clients.
-    pub(crate) fn deleted_records(&self, client: Option<&str>) -> u64 {
+    pub fn deleted_records(&self, client: Option<&str>) -> u64 {
         let deleted = self.damage.iter().filter(|damage| damage.is_planned && (client.is_none() || damage.group.as_deref() == client));
         deleted.map(|damage| damage.records).sum()
     }
 
     /// With [`Incident::rows`] in place of each incident.
-    pub(crate) fn in_rows(&self) -> Self {
+    pub fn in_rows(&self) -> Self {
         Self { incidents: self.incidents.iter().flat_map(Incident::rows).collect(), ..self.clone() }
     }
 
     /// The errors behind the run's failures, the earliest first. `None` without failures.
-    pub(crate) fn errors(&self) -> Option<String> {
+    pub fn errors(&self) -> Option<String> {
         self.main_error.sentence(&self.apps)
     }
 
     /// A reason for the run's failure, followed by its errors.
-    pub(crate) fn with_errors(&self, mut reason: String) -> String {
+    pub fn with_errors(&self, mut reason: String) -> String {
         reason.extend(self.errors().map(|errors| format!("; {errors}")));
         reason
     }
 
     /// The incidents that affected clients, the worst first.
-    pub(crate) fn by_severity(&self) -> Vec<&Incident> {
+    pub fn by_severity(&self) -> Vec<&Incident> {
         let mut incidents: Vec<&Incident> = self.incidents.iter().filter(|incident| incident.cause != Cause::None).collect();
         incidents.order_by_key(|incident| (!incident.has_skips(), !incident.is_open(), -incident.longest_outage_ms));
         incidents
@@ -240,7 +240,7 @@ pub struct CheckFinding {
     pub for_ms: Option<i64>,
     /// The problems behind its reasons, by their positions in the run's list.
     #[serde(skip)]
-    pub(crate) problems: Vec<usize>,
+    pub problems: Vec<usize>,
 }
 
 impl CheckFinding {
@@ -315,7 +315,7 @@ pub struct StepFinding {
 }
 
 impl StepFinding {
-    pub(crate) fn is_kind(&self, name: &str) -> bool {
+    pub fn is_kind(&self, name: &str) -> bool {
         self.action == name
     }
 }

@@ -29,7 +29,7 @@ struct WorkerHealth {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Generator {
+pub struct Generator {
     steady_us: i64,
     all: Option<LatencyHistogram>,
     baseline: Option<LatencyHistogram>,
@@ -37,14 +37,14 @@ pub(crate) struct Generator {
     workers: BTreeMap<u32, WorkerHealth>,
     stall_max_us: u64,
     /// The largest wall-clock jump between two seconds.
-    pub(crate) clock_step_max_us: u64,
+    pub clock_step_max_us: u64,
     threads_max: u64,
     /// Histograms that could not be decoded.
-    pub(crate) unreadable: u64,
+    pub unreadable: u64,
 }
 
 impl Generator {
-    pub(crate) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms) {
+    pub fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms) {
         match &timed.fact {
             Event::RunStarted(run) => self.steady_us = run.phases_us[1],
             Event::Generator(second) => self.second(timed.worker, second, histograms),
@@ -88,7 +88,7 @@ impl Generator {
     }
 
     /// Lateness in the baseline, after it, or over the whole load. `None` if nothing was sent, or for any other window.
-    pub(crate) fn lateness(&self, window: &NamedWindow) -> Option<&LatencyHistogram> {
+    pub fn lateness(&self, window: &NamedWindow) -> Option<&LatencyHistogram> {
         match window {
             NamedWindow::Baseline => self.baseline.as_ref(),
             NamedWindow::After => self.after.as_ref(),
@@ -106,7 +106,7 @@ impl Generator {
         })
     }
 
-    pub(crate) fn finding(&self) -> GeneratorFinding {
+    pub fn finding(&self) -> GeneratorFinding {
         let all = quantiles(self.all.as_ref());
         let percents: Vec<f64> = self.workers.values().filter_map(WorkerHealth::baseline_percent).collect();
         GeneratorFinding {

@@ -5,17 +5,17 @@ use crate::record::histogram::LatencyHistogram;
 
 /// A histogram is `None` if the event does not have it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Histograms {
-    pub(crate) response_ok: Option<LatencyHistogram>,
-    pub(crate) response_bad: Option<LatencyHistogram>,
-    pub(crate) service_ok: Option<LatencyHistogram>,
-    pub(crate) lateness: Option<LatencyHistogram>,
+pub struct Histograms {
+    pub response_ok: Option<LatencyHistogram>,
+    pub response_bad: Option<LatencyHistogram>,
+    pub service_ok: Option<LatencyHistogram>,
+    pub lateness: Option<LatencyHistogram>,
     /// One of them could not be decoded, because the file is damaged or from another program.
-    pub(crate) is_unreadable: bool,
+    pub is_unreadable: bool,
 }
 
 impl Histograms {
-    pub(crate) fn of(event: &Event) -> Self {
+    pub fn of(event: &Event) -> Self {
         match event {
             Event::Second(second) => Self::of_group(second),
             Event::Generator(second) => Self::of_generator(second),

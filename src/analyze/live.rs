@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::analyze::outage::ABOVE_BASELINE_US;
 use crate::ids::{StepNumber, TopicName};
-pub(crate) use crate::record::apps::Progress;
+pub use crate::record::apps::Progress;
 use crate::record::apps::{APP_ENGINE, AppEvent, owner_of};
 use crate::record::course::{Declarations, Effect};
 use crate::record::event::{Event, GroupSecond, TimedEvent, Totals};
@@ -39,7 +39,7 @@ pub struct LiveGroup {
     pub stalled_pairs: Option<u64>,
     /// How long the worst of them has been stalled.
     pub stalled_max_ms: Option<u64>,
-    pub(crate) role: LiveRole,
+    pub role: LiveRole,
     /// The topics that it writes, or that an application reads. Only in a run with applications.
     topics: BTreeSet<TopicName>,
     /// The latest second of each worker.
@@ -48,7 +48,7 @@ pub struct LiveGroup {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum LiveRole {
+pub enum LiveRole {
     #[default]
     Producers,
     /// Producers whose records an application reads.

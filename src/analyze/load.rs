@@ -16,47 +16,47 @@ use crate::record::event::{Event, GroupSecond, TimedEvent, Totals};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 /// The 99th percentile of fewer values is only their maximum.
-pub(crate) const P99_COUNT_MIN: u64 = 100;
+pub const P99_COUNT_MIN: u64 = 100;
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct GroupLoad {
+pub struct GroupLoad {
     /// The sum of its per-second counts.
-    pub(crate) seconds: Totals,
-    pub(crate) producers: BTreeMap<ProducerIndex, Totals>,
+    pub seconds: Totals,
+    pub producers: BTreeMap<ProducerIndex, Totals>,
     /// End of the last second in which a record was due.
-    pub(crate) due_until_us: i64,
+    pub due_until_us: i64,
     /// Values above the histograms' bound.
-    pub(crate) out_of_range: u64,
+    pub out_of_range: u64,
     blocked_metadata_us: Known<u64>,
     blocked_memory_us: Known<u64>,
     /// The minimum and maximum partition count in any producer's cache at the end.
-    pub(crate) cached_partitions: Known<Option<(u32, u32)>>,
+    pub cached_partitions: Known<Option<(u32, u32)>>,
     parts: BTreeMap<RunPart, PartLoad>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PartLoad {
-    pub(crate) counts: Totals,
+pub struct PartLoad {
+    pub counts: Totals,
     /// Acknowledged in the seconds of [`Loads::under_load`].
-    pub(crate) ok_under_load: u64,
-    pub(crate) response_ok: Option<LatencyHistogram>,
+    pub ok_under_load: u64,
+    pub response_ok: Option<LatencyHistogram>,
     response_bad: Option<LatencyHistogram>,
-    pub(crate) service_ok: Option<LatencyHistogram>,
+    pub service_ok: Option<LatencyHistogram>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Loads {
+pub struct Loads {
     groups: BTreeMap<String, GroupLoad>,
-    pub(crate) metadata_requests: PeakSecond,
+    pub metadata_requests: PeakSecond,
     /// The reported seconds in which the load ran to their end.
-    pub(crate) under_load: Coverage,
+    pub under_load: Coverage,
     /// Histograms that could not be decoded, because the file is damaged or from another program.
-    pub(crate) unreadable: u64,
+    pub unreadable: u64,
 }
 
 impl Loads {
     /// Applies an event with its histograms. `parts` must have applied it already.
-    pub(crate) fn fold(&mut self, timed: &TimedEvent, histograms: Histograms, parts: &RunParts) {
+    pub fn fold(&mut self, timed: &TimedEvent, histograms: Histograms, parts: &RunParts) {
         match &timed.fact {
             Event::RunStarted(run) => {
                 self.groups.extend(run.groups.iter().map(|group| (group.name.clone(), GroupLoad::default())));
@@ -89,11 +89,11 @@ impl Loads {
         }
     }
 
-    pub(crate) fn get(&self, group: &str) -> Option<&GroupLoad> {
+    pub fn get(&self, group: &str) -> Option<&GroupLoad> {
         self.groups.get(group)
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &GroupLoad)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &GroupLoad)> {
         self.groups.iter().map(|(name, load)| (name.as_str(), load))
     }
 }
@@ -113,7 +113,7 @@ impl GroupLoad {
     }
 
     /// The group's record counts: its producers' own totals if all `producers` reported them, else the sum of its seconds.
-    pub(crate) fn totals(&self, producers: u32) -> Totals {
+    pub fn totals(&self, producers: u32) -> Totals {
         if self.producers.len() < usize::try_from(producers).unwrap_or(usize::MAX).max(1) {
             return self.seconds;
         }
@@ -123,12 +123,12 @@ impl GroupLoad {
     }
 
     /// How long its producers' sends waited for metadata. Also `None` if no producer has reported its totals.
-    pub(crate) fn blocked_metadata_ms(&self) -> Option<u64> {
+    pub fn blocked_metadata_ms(&self) -> Option<u64> {
         self.lifetime_ms(&self.blocked_metadata_us)
     }
 
     /// The same for waits for memory.
-    pub(crate) fn blocked_memory_ms(&self) -> Option<u64> {
+    pub fn blocked_memory_ms(&self) -> Option<u64> {
         self.lifetime_ms(&self.blocked_memory_us)
     }
 
@@ -136,17 +136,17 @@ impl GroupLoad {
         sum_us.get().filter(|_| !self.producers.is_empty()).map(|us| us / 1000)
     }
 
-    pub(crate) fn parts(&self) -> impl Iterator<Item = (RunPart, &PartLoad)> {
+    pub fn parts(&self) -> impl Iterator<Item = (RunPart, &PartLoad)> {
         self.parts.iter().map(|(part, load)| (*part, load))
     }
 
     /// Its record counts in one part of the run.
-    pub(crate) fn counts(&self, part: RunPart) -> Totals {
+    pub fn counts(&self, part: RunPart) -> Totals {
         self.parts.get(&part).map(|load| load.counts).unwrap_or_default()
     }
 
     /// p99 of the response time in the baseline. An application has only a service time.
-    pub(crate) fn baseline_p99_us(&self) -> Option<i64> {
+    pub fn baseline_p99_us(&self) -> Option<i64> {
         self.latency_us(RunPart::Baseline, 0.99)
     }
 
@@ -164,7 +164,7 @@ impl GroupLoad {
         Some(self.baseline_p99_us()?.min(USUAL_LATENCY_MAX_US.max(2 * of_warm_up_us.max(median_us))))
     }
 
-    pub(crate) fn latency(&self) -> LatencyFinding {
+    pub fn latency(&self) -> LatencyFinding {
         let finding = |is_in: fn(RunPart) -> bool| {
             let loads = || self.parts().filter(move |(part, _)| is_in(*part)).map(|(_, load)| load);
             WindowFinding {
@@ -198,7 +198,7 @@ impl Totals {
 }
 
 /// Merges an optional histogram into a sum that is created on first use.
-pub(crate) fn merge(sum: &mut Option<LatencyHistogram>, more: Option<LatencyHistogram>) -> Result<(), HistogramError> {
+pub fn merge(sum: &mut Option<LatencyHistogram>, more: Option<LatencyHistogram>) -> Result<(), HistogramError> {
     match (sum.as_mut(), more) {
         (_, None) => Ok(()),
         (None, Some(more)) => {
@@ -210,7 +210,7 @@ pub(crate) fn merge(sum: &mut Option<LatencyHistogram>, more: Option<LatencyHist
 }
 
 /// Like `merge`, for a borrowed histogram.
-pub(crate) fn add(sum: &mut Option<LatencyHistogram>, more: &LatencyHistogram) -> Result<(), HistogramError> {
+pub fn add(sum: &mut Option<LatencyHistogram>, more: &LatencyHistogram) -> Result<(), HistogramError> {
     match sum {
         Some(sum) => sum.merge(more),
         None => {
@@ -221,7 +221,7 @@ pub(crate) fn add(sum: &mut Option<LatencyHistogram>, more: &LatencyHistogram) -
 }
 
 /// Several histograms as one; `None` without any.
-pub(crate) fn merged<'a>(histograms: impl IntoIterator<Item = &'a LatencyHistogram>) -> Option<Cow<'a, LatencyHistogram>> {
+pub fn merged<'a>(histograms: impl IntoIterator<Item = &'a LatencyHistogram>) -> Option<Cow<'a, LatencyHistogram>> {
     let mut sum: Option<Cow<'a, LatencyHistogram>> = None;
     for histogram in histograms {
         match &mut sum {
@@ -235,13 +235,13 @@ pub(crate) fn merged<'a>(histograms: impl IntoIterator<Item = &'a LatencyHistogr
 
 impl Quantiles {
     /// The 99th percentile, if there are enough values to show it in a summary.
-    pub(crate) fn reliable_p99_us(self) -> Option<u64> {
+    pub fn reliable_p99_us(self) -> Option<u64> {
         (self.count >= P99_COUNT_MIN).then_some(self.p99_us)
     }
 }
 
 /// The quantiles of a histogram, or `None` if it is empty.
-pub(crate) fn quantiles(histogram: Option<&LatencyHistogram>) -> Option<Quantiles> {
+pub fn quantiles(histogram: Option<&LatencyHistogram>) -> Option<Quantiles> {
     let histogram = histogram?;
     Some(Quantiles {
         count: histogram.count(),

@@ -43,7 +43,7 @@ struct Move {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Detector {
+pub struct Detector {
     is_watching: bool,
     steps: u32,
     /// Steps must be in order of time, and after the baseline.
@@ -59,7 +59,7 @@ pub(crate) struct Detector {
 
 impl Detector {
     /// Applies an event, and returns the events of any steps that it confirms.
-    pub(crate) fn fold(&mut self, TimedEvent { time_us, fact: event, .. }: &TimedEvent) -> Vec<TimedEvent> {
+    pub fn fold(&mut self, TimedEvent { time_us, fact: event, .. }: &TimedEvent) -> Vec<TimedEvent> {
         if let Some(RunEvent::BrokerTimedOut { node }) = RunEvent::of(event) {
             self.timed_out.insert(*node);
         }

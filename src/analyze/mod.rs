@@ -12,40 +12,40 @@
 //! ```
 
 mod abort;
-pub(crate) mod apps;
+pub mod apps;
 pub mod audit;
-pub(crate) mod bench;
-pub(crate) mod capacity;
+pub mod bench;
+pub mod capacity;
 pub mod compare;
-pub(crate) mod consumers;
-pub(crate) mod count;
+pub mod consumers;
+pub mod count;
 mod coverage;
-pub(crate) mod effects;
+pub mod effects;
 mod ending;
-pub(crate) mod errors;
+pub mod errors;
 mod evidence;
 mod expect;
 pub mod findings;
 mod first_ack;
-pub(crate) mod forecast;
+pub mod forecast;
 mod generator;
-pub(crate) mod groups;
+pub mod groups;
 mod growth;
 mod histograms;
-pub(crate) mod incident;
+pub mod incident;
 mod known;
-pub(crate) mod labels;
+pub mod labels;
 pub mod layers;
 pub mod live;
 mod load;
-pub(crate) mod load_test;
-pub(crate) mod maintenance;
+pub mod load_test;
+pub mod maintenance;
 pub mod meters;
-pub(crate) mod metrics;
+pub mod metrics;
 mod outage;
 mod parts;
 mod peak;
-pub(crate) mod problems;
+pub mod problems;
 mod processes;
 mod replication;
 mod requesters;
@@ -55,17 +55,17 @@ pub mod series;
 mod settings;
 mod spread;
 pub mod storm;
-pub(crate) mod summary;
+pub mod summary;
 mod unplanned;
-pub(crate) mod verdict;
+pub mod verdict;
 mod warnings;
 mod window;
-pub(crate) mod workers;
+pub mod workers;
 
 pub use crate::compat::metric::expectation_fact;
 pub use crate::compat::paths::figures;
-pub(crate) use expect::expected;
-pub(crate) use load::P99_COUNT_MIN;
+pub use expect::expected;
+pub use load::P99_COUNT_MIN;
 pub use outage::ABOVE_BASELINE_US;
 pub use spread::Spread;
 
@@ -225,7 +225,7 @@ impl Analysis {
         self.iter_recovery_rows(zeros).collect()
     }
 
-    pub(crate) fn iter_recovery_rows(&self, zeros: bool) -> impl Iterator<Item = RecoveryRow> {
+    pub fn iter_recovery_rows(&self, zeros: bool) -> impl Iterator<Item = RecoveryRow> {
         outage::rows(self, zeros && !self.too_many_zero_rows())
     }
 
@@ -235,7 +235,7 @@ impl Analysis {
         self.findings().clone()
     }
 
-    pub(crate) fn findings(&self) -> &Findings {
+    pub fn findings(&self) -> &Findings {
         self.results.get_or_init(|| Box::new(self.compute_findings()))
     }
 
@@ -381,7 +381,7 @@ impl Analysis {
     }
 
     /// Without steps and a recovery phase, only the drain follows the baseline.
-    pub(crate) fn has_time_after_baseline(&self) -> bool {
+    pub fn has_time_after_baseline(&self) -> bool {
         !self.steps.is_empty() || self.settings.plan.as_ref().is_some_and(|plan| !plan.phases.recovery.is_zero())
     }
 
@@ -459,7 +459,7 @@ impl Analysis {
 
 #[cfg(test)]
 impl Analysis {
-    pub(crate) fn of_sample(stream: &crate::record::sample::Sample) -> Self {
+    pub fn of_sample(stream: &crate::record::sample::Sample) -> Self {
         let mut analysis = Self::new();
         stream.events.iter().for_each(|event| analysis.fold(event));
         analysis

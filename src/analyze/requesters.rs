@@ -10,11 +10,11 @@ use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 /// All requester groups, in plan order.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Requesters {
+pub struct Requesters {
     groups: Vec<RequesterTotals>,
     steady_us: i64,
     /// Number of histograms that could not be decoded, as in a corrupt or foreign file.
-    pub(crate) unreadable: u64,
+    pub unreadable: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -27,7 +27,7 @@ struct RequesterTotals {
 }
 
 impl Requesters {
-    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
+    pub fn fold(&mut self, timed: &TimedEvent) {
         match &timed.fact {
             Event::RunStarted(run) => {
                 self.steady_us = run.phases_us[1];
@@ -44,7 +44,7 @@ impl Requesters {
         }
     }
 
-    pub(crate) fn findings(&self) -> Vec<RequesterFinding> {
+    pub fn findings(&self) -> Vec<RequesterFinding> {
         self.groups.iter().map(RequesterTotals::finding).collect()
     }
 }

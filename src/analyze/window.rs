@@ -10,11 +10,11 @@ use crate::record::step::{DeclaredStep, StepLedger};
 
 /// Every group has reported a second once this many later seconds have been seen. Its details can then be discarded, which keeps memory
 /// independent of the run's length.
-pub(crate) const OPEN_SECONDS: usize = 600;
+pub const OPEN_SECONDS: usize = 600;
 
 /// A period of the load with separate latency metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Window {
+pub enum Window {
     Warmup,
     Baseline,
     After,
@@ -22,7 +22,7 @@ pub(crate) enum Window {
 
 impl Window {
     /// The window of a second. No step fires before the planned end of `steady`, so the planned length decides, regardless of event order.
-    pub(crate) fn of(second: i64, steady_us: i64) -> Self {
+    pub fn of(second: i64, steady_us: i64) -> Self {
         if second < 0 {
             Self::Warmup
         } else if (second + 1) * SECOND_US <= steady_us {
@@ -35,22 +35,22 @@ impl Window {
 
 /// The interval attributed to a leaf step: from its request until the next disruptive step at the same or a higher level is requested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct StepWindow {
-    pub(crate) step: StepNumber,
-    pub(crate) parent: Option<StepNumber>,
-    pub(crate) round: Option<u32>,
-    pub(crate) requested_us: i64,
+pub struct StepWindow {
+    pub step: StepNumber,
+    pub parent: Option<StepNumber>,
+    pub round: Option<u32>,
+    pub requested_us: i64,
     /// `i64::MAX` for the last one.
-    pub(crate) until_us: i64,
+    pub until_us: i64,
 }
 
 impl StepWindow {
-    pub(crate) fn overlaps(&self, from_us: i64, until_us: i64) -> bool {
+    pub fn overlaps(&self, from_us: i64, until_us: i64) -> bool {
         from_us < self.until_us && until_us > self.requested_us
     }
 }
 
-pub(crate) fn step_windows(steps: &StepLedger) -> Vec<StepWindow> {
+pub fn step_windows(steps: &StepLedger) -> Vec<StepWindow> {
     let parents: BTreeSet<StepNumber> = steps.declared().filter_map(|step| step.parent).collect_tree();
     steps
         .declared()

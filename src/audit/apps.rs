@@ -44,7 +44,7 @@ fn value_hash(value: &[u8]) -> u64 {
 
 /// The acknowledgements that one application received, and the outcomes that it reported.
 #[derive(Debug, Default)]
-pub(crate) struct AppClaims {
+pub struct AppClaims {
     partitions: BTreeMap<TopicPartition, PartitionClaims>,
     /// By topic, then by the hash of the value.
     reported: BTreeMap<TopicName, FxHashMap<u64, ReportedValue>>,
@@ -95,7 +95,7 @@ impl AppClaims {
         self.stored <= STORED_MAX
     }
 
-    pub(crate) fn acknowledged(&mut self, partition: &TopicPartition, offset: i64, batch: &BatchHeader) {
+    pub fn acknowledged(&mut self, partition: &TopicPartition, offset: i64, batch: &BatchHeader) {
         self.records += u64::from(batch.records);
         if self.reserve() {
             let claims = self.partitions.entry(partition.clone()).or_default();
@@ -104,7 +104,7 @@ impl AppClaims {
         }
     }
 
-    pub(crate) fn indeterminate(&mut self, partition: &TopicPartition, batch: &BatchHeader) {
+    pub fn indeterminate(&mut self, partition: &TopicPartition, batch: &BatchHeader) {
         if self.reserve() {
             let claims = self.partitions.entry(partition.clone()).or_default();
             claims.indeterminate.insert(batch.fingerprint);
@@ -112,7 +112,7 @@ impl AppClaims {
         }
     }
 
-    pub(crate) fn reported(&mut self, process: u32, topic: TopicName, value: &str, is_acknowledged: bool) {
+    pub fn reported(&mut self, process: u32, topic: TopicName, value: &str, is_acknowledged: bool) {
         let sequence = value.rsplit('.').next().and_then(|number| number.parse().ok()).map(|number| (process, number));
         if self.reserve() {
             let report =
@@ -121,7 +121,7 @@ impl AppClaims {
         }
     }
 
-    pub(crate) fn consumed(&mut self, partition: TopicPartition, offsets: Range<u64>) {
+    pub fn consumed(&mut self, partition: TopicPartition, offsets: Range<u64>) {
         let count = offsets.end.saturating_sub(offsets.start);
         let new = self.partitions.entry(partition).or_default().consumed.insert_range(offsets);
         *self.reprocessed.get_or_insert(0) += count - new;
@@ -129,8 +129,8 @@ impl AppClaims {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct AppAuditor {
-    pub(crate) claims: BTreeMap<String, AppClaims>,
+pub struct AppAuditor {
+    pub claims: BTreeMap<String, AppClaims>,
     /// For each partition, in the order of `claims`.
     seen: Mutex<BTreeMap<TopicPartition, Vec<AppRecords>>>,
 }
@@ -265,7 +265,7 @@ impl AppAuditor {
         self.claims.values().any(|claims| !has_producers || has_sent(claims))
     }
 
-    pub(crate) fn topics(&self) -> BTreeSet<TopicName> {
+    pub fn topics(&self) -> BTreeSet<TopicName> {
         self.claims.values().flat_map(|claims| claims.partitions.keys()).map(|partition| partition.topic.clone()).collect_tree()
     }
 

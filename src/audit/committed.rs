@@ -19,20 +19,20 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 
 /// Receives each committed record, and may end the read.
-pub(crate) type Visit<'a> = dyn FnMut(&TopicPartition, &RecordEntry<'_>) -> ControlFlow<()> + Send + 'a;
+pub type Visit<'a> = dyn FnMut(&TopicPartition, &RecordEntry<'_>) -> ControlFlow<()> + Send + 'a;
 
 #[derive(Clone, Debug)]
-pub(crate) struct CommittedReader {
-    pub(crate) clock: Clock,
-    pub(crate) security: Security,
-    pub(crate) brokers: BTreeMap<BrokerId, HostPort>,
+pub struct CommittedReader {
+    pub clock: Clock,
+    pub security: Security,
+    pub brokers: BTreeMap<BrokerId, HostPort>,
     /// How long a read may go without progress.
-    pub(crate) stall_timeout: Duration,
+    pub stall_timeout: Duration,
 }
 
 /// How much of a topic's history was available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Extent {
+pub enum Extent {
     Complete,
     /// Retention, compaction or DeleteRecords has removed records.
     Trimmed,
@@ -72,12 +72,12 @@ impl Transactions {
 
 impl CommittedReader {
     /// Returns the reason as an error if the topic cannot be read to its end.
-    pub(crate) async fn read(&self, topic: &TopicName, visit: &mut Visit<'_>) -> Result<Extent, String> {
+    pub async fn read(&self, topic: &TopicName, visit: &mut Visit<'_>) -> Result<Extent, String> {
         self.read_with_hidden(topic, visit, None).await
     }
 
     /// `hidden` receives the records behind an open transaction, except aborted ones. Without it, the read waits for the transaction.
-    pub(crate) async fn read_with_hidden(
+    pub async fn read_with_hidden(
         &self,
         topic: &TopicName,
         visit: &mut Visit<'_>,

@@ -25,7 +25,7 @@ pub fn of(reading: Reading, index: &Index, context: AuditContext) -> Vec<Event> 
 }
 
 /// The same, created one at a time: there is an event for every producer and partition.
-pub(crate) fn events(reading: Reading, index: &Index, context: AuditContext) -> impl Iterator<Item = Event> + Send {
+pub fn events(reading: Reading, index: &Index, context: AuditContext) -> impl Iterator<Item = Event> + Send {
     let mut claims = index.claims.events(&Logs { shapes: &index.shapes(), unread: &reading.unread });
     claims.extend(index.claims.apps.events(&reading.unread));
     let pairs = || index.producers().flat_map(|producer| producer.pairs.iter().map(move |pair| (producer, pair)));

@@ -107,7 +107,7 @@ pub struct Ledger {
     producers: Mutex<BTreeMap<(String, ProducerIndex), ProducerEntry>>,
     deleted: Mutex<BTreeMap<(TopicId, PartitionIndex), i64>>,
     /// Kept even when the audit is off.
-    pub(crate) service: ServiceReports,
+    pub service: ServiceReports,
     claims: Mutex<Claims>,
 }
 
@@ -164,12 +164,12 @@ impl Ledger {
     }
 
     /// Adds a producer whose outcomes were lost with its worker, so that the audit still recognises its records.
-    pub(crate) fn add_unknown(&self, group: &str, producer: ProducerIndex) {
+    pub fn add_unknown(&self, group: &str, producer: ProducerIndex) {
         let unknown = || ProducerEntry { group: group.to_owned(), producer, sent: 0, pairs: Vec::new() };
         self.producers.lock().unwrap_or_else(PoisonError::into_inner).entry((group.to_owned(), producer)).or_insert_with(unknown);
     }
 
-    pub(crate) fn take_producers(&self) -> impl Iterator<Item = ProducerEntry> + use<> {
+    pub fn take_producers(&self) -> impl Iterator<Item = ProducerEntry> + use<> {
         std::mem::take(&mut *self.producers.lock().unwrap_or_else(PoisonError::into_inner)).into_values()
     }
 
@@ -181,12 +181,12 @@ impl Ledger {
     }
 
     /// The audit inputs from consumer groups and transactional producers.
-    pub(crate) fn claims(&self) -> MutexGuard<'_, Claims> {
+    pub fn claims(&self) -> MutexGuard<'_, Claims> {
         self.claims.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The plan deletes the records before this offset, so the audit does not count them as lost.
-    pub(crate) fn record_deletion(&self, topic: TopicId, partition: PartitionIndex, before: i64) {
+    pub fn record_deletion(&self, topic: TopicId, partition: PartitionIndex, before: i64) {
         self.deleted.lock().unwrap_or_else(PoisonError::into_inner).insert((topic, partition), before);
     }
 }

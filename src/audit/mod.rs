@@ -12,18 +12,18 @@
 //!
 //! `engine` fills the ledger and `run` starts the audit. `load::payload` defines the record format, and `analyze` explains lost records.
 
-pub(crate) mod apps;
+pub mod apps;
 pub mod check;
-pub(crate) mod committed;
-pub(crate) mod consumed;
-pub(crate) mod events;
-pub(crate) mod flow;
+pub mod committed;
+pub mod consumed;
+pub mod events;
+pub mod flow;
 pub mod ledger;
 mod log;
 mod lost;
 pub mod reader;
 pub mod sequences;
-pub(crate) mod service;
+pub mod service;
 #[cfg(test)]
 mod tests;
 

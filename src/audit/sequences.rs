@@ -141,14 +141,14 @@ impl Sequences {
     }
 
     /// Roaring's portable format in Base64. An empty set is an empty string.
-    pub(crate) fn encode(&self) -> String {
+    pub fn encode(&self) -> String {
         let mut bytes = Vec::new();
         // Writing to memory cannot fail.
         let _ = (!self.is_empty()).then(|| self.bitmap().serialize_into(&mut bytes));
         BASE64_STANDARD.encode(bytes)
     }
 
-    pub(crate) fn decode(text: &str) -> io::Result<Self> {
+    pub fn decode(text: &str) -> io::Result<Self> {
         let bytes = BASE64_STANDARD.decode(text).map_err(io::Error::other)?;
         if bytes.is_empty() { Ok(Self::default()) } else { RoaringBitmap::deserialize_from(&bytes[..]).map(Self::of_bitmap) }
     }

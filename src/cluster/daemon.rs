@@ -81,11 +81,11 @@ impl Daemon {
         Ok(info.mem_total.and_then(|bytes| u64::try_from(bytes).ok()))
     }
 
-    pub(crate) async fn check_local(&self) -> Result<(), ClusterError> {
+    pub async fn check_local(&self) -> Result<(), ClusterError> {
         address::check_local(&self.address).await
     }
 
-    pub(crate) fn client(&self) -> &Docker {
+    pub fn client(&self) -> &Docker {
         &self.docker
     }
 
@@ -114,13 +114,13 @@ impl Daemon {
     }
 
     /// A client whose requests may take `extra` longer than usual.
-    pub(crate) fn client_with_extra_timeout(&self, extra: Duration) -> Docker {
+    pub fn client_with_extra_timeout(&self, extra: Duration) -> Docker {
         self.docker.clone().with_timeout(REQUEST_TIMEOUT + extra)
     }
 }
 
 /// Applies a timeout to an operation that consists of several requests or a stream.
-pub(crate) async fn with_timeout<T>(
+pub async fn with_timeout<T>(
     within: Duration,
     action: &str,
     work: impl Future<Output = Result<T, ClusterError>>,
@@ -128,7 +128,7 @@ pub(crate) async fn with_timeout<T>(
     tokio::time::timeout(within, work).await.map_err(|_| ClusterError::EngineTooSlow { doing: action.to_owned(), within })?
 }
 
-pub(crate) fn engine_error(action: impl Into<String>) -> impl FnOnce(Error) -> ClusterError {
+pub fn engine_error(action: impl Into<String>) -> impl FnOnce(Error) -> ClusterError {
     let action = action.into();
     move |source| ClusterError::Engine { doing: action, source: Box::new(source) }
 }
@@ -141,7 +141,7 @@ pub(super) fn if_exists<T>(response: Result<T, ClusterError>) -> Result<Option<T
     }
 }
 
-pub(crate) fn status_of(error: &Error) -> Option<u16> {
+pub fn status_of(error: &Error) -> Option<u16> {
     match error {
         Error::DockerResponseServerError { status_code, .. } => Some(*status_code),
         _ => None,

@@ -276,12 +276,12 @@ impl ClusterError {
     }
 
     /// An environment error on an existing cluster.
-    pub(crate) fn unusable(reason: String) -> Self {
+    pub fn unusable(reason: String) -> Self {
         Self::Existing { reason, is_request_fault: false }
     }
 
     /// The plan or the command line does not fit an existing cluster.
-    pub(crate) fn misuse(reason: String) -> Self {
+    pub fn misuse(reason: String) -> Self {
         Self::Existing { reason, is_request_fault: true }
     }
 

@@ -74,17 +74,17 @@ impl fmt::Debug for Guest {
 }
 
 impl GuestHost {
-    pub(crate) fn new(daemon: Daemon, run: RunId) -> Self {
+    pub fn new(daemon: Daemon, run: RunId) -> Self {
         Self { daemon, run, prefix: String::new(), name_server: None }
     }
 
     /// For a run that shares its cluster with others.
-    pub(crate) fn within(self, namespace: Option<&str>) -> Self {
+    pub fn within(self, namespace: Option<&str>) -> Self {
         Self { prefix: namespace.unwrap_or_default().to_owned(), ..self }
     }
 
     /// Its guests use this name server in place of the engine's.
-    pub(crate) fn resolving_with(self, server: Option<SocketAddr>) -> Self {
+    pub fn resolving_with(self, server: Option<SocketAddr>) -> Self {
         Self { name_server: server.map(|server| server.ip()), ..self }
     }
 
@@ -105,7 +105,7 @@ impl GuestHost {
 
     /// Starts an application as a guest. `command` replaces the image's entry point and arguments, unless it is empty. An init process
     /// forwards signals, which a program with PID 1 would ignore by default.
-    pub(crate) async fn start_application(
+    pub async fn start_application(
         &self,
         request: &GuestRequest,
         command: &[String],
@@ -258,27 +258,27 @@ impl GuestEnd {
 
 impl GuestRemover {
     /// Sends a signal, such as `SIGTERM`.
-    pub(crate) async fn signal(&self, signal: &str) -> Result<(), ClusterError> {
+    pub async fn signal(&self, signal: &str) -> Result<(), ClusterError> {
         let options = KillContainerOptionsBuilder::new().signal(signal).build();
         self.host.daemon.client().kill_container(&self.name, Some(options)).await.map_err(engine_error(format!("signal {}", self.name)))
     }
 
     /// Sends the signal that `docker stop` would: the image's `STOPSIGNAL`, Compose's `stop_signal`, or else SIGTERM.
-    pub(crate) async fn send_stop_signal(&self) -> Result<(), ClusterError> {
+    pub async fn send_stop_signal(&self) -> Result<(), ClusterError> {
         let container = self.host.daemon.inspect(&self.name).await?;
         let own = container.config.and_then(|config| config.stop_signal).filter(|signal| !signal.is_empty());
         self.signal(own.as_deref().unwrap_or("SIGTERM")).await
     }
 
     /// The ID of its first process. `None` if it does not run, or the engine's process IDs are not those of this machine.
-    pub(crate) async fn pid(&self) -> Option<i32> {
+    pub async fn pid(&self) -> Option<i32> {
         let container = self.host.daemon.inspect(&self.name).await.ok()?;
         let pid = i32::try_from(container.state?.pid?).ok()?;
         tokio::fs::read_to_string(format!("/proc/{pid}/cgroup")).await.ok()?.contains(&container.id?).then_some(pid)
     }
 
     /// Freezes or thaws all its processes.
-    pub(crate) async fn set_paused(&self, is_paused: bool) -> Result<(), ClusterError> {
+    pub async fn set_paused(&self, is_paused: bool) -> Result<(), ClusterError> {
         let (client, name) = (self.host.daemon.client(), &self.name);
         let changed = if is_paused { client.pause_container(name).await } else { client.unpause_container(name).await };
         changed.map_err(engine_error(format!("pause or unpause {name}")))

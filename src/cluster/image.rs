@@ -10,7 +10,7 @@ use super::daemon::{Daemon, engine_error, if_exists};
 use super::{ClusterError, Progress, ProgressFn};
 use crate::model::Release;
 
-pub(crate) const PULL_TIMEOUT: Duration = Duration::from_secs(300);
+pub const PULL_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Images that can run a Kafka version, in order of preference.
 #[must_use]

@@ -124,7 +124,7 @@ impl fmt::Display for RunId {
 }
 
 /// Digest of the settings that define a cluster. Include a new setting only when it is set, so that kept clusters still match.
-pub(crate) fn digest(spec: &ClusterConfig, request_log: bool) -> String {
+pub fn digest(spec: &ClusterConfig, request_log: bool) -> String {
     let ClusterConfig { kafka, layout, memory_bytes, heap_bytes, network, joining, links, disk, security, .. } = spec;
     let config = crate::compat::cluster::encode(spec);
     // The leading version distinguishes clusters that were built differently from the same configuration.
@@ -147,7 +147,7 @@ pub fn layout_words(layout: Layout, network: NetworkMode) -> String {
     }
 }
 
-pub(crate) fn of_run(run: &RunId, owner: &Owner) -> HashMap<String, String> {
+pub fn of_run(run: &RunId, owner: &Owner) -> HashMap<String, String> {
     [
         (RUN, run.to_string()),
         (OWNER_PID, owner.pid.to_string()),
@@ -159,7 +159,7 @@ pub(crate) fn of_run(run: &RunId, owner: &Owner) -> HashMap<String, String> {
 }
 
 /// Reads the owner back; `None` if a label is missing or unreadable.
-pub(crate) fn owner_of(labels: &HashMap<String, String>) -> Option<Owner> {
+pub fn owner_of(labels: &HashMap<String, String>) -> Option<Owner> {
     Some(Owner {
         pid: labels.get(OWNER_PID)?.parse().ok()?,
         start_ticks: labels.get(OWNER_START)?.parse().ok()?,

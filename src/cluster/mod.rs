@@ -15,37 +15,37 @@
 //! ```
 
 mod address;
-pub(crate) mod compose;
+pub mod compose;
 pub mod daemon;
 pub mod docker;
 mod error;
 mod exec;
-pub(crate) mod existing;
+pub mod existing;
 #[cfg(test)]
 mod fake;
 #[cfg(test)]
-pub(crate) mod fixtures;
+pub mod fixtures;
 pub mod guest;
 pub mod image;
 pub mod inventory;
 pub mod janitor;
 pub mod java_image;
-pub(crate) mod kubernetes;
+pub mod kubernetes;
 pub mod labels;
 mod limits;
 pub mod owner;
 pub mod ports;
-pub(crate) mod process_usage;
+pub mod process_usage;
 mod progress;
 mod properties;
-pub(crate) mod proxy;
+pub mod proxy;
 mod ready;
 pub mod remove;
-pub(crate) mod runtime;
+pub mod runtime;
 mod security;
-pub(crate) mod sources;
+pub mod sources;
 mod subnet;
-pub(crate) mod temporary;
+pub mod temporary;
 mod zookeeper;
 
 pub use crate::compat::paths::relay;
@@ -56,9 +56,9 @@ pub use guest::GuestHost;
 pub use labels::RunId;
 pub use limits::Limits;
 pub use progress::{Progress, ProgressFn};
-pub(crate) use properties::ports_needed;
+pub use properties::ports_needed;
 pub use proxy::{LinkProxy as Relay, PROBE_CLIENT_SUFFIX as LOOKER};
-pub(crate) use proxy::{LinkProxy, PROBE_CLIENT_SUFFIX};
+pub use proxy::{LinkProxy, PROBE_CLIENT_SUFFIX};
 pub use security::{Access, AccessParts};
 
 use std::fmt::Debug;
@@ -91,7 +91,7 @@ pub struct Node {
 }
 
 impl Node {
-    pub(crate) fn broker(id: BrokerId, listener: HostPort) -> Self {
+    pub fn broker(id: BrokerId, listener: HostPort) -> Self {
         Self::of(id, Some(listener), false)
     }
 
@@ -102,23 +102,23 @@ impl Node {
     }
 
     /// The listener for load clients: the proxy's if there is one, else the broker's own.
-    pub(crate) fn load_listener(&self) -> Option<HostPort> {
+    pub fn load_listener(&self) -> Option<HostPort> {
         self.relay_listener.clone().or_else(|| self.client_listener.clone())
     }
 }
 
-pub(crate) fn load_listeners(nodes: &[Node]) -> Vec<(BrokerId, HostPort)> {
+pub fn load_listeners(nodes: &[Node]) -> Vec<(BrokerId, HostPort)> {
     let listener = |node: &Node| Some((node.id, node.load_listener()?));
     nodes.iter().filter(|node| !node.joins_later).filter_map(listener).collect()
 }
 
 /// [`load_listeners`] as a bootstrap list.
-pub(crate) fn load_bootstrap(nodes: &[Node]) -> Vec<HostPort> {
+pub fn load_bootstrap(nodes: &[Node]) -> Vec<HostPort> {
     load_listeners(nodes).into_iter().map(|(_, listener)| listener).collect()
 }
 
 /// The initial brokers' own client listeners, for probes and admin requests.
-pub(crate) fn bootstrap(nodes: &[Node]) -> Vec<HostPort> {
+pub fn bootstrap(nodes: &[Node]) -> Vec<HostPort> {
     nodes.iter().filter(|node| !node.joins_later).filter_map(|node| node.client_listener.clone()).collect()
 }
 
@@ -160,9 +160,9 @@ pub struct NodeUsage {
 #[non_exhaustive]
 pub struct Replacement {
     /// `None`: the same image.
-    pub(crate) release: Option<Release>,
-    pub(crate) has_empty_disk: bool,
-    pub(crate) has_new_address: bool,
+    pub release: Option<Release>,
+    pub has_empty_disk: bool,
+    pub has_new_address: bool,
 }
 
 /// A cluster whose nodes can be faulted and restored individually. Each action returns once the engine has acknowledged it; use

@@ -54,7 +54,7 @@ impl Owner {
         self.liveness_from(&Place::current(), Path::new("/proc"))
     }
 
-    pub(crate) fn is_suspended(&self) -> bool {
+    pub fn is_suspended(&self) -> bool {
         let stat = procfs_core::process::Stat::from_file(format!("/proc/{}/stat", self.pid));
         self.liveness() == Liveness::Alive && stat.is_ok_and(|stat| stat.state == 'T')
     }

@@ -4,17 +4,17 @@ use procfs_core::FromRead;
 use procfs_core::process::{Stat, StatM};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ProcessUsage {
+pub struct ProcessUsage {
     /// CPU time of all threads, including finished ones, at a resolution of 10 ms.
-    pub(crate) cpu_us: u64,
+    pub cpu_us: u64,
     /// Resident memory.
-    pub(crate) rss_bytes: u64,
-    pub(crate) threads: u64,
+    pub rss_bytes: u64,
+    pub threads: u64,
 }
 
 impl ProcessUsage {
     /// Reads a process directory such as `/proc/self`; `None` if it does not exist.
-    pub(crate) fn read(folder: &str) -> Option<Self> {
+    pub fn read(folder: &str) -> Option<Self> {
         let stat = Stat::from_file(format!("{folder}/stat")).ok()?;
         Some(Self {
             cpu_us: (stat.utime + stat.stime) * 1_000_000 / rustix::param::clock_ticks_per_second(),

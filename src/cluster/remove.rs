@@ -187,12 +187,12 @@ struct CleanupTarget {
 }
 
 impl LastResort {
-    pub(crate) fn armed(address: &str, run: &RunId) -> Self {
+    pub fn armed(address: &str, run: &RunId) -> Self {
         Self(Arc::new(CleanupTarget { address: address.to_owned(), run: run.clone(), is_armed: AtomicBool::new(true) }))
     }
 
     /// Disables the cleanup, because the run was removed or is kept.
-    pub(crate) fn disarm(&self) {
+    pub fn disarm(&self) {
         self.0.is_armed.store(false, Ordering::SeqCst);
     }
 
@@ -239,7 +239,7 @@ fn no_runtime(source: std::io::Error) -> ClusterError {
 
 /// Runs the emergency cleanup when dropped: on a panic, an error, or cancellation of the future that holds it.
 #[derive(Debug)]
-pub(crate) struct CleanupGuard(pub(crate) LastResort);
+pub struct CleanupGuard(pub LastResort);
 
 impl Drop for CleanupGuard {
     fn drop(&mut self) {

@@ -15,14 +15,14 @@ use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::model::{ClusterConfig, NodeAction};
 
 /// The runtime of `chaos run` and `chaos compare`.
-pub(crate) const DEFAULT: &dyn Runtime = &super::docker::DockerRuntime;
+pub const DEFAULT: &dyn Runtime = &super::docker::DockerRuntime;
 
 /// An operation in progress. Dropping it cancels it.
-pub(crate) type Operation<'a, T> = BoxFuture<'a, Result<T, ClusterError>>;
+pub type Operation<'a, T> = BoxFuture<'a, Result<T, ClusterError>>;
 
 /// Something that a plan may need and a runtime may lack. Its text completes "the plan needs to".
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Capability {
+pub enum Capability {
     #[error("stop and start nodes")]
     Restart,
     #[error("pause nodes")]
@@ -63,18 +63,18 @@ pub(crate) enum Capability {
 
 /// What a power loss has removed from a node's logs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Truncation {
-    pub(crate) bytes: u64,
-    pub(crate) partitions: usize,
+pub struct Truncation {
+    pub bytes: u64,
+    pub partitions: usize,
 }
 
 impl Capability {
-    pub(crate) fn requires_kraft(self) -> bool {
+    pub fn requires_kraft(self) -> bool {
         matches!(self, Self::Upgrade | Self::Features | Self::Replace | Self::NewAddress | Self::Acls)
     }
 }
 
-pub(crate) trait Runtime: Send + Sync {
+pub trait Runtime: Send + Sync {
     /// Whether its cluster for `spec` would have a capability. Does no I/O.
     fn supports(&self, spec: &ClusterConfig, capability: Capability) -> bool;
     /// Fails if this machine lacks what a supported capability needs.
@@ -92,7 +92,7 @@ pub(crate) trait Runtime: Send + Sync {
 }
 
 /// A running cluster, as its owner sees it. Dropping it must clean up whatever [`Self::teardown`] has not.
-pub(crate) trait Deployment: Cluster {
+pub trait Deployment: Cluster {
     /// Whether it has a capability. Does no I/O.
     fn supports(&self, capability: Capability) -> bool;
     /// Its entries for `versions` in `run.json`.

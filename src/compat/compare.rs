@@ -4,7 +4,7 @@ use crate::analyze::compare::results::ComparisonFindings;
 
 impl ComparisonFindings {
     /// What `analyze::compare::alerts` returns for the runs behind these findings.
-    pub(crate) fn released_alerts(&self) -> Vec<String> {
+    pub fn released_alerts(&self) -> Vec<String> {
         self.warnings.iter().filter(|warning| warning.starts_with("Records ")).cloned().collect()
     }
 }

@@ -119,7 +119,7 @@ pub struct StepInfo {
 }
 
 /// A kind that `What` lacks is reported as `Config`; `action` has its name.
-pub(crate) fn info(step: &NumberedStep) -> StepInfo {
+pub fn info(step: &NumberedStep) -> StepInfo {
     let NumberedStep { number, scope, is_group, line, ref operation } = *step;
     let what = NAMES.iter().find(|(_, name)| *name == operation.kind.name).map_or(What::Config, |(what, _)| *what);
     StepInfo { number, scope, what, is_group, action: operation.action(), target: operation.target.clone(), line }

@@ -16,7 +16,7 @@ use crate::step::*;
 
 const PLACEHOLDER: &str = "see Plan::source: ";
 
-pub(crate) fn to_released(steps: &[Timed]) -> Vec<Step> {
+pub fn to_released(steps: &[Timed]) -> Vec<Step> {
     steps.iter().map(|step| Step { at: step.at, action: action(step), line: step.line }).collect()
 }
 
@@ -31,7 +31,7 @@ fn action(Timed { operation, line, .. }: &Timed) -> Action {
 }
 
 /// `source` has the steps that placeholders stand for.
-pub(crate) fn from_released(steps: &[Step], source: &[Timed]) -> Vec<Timed> {
+pub fn from_released(steps: &[Step], source: &[Timed]) -> Vec<Timed> {
     let timed =
         |step: &Step| Timed { at: step.at, line: step.line, operation: operation(&step.action, source).public(step.action.clone()) };
     steps.iter().map(timed).collect()

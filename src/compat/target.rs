@@ -13,7 +13,7 @@ use crate::ids::{PartitionIndex, TopicPartition};
 use crate::model::{self, Coordinator, Rack};
 
 impl model::Target {
-    pub(crate) fn released(&self) -> Option<Target> {
+    pub fn released(&self) -> Option<Target> {
         let role = |name: String| Some(Target::LeaderOf(TopicPartition { topic: name.as_str().into(), partition: PartitionIndex(-1) }));
         match self {
             Self::Node(node) => Some(Target::Node(*node)),
@@ -64,7 +64,7 @@ pub fn resolve(target: &Target, sight: &Sight, rng: &mut ChaCha12Rng) -> Result<
 }
 
 impl model::Condition {
-    pub(crate) fn released(&self) -> Option<Condition> {
+    pub fn released(&self) -> Option<Condition> {
         match self.clone() {
             Self::IsrFull => Some(Condition::IsrFull),
             Self::LeaderOf { partition, is } => Some(Condition::LeaderOf { partition, is }),

@@ -21,14 +21,14 @@ const BISECTIONS: u32 = 10;
 const ERROR_MAX: f64 = 0.05;
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Calibration {
-    pub(crate) random_share: f64,
+pub struct Calibration {
+    pub random_share: f64,
     /// The ratio of the sample at that share.
     ratio: f64,
 }
 
 /// `None` if the plan asks for no ratio.
-pub(crate) fn calibrate(group: &ProducerGroup, profile: &LoadProfile) -> Option<Calibration> {
+pub fn calibrate(group: &ProducerGroup, profile: &LoadProfile) -> Option<Calibration> {
     let wanted = profile.compression_ratio?;
     let (codec, batch_bytes) = settings(group);
     // A producer fills a batch until its compressed size is `batch.size`.

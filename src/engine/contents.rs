@@ -6,11 +6,11 @@ use super::EngineError;
 use crate::load::content::{Content, PlanFiles};
 use crate::plan::Scenario;
 
-pub(crate) fn files(plan: &Scenario) -> PlanFiles {
+pub fn files(plan: &Scenario) -> PlanFiles {
     PlanFiles { directory: plan.directory(), ..PlanFiles::default() }
 }
 
-pub(crate) fn load(plan: &Scenario, files: &PlanFiles) -> Result<BTreeMap<String, Content>, EngineError> {
+pub fn load(plan: &Scenario, files: &PlanFiles) -> Result<BTreeMap<String, Content>, EngineError> {
     let mut contents = BTreeMap::new();
     for (group, spec) in plan.producers.iter().filter_map(|group| Some((group, plan.contents.get(&group.name)?))) {
         let content = Content::load(group, spec, files);

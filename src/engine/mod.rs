@@ -7,12 +7,12 @@ mod apps;
 mod bootstrap;
 mod compressibility;
 pub mod consumers;
-pub(crate) mod contents;
+pub mod contents;
 mod dedicated;
 mod effects;
 mod evidence;
 #[cfg(test)]
-pub(crate) mod fixtures;
+pub mod fixtures;
 pub mod generator;
 mod group;
 pub mod java;
@@ -24,14 +24,13 @@ mod producers;
 mod program_proxy;
 pub mod recorder;
 pub mod registry;
-pub(crate) mod remote;
+pub mod remote;
 pub mod requesters;
 mod schedule;
-pub(crate) mod share;
-pub(crate) mod traffic;
+pub mod share;
+pub mod traffic;
 mod witness;
-pub(crate) mod workload;
-
+pub mod workload;
 
 use std::fmt::Debug;
 use std::sync::Arc;

@@ -10,25 +10,21 @@ use crate::model::RequesterGroup;
 use crate::plan::Scenario;
 
 #[derive(Debug)]
-pub(crate) struct Clients<'a> {
+pub struct Clients<'a> {
     producers: Vec<Producers<'a>>,
     requesters: Vec<RequesterGroup>,
 }
 
 impl<'a> Clients<'a> {
     /// Checks that this build can run them.
-    pub(crate) fn of(plan: &'a Scenario, share: &Share, nodes: &[Node], access: &Access) -> Result<Self, EngineError> {
+    pub fn of(plan: &'a Scenario, share: &Share, nodes: &[Node], access: &Access) -> Result<Self, EngineError> {
         let is_divided = |group: &str| share.divided(group).is_some();
         let producers = producers::groups(plan, is_divided).into_iter().collect::<Result<Vec<_>, _>>()?;
         producers.iter().try_for_each(|group| group.connect(nodes, access).map(drop))?;
         Ok(Self { producers, requesters: plan.requesters.iter().filter(|group| is_divided(&group.name)).cloned().collect() })
     }
 
-    pub(crate) async fn start(
-        &self,
-        brokers: &[(BrokerId, HostPort)],
-        context: &EngineContext,
-    ) -> Result<Vec<Box<dyn GroupHandle>>, EngineError> {
+    pub async fn start(&self, brokers: &[(BrokerId, HostPort)], context: &EngineContext) -> Result<Vec<Box<dyn GroupHandle>>, EngineError> {
         let mut handles = Vec::new();
         for group in &self.producers {
             handles.push(group.start(brokers, context).await?);

@@ -17,13 +17,13 @@ pub struct Scope {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct NumberedStep {
-    pub(crate) number: StepNumber,
-    pub(crate) scope: Scope,
+pub struct NumberedStep {
+    pub number: StepNumber,
+    pub scope: Scope,
     /// Whether it only contains other steps, and so must not be counted in addition to them.
-    pub(crate) is_group: bool,
-    pub(crate) line: usize,
-    pub(crate) operation: Operation,
+    pub is_group: bool,
+    pub line: usize,
+    pub operation: Operation,
 }
 
 /// How a step ended.
@@ -68,7 +68,7 @@ impl Outcome {
 }
 
 /// Receives the progress of each step, in the order of these methods. Called from several tasks; must not block.
-pub(crate) trait StepObserver: fmt::Debug + Send + Sync {
+pub trait StepObserver: fmt::Debug + Send + Sync {
     /// Called just before the step acts. `nodes` are the nodes that its target resolved to.
     fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>, at: Moment);
 

@@ -71,7 +71,7 @@ type UndoCall = dyn for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + S
 
 #[derive(Clone, derive_more::Debug)]
 #[debug("{name}")]
-pub(crate) struct Undo {
+pub struct Undo {
     name: String,
     public: Option<Heal>,
     before_teardown: bool,
@@ -81,7 +81,7 @@ pub(crate) struct Undo {
 impl Undo {
     /// The debug form of `key` identifies it. Unless it is a [`Heal`], it is text that describes the action.
     /// The public methods of [`Guards`] list the keys that are a [`Heal`].
-    pub(crate) fn new(
+    pub fn new(
         key: &(impl Any + fmt::Debug),
         call: impl for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + Send + Sync + 'static,
     ) -> Self {
@@ -89,7 +89,7 @@ impl Undo {
     }
 
     /// Also runs if the cluster is about to be removed.
-    pub(crate) fn before_teardown(self) -> Self {
+    pub fn before_teardown(self) -> Self {
         Self { before_teardown: true, ..self }
     }
 }
@@ -133,7 +133,7 @@ impl Guards {
     }
 
     /// Like [`Self::heal_all`], but also returns the failures that have no `Heal`.
-    pub(crate) async fn undo_all(&self, cluster: &dyn Cluster, clock: &Clock, is_kept: bool) -> Vec<(Undo, HealFailure)> {
+    pub async fn undo_all(&self, cluster: &dyn Cluster, clock: &Clock, is_kept: bool) -> Vec<(Undo, HealFailure)> {
         let _one_at_a_time = self.undoing.lock().await;
         let mut failed = Vec::new();
         // Release each fault only after undoing it, so that a cancelled caller can call again and resume.
@@ -146,13 +146,13 @@ impl Guards {
     }
 
     /// Call this before injecting the fault, so that a step that is dropped in mid-call is still undone.
-    pub(crate) fn hold(&self, undo: Undo) {
+    pub fn hold(&self, undo: Undo) {
         self.release(&undo);
         self.lock().push(undo);
     }
 
     /// Forgets a fault that is no longer active.
-    pub(crate) fn release(&self, undo: &Undo) {
+    pub fn release(&self, undo: &Undo) {
         self.lock().retain(|held| held.name != undo.name);
     }
 

@@ -10,18 +10,18 @@
 //! through [`StepRunner`].
 
 mod event;
-pub(crate) mod footprint;
+pub mod footprint;
 mod guard;
-pub(crate) mod inject;
+pub mod inject;
 mod lookup;
-pub(crate) mod operation;
+pub mod operation;
 mod poll;
 mod runner;
 pub mod schedule;
 pub mod target;
 
 #[cfg(test)]
-pub(crate) mod fake;
+pub mod fake;
 #[cfg(test)]
 mod tests;
 
@@ -32,8 +32,8 @@ pub use guard::{Guards, Heal, HealError, HealFailure};
 pub use runner::StepRunner;
 pub use target::ResolvedNode;
 
-pub(crate) use event::{NumberedStep, StepObserver};
-pub(crate) use guard::Undo;
-pub(crate) use inject::Injector;
-pub(crate) use poll::{PollResult, Poller, running};
-pub(crate) use runner::{ADMIN_CLIENT_ID, Attempt, Confirmed, PROBE_CLIENT_ID};
+pub use event::{NumberedStep, StepObserver};
+pub use guard::Undo;
+pub use inject::Injector;
+pub use poll::{PollResult, Poller, running};
+pub use runner::{ADMIN_CLIENT_ID, Attempt, Confirmed, PROBE_CLIENT_ID};

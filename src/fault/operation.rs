@@ -17,60 +17,60 @@ use crate::model::{PropertyChange, StepDuration, Target, TopicSpec, Usage};
 use crate::record::course::{Effect, NodeEffect, Subject};
 
 /// The auto traits of the public `Schedule`, which holds operations.
-pub(crate) trait ThreadSafe: Send + Sync + RefUnwindSafe + 'static {}
+pub trait ThreadSafe: Send + Sync + RefUnwindSafe + 'static {}
 impl<T: Send + Sync + RefUnwindSafe + 'static> ThreadSafe for T {}
 
 type Function<A, R> = Arc<dyn Fn(A) -> R + Send + Sync + RefUnwindSafe>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct StepKind {
+pub struct StepKind {
     /// Its key in plans, and its `action` in results.
-    pub(crate) name: &'static str,
-    pub(crate) effect: Effect,
-    pub(crate) footprint: Footprint,
+    pub name: &'static str,
+    pub effect: Effect,
+    pub footprint: Footprint,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Timed {
-    pub(crate) at: Duration,
-    pub(crate) line: usize,
-    pub(crate) operation: Operation,
+pub struct Timed {
+    pub at: Duration,
+    pub line: usize,
+    pub operation: Operation,
 }
 
 #[derive(Clone, derive_more::Debug)]
 #[debug("{summary}")]
-pub(crate) struct Operation {
-    pub(crate) kind: StepKind,
-    pub(crate) subject: Subject,
+pub struct Operation {
+    pub kind: StepKind,
+    pub subject: Subject,
     /// Whether it ends a fault of its own kind.
-    pub(crate) is_repair: bool,
+    pub is_repair: bool,
     /// Its description in timelines, with all arguments.
-    pub(crate) summary: String,
+    pub summary: String,
     /// Its description in a run's results, after the kind's name. Only for display.
-    pub(crate) target: String,
-    pub(crate) details: String,
+    pub target: String,
+    pub details: String,
     /// Its estimated duration, by the number of brokers.
-    pub(crate) length: Function<usize, StepDuration>,
+    pub length: Function<usize, StepDuration>,
     /// The kinds of its parts that `[[expect]]` can name as windows.
-    pub(crate) parts: Vec<StepKind>,
-    pub(crate) needs: Option<Capability>,
+    pub parts: Vec<StepKind>,
+    pub needs: Option<Capability>,
     /// The partition count that it gives its topic.
-    pub(crate) partitions: Option<u32>,
+    pub partitions: Option<u32>,
     /// The topic that it creates.
-    pub(crate) new_topic: Option<TopicSpec>,
-    pub(crate) broker_properties: Option<PropertyChange>,
-    pub(crate) label: Option<String>,
+    pub new_topic: Option<TopicSpec>,
+    pub broker_properties: Option<PropertyChange>,
+    pub label: Option<String>,
     /// The schedule skips it unless this holds when it is due.
-    pub(crate) only_if: Option<Usage>,
+    pub only_if: Option<Usage>,
     /// A no-op neither fails the run nor drops the later steps.
-    pub(crate) may_change_nothing: bool,
-    pub(crate) work: Work,
+    pub may_change_nothing: bool,
+    pub work: Work,
     /// Its form in `Plan::steps`, if `Action` can express it.
-    pub(crate) public: Option<Action>,
+    pub public: Option<Action>,
 }
 
 #[derive(Clone)]
-pub(crate) enum Work {
+pub enum Work {
     Call(Call),
     /// One call for each node of the target, all at once.
     EachNode(Target, Function<BrokerId, Call>),
@@ -88,24 +88,24 @@ pub(crate) enum Work {
 }
 
 #[derive(Clone)]
-pub(crate) struct Part {
+pub struct Part {
     /// Starts this long after the previous part was acknowledged, but not before that part is confirmed. `None`: immediately.
-    pub(crate) after: Option<Duration>,
-    pub(crate) round: Option<u32>,
-    pub(crate) operation: Operation,
+    pub after: Option<Duration>,
+    pub round: Option<u32>,
+    pub operation: Operation,
 }
 
 /// Injects one change and confirms it.
 #[derive(Clone)]
-pub(crate) struct Call {
-    pub(crate) perform: Function<Attempt, BoxFuture<'static, Confirmed>>,
+pub struct Call {
+    pub perform: Function<Attempt, BoxFuture<'static, Confirmed>>,
     /// Its form in `Schedule::next`, if `Primitive` can express it.
-    pub(crate) public: Option<Primitive>,
+    pub public: Option<Primitive>,
 }
 
 impl Operation {
     /// An operation that takes no time and needs nothing special; `arguments` follow the kind's name in its summary.
-    pub(crate) fn new(kind: StepKind, arguments: impl Display, work: Work) -> Self {
+    pub fn new(kind: StepKind, arguments: impl Display, work: Work) -> Self {
         Self {
             kind,
             subject: Subject::Cluster,
@@ -128,82 +128,82 @@ impl Operation {
     }
 
     /// An operation that sends one admin request for `target`. `more` is appended to its summary.
-    pub(crate) fn admin(kind: StepKind, target: impl Display, more: impl Display, call: Call) -> Self {
+    pub fn admin(kind: StepKind, target: impl Display, more: impl Display, call: Call) -> Self {
         Self::new(kind, format!("{target}{more}"), Work::Call(call)).on(target).takes(StepDuration::admin_change())
     }
 
-    pub(crate) fn on(self, target: impl Display) -> Self {
+    pub fn on(self, target: impl Display) -> Self {
         Self { target: target.to_string(), ..self }
     }
 
-    pub(crate) fn details(self, details: impl Display) -> Self {
+    pub fn details(self, details: impl Display) -> Self {
         Self { details: format!("{} {details}", self.details).trim_start().to_owned(), ..self }
     }
 
-    pub(crate) fn about(self, subject: Subject) -> Self {
+    pub fn about(self, subject: Subject) -> Self {
         Self { subject, ..self }
     }
 
     /// For a kind that both injects and ends a fault. The analysis pairs the two by their subjects and nodes.
-    pub(crate) fn repairs_if(self, is_repair: bool) -> Self {
+    pub fn repairs_if(self, is_repair: bool) -> Self {
         Self { is_repair, ..self }
     }
 
-    pub(crate) fn effect(&self) -> Effect {
+    pub fn effect(&self) -> Effect {
         if self.is_repair { Effect::Repair(NodeEffect::Unchanged) } else { self.kind.effect }
     }
 
     /// Whether it sets a limit that stays in force.
-    pub(crate) fn sets_limit(&self) -> bool {
+    pub fn sets_limit(&self) -> bool {
         self.kind.footprint.change == Change::Limit && !self.is_repair && (self.length)(1).acknowledged.least.is_zero()
     }
 
     /// The kind's name with the details.
-    pub(crate) fn action(&self) -> String {
+    pub fn action(&self) -> String {
         format!("{} {}", self.kind.name, self.details).trim_end().to_owned()
     }
 
-    pub(crate) fn needs(self, capability: Capability) -> Self {
+    pub fn needs(self, capability: Capability) -> Self {
         Self { needs: Some(capability), ..self }
     }
 
-    pub(crate) fn takes(self, length: StepDuration) -> Self {
+    pub fn takes(self, length: StepDuration) -> Self {
         Self { length: Arc::new(move |_| length), ..self }
     }
 
-    pub(crate) fn public(self, action: impl Into<Option<Action>>) -> Self {
+    pub fn public(self, action: impl Into<Option<Action>>) -> Self {
         Self { public: action.into(), ..self }
     }
 }
 
 impl Work {
     /// A fault and, a while later, its repair.
-    pub(crate) fn temporary(fault: Operation, lasts: Duration, repair: Operation) -> Self {
+    pub fn temporary(fault: Operation, lasts: Duration, repair: Operation) -> Self {
         let parts = [(None, fault), (Some(lasts), repair)].map(|(after, operation)| Part { after, round: None, operation });
         Self::Parts(Arc::new(move |_| parts.to_vec()))
     }
 }
 
 impl Call {
-    pub(crate) fn new<A: Clone + ThreadSafe, F>(perform: fn(Attempt, A) -> F, arguments: A) -> Self
+    pub fn new<A: Clone + ThreadSafe, F>(perform: fn(Attempt, A) -> F, arguments: A) -> Self
     where
         F: Future<Output = Confirmed> + Send + 'static,
     {
         Self { perform: Arc::new(move |attempt| perform(attempt, arguments.clone()).boxed()), public: None }
     }
 
-    pub(crate) fn public(self, primitive: impl Into<Option<Primitive>>) -> Self {
+    pub fn public(self, primitive: impl Into<Option<Primitive>>) -> Self {
         Self { public: primitive.into(), ..self }
     }
 }
 
 /// The steps, with each `repeat` replaced by its body.
-pub(crate) fn flatten(steps: &[Timed]) -> Vec<&Timed> {
+pub fn flatten(steps: &[Timed]) -> Vec<&Timed> {
     steps.iter().flat_map(|step| if let Work::Repeat(_, body) = &step.operation.work { flatten(body) } else { vec![step] }).collect()
 }
 
 /// The number of brokers that the steps add.
-pub(crate) fn joining(steps: &[Timed]) -> u32 {
+pub fn joining(steps: &[Timed]) -> u32 {
     let of = |step: &Timed| match &step.operation.work {
         Work::Join(_) => 1,
         Work::Repeat(times, steps) => joining(steps).saturating_mul(*times),

@@ -83,7 +83,7 @@ pub enum TargetError {
 }
 
 /// Resolves `target` to at least one node. A coordinator target must already have been replaced by its node.
-pub(crate) fn nodes_of(target: &Target, snapshot: &Sight, rng: &mut ChaCha12Rng) -> Result<Vec<ResolvedNode>, TargetError> {
+pub fn nodes_of(target: &Target, snapshot: &Sight, rng: &mut ChaCha12Rng) -> Result<Vec<ResolvedNode>, TargetError> {
     let ids = match target {
         Target::Node(node) if snapshot.nodes.contains(node) => vec![*node],
         Target::Node(node) => return Err(TargetError::NoSuchNode(*node)),

@@ -21,7 +21,7 @@ use crate::record::apps::{Exit, Point, StallKind};
 /// In the order in which one explains another. The names are an interface: `hunt.json` holds them in `symptom`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum SymptomKind {
+pub enum SymptomKind {
     CrashLoop,
     Crash,
     Hang,
@@ -53,7 +53,7 @@ impl SymptomKind {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Symptom {
+pub struct Symptom {
     pub(super) kind: SymptomKind,
     /// A few words. Equal words and an equal API mean one cause.
     pub(super) title: String,
@@ -133,7 +133,7 @@ pub(super) struct Fired {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Outcome {
+pub struct Outcome {
     /// The one that explains most first.
     pub(super) symptoms: Vec<Symptom>,
     /// In order of time.
@@ -160,7 +160,7 @@ pub(crate) struct Outcome {
 impl Outcome {
     /// `log` is the application's output. `namespace` is removed from the names of topics and groups. `fed` are the topics that
     /// the plan writes to, without it.
-    pub(crate) fn of(trial: &Trial, findings: &Findings, log: &Masked, namespace: &str, fed: &[&str]) -> Self {
+    pub fn of(trial: &Trial, findings: &Findings, log: &Masked, namespace: &str, fed: &[&str]) -> Self {
         let texts = findings.reasons.iter().map(|text| text.replace(namespace, ""));
         let mut reasons: Vec<(Class, String)> = classes(&findings.reason_codes).into_iter().zip(texts).collect();
         // A hunt measures no latency, and says what it could not cover.
@@ -220,7 +220,7 @@ impl Outcome {
         outcome
     }
 
-    pub(crate) fn is_worth_keeping(&self) -> bool {
+    pub fn is_worth_keeping(&self) -> bool {
         !self.symptoms.is_empty() || self.inconclusive.is_some()
     }
 }

@@ -16,7 +16,7 @@ use crate::record::apps::{Exit, ProcessState, Resources};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Input {
+pub enum Input {
     /// Always the first input.
     Created(Box<Settings>),
     /// The times of the run are fixed.
@@ -92,24 +92,24 @@ pub(crate) enum Input {
 
 /// The parts of the plan that the tracker needs.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Settings {
-    pub(crate) name: String,
+pub struct Settings {
+    pub name: String,
     /// The time of this input, in microseconds since 1970.
-    pub(crate) unix_us: i64,
-    pub(crate) is_job: bool,
-    pub(crate) writes_irregularly: bool,
+    pub unix_us: i64,
+    pub is_job: bool,
+    pub writes_irregularly: bool,
     #[serde(with = "as_micros")]
-    pub(crate) grace: Duration,
+    pub grace: Duration,
     /// Topics on which no work is expected of it.
-    pub(crate) ignored_topics: Vec<TopicName>,
+    pub ignored_topics: Vec<TopicName>,
     /// `None` unless the application has rules, or is in a hunt.
-    pub(crate) rules: Option<Vec<RuleSpec>>,
+    pub rules: Option<Vec<RuleSpec>>,
     /// The prefix that the proxy adds to its topics and groups.
     #[serde(default)]
-    pub(crate) namespace: Option<String>,
+    pub namespace: Option<String>,
     /// The topics that get no prefix.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) existing_topics: BTreeSet<TopicName>,
+    pub existing_topics: BTreeSet<TopicName>,
 }
 
 impl Settings {
@@ -123,7 +123,7 @@ impl Settings {
 /// See [`ProxyEvent`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum OnWire {
+pub enum OnWire {
     Request(Arc<Call>),
     /// With the correlation ID and the size.
     Response(i32, usize, Reply),
@@ -144,22 +144,22 @@ pub(crate) enum OnWire {
 
 /// One broker's view of the topics that the application reads.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct LeaderPoll {
+pub struct LeaderPoll {
     /// A topic that does not exist has no partitions.
-    pub(crate) topics: Vec<(TopicName, Option<TopicId>, usize)>,
+    pub topics: Vec<(TopicName, Option<TopicId>, usize)>,
     /// Of the partitions that it leads.
-    pub(crate) offsets: Vec<(TopicPartition, LogOffsets)>,
+    pub offsets: Vec<(TopicPartition, LogOffsets)>,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct LogOffsets {
-    pub(crate) start: Option<i64>,
-    pub(crate) last_stable: i64,
-    pub(crate) high_watermark: i64,
+pub struct LogOffsets {
+    pub start: Option<i64>,
+    pub last_stable: i64,
+    pub high_watermark: i64,
 }
 
 impl Input {
-    pub(crate) fn of(source: ConnectionSource, event: ProxyEvent<'_>) -> Self {
+    pub fn of(source: ConnectionSource, event: ProxyEvent<'_>) -> Self {
         let observed = match event {
             ProxyEvent::Opened => return Self::Opened(source),
             ProxyEvent::Request(call) => OnWire::Request(Arc::new(call.clone())),
@@ -179,10 +179,10 @@ impl Input {
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Ending {
+pub struct Ending {
     #[serde(with = "as_micros")]
-    pub(crate) steps_ended: Moment,
+    pub steps_ended: Moment,
     /// The end of the plan's recovery phase.
     #[serde(with = "as_micros")]
-    pub(crate) planned: Moment,
+    pub planned: Moment,
 }

@@ -21,10 +21,10 @@ const GROUPS_MAX: usize = 20;
 const MEMBERS_MAX: usize = 10_000;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Group {
-    pub(crate) id: String,
+pub struct Group {
+    pub id: String,
     /// `None`: the application only commits to it.
-    pub(crate) protocol: Option<GroupProtocol>,
+    pub protocol: Option<GroupProtocol>,
     /// Its latest generation in the classic protocol, and the first JoinGroup response that had it.
     formed: Option<(i32, Moment)>,
     /// The processes that have used it.

@@ -116,7 +116,7 @@ impl Tracker {
         }
     }
 
-    pub(crate) fn transactional_id(&self, index: u32) -> Option<String> {
+    pub fn transactional_id(&self, index: u32) -> Option<String> {
         self.instances.get(&index)?.transactional_id.clone()
     }
 }

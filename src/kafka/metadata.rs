@@ -16,7 +16,7 @@ use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, Topic
 use crate::kafka::wire::error::ErrorCode;
 
 pub use cell::SnapshotCell;
-pub(crate) use pool::ViewPool;
+pub use pool::ViewPool;
 
 /// The cell's synchronization primitives. The loom test in `loom_tests` substitutes its own.
 mod parts {

@@ -1,16 +1,16 @@
 //! Parses and writes Java properties files, such as `client.properties`. Pure, and independent of the rest of `kafka`.
 
 /// One property. It has no `Debug`, because the value may be a password.
-pub(crate) struct PropertyEntry {
+pub struct PropertyEntry {
     /// The line on which the property starts, from 1.
-    pub(crate) line: usize,
-    pub(crate) name: String,
+    pub line: usize,
+    pub name: String,
     /// Includes trailing white space, as in Java. Kafka trims it when it reads a configuration.
-    pub(crate) value: String,
+    pub value: String,
 }
 
 /// UTF-16 with a byte order mark, as Windows PowerShell writes it, or UTF-8. Anything else is ISO 8859-1, as in Java.
-pub(crate) fn decode(bytes: &[u8]) -> String {
+pub fn decode(bytes: &[u8]) -> String {
     let utf16 =
         |unit: fn([u8; 2]) -> u16| String::from_utf16_lossy(&bytes.as_chunks::<2>().0.iter().map(|pair| unit(*pair)).collect::<Vec<_>>());
     match bytes {
@@ -22,7 +22,7 @@ pub(crate) fn decode(bytes: &[u8]) -> String {
 
 /// The properties in file order, as Java's `Properties.load` reads them: comments, escapes, continuation lines, and LF, CRLF or CR line
 /// ends. A byte order mark is skipped, and so is white space after a final ` \`. If a name repeats, the last entry applies.
-pub(crate) fn parse(text: &str) -> Vec<PropertyEntry> {
+pub fn parse(text: &str) -> Vec<PropertyEntry> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut entries = Vec::new();
     let mut lines = text.lines().flat_map(|line| line.split('\r')).map(trimmed).zip(1..);
@@ -87,7 +87,7 @@ fn unescaped(text: &str) -> String {
 
 /// One line of a properties file, in ASCII. The `java-properties` crate is not used: it writes malformed `\u` escapes, and cannot read
 /// surrogate pairs.
-pub(crate) fn property_line(name: &str, value: &str) -> String {
+pub fn property_line(name: &str, value: &str) -> String {
     let escaped = |text: &str, reserved: &[u8]| -> String {
         let escape = |(index, unit): (usize, u16)| match u8::try_from(unit) {
             Ok(b'\\') => "\\\\".to_owned(),

@@ -67,7 +67,7 @@ impl DueTimes {
     }
 
     /// The same records at a rate that follows `schedule`, and at most `records` of them. Call it before the first [`Self::advance`].
-    pub(crate) fn limited(self, schedule: &[RatePeriod], records: u64) -> Self {
+    pub fn limited(self, schedule: &[RatePeriod], records: u64) -> Self {
         let mut times = Self { schedule: (!schedule.is_empty()).then(|| schedule.into()), remaining: records, ..self };
         times.set_next(times.next_us);
         times

@@ -25,7 +25,7 @@ impl Keys {
     }
 
     /// This share of the records gets `key-0`, evenly spaced. The others go on cycling.
-    pub(crate) fn with_hot_key(self, hot_ratio: f64) -> Self {
+    pub fn with_hot_key(self, hot_ratio: f64) -> Self {
         Self { hot_ratio, ..self }
     }
 

@@ -3,10 +3,10 @@
 //! They depend only on the plan, its seed and the files that it names, so they are the same on any worker or machine.
 
 pub mod arrivals;
-pub(crate) mod content;
+pub mod content;
 #[cfg(test)]
 mod golden;
-pub(crate) mod id;
+pub mod id;
 pub mod keys;
 pub mod payload;
 pub mod seed;

@@ -13,7 +13,7 @@ use crate::cluster::proxy::KafkaProxy;
 use crate::model::{Feature, Usage};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Act {
+pub enum Act {
     Kill,
     /// SIGTERM, then SIGKILL after this time.
     Stop(Duration),
@@ -23,7 +23,7 @@ pub(crate) enum Act {
 }
 
 impl Act {
-    pub(crate) fn signal(self) -> Signal {
+    pub fn signal(self) -> Signal {
         match self {
             Self::Pause => Signal::STOP,
             Self::Unpause | Self::Start => Signal::CONT,
@@ -34,15 +34,15 @@ impl Act {
 }
 
 #[derive(Debug)]
-pub(crate) enum ActError {
+pub enum ActError {
     NoOp(String),
     Failed(String),
 }
 
 /// Resolves to the evidence that an action took effect.
-pub(crate) type Confirmation = BoxFuture<'static, Result<String, ActError>>;
+pub type Confirmation = BoxFuture<'static, Result<String, ActError>>;
 
-pub(crate) trait Members: Debug + Send + Sync {
+pub trait Members: Debug + Send + Sync {
     /// Its `group.id`, or `None` if an application has not used one.
     fn id(&self) -> Option<String>;
 
@@ -65,19 +65,19 @@ pub(crate) trait Members: Debug + Send + Sync {
 
 /// The run's groups and proxies, by group or application name.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Control {
-    pub(crate) groups: BTreeMap<String, Arc<dyn Members>>,
-    pub(crate) proxies: BTreeMap<String, Arc<KafkaProxy>>,
+pub struct Control {
+    pub groups: BTreeMap<String, Arc<dyn Members>>,
+    pub proxies: BTreeMap<String, Arc<KafkaProxy>>,
     /// The prefix of the run's transactional IDs.
-    pub(crate) prefix: String,
+    pub prefix: String,
 }
 
 impl Control {
-    pub(crate) fn is_used(&self, usage: &Usage) -> bool {
+    pub fn is_used(&self, usage: &Usage) -> bool {
         usage.apps.iter().filter_map(|name| self.groups.get(name)).any(|app| app.uses(usage.feature))
     }
 
-    pub(crate) fn stable_since(&self, since: Moment) -> Result<(), String> {
+    pub fn stable_since(&self, since: Moment) -> Result<(), String> {
         self.groups.iter().try_for_each(|(name, group)| group.stable_since(since).map_err(|reason| format!("group `{name}`: {reason}")))
     }
 }

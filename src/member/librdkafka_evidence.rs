@@ -16,28 +16,28 @@ use crate::record::evidence::{Observation, Observations, Signal, Stage, WAITING_
 /// The parts of a broker's statistics that chaos reads.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct BrokerStatistics<'a> {
-    pub(crate) nodeid: Option<i32>,
-    pub(crate) nodename: &'a str,
-    pub(crate) state: &'a str,
+pub struct BrokerStatistics<'a> {
+    pub nodeid: Option<i32>,
+    pub nodename: &'a str,
+    pub state: &'a str,
     /// Connection attempts so far, including failed lookups.
-    pub(crate) connects: i64,
-    pub(crate) waitresp_cnt: u64,
+    pub connects: i64,
+    pub waitresp_cnt: u64,
     /// In microseconds.
-    pub(crate) rtt: Window,
+    pub rtt: Window,
     /// In milliseconds. Only throttled responses count.
-    pub(crate) throttle: Window,
+    pub throttle: Window,
     /// Requests sent, by API name. Absent for logical brokers.
     #[serde(borrow)]
-    pub(crate) req: BTreeMap<&'a str, u64>,
+    pub req: BTreeMap<&'a str, u64>,
 }
 
 /// The values since the previous statistics.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Window {
-    pub(crate) cnt: u64,
-    pub(crate) max: u64,
+pub struct Window {
+    pub cnt: u64,
+    pub max: u64,
 }
 
 #[derive(Debug, Default)]
@@ -53,19 +53,19 @@ struct Connection {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct ClientEvidence {
+pub struct ClientEvidence {
     /// By librdkafka's name of the broker.
     connections: BTreeMap<String, Connection>,
     observed: Observations,
 }
 
 impl ClientEvidence {
-    pub(crate) fn take(&mut self) -> Vec<Observation> {
+    pub fn take(&mut self) -> Vec<Observation> {
         self.observed.take_all()
     }
 
     /// `now_us` is the time of the statistics, on librdkafka's clock.
-    pub(crate) fn statistics(&mut self, now_us: i64, brokers: &BTreeMap<&str, BrokerStatistics<'_>>) {
+    pub fn statistics(&mut self, now_us: i64, brokers: &BTreeMap<&str, BrokerStatistics<'_>>) {
         self.connections.retain(|name, _| brokers.contains_key(name.as_str()));
         for (name, broker) in brokers {
             // The connection to a coordinator has no ID of its own.
@@ -96,7 +96,7 @@ impl ClientEvidence {
         }
     }
 
-    pub(crate) fn log(&mut self, level: RDKafkaLogLevel, facility: &str, line: &str) {
+    pub fn log(&mut self, level: RDKafkaLogLevel, facility: &str, line: &str) {
         let line = line.strip_prefix("[thrd:").and_then(|rest| rest.split_once("]: ")).map_or(line, |(_, message)| message);
         if let Some((name, message)) = line.split_once(": ").filter(|_| facility == "FAIL") {
             let (stage, known) = (stage_of(message), self.connections.entry(name.to_owned()).or_default());
@@ -109,7 +109,7 @@ impl ClientEvidence {
         }
     }
 
-    pub(crate) fn error(&mut self, error: &KafkaError, reason: &str) {
+    pub fn error(&mut self, error: &KafkaError, reason: &str) {
         if let Some(signal) = broker_error(None, error) {
             self.observed.add(signal, None, 1, Duration::ZERO, || reason.to_owned());
         }
@@ -117,7 +117,7 @@ impl ClientEvidence {
 }
 
 /// `None` for the client's own errors, which have codes below -1.
-pub(crate) fn broker_error(api: Option<i16>, error: &KafkaError) -> Option<Signal> {
+pub fn broker_error(api: Option<i16>, error: &KafkaError) -> Option<Signal> {
     let code = i16::try_from(error.rdkafka_error_code()? as i32).ok()?;
     (code == -1 || code > 0).then_some(Signal::Error { api, code })
 }

@@ -2,13 +2,13 @@
 //!
 //! `engine::members` interprets its events. The Java program is in `clients/java`.
 
-pub(crate) mod control;
-pub(crate) mod heartbeat;
-pub(crate) mod launch;
+pub mod control;
+pub mod heartbeat;
+pub mod launch;
 #[cfg(feature = "librdkafka")]
-pub(crate) mod librdkafka_evidence;
+pub mod librdkafka_evidence;
 #[cfg(feature = "librdkafka")]
-pub(crate) mod program;
-pub(crate) mod protocol;
+pub mod program;
+pub mod protocol;
 #[cfg(feature = "librdkafka")]
-pub(crate) mod transaction;
+pub mod transaction;

@@ -13,17 +13,17 @@ use crate::record::groups::TransactionOutcome;
 
 /// The first line of a member's standard input. It holds credentials, so it has no `Debug`.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Settings {
-    pub(crate) group: String,
-    pub(crate) topics: Vec<TopicName>,
-    pub(crate) process: Duration,
-    pub(crate) on_assign: Duration,
-    pub(crate) commit: Commit,
-    pub(crate) output: Option<TopicName>,
-    pub(crate) transaction: Option<TransactionSpec>,
-    pub(crate) consumer: BTreeMap<String, String>,
+pub struct Settings {
+    pub group: String,
+    pub topics: Vec<TopicName>,
+    pub process: Duration,
+    pub on_assign: Duration,
+    pub commit: Commit,
+    pub output: Option<TopicName>,
+    pub transaction: Option<TransactionSpec>,
+    pub consumer: BTreeMap<String, String>,
     /// The properties of the producer that writes to `output`.
-    pub(crate) producer: BTreeMap<String, String>,
+    pub producer: BTreeMap<String, String>,
 }
 
 impl Settings {
@@ -46,7 +46,7 @@ impl Settings {
 }
 
 /// The settings that the Java class `Transactions` reads.
-pub(crate) fn java_transaction(spec: &TransactionSpec) -> [(&'static str, String); 3] {
+pub fn java_transaction(spec: &TransactionSpec) -> [(&'static str, String); 3] {
     [
         ("transaction.duration", spec.duration.as_nanos().to_string()),
         ("transaction.abort-ratio", format!("{:?}", spec.abort_ratio)),
@@ -56,16 +56,16 @@ pub(crate) fn java_transaction(spec: &TransactionSpec) -> [(&'static str, String
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Line {
+pub struct Line {
     #[serde(flatten)]
-    pub(crate) event: MemberEvent,
+    pub event: MemberEvent,
     /// A monotonic clock with any origin.
-    pub(crate) clock_us: Option<i64>,
+    pub clock_us: Option<i64>,
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "name", rename_all = "snake_case", rename_all_fields = "camelCase")]
-pub(crate) enum MemberEvent {
+pub enum MemberEvent {
     StartupComplete {
         version: Option<String>,
     },
@@ -125,31 +125,31 @@ pub(crate) enum MemberEvent {
 /// Consecutive offsets of one partition that a member has finished processing.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Consumed {
-    pub(crate) topic: TopicName,
-    pub(crate) partition: PartitionIndex,
-    pub(crate) min_offset: i64,
-    pub(crate) max_offset: i64,
+pub struct Consumed {
+    pub topic: TopicName,
+    pub partition: PartitionIndex,
+    pub min_offset: i64,
+    pub max_offset: i64,
     #[serde(default)]
-    pub(crate) bytes: u64,
+    pub bytes: u64,
     /// The fingerprints of the first and last record. See `payload::fingerprint`.
-    pub(crate) fingerprints: Option<[u32; 2]>,
+    pub fingerprints: Option<[u32; 2]>,
     /// Scheduled send times, each with the number of consecutive records that share it.
     #[serde(default)]
-    pub(crate) due_us: Vec<(i64, u32)>,
+    pub due_us: Vec<(i64, u32)>,
 }
 
 impl Consumed {
-    pub(crate) fn name(&self) -> TopicPartition {
+    pub fn name(&self) -> TopicPartition {
         TopicPartition { topic: self.topic.clone(), partition: self.partition }
     }
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Position {
+pub struct Position {
     #[serde(flatten)]
-    pub(crate) partition: TopicPartition,
-    pub(crate) offset: i64,
+    pub partition: TopicPartition,
+    pub offset: i64,
 }
 
 /// No real offset or time is this large, and sums of smaller ones cannot overflow.
@@ -158,7 +158,7 @@ const NUMBER_MAX: i64 = 1 << 56;
 const RANGE_MAX: i64 = i32::MAX as i64;
 
 impl Line {
-    pub(crate) fn parse(text: &[u8]) -> Result<Self, String> {
+    pub fn parse(text: &[u8]) -> Result<Self, String> {
         let line: Self = serde_json::from_slice(text).map_err(|error| error.to_string())?;
         let is_time = |us: i64| (-NUMBER_MAX..NUMBER_MAX).contains(&us);
         let is_range = |range: &Consumed| {

@@ -3,7 +3,7 @@
 use crate::ids::{BrokerId, HostPort};
 
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
-pub(crate) enum BootstrapServer {
+pub enum BootstrapServer {
     Address(HostPort),
     /// Its address is known only once the cluster runs.
     #[display("broker({_0})")]
@@ -12,12 +12,12 @@ pub(crate) enum BootstrapServer {
 
 impl BootstrapServer {
     /// The ID in `broker(ID)`.
-    pub(crate) fn broker_in(text: &str) -> Option<u16> {
+    pub fn broker_in(text: &str) -> Option<u16> {
         text.strip_prefix("broker(")?.strip_suffix(')')?.parse().ok()
     }
 
     /// The entries as a plan writes them.
-    pub(crate) fn texts(list: &[Self]) -> Vec<String> {
+    pub fn texts(list: &[Self]) -> Vec<String> {
         list.iter().map(Self::to_string).collect()
     }
 }

@@ -7,31 +7,31 @@ use super::{LinkNeeds, SecuritySpec};
 use crate::ids::BrokerId;
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct ClusterConfig {
-    pub(crate) kafka: String,
+pub struct ClusterConfig {
+    pub kafka: String,
     /// `None` selects the version's default image.
-    pub(crate) image: Option<String>,
-    pub(crate) layout: Layout,
+    pub image: Option<String>,
+    pub layout: Layout,
     /// If so, the layout is `Dedicated`, and its controllers are the ZooKeeper servers.
-    pub(crate) uses_zookeeper: bool,
+    pub uses_zookeeper: bool,
     /// Assigned to the brokers round-robin.
-    pub(crate) racks: Vec<String>,
+    pub racks: Vec<String>,
     /// Properties for every node's `server.properties`.
-    pub(crate) config: BTreeMap<String, String>,
-    pub(crate) memory_bytes: u64,
-    pub(crate) heap_bytes: u64,
-    pub(crate) network: NetworkMode,
-    pub(crate) disk: Option<SmallDisk>,
-    pub(crate) security: Option<SecuritySpec>,
+    pub config: BTreeMap<String, String>,
+    pub memory_bytes: u64,
+    pub heap_bytes: u64,
+    pub network: NetworkMode,
+    pub disk: Option<SmallDisk>,
+    pub security: Option<SecuritySpec>,
     /// The number of brokers that steps add. They are created with the others, and have the next IDs.
-    pub(crate) joining: u16,
-    pub(crate) links: LinkNeeds,
+    pub joining: u16,
+    pub links: LinkNeeds,
     /// The releases that steps install.
-    pub(crate) upgrades: Vec<Release>,
+    pub upgrades: Vec<Release>,
     /// Whether steps change the cluster irreversibly.
-    pub(crate) is_single_use: bool,
+    pub is_single_use: bool,
     /// The brokers reach each other through a proxy, which can slow their replication.
-    pub(crate) proxies_replication: bool,
+    pub proxies_replication: bool,
 }
 
 /// Three combined nodes. The version and the memory have their defaults in the grammar.
@@ -60,30 +60,30 @@ impl Default for ClusterConfig {
 
 impl ClusterConfig {
     /// The IDs of the brokers that steps add, in order.
-    pub(crate) fn joiners(&self) -> Vec<BrokerId> {
+    pub fn joiners(&self) -> Vec<BrokerId> {
         (self.layout.first_free().0..).take(self.joining.into()).map(BrokerId).collect()
     }
 
-    pub(crate) fn release(&self) -> Release {
+    pub fn release(&self) -> Release {
         Release { kafka: self.kafka.clone(), image: self.image.clone() }
     }
 
     /// Whether it can be reset to its initial state for another run.
-    pub(crate) fn is_reusable(&self) -> bool {
+    pub fn is_reusable(&self) -> bool {
         self.joining == 0 && !self.is_single_use
     }
 
     /// The first image that the plan itself names. Running it needs the user's permission.
-    pub(crate) fn own_image(&self) -> Option<&String> {
+    pub fn own_image(&self) -> Option<&String> {
         self.image.as_ref().or_else(|| self.upgrades.iter().find_map(|release| release.image.as_ref()))
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Release {
-    pub(crate) kafka: String,
+pub struct Release {
+    pub kafka: String,
     /// `None` selects the version's default image.
-    pub(crate) image: Option<String>,
+    pub image: Option<String>,
 }
 
 impl fmt::Display for Release {
@@ -94,7 +94,7 @@ impl fmt::Display for Release {
 }
 
 /// Whether this Kafka version can run with ZooKeeper. Kafka 4.0 removed the mode.
-pub(crate) fn supports_zookeeper(kafka: &str) -> bool {
+pub fn supports_zookeeper(kafka: &str) -> bool {
     kafka.starts_with("3.")
 }
 

@@ -15,16 +15,16 @@ pub struct ConsumerGroup {
 
 /// The keys of `[[consumers]]` that the released [`ConsumerGroup`] has no fields for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ConsumerOptions {
+pub struct ConsumerOptions {
     /// The number of clients among which the partitions are divided.
-    pub(crate) count: u32,
+    pub count: u32,
     /// The number of independent sets of these clients. Each set reads every record.
-    pub(crate) fan_out: u32,
-    pub(crate) engine: ConsumerEngine,
+    pub fan_out: u32,
+    pub engine: ConsumerEngine,
     /// Reading begins once the topics hold this many records.
-    pub(crate) backlog_records: Option<u64>,
+    pub backlog_records: Option<u64>,
     /// Under the Java consumer's names.
-    pub(crate) config: BTreeMap<String, String>,
+    pub config: BTreeMap<String, String>,
 }
 
 impl Default for ConsumerOptions {
@@ -34,13 +34,13 @@ impl Default for ConsumerOptions {
 }
 
 impl ConsumerOptions {
-    pub(crate) fn clients(&self) -> u32 {
+    pub fn clients(&self) -> u32 {
         self.count.saturating_mul(self.fan_out)
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ConsumerEngine {
+pub enum ConsumerEngine {
     Native,
     /// `KafkaConsumer` with assigned partitions.
     Java,
@@ -49,10 +49,10 @@ pub(crate) enum ConsumerEngine {
 }
 
 impl ConsumerEngine {
-    pub(crate) const ALL: [Self; 3] = [Self::Native, Self::Java, Self::JavaShare];
+    pub const ALL: [Self; 3] = [Self::Native, Self::Java, Self::JavaShare];
 
     /// As in a plan.
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         ["native", "java", "java-share"][self as usize]
     }
 }

@@ -6,21 +6,21 @@ use super::{InputCondition, Program};
 use crate::ids::TopicName;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct FlowsAndCommands {
-    pub(crate) flows: Vec<FlowSpec>,
-    pub(crate) checks: Vec<CheckSpec>,
-    pub(crate) helpers: Vec<HelperSpec>,
+pub struct FlowsAndCommands {
+    pub flows: Vec<FlowSpec>,
+    pub checks: Vec<CheckSpec>,
+    pub helpers: Vec<HelperSpec>,
     /// How long the applications may keep working after the load ends. Zero if nothing verifies their results.
-    pub(crate) settle: Duration,
+    pub settle: Duration,
 }
 
 impl FlowsAndCommands {
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.flows.is_empty() && self.checks.is_empty() && self.helpers.is_empty()
     }
 
     /// Every program, with the name of its table.
-    pub(crate) fn programs(&self) -> impl Iterator<Item = (&str, &Program)> {
+    pub fn programs(&self) -> impl Iterator<Item = (&str, &Program)> {
         let of_flows = self.flows.iter().flat_map(|flow| {
             flow.before.iter().chain(flow.from.command()).chain(flow.to.command()).map(|program| (flow.name.as_str(), program))
         });
@@ -30,56 +30,56 @@ impl FlowsAndCommands {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct FlowSpec {
-    pub(crate) name: String,
-    pub(crate) from: FlowEnd,
-    pub(crate) to: FlowEnd,
-    pub(crate) dead_letter: Option<TopicName>,
-    pub(crate) guarantee: Guarantee,
+pub struct FlowSpec {
+    pub name: String,
+    pub from: FlowEnd,
+    pub to: FlowEnd,
+    pub dead_letter: Option<TopicName>,
+    pub guarantee: Guarantee,
     /// Outputs that are out of order for their key break the guarantee.
-    pub(crate) keeps_order: bool,
+    pub keeps_order: bool,
     /// Inputs that meet it must have an output, and the others must not.
-    pub(crate) condition: Option<InputCondition>,
-    pub(crate) input_id: IdSource,
-    pub(crate) output_id: IdSource,
+    pub condition: Option<InputCondition>,
+    pub input_id: IdSource,
+    pub output_id: IdSource,
     /// `None` means every application that reads `from`.
-    pub(crate) app: Option<String>,
+    pub app: Option<String>,
     /// Runs before the applications start.
-    pub(crate) before: Option<Program>,
+    pub before: Option<Program>,
     /// The time limit of each command, and of a read that does not advance.
-    pub(crate) within: Duration,
+    pub within: Duration,
 }
 
 /// Where the inputs or the outputs of a flow are.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum FlowEnd {
+pub enum FlowEnd {
     Topic(TopicName),
     /// It prints one line for each.
     Command(Program),
 }
 
 impl FlowEnd {
-    pub(crate) fn command(&self) -> Option<&Program> {
+    pub fn command(&self) -> Option<&Program> {
         if let Self::Command(program) = self { Some(program) } else { None }
     }
 
-    pub(crate) fn topic(&self) -> Option<&TopicName> {
+    pub fn topic(&self) -> Option<&TopicName> {
         if let Self::Topic(topic) = self { Some(topic) } else { None }
     }
 
-    pub(crate) fn name(&self) -> &str {
+    pub fn name(&self) -> &str {
         self.topic().map_or("a command", TopicName::as_str)
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Guarantee {
+pub enum Guarantee {
     AtLeastOnce,
     ExactlyOnce,
 }
 
 impl Guarantee {
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::AtLeastOnce => "at-least-once",
             Self::ExactlyOnce => "exactly-once",
@@ -88,7 +88,7 @@ impl Guarantee {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum IdSource {
+pub enum IdSource {
     /// An ID of `chaos`, anywhere in the record.
     Generated,
     Key,
@@ -101,7 +101,7 @@ pub(crate) enum IdSource {
 }
 
 impl IdSource {
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         Some(match text {
             "generated" => Self::Generated,
             "key" => Self::Key,
@@ -114,25 +114,25 @@ impl IdSource {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CheckSpec {
-    pub(crate) name: String,
-    pub(crate) program: Program,
+pub struct CheckSpec {
+    pub name: String,
+    pub program: Program,
     /// The topics whose records it gets in a file.
-    pub(crate) topics: Vec<TopicName>,
-    pub(crate) within: Duration,
+    pub topics: Vec<TopicName>,
+    pub within: Duration,
 }
 
 /// A process that is not measured.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct HelperSpec {
-    pub(crate) name: String,
-    pub(crate) program: Program,
-    pub(crate) role: HelperRole,
-    pub(crate) within: Duration,
+pub struct HelperSpec {
+    pub name: String,
+    pub program: Program,
+    pub role: HelperRole,
+    pub within: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum HelperRole {
+pub enum HelperRole {
     /// It starts before the applications, which wait until it is ready, and it stops after the checks.
     Service(Readiness),
     /// It runs for the time of the load, which waits until this local port accepts connections.
@@ -140,7 +140,7 @@ pub(crate) enum HelperRole {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Readiness {
+pub enum Readiness {
     Port(u16),
     /// It has printed a line with this text.
     Output(String),

@@ -28,11 +28,11 @@ impl Estimate {
         Self { least: length, expected: length, most: length }
     }
 
-    pub(crate) fn between(expected: Duration, most: Duration) -> Self {
+    pub fn between(expected: Duration, most: Duration) -> Self {
         Self { least: Duration::ZERO, expected: expected.min(most), most }
     }
 
-    pub(crate) fn times(self, count: u32) -> Self {
+    pub fn times(self, count: u32) -> Self {
         let times = |length: Duration| length.saturating_mul(count);
         Self { least: times(self.least), expected: times(self.expected), most: times(self.most) }
     }
@@ -57,26 +57,26 @@ impl Add for Estimate {
 
 /// How long an action takes until it is acknowledged, when the next step may fire, and until its effect is observed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct StepDuration {
-    pub(crate) acknowledged: Estimate,
-    pub(crate) observed: Estimate,
+pub struct StepDuration {
+    pub acknowledged: Estimate,
+    pub observed: Estimate,
 }
 
 impl StepDuration {
     /// Acknowledged at once, and confirmed later.
-    pub(crate) fn background(expected: Duration, most: Duration) -> Self {
+    pub fn background(expected: Duration, most: Duration) -> Self {
         Self { acknowledged: Estimate::default(), observed: Estimate::between(expected, most) }
     }
 
-    pub(crate) fn start() -> Self {
+    pub fn start() -> Self {
         Self::background(START, START_MAX)
     }
 
-    pub(crate) fn admin_change() -> Self {
+    pub fn admin_change() -> Self {
         Self::background(TOPIC_CHANGE, TOPIC_CHANGE_MAX)
     }
 
-    pub(crate) fn both(length: Estimate) -> Self {
+    pub fn both(length: Estimate) -> Self {
         Self { acknowledged: length, observed: length }
     }
 }

@@ -6,17 +6,17 @@ use std::fmt;
 use super::{MetricId, Window};
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Expectation {
-    pub(crate) metric: MetricId,
-    pub(crate) group: Option<String>,
+pub struct Expectation {
+    pub metric: MetricId,
+    pub group: Option<String>,
     /// `None` if the plan names none.
-    pub(crate) window: Option<Window>,
-    pub(crate) except: Vec<Window>,
-    pub(crate) comparison: Comparison,
+    pub window: Option<Window>,
+    pub except: Vec<Window>,
+    pub comparison: Comparison,
     /// The threshold, in the metric's unit.
-    pub(crate) value: f64,
+    pub value: f64,
     /// Line in the plan, from 1.
-    pub(crate) line: usize,
+    pub line: usize,
 }
 
 /// Formats an expectation, before or after a run: `outage.max <= 12000 ms (steady) in baseline except the plan's step 1`.
@@ -24,17 +24,17 @@ pub(crate) struct Expectation {
 /// A run numbers steps and their parts in one sequence, while the plan numbers only its own steps. The text says "the plan's" to avoid
 /// confusion.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ExpectationText<'a> {
+pub struct ExpectationText<'a> {
     /// The metric's name, even if this build does not know the metric.
-    pub(crate) name: &'a str,
-    pub(crate) comparison: &'a str,
-    pub(crate) value: f64,
-    pub(crate) metric: Option<MetricId>,
+    pub name: &'a str,
+    pub comparison: &'a str,
+    pub value: f64,
+    pub metric: Option<MetricId>,
     /// `None` means all groups.
-    pub(crate) group: Option<&'a str>,
+    pub group: Option<&'a str>,
     /// `None` means the metric's default window, which is not shown.
-    pub(crate) window: Option<&'a Window>,
-    pub(crate) except: &'a [Window],
+    pub window: Option<&'a Window>,
+    pub except: &'a [Window],
 }
 
 impl fmt::Display for ExpectationText<'_> {
@@ -72,7 +72,7 @@ fn of_plan(window: &Window) -> String {
 }
 
 /// Formats with at most three decimals and no trailing zeros. A nonzero value that would round to zero is shown in full.
-pub(crate) fn plain(value: f64) -> String {
+pub fn plain(value: f64) -> String {
     let text = format!("{value:.3}");
     match text.trim_end_matches('0').trim_end_matches('.') {
         "0" | "-0" if value != 0.0 => value.to_string(),

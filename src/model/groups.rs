@@ -9,40 +9,40 @@ use super::{BootstrapServer, EngineKind};
 use crate::ids::TopicName;
 
 /// The most members of one group. Each is a process.
-pub(crate) const MEMBERS_MAX: u64 = 200;
+pub const MEMBERS_MAX: u64 = 200;
 
 /// A `[[consumer-groups]]` section.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct GroupSpec {
-    pub(crate) name: String,
-    pub(crate) count: u32,
-    pub(crate) topics: Vec<TopicName>,
-    pub(crate) engine: EngineKind,
+pub struct GroupSpec {
+    pub name: String,
+    pub count: u32,
+    pub topics: Vec<TopicName>,
+    pub engine: EngineKind,
     /// Under Java's names, where Java has the property.
-    pub(crate) config: BTreeMap<String, String>,
-    pub(crate) process: Duration,
-    pub(crate) on_assign: Duration,
-    pub(crate) commit: Commit,
+    pub config: BTreeMap<String, String>,
+    pub process: Duration,
+    pub on_assign: Duration,
+    pub commit: Commit,
     /// The topic to which each processed record is copied.
-    pub(crate) output: Option<TopicName>,
+    pub output: Option<TopicName>,
     /// Present exactly if `commit` is `Transaction`.
-    pub(crate) transaction: Option<TransactionSpec>,
+    pub transaction: Option<TransactionSpec>,
     /// Replaces the cluster's bootstrap servers.
-    pub(crate) bootstrap: Option<Vec<BootstrapServer>>,
+    pub bootstrap: Option<Vec<BootstrapServer>>,
 }
 
 impl GroupSpec {
     /// A property that the plan sets to a value other than the empty string.
-    pub(crate) fn property(&self, name: &str) -> Option<&str> {
+    pub fn property(&self, name: &str) -> Option<&str> {
         self.config.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
     }
 
-    pub(crate) fn uses_consumer_protocol(&self) -> bool {
+    pub fn uses_consumer_protocol(&self) -> bool {
         self.property("group.protocol").is_some_and(|protocol| protocol.eq_ignore_ascii_case("consumer"))
     }
 
     /// The two clients have opposite defaults, and exactly-once processing needs committed input on both.
-    pub(crate) fn reads_committed(&self) -> bool {
+    pub fn reads_committed(&self) -> bool {
         let default = self.engine == EngineKind::Librdkafka || self.commit == Commit::Transaction;
         self.property("isolation.level").map_or(default, |level| level.eq_ignore_ascii_case("read_committed"))
     }
@@ -50,7 +50,7 @@ impl GroupSpec {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Commit {
+pub enum Commit {
     Auto,
     Sync,
     Async,
@@ -59,28 +59,28 @@ pub(crate) enum Commit {
 }
 
 impl Commit {
-    pub(crate) const NAMES: [&str; 5] = ["auto", "sync", "async", "before-processing", "transaction"];
+    pub const NAMES: [&str; 5] = ["auto", "sync", "async", "before-processing", "transaction"];
 
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         Self::NAMES[self as usize]
     }
 
-    pub(crate) fn named(name: &str) -> Option<Self> {
+    pub fn named(name: &str) -> Option<Self> {
         [Self::Auto, Self::Sync, Self::Async, Self::BeforeProcessing, Self::Transaction].into_iter().find(|mode| mode.name() == name)
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct TransactionSpec {
-    pub(crate) duration: Duration,
-    pub(crate) abort_ratio: f64,
-    pub(crate) timeout: Duration,
+pub struct TransactionSpec {
+    pub duration: Duration,
+    pub abort_ratio: f64,
+    pub timeout: Duration,
 }
 
 impl TransactionSpec {
     /// Whether a client aborts the transaction with this number, from 0. Aborts are evenly spaced, so short runs have the ratio too.
     #[cfg(any(feature = "librdkafka", test))]
-    pub(crate) fn aborts(&self, number: u64) -> bool {
+    pub fn aborts(&self, number: u64) -> bool {
         ((number + 1) as f64 * self.abort_ratio).floor() > (number as f64 * self.abort_ratio).floor()
     }
 }

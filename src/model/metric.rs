@@ -5,7 +5,7 @@
 mod groups;
 mod table;
 
-pub(crate) use groups::GroupMetric;
+pub use groups::GroupMetric;
 
 use std::sync::LazyLock;
 
@@ -15,7 +15,7 @@ use super::Window;
 
 /// A metric of a run. `table` describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MetricId {
+pub enum MetricId {
     Records(Fate),
     Audited(Audited),
     RecordsFailedPercent,
@@ -54,7 +54,7 @@ pub(crate) enum MetricId {
 
 /// A measure of the time from the first read of a backlog until its consumer has caught up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum BacklogMetric {
+pub enum BacklogMetric {
     Drain,
     RecordsPerSecond,
     BytesPerSecond,
@@ -62,7 +62,7 @@ pub(crate) enum BacklogMetric {
 
 /// A count of inputs, over all flows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FlowMetric {
+pub enum FlowMetric {
     Missing,
     Duplicated,
     OutOfOrder,
@@ -237,7 +237,7 @@ pub enum Groups {
 
 /// Which values of a metric are better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Direction {
+pub enum Direction {
     Lower,
     Higher,
     /// An amount that the plan decides. Less is a regression, but a variant that has more is not better.
@@ -246,7 +246,7 @@ pub(crate) enum Direction {
 
 impl Direction {
     /// How much worse a change makes the results of the same plan. Negative for an improvement.
-    pub(crate) fn worse_by(self, change: f64) -> f64 {
+    pub fn worse_by(self, change: f64) -> f64 {
         match self {
             Self::Lower => change,
             Self::Higher | Self::AsPlanned => -change,
@@ -255,35 +255,35 @@ impl Direction {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct MetricRow {
-    pub(crate) metric: MetricId,
+pub struct MetricRow {
+    pub metric: MetricId,
     /// Its name in plans and files.
-    pub(crate) name: &'static str,
-    pub(crate) unit: Unit,
-    pub(crate) direction: Direction,
-    pub(crate) windows: Windows,
-    pub(crate) window: Window,
-    pub(crate) groups: Groups,
-    pub(crate) about: &'static str,
+    pub name: &'static str,
+    pub unit: Unit,
+    pub direction: Direction,
+    pub windows: Windows,
+    pub window: Window,
+    pub groups: Groups,
+    pub about: &'static str,
 }
 
 impl MetricId {
     /// In the order of the documentation.
-    pub(crate) fn all() -> &'static [MetricRow] {
+    pub fn all() -> &'static [MetricRow] {
         static ALL: LazyLock<Vec<MetricRow>> = LazyLock::new(|| [table::metrics().as_slice(), groups::METRICS].concat());
         &ALL
     }
 
-    pub(crate) fn find(name: &str) -> Option<Self> {
+    pub fn find(name: &str) -> Option<Self> {
         Self::all().iter().find(|info| info.name == name).map(|info| info.metric)
     }
 
     #[allow(clippy::expect_used, reason = "metrics are made from the table")]
-    pub(crate) fn info(self) -> &'static MetricRow {
+    pub fn info(self) -> &'static MetricRow {
         Self::all().iter().find(|info| info.metric == self).expect("every metric is in the table")
     }
 
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         self.info().name
     }
 }

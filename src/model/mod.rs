@@ -6,7 +6,7 @@ mod client_links;
 mod cluster;
 mod consumers;
 mod content;
-pub(crate) mod describe;
+pub mod describe;
 mod effects;
 mod engine;
 mod estimate;
@@ -20,46 +20,46 @@ mod metric;
 mod requesters;
 mod reserved;
 mod rules;
-pub(crate) mod secret;
+pub mod secret;
 mod security;
 mod step;
-pub(crate) mod suite;
+pub mod suite;
 mod target;
-pub(crate) mod template;
+pub mod template;
 mod topic_change;
 pub mod units;
 mod window;
 
-pub(crate) use apps::{AppSecurity, AppSpec, ClientAccess, ComposeService, Feature, Program, Usage};
-pub(crate) use bootstrap::BootstrapServer;
+pub use apps::{AppSecurity, AppSpec, ClientAccess, ComposeService, Feature, Program, Usage};
+pub use bootstrap::BootstrapServer;
 pub use client_links::ClientLinks;
-pub(crate) use cluster::{ClusterConfig, Release, supports_zookeeper};
+pub use cluster::{ClusterConfig, Release, supports_zookeeper};
 pub use cluster::{Layout, NODES_MAX, NetworkMode, SmallDisk};
 pub use consumers::ConsumerGroup;
-pub(crate) use consumers::{ConsumerEngine, ConsumerOptions};
-pub(crate) use content::{ContentSpec, FileFormat, RegistrySpec, SchemaFormat, SchemaId, SchemaSpec, ValueSpec};
-pub(crate) use effects::{CheckSpec, FlowEnd, FlowSpec, FlowsAndCommands, Guarantee, HelperRole, HelperSpec, IdSource, Readiness};
+pub use consumers::{ConsumerEngine, ConsumerOptions};
+pub use content::{ContentSpec, FileFormat, RegistrySpec, SchemaFormat, SchemaId, SchemaSpec, ValueSpec};
+pub use effects::{CheckSpec, FlowEnd, FlowSpec, FlowsAndCommands, Guarantee, HelperRole, HelperSpec, IdSource, Readiness};
 pub use engine::EngineKind;
 pub use estimate::Estimate;
-pub(crate) use estimate::StepDuration;
-pub(crate) use existing::{ExistingSpec, NodeAction, NodeControl, NodeMap, PodSelector, WatchSpec, check_kubernetes_name};
+pub use estimate::StepDuration;
+pub use existing::{ExistingSpec, NodeAction, NodeControl, NodeMap, PodSelector, WatchSpec, check_kubernetes_name};
 pub use expectation::Comparison;
-pub(crate) use expectation::{Expectation, ExpectationText, plain};
-pub(crate) use groups::{Commit, GroupSpec, MEMBERS_MAX, TransactionSpec};
-pub(crate) use input_condition::InputCondition;
+pub use expectation::{Expectation, ExpectationText, plain};
+pub use groups::{Commit, GroupSpec, MEMBERS_MAX, TransactionSpec};
+pub use input_condition::InputCondition;
 pub use link::{ClientFault, LinkAct, LinkNeeds, Pace};
-pub(crate) use load_profile::{LoadProfile, RatePeriod, seconds_at_full_rate};
+pub use load_profile::{LoadProfile, RatePeriod, seconds_at_full_rate};
 pub use metric::{Audited, Fate, Groups, Point, Quantile, RequestMeasure, RequestSource, Since, Stage, Unit, Windows};
-pub(crate) use metric::{BacklogMetric, Direction, FlowMetric, GroupMetric, MetricId, MetricRow};
+pub use metric::{BacklogMetric, Direction, FlowMetric, GroupMetric, MetricId, MetricRow};
 pub use requesters::{RequesterGroup, TopicList};
 pub use reserved::RESERVED_PROPERTIES;
-pub(crate) use reserved::is_script_setting;
-pub(crate) use rules::{ANY_API, RequestFault, RuleAction, RuleSpec, STOP_GRACE};
-pub(crate) use security::CLIENT_NAME;
+pub use reserved::is_script_setting;
+pub use rules::{ANY_API, RequestFault, RuleAction, RuleSpec, STOP_GRACE};
+pub use security::CLIENT_NAME;
 pub use security::{Login, NODE_USER, PasswordSource, SecuritySpec};
-pub(crate) use step::Condition;
+pub use step::Condition;
 pub use step::{Ceiling, Down, LimitChange};
-pub(crate) use target::{Coordinator, Rack, Target};
+pub use target::{Coordinator, Rack, Target};
 pub use topic_change::{Election, PropertyChange, Reassignment, Reshape};
 pub use window::Window;
 
@@ -116,20 +116,20 @@ impl Replication {
 
 /// A `[[producers]]` section.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct ProducerSpec {
+pub struct ProducerSpec {
     /// The settings passed to engines. Its `bootstrap` is `None` until a run resolves the list below.
-    pub(crate) group: ProducerGroup,
+    pub group: ProducerGroup,
     /// Replaces the cluster's bootstrap servers.
-    pub(crate) bootstrap: Option<Vec<BootstrapServer>>,
+    pub bootstrap: Option<Vec<BootstrapServer>>,
 }
 
 impl ProducerSpec {
     /// Java enables idempotence unless `acks` or `retries` rule it out. librdkafka enables it only on request.
-    pub(crate) fn is_idempotent(&self) -> bool {
+    pub fn is_idempotent(&self) -> bool {
         self.is_set_to("enable.idempotence", "true") || (self.engine != EngineKind::Librdkafka && !self.rules_out_idempotence())
     }
 
-    pub(crate) fn rules_out_idempotence(&self) -> bool {
+    pub fn rules_out_idempotence(&self) -> bool {
         self.is_set_to("enable.idempotence", "false") || !self.waits_for_followers() || self.is_set_to("retries", "0")
     }
 
@@ -137,11 +137,11 @@ impl ProducerSpec {
         self.config.get(name).is_some_and(|set| set.trim().eq_ignore_ascii_case(value))
     }
 
-    pub(crate) fn waits_for_followers(&self) -> bool {
+    pub fn waits_for_followers(&self) -> bool {
         !matches!(self.config.get("acks").map(|acks| acks.trim()), Some("0" | "1"))
     }
 
-    pub(crate) fn compresses(&self) -> bool {
+    pub fn compresses(&self) -> bool {
         ["compression.type", "compression.codec"].iter().any(|name| self.config.get(*name).is_some_and(|codec| codec != "none"))
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 /// The user that nodes authenticate to each other as. Clients cannot use it.
 pub const NODE_USER: &str = "chaos-node";
 
-pub(crate) const CLIENT_NAME: &str = "chaos";
+pub const CLIENT_NAME: &str = "chaos";
 
 /// The security of the client and controller listeners, and the identity of the run's clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub enum PasswordSource {
 }
 
 impl SecuritySpec {
-    pub(crate) fn client_principal(&self) -> String {
+    pub fn client_principal(&self) -> String {
         self.login.as_ref().map_or_else(|| format!("User:CN={CLIENT_NAME}"), |login| format!("User:{}", login.user))
     }
 

@@ -37,7 +37,7 @@ pub enum Ceiling {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Condition {
+pub enum Condition {
     /// Every replica of every partition is in its ISR.
     IsrFull,
     /// The partition has a leader, which must be `is` if that is set.
@@ -56,7 +56,7 @@ pub(crate) enum Condition {
 }
 
 impl Condition {
-    pub(crate) fn time(&self) -> Option<Duration> {
+    pub fn time(&self) -> Option<Duration> {
         if let Self::Elapsed(time) = self { Some(*time) } else { None }
     }
 }

@@ -104,13 +104,13 @@ pub fn rate(text: &str) -> Result<Rate, UnitError> {
 }
 
 /// Splits `"50k"` into `"50"` and 1,000.
-pub(crate) fn split_factor(text: &str) -> (&str, u32) {
+pub fn split_factor(text: &str) -> (&str, u32) {
     let split = |suffixes: &[char], factor| Some((text.strip_suffix(suffixes)?, factor));
     split(&['k', 'K'], 1_000).or_else(|| split(&['M'], 1_000_000)).unwrap_or((text, 1))
 }
 
 /// Reads `"500"`, `"50k"`, `"1.5M"`. `None` unless it is a whole number.
-pub(crate) fn count(text: &str) -> Option<u64> {
+pub fn count(text: &str) -> Option<u64> {
     let (number, factor) = split_factor(text);
     let zeros = factor.ilog10() as usize;
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));

@@ -66,12 +66,12 @@ pub struct RequesterForecast {
 }
 
 impl Forecast {
-    pub(crate) fn of_scenario(plan: &Scenario) -> Self {
+    pub fn of_scenario(plan: &Scenario) -> Self {
         Self::until(plan, plan.timeline().end_at.expected)
     }
 
     /// For a load that ends after this time.
-    pub(crate) fn until(plan: &Scenario, end: Duration) -> Self {
+    pub fn until(plan: &Scenario, end: Duration) -> Self {
         let nodes = plan.cluster.layout.nodes().len() + usize::from(plan.cluster.joining);
         let brokers = (plan.cluster.layout.brokers().len() + usize::from(plan.cluster.joining)) as u64;
         // A member with `output` has a second client.

@@ -7,26 +7,26 @@
 //!
 //! `step` parses the arguments of steps.
 
-pub(crate) mod bench;
-pub(crate) mod built_in;
-pub(crate) mod canary;
-pub(crate) mod check;
-pub(crate) mod command;
-pub(crate) mod config_files;
-pub(crate) mod existing;
+pub mod bench;
+pub mod built_in;
+pub mod canary;
+pub mod check;
+pub mod command;
+pub mod config_files;
+pub mod existing;
 pub mod forecast;
 pub mod model;
-pub(crate) mod omb;
+pub mod omb;
 pub mod reference;
-pub(crate) mod scaling;
+pub mod scaling;
 mod scenario;
 pub mod schema;
 mod sections;
 pub mod show;
-pub(crate) mod show_effects;
-pub(crate) mod show_groups;
+pub mod show_effects;
+pub mod show_groups;
 mod show_load;
-pub(crate) mod suite;
+pub mod suite;
 mod suite_steps;
 mod syntax;
 pub mod template;
@@ -52,16 +52,16 @@ pub use crate::grammar::diagnostic::Problems;
 pub use crate::grammar::problem::{Problem, Severity};
 pub use crate::model::units;
 pub use crate::properties::producer_config;
-pub(crate) use scenario::Scenario;
+pub use scenario::Scenario;
 
 /// The maximum size of a plan. A larger file is assumed to be the wrong file.
 const PLAN_BYTES_MAX: u64 = 1 << 20;
 
 /// A plan that can run, with the problems that do not prevent it.
 #[derive(Clone, Debug)]
-pub(crate) struct Parsed {
-    pub(crate) plan: Scenario,
-    pub(crate) warnings: Problems,
+pub struct Parsed {
+    pub plan: Scenario,
+    pub warnings: Problems,
 }
 
 /// Why a plan could not be loaded.
@@ -93,17 +93,17 @@ impl PlanError {
 }
 
 /// Reads and checks a plan file. Before its text is hashed, secrets in comments are masked and each `config-file` is copied in.
-pub(crate) fn read_file(path: &Path) -> Result<Parsed, PlanError> {
+pub fn read_file(path: &Path) -> Result<Parsed, PlanError> {
     Ok(read(&path.display().to_string(), &text_of(path)?)?)
 }
 
 /// The complete text of a plan: its file, followed by the files that it names.
-pub(crate) fn text_of(path: &Path) -> Result<String, PlanError> {
+pub fn text_of(path: &Path) -> Result<String, PlanError> {
     Ok(config_files::embed(path, &own_text_of(path)?)?)
 }
 
 /// The text of a plan file, without the secrets in its comments; or, if there is no such file, of the built-in plan of that name.
-pub(crate) fn own_text_of(path: &Path) -> Result<String, PlanError> {
+pub fn own_text_of(path: &Path) -> Result<String, PlanError> {
     if let Some(text) = path.to_str().and_then(built_in::text).filter(|_| !path.is_file()) {
         return Ok(text.to_owned());
     }
@@ -117,7 +117,7 @@ pub(crate) fn own_text_of(path: &Path) -> Result<String, PlanError> {
 }
 
 /// A TOML file that is a plan or becomes part of one.
-pub(crate) fn read_text(path: &Path) -> io::Result<String> {
+pub fn read_text(path: &Path) -> io::Result<String> {
     let file = std::fs::File::open(path)?;
     let mut text = String::new();
     let bytes = file.metadata()?.len();
@@ -132,7 +132,7 @@ pub(crate) fn read_text(path: &Path) -> io::Result<String> {
 }
 
 /// Checks the text of a plan. `path` names it in problems; the error has all of them, in the order of the text.
-pub(crate) fn read(path: &str, text: &str) -> Result<Parsed, Problems> {
+pub fn read(path: &str, text: &str) -> Result<Parsed, Problems> {
     let mut syntax = syntax::parse(text);
     let invalid = |list| Err(Problems::new(path, text, list));
     if !syntax.is_reliable {

@@ -14,121 +14,121 @@ use crate::model::{
 
 /// The only form in which the crate works with a plan. Lists are in the order of the file.
 #[derive(Clone, Debug)]
-pub(crate) struct Scenario {
-    pub(crate) name: String,
-    pub(crate) about: String,
-    pub(crate) seed: u64,
-    pub(crate) cluster: ClusterConfig,
+pub struct Scenario {
+    pub name: String,
+    pub about: String,
+    pub seed: u64,
+    pub cluster: ClusterConfig,
     /// Created before the load begins, with `count` expanded.
-    pub(crate) topics: Vec<TopicSpec>,
+    pub topics: Vec<TopicSpec>,
     /// Topics of an existing cluster that clients use. The run neither creates, prefixes nor deletes them.
-    pub(crate) existing_topics: BTreeSet<TopicName>,
-    pub(crate) producers: Vec<ProducerSpec>,
+    pub existing_topics: BTreeSet<TopicName>,
+    pub producers: Vec<ProducerSpec>,
     /// By the name of the producer group.
-    pub(crate) profiles: BTreeMap<String, LoadProfile>,
-    pub(crate) requesters: Vec<RequesterGroup>,
-    pub(crate) consumers: Vec<ConsumerGroup>,
+    pub profiles: BTreeMap<String, LoadProfile>,
+    pub requesters: Vec<RequesterGroup>,
+    pub consumers: Vec<ConsumerGroup>,
     /// By the name of the consumer.
-    pub(crate) consumer_options: BTreeMap<String, ConsumerOptions>,
-    pub(crate) groups: Vec<GroupSpec>,
-    pub(crate) apps: Vec<AppSpec>,
-    pub(crate) rules: Vec<RuleSpec>,
+    pub consumer_options: BTreeMap<String, ConsumerOptions>,
+    pub groups: Vec<GroupSpec>,
+    pub apps: Vec<AppSpec>,
+    pub rules: Vec<RuleSpec>,
     /// The plan's `namespace`. On an existing cluster, programs are confined without it too.
-    pub(crate) namespace: Option<String>,
+    pub namespace: Option<String>,
     /// Templates and files, by producer group name. Other groups send binary values.
-    pub(crate) contents: BTreeMap<String, ContentSpec>,
-    pub(crate) effects: FlowsAndCommands,
+    pub contents: BTreeMap<String, ContentSpec>,
+    pub effects: FlowsAndCommands,
     /// The producer and consumer groups with `observe = "wire"`.
-    pub(crate) observed: Vec<String>,
+    pub observed: Vec<String>,
     /// By the name of the application or the observed group.
-    pub(crate) access: BTreeMap<String, ClientAccess>,
+    pub access: BTreeMap<String, ClientAccess>,
     /// By the name of the producer group.
-    pub(crate) transactions: BTreeMap<String, TransactionSpec>,
-    pub(crate) phases: Phases,
+    pub transactions: BTreeMap<String, TransactionSpec>,
+    pub phases: Phases,
     /// In order of `at`.
-    pub(crate) steps: Vec<Timed>,
-    pub(crate) expectations: Vec<Expectation>,
+    pub steps: Vec<Timed>,
+    pub expectations: Vec<Expectation>,
     /// Conditions that abort the run when they hold.
-    pub(crate) abort_if: Vec<Expectation>,
-    pub(crate) audit: AuditSpec,
-    pub(crate) outage_threshold: Option<Duration>,
+    pub abort_if: Vec<Expectation>,
+    pub audit: AuditSpec,
+    pub outage_threshold: Option<Duration>,
     /// Lost or skipped records and client bugs fail the run without an expectation.
-    pub(crate) is_strict: bool,
+    pub is_strict: bool,
     /// A program built it from the public `Plan`, whose `source` is not a valid plan.
-    pub(crate) is_built_in_code: bool,
-    pub(crate) gzip_events: bool,
-    pub(crate) existing: Option<ExistingSpec>,
-    pub(crate) node_map: NodeMap,
-    pub(crate) watch: Option<WatchSpec>,
-    pub(crate) source: PlanSource,
+    pub is_built_in_code: bool,
+    pub gzip_events: bool,
+    pub existing: Option<ExistingSpec>,
+    pub node_map: NodeMap,
+    pub watch: Option<WatchSpec>,
+    pub source: PlanSource,
     /// Replaces the directory of a generated plan as the start of its relative paths.
-    pub(crate) own_directory: Option<PathBuf>,
+    pub own_directory: Option<PathBuf>,
 }
 
 impl Scenario {
     /// The base directory of its relative paths.
-    pub(crate) fn directory(&self) -> PathBuf {
+    pub fn directory(&self) -> PathBuf {
         self.own_directory.clone().unwrap_or_else(|| Path::new(&self.source.path).parent().unwrap_or(Path::new("")).to_owned())
     }
 
     /// The size of a producer group's values. `None` if it varies, or if they come from a template or a file.
-    pub(crate) fn value_bytes(&self, group: &str) -> Option<usize> {
+    pub fn value_bytes(&self, group: &str) -> Option<usize> {
         let spec = self.producers.iter().find(|spec| spec.name == group)?;
         let is_fixed = self.profiles.get(group).is_none_or(|profile| profile.max_size_bytes.is_none());
         (is_fixed && !self.contents.contains_key(group)).then_some(spec.record.size_bytes)
     }
 
-    pub(crate) fn profile(&self, group: &str) -> LoadProfile {
+    pub fn profile(&self, group: &str) -> LoadProfile {
         self.profiles.get(group).cloned().unwrap_or_default()
     }
 
-    pub(crate) fn options_of(&self, consumer: &str) -> ConsumerOptions {
+    pub fn options_of(&self, consumer: &str) -> ConsumerOptions {
         self.consumer_options.get(consumer).cloned().unwrap_or_default()
     }
 
-    pub(crate) fn access_of(&self, client: &str) -> ClientAccess {
+    pub fn access_of(&self, client: &str) -> ClientAccess {
         self.access.get(client).copied().unwrap_or_default()
     }
 
-    pub(crate) fn has_writers(&self) -> bool {
+    pub fn has_writers(&self) -> bool {
         !self.producers.is_empty() || !self.apps.is_empty()
     }
 
     /// Whether it measures a cluster in one state: it has no application, and its steps only set limits that stay in force.
-    pub(crate) fn is_load_test(&self) -> bool {
+    pub fn is_load_test(&self) -> bool {
         self.apps.is_empty() && self.watch.is_none() && self.steps.iter().all(|step| step.operation.sets_limit())
     }
 
     /// The first existing topic that a producer writes to.
-    pub(crate) fn written_existing_topic(&self) -> Option<&TopicName> {
+    pub fn written_existing_topic(&self) -> Option<&TopicName> {
         self.producers.iter().flat_map(|group| &group.topics).find(|topic| self.existing_topics.contains(*topic))
     }
 
     /// The existing topics that programs reach by their own names. A topic of the run with the same name comes first.
-    pub(crate) fn existing_topics_of_programs(&self) -> BTreeSet<TopicName> {
+    pub fn existing_topics_of_programs(&self) -> BTreeSet<TopicName> {
         self.existing_topics.iter().filter(|topic| !self.has_own_topic(topic.as_str())).cloned().collect()
     }
 
     /// Whether a `[[topic]]` or a flow has this name, before the prefix is added.
-    pub(crate) fn has_own_topic(&self, name: &str) -> bool {
+    pub fn has_own_topic(&self, name: &str) -> bool {
         let qualified = TopicName::from(format!("{}{name}", self.prefix()).as_str());
         let is_end = |flow: &FlowSpec| [flow.from.topic(), flow.to.topic(), flow.dead_letter.as_ref()].contains(&Some(&qualified));
         self.topics.iter().any(|topic| topic.name == qualified) || self.effects.flows.iter().any(is_end)
     }
 
     /// The first table that runs a program or changes a schema registry, other than the applications.
-    pub(crate) fn other_program(&self) -> Option<&str> {
+    pub fn other_program(&self) -> Option<&str> {
         let registering = self.contents.iter().find(|(_, spec)| spec.registry().is_some_and(|registry| registry.may_register));
         self.effects.programs().map(|(name, _)| name).next().or(registering.map(|(group, _)| group.as_str()))
     }
 
     /// The prefix of the run's topics, groups and transactional IDs. It is empty if the run has the cluster to itself.
-    pub(crate) fn prefix(&self) -> String {
+    pub fn prefix(&self) -> String {
         self.existing.as_ref().map(|existing| existing.prefix.clone()).or_else(|| self.namespace.clone()).unwrap_or_default()
     }
 
     /// Whether the plan can run only with `--bootstrap`.
-    pub(crate) fn needs_existing_cluster(&self) -> bool {
+    pub fn needs_existing_cluster(&self) -> bool {
         self.existing.is_some() || self.watch.is_some() || !self.node_map.is_empty() || !self.existing_topics.is_empty()
     }
 }

@@ -22,7 +22,7 @@ use crate::ordering::CollectTree;
 pub use crate::compat::plan::{json, text};
 
 /// The plan as text, with a trailing newline.
-pub(crate) fn to_text(plan: &Scenario) -> String {
+pub fn to_text(plan: &Scenario) -> String {
     let mut lines = vec![format!("{} (seed {})", plan.name, plan.seed)];
     if !plan.about.is_empty() {
         lines.push(plan.about.clone());
@@ -208,7 +208,7 @@ fn event(at: &str, what: &str) -> String {
 }
 
 /// Formats a time. An estimate is truncated to seconds and marked with `~`.
-pub(crate) fn time_text(at: Estimate) -> String {
+pub fn time_text(at: Estimate) -> String {
     if at.least == at.most { show_duration(at.expected) } else { format!("~{}", show_duration(Duration::from_secs(at.expected.as_secs()))) }
 }
 
@@ -225,7 +225,7 @@ fn rounds(step: &Timed, depth: usize) -> Vec<String> {
 }
 
 /// The plan as JSON. Times are milliseconds from the start of the load, and sizes are bytes.
-pub(crate) fn to_json(plan: &Scenario) -> Value {
+pub fn to_json(plan: &Scenario) -> Value {
     let timeline = plan.timeline();
     let transactions: BTreeMap<_, _> =
         plan.transactions.iter().map(|(name, spec)| (name, show_groups::transaction_json(spec))).collect_tree();

@@ -10,18 +10,18 @@ use crate::step::sequence::{StepTimes, lay_out};
 pub use crate::compat::plan::Timeline;
 pub use crate::model::Estimate;
 
-pub(crate) struct Times<'p> {
-    pub(crate) steady_at: Duration,
+pub struct Times<'p> {
+    pub steady_at: Duration,
     /// The end of the baseline.
-    pub(crate) steps_at: Duration,
-    pub(crate) steps: Vec<(Estimate, &'p Timed)>,
+    pub steps_at: Duration,
+    pub steps: Vec<(Estimate, &'p Timed)>,
     /// When the last step has been confirmed.
-    pub(crate) recovery_at: Estimate,
-    pub(crate) end_at: Estimate,
+    pub recovery_at: Estimate,
+    pub end_at: Estimate,
 }
 
 impl Scenario {
-    pub(crate) fn timeline(&self) -> Times<'_> {
+    pub fn timeline(&self) -> Times<'_> {
         let Phases { warmup, steady, recovery } = self.phases;
         let steps_at = warmup.saturating_add(steady);
         let StepTimes { fired, length } = lay_out(&self.steps, Estimate::exactly(steps_at), self.cluster.layout.brokers().len());

@@ -59,7 +59,7 @@ impl BrokerProbe {
 
     /// Which of these brokers still lack the uncommitted records of a leader's sample after [`FOLLOWER_DELAY`]. It sends no request if
     /// there are none.
-    pub(crate) async fn followers(&self, sample: &[BrokerSecond], brokers: &[(BrokerId, &HostPort)]) -> Vec<FollowerSample> {
+    pub async fn followers(&self, sample: &[BrokerSecond], brokers: &[(BrokerId, &HostPort)]) -> Vec<FollowerSample> {
         let led = sample.iter().flat_map(|one| one.led.iter().flat_map(|led| &led.probed).map(|end| (one.node, end)));
         let waiting = Vec::from_iter(led.filter(|(_, end)| end.high_watermark.is_some() && end.log_end_offset > end.high_watermark));
         if !waiting.is_empty() {

@@ -38,4 +38,4 @@ pub use prober::{ProbeConfig, ProbedNode, Prober, StepNudge};
 
 /// The client ID of all probes. It distinguishes them from producers and admin clients in the brokers' request logs.
 pub const CLIENT_ID: &str = "chaos-probe";
-pub(crate) use prober::ProbeExtras;
+pub use prober::ProbeExtras;

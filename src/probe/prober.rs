@@ -54,11 +54,11 @@ pub struct ProbeConfig {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ProbeExtras {
+pub struct ProbeExtras {
     /// If there are servers, the controller's layers are read from them, and controller listeners are ignored.
-    pub(crate) zookeeper: Vec<HostPort>,
+    pub zookeeper: Vec<HostPort>,
     /// Topics in the metadata log whose names begin with this are probed too.
-    pub(crate) adopted_prefix: Option<String>,
+    pub adopted_prefix: Option<String>,
 }
 
 /// A handle to the running probes, which stop when it is dropped.
@@ -96,7 +96,7 @@ impl Prober {
         Self::start_with(config, ProbeExtras::default(), clock)
     }
 
-    pub(crate) fn start_with(config: ProbeConfig, extras: ProbeExtras, clock: &Clock) -> io::Result<Self> {
+    pub fn start_with(config: ProbeConfig, extras: ProbeExtras, clock: &Clock) -> io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (prober, work) = Self::split(config, extras, clock);
         thread::Builder::new().name("chaos-probes".to_owned()).spawn(move || runtime.block_on(work))?;

@@ -12,10 +12,10 @@ use crate::ordering::CollectTree;
 
 /// The plan's `[[config-files]]` by path. Each property is as written in its file: `name=value`, or `name` if the value was left out.
 #[derive(Debug)]
-pub(crate) struct Files(BTreeMap<String, Vec<Property>>);
+pub struct Files(BTreeMap<String, Vec<Property>>);
 
 impl Files {
-    pub(crate) fn read(root: &Fields<'_>) -> Self {
+    pub fn read(root: &Fields<'_>) -> Self {
         let file = |fields: &Fields<'_>| {
             let (path, lines) = (fields.text("path")?.value, fields.config("lines"));
             for entry in &lines {
@@ -56,14 +56,14 @@ impl Files {
 }
 
 #[derive(Clone, Copy)]
-pub(crate) struct Context<'a> {
-    pub(crate) files: &'a Files,
-    pub(crate) kafka: &'a str,
-    pub(crate) security: Option<&'a SecuritySpec>,
+pub struct Context<'a> {
+    pub files: &'a Files,
+    pub kafka: &'a str,
+    pub security: Option<&'a SecuritySpec>,
 }
 
 /// The properties of a section that take effect. `config` overrides `config-file`, and in a file the last line wins.
-pub(crate) fn merged(fields: &Fields<'_>, scope: Scope, context: Context<'_>) -> Vec<Property> {
+pub fn merged(fields: &Fields<'_>, scope: Scope, context: Context<'_>) -> Vec<Property> {
     let mut by_name: BTreeMap<String, (Property, Source)> = BTreeMap::new();
     let of_file = context.files.of(fields, scope).into_iter().map(|(property, has_value)| (property, Source::File { has_value }));
     let of_plan = with_spellings(fields, "config", scope).into_iter().filter(|(property, written)| {
@@ -94,7 +94,7 @@ enum Source {
 }
 
 /// A table of properties in the plan, under their Java names.
-pub(crate) fn inline(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<Property> {
+pub fn inline(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<Property> {
     with_spellings(fields, key, scope).into_iter().map(|(property, _)| property).collect()
 }
 
@@ -187,7 +187,7 @@ const PROPERTIES_MAX: usize = 1_000;
 
 /// Reports the broker or topic properties that this Kafka version lacks or rejects, with at most the given severity. Returns those
 /// without an error.
-pub(crate) fn validated(fields: &Fields<'_>, mut properties: Vec<Property>, scope: Scope, kafka: &str, worst: Severity) -> Vec<Property> {
+pub fn validated(fields: &Fields<'_>, mut properties: Vec<Property>, scope: Scope, kafka: &str, worst: Severity) -> Vec<Property> {
     // An invalid version is empty, and has been reported.
     if kafka.is_empty() {
         return properties;
@@ -207,6 +207,6 @@ pub(crate) fn validated(fields: &Fields<'_>, mut properties: Vec<Property>, scop
     properties
 }
 
-pub(crate) fn values(properties: &[Property]) -> BTreeMap<String, String> {
+pub fn values(properties: &[Property]) -> BTreeMap<String, String> {
     properties.iter().map(|property| (property.key.clone(), property.value.clone())).collect_tree()
 }

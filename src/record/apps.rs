@@ -7,29 +7,29 @@ mod progress;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::counts::{AppAudit, AppSecond, WireCounts};
-pub(crate) use self::progress::{Failure, LastFailure, Progress, Response, Stall, StallKind};
+pub use self::counts::{AppAudit, AppSecond, WireCounts};
+pub use self::progress::{Failure, LastFailure, Progress, Response, Stall, StallKind};
 use super::event::Event;
 use crate::ids::{AccessEvent, BrokerId, ClientPhase, GroupProtocol, Precondition, TopicName, TopicPartition};
 use crate::masking::Masked;
 
-pub(crate) const APP_ENGINE: &str = "app";
+pub const APP_ENGINE: &str = "app";
 
 /// No name in a plan can contain a slash.
 const READER_SUFFIX: &str = "/fetch";
 
 /// The group under which the outages of an application's Fetch requests are recorded.
-pub(crate) fn reader_of(app: &str) -> String {
+pub fn reader_of(app: &str) -> String {
     format!("{app}{READER_SUFFIX}")
 }
 
 /// The inverse of [`reader_of`].
-pub(crate) fn app_of_reader(group: &str) -> Option<&str> {
+pub fn app_of_reader(group: &str) -> Option<&str> {
     group.strip_suffix(READER_SUFFIX)
 }
 
 /// The application or group that a recorded group belongs to.
-pub(crate) fn owner_of(group: &str) -> &str {
+pub fn owner_of(group: &str) -> &str {
     app_of_reader(group).unwrap_or(group)
 }
 
@@ -37,14 +37,14 @@ pub(crate) fn owner_of(group: &str) -> &str {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct AppEnvelope {
-    pub(crate) app: String,
+    pub app: String,
     #[serde(flatten)]
-    pub(crate) event: AppEvent,
+    pub event: AppEvent,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
-pub(crate) enum AppEvent {
+pub enum AppEvent {
     /// Always the first event.
     Started {
         kind: AppKind,
@@ -321,7 +321,7 @@ pub(crate) enum AppEvent {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum ConnectionProblem {
+pub enum ConnectionProblem {
     /// The broker supports the versions from `lowest` to `highest`.
     UnsupportedVersion { api: i16, version: i16, lowest: i16, highest: i16 },
     /// Between the proxy and the broker.
@@ -338,7 +338,7 @@ pub(crate) enum ConnectionProblem {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum SkipReason {
+pub enum SkipReason {
     /// Retention or DeleteRecords had removed them.
     Deleted,
     Jump,
@@ -348,58 +348,58 @@ pub(crate) enum SkipReason {
 
 /// What the processes of one instance use together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Resources {
+pub struct Resources {
     /// Since their start.
-    pub(crate) cpu_us: u64,
+    pub cpu_us: u64,
     /// The time in which their current threads were runnable, and waited for a CPU.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) cpu_wait_us: Option<u64>,
-    pub(crate) rss_bytes: u64,
-    pub(crate) threads: u64,
+    pub cpu_wait_us: Option<u64>,
+    pub rss_bytes: u64,
+    pub threads: u64,
     /// `None`: they belong to another user.
-    pub(crate) open_files: Option<u64>,
+    pub open_files: Option<u64>,
     /// They have a file open for writing, or a TCP socket that does not lead to the proxy. Only the first run of a hunt looks for that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) has_outside_state: Option<bool>,
+    pub has_outside_state: Option<bool>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Firing {
-    pub(crate) rule: String,
-    pub(crate) instance: u32,
-    pub(crate) node: BrokerId,
+pub struct Firing {
+    pub rule: String,
+    pub instance: u32,
+    pub node: BrokerId,
     /// No event is dated before the start of the load. This one happened this much earlier.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(crate) earlier_us: i64,
+    pub earlier_us: i64,
 }
 
 /// A request at which a rule could fire.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Point {
-    pub(crate) api: String,
-    pub(crate) phase: ClientPhase,
-    pub(crate) nth: u64,
+pub struct Point {
+    pub api: String,
+    pub phase: ClientPhase,
+    pub nth: u64,
     /// The rule from which the application was recovering.
-    pub(crate) after: Option<String>,
+    pub after: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) preconditions: Vec<Precondition>,
+    pub preconditions: Vec<Precondition>,
     /// How long a Produce or JoinGroup request allows the broker to wait.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) timeout_ms: Option<u64>,
+    pub timeout_ms: Option<u64>,
 }
 
 /// A request near a firing. It has had its response now, or lost its connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Exchange {
-    pub(crate) instance: u32,
-    pub(crate) node: BrokerId,
-    pub(crate) api: String,
-    pub(crate) took_us: i64,
-    pub(crate) is_answered: bool,
-    pub(crate) error: Option<String>,
+pub struct Exchange {
+    pub instance: u32,
+    pub node: BrokerId,
+    pub api: String,
+    pub took_us: i64,
+    pub is_answered: bool,
+    pub error: Option<String>,
     /// See [`Firing::earlier_us`].
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(crate) earlier_us: i64,
+    pub earlier_us: i64,
 }
 
 pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -407,14 +407,14 @@ pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 impl AppEvent {
-    pub(crate) fn of(self, app: &str) -> Event {
+    pub fn of(self, app: &str) -> Event {
         Event::App(Box::new(AppEnvelope { app: app.to_owned(), event: self }))
     }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum AppKind {
+pub enum AppKind {
     #[default]
     Process,
     /// A producer or consumer group with `observe = "wire"`.
@@ -423,7 +423,7 @@ pub(crate) enum AppKind {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum ProcessState {
+pub enum ProcessState {
     Running,
     Paused,
     /// A step or the end of the run has sent SIGTERM or SIGKILL.
@@ -432,66 +432,66 @@ pub(crate) enum ProcessState {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Exit {
-    pub(crate) instance: u32,
+pub struct Exit {
+    pub instance: u32,
     /// 128 plus the signal number if a signal ended the process. `None`: it did not start, or the code is unknown.
-    pub(crate) code: Option<i64>,
-    pub(crate) is_planned: bool,
+    pub code: Option<i64>,
+    pub is_planned: bool,
     /// The plan's `restart` has started the next process.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(crate) is_restarted: bool,
-    pub(crate) last_output: Vec<Masked>,
+    pub is_restarted: bool,
+    pub last_output: Vec<Masked>,
     /// The first of the errors that it logged just before, unless its last lines show one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) logged_error: Option<Masked>,
+    pub logged_error: Option<Masked>,
 }
 
 /// A verdict quotes this many of an exit's last lines.
-pub(crate) const QUOTED_LINES: usize = 3;
+pub const QUOTED_LINES: usize = 3;
 
 impl Exit {
-    pub(crate) fn is_crash(&self) -> bool {
+    pub fn is_crash(&self) -> bool {
         !self.is_planned && !self.is_restarted && self.code != Some(0)
     }
 
     /// It has ended for good, by itself and without an error.
-    pub(crate) fn is_done(&self) -> bool {
+    pub fn is_done(&self) -> bool {
         !self.is_planned && !self.is_restarted && self.code == Some(0)
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Client {
+pub struct Client {
     /// From ApiVersions; older clients do not send it.
-    pub(crate) software: Option<String>,
-    pub(crate) version: Option<String>,
-    pub(crate) client_id: String,
+    pub software: Option<String>,
+    pub version: Option<String>,
+    pub client_id: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Capped {
-    pub(crate) api: String,
-    pub(crate) broker_version: i16,
-    pub(crate) offered_version: i16,
+pub struct Capped {
+    pub api: String,
+    pub broker_version: i16,
+    pub offered_version: i16,
 }
 
 /// The first Fetch request of a new process for a partition that an earlier one had read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Resumed {
-    pub(crate) instance: u32,
-    pub(crate) partition: TopicPartition,
-    pub(crate) offset: i64,
-    pub(crate) previous_position: i64,
-    pub(crate) committed: Option<i64>,
+pub struct Resumed {
+    pub instance: u32,
+    pub partition: TopicPartition,
+    pub offset: i64,
+    pub previous_position: i64,
+    pub committed: Option<i64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct GroupUse {
+pub struct GroupUse {
     /// `None`: it assigns partitions to itself and commits nothing.
-    pub(crate) id: Option<String>,
+    pub id: Option<String>,
     /// `None`: it has not joined the group.
-    pub(crate) protocol: Option<GroupProtocol>,
-    pub(crate) is_static: bool,
-    pub(crate) reads_committed: bool,
-    pub(crate) session_timeout_ms: Option<u64>,
+    pub protocol: Option<GroupProtocol>,
+    pub is_static: bool,
+    pub reads_committed: bool,
+    pub session_timeout_ms: Option<u64>,
 }

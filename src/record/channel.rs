@@ -80,7 +80,7 @@ impl Queue {
 
 impl EventSink {
     /// A second reader, which gets the events of this sink and of its later clones, even those that the writer has no room for.
-    pub(crate) fn add_reader(&mut self, capacity: usize) -> EventSource {
+    pub fn add_reader(&mut self, capacity: usize) -> EventSource {
         let (queue, source) = Queue::new(self.worker, capacity);
         self.copy = Some(queue);
         source
@@ -108,12 +108,12 @@ impl EventSink {
     }
 
     /// The same stream, for events about a worker.
-    pub(crate) fn of_worker(&self, worker: u32) -> Self {
+    pub fn of_worker(&self, worker: u32) -> Self {
         Self { worker, ..self.clone() }
     }
 
     /// Passes on a worker's event. It waits while the stream is half full, which leaves room for the writers that never wait.
-    pub(crate) async fn forward(&self, event: TimedEvent) {
+    pub async fn forward(&self, event: TimedEvent) {
         self.until_backlog_within(2).await;
         self.push(event);
     }

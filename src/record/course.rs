@@ -18,12 +18,12 @@ use crate::masking::Masked;
 #[non_exhaustive]
 pub struct RunEnvelope {
     #[serde(flatten)]
-    pub(crate) event: RunEvent,
+    pub event: RunEvent,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
-pub(crate) enum RunEvent {
+pub enum RunEvent {
     /// Follows `RunStarted`.
     Criteria(Criteria),
     /// Precedes `StepRequested`.
@@ -89,40 +89,40 @@ pub(crate) enum RunEvent {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Watched {
-    pub(crate) duration_ms: u64,
+pub struct Watched {
+    pub duration_ms: u64,
     /// `None`: until the first signal.
-    pub(crate) planned_ms: Option<u64>,
+    pub planned_ms: Option<u64>,
     /// The name of a signal.
-    pub(crate) ended_by: Option<String>,
+    pub ended_by: Option<String>,
 }
 
 impl Watched {
     /// A closed terminal is no request to end the watch.
-    pub(crate) fn is_early(&self) -> bool {
+    pub fn is_early(&self) -> bool {
         self.ended_by.as_ref().is_some_and(|signal| self.planned_ms.is_some() || signal == "SIGHUP")
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum InternalTopic {
+pub enum InternalTopic {
     Offsets,
     Transactions,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct FollowerSample {
-    pub(crate) partition: TopicPartition,
-    pub(crate) leader: BrokerId,
+pub struct FollowerSample {
+    pub partition: TopicPartition,
+    pub leader: BrokerId,
     /// Their logs ended before the leader's, which had been read earlier.
-    pub(crate) behind: Vec<BrokerId>,
+    pub behind: Vec<BrokerId>,
 }
 
 impl InternalTopic {
-    pub(crate) const ALL: [Self; 2] = [Self::Offsets, Self::Transactions];
+    pub const ALL: [Self; 2] = [Self::Offsets, Self::Transactions];
 
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Offsets => "__consumer_offsets",
             Self::Transactions => "__transaction_state",
@@ -131,11 +131,11 @@ impl InternalTopic {
 }
 
 impl RunEvent {
-    pub(crate) fn into_event(self) -> Event {
+    pub fn into_event(self) -> Event {
         Event::Run(Box::new(RunEnvelope { event: self }))
     }
 
-    pub(crate) fn of(event: &Event) -> Option<&Self> {
+    pub fn of(event: &Event) -> Option<&Self> {
         if let Event::Run(event) = event { Some(&event.event) } else { None }
     }
 }
@@ -143,17 +143,17 @@ impl RunEvent {
 /// What the verdict needs from the plan, besides its expectations. They hold even for a version that cannot read the plan's text.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Criteria {
-    pub(crate) is_strict: bool,
+pub struct Criteria {
+    pub is_strict: bool,
     /// The applications that may exit.
-    pub(crate) jobs: Vec<String>,
+    pub jobs: Vec<String>,
     /// The plan's text is not its source, and need not be readable.
-    pub(crate) is_built_in_code: bool,
+    pub is_built_in_code: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum EndCause {
+pub enum EndCause {
     Signal,
     AbortIf,
     /// An application crashed before the end of the warm-up.
@@ -164,7 +164,7 @@ pub(crate) enum EndCause {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Effect {
+pub enum Effect {
     Fault(NodeEffect),
     Repair(NodeEffect),
     AdminChange,
@@ -176,7 +176,7 @@ pub(crate) enum Effect {
 /// The state in which a fault or repair leaves its nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum NodeEffect {
+pub enum NodeEffect {
     Running,
     Exited,
     Paused,
@@ -186,7 +186,7 @@ pub(crate) enum NodeEffect {
 }
 
 impl Effect {
-    pub(crate) fn on_nodes(self) -> NodeEffect {
+    pub fn on_nodes(self) -> NodeEffect {
         match self {
             Self::Fault(effect) | Self::Repair(effect) => effect,
             Self::AdminChange | Self::Wait | Self::Group => NodeEffect::Unchanged,
@@ -197,7 +197,7 @@ impl Effect {
 /// What a step acts on. Where `group` is optional, `None` means all clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
-pub(crate) enum Subject {
+pub enum Subject {
     /// The step's nodes, or else the cluster as a whole.
     Cluster,
     /// The links from the step's first node to the others.
@@ -229,7 +229,7 @@ pub(crate) enum Subject {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum TopicChange {
+pub enum TopicChange {
     Create,
     Delete,
     Recreate,
@@ -244,33 +244,33 @@ pub(crate) enum TopicChange {
 }
 
 impl Subject {
-    pub(crate) fn of_topic(name: &TopicName, change: TopicChange) -> Self {
+    pub fn of_topic(name: &TopicName, change: TopicChange) -> Self {
         Self::Topic { name: name.clone(), change }
     }
 
     /// Whether a repair of this subject ends a fault of the other.
-    pub(crate) fn covers(&self, other: &Self) -> bool {
+    pub fn covers(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::ClientLinks { group: None }, Self::ClientLinks { .. }) | (Self::Protocol { group: None }, Self::Protocol { .. }) => true,
             _ => self == other,
         }
     }
 
-    pub(crate) fn is_link(&self) -> bool {
+    pub fn is_link(&self) -> bool {
         matches!(self, Self::NodeLinks | Self::ClientLinks { .. })
     }
 
     /// For client links and the protocol: the one group that is affected, if any. `None`: another subject.
-    pub(crate) fn linked_clients(&self) -> Option<Option<&str>> {
+    pub fn linked_clients(&self) -> Option<Option<&str>> {
         if let Self::ClientLinks { group } | Self::Protocol { group } = self { Some(group.as_deref()) } else { None }
     }
 
-    pub(crate) fn members(&self) -> Option<(&str, Option<u32>)> {
+    pub fn members(&self) -> Option<(&str, Option<u32>)> {
         if let Self::Members { group, member } = self { Some((group, *member)) } else { None }
     }
 
     /// The group whose members, links or permission the step acts on.
-    pub(crate) fn group(&self) -> Option<&str> {
+    pub fn group(&self) -> Option<&str> {
         match self {
             Self::Members { group, .. } | Self::ClientLinks { group: Some(group) } => Some(group),
             Self::Permission { resource, name, .. } if resource == "group" => Some(name),
@@ -279,7 +279,7 @@ impl Subject {
     }
 
     /// The topic whose partitions or records change.
-    pub(crate) fn topic(&self) -> Option<&TopicName> {
+    pub fn topic(&self) -> Option<&TopicName> {
         match self {
             Self::Topic { name, change } if *change != TopicChange::Config => Some(name),
             _ => None,
@@ -287,25 +287,25 @@ impl Subject {
     }
 
     /// The topic whose ACLs change.
-    pub(crate) fn guarded_topic(&self) -> Option<&str> {
+    pub fn guarded_topic(&self) -> Option<&str> {
         match self {
             Self::Permission { resource, name, .. } if resource == "topic" => Some(name),
             _ => None,
         }
     }
 
-    pub(crate) fn deleted_topic(&self) -> Option<&TopicName> {
+    pub fn deleted_topic(&self) -> Option<&TopicName> {
         if let Self::Topic { name, change: TopicChange::Delete | TopicChange::Recreate } = self { Some(name) } else { None }
     }
 }
 
 /// Pairs each step's request with the event that declared it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Declarations(Option<(StepNumber, Effect, Subject)>);
+pub struct Declarations(Option<(StepNumber, Effect, Subject)>);
 
 impl Declarations {
     /// Takes every event. For the request of a step, returns its effect and subject.
-    pub(crate) fn fold(&mut self, event: &Event) -> Option<(Effect, Subject)> {
+    pub fn fold(&mut self, event: &Event) -> Option<(Effect, Subject)> {
         if let Some(RunEvent::Step { step, effect, subject }) = RunEvent::of(event) {
             self.0 = Some((*step, *effect, subject.clone()));
         }
@@ -315,7 +315,7 @@ impl Declarations {
     }
 
     /// The same, for the effect alone.
-    pub(crate) fn effect(&mut self, event: &Event) -> Option<Effect> {
+    pub fn effect(&mut self, event: &Event) -> Option<Effect> {
         self.fold(event).map(|(effect, _)| effect)
     }
 }

@@ -35,18 +35,18 @@ pub struct ErrorSum {
 
 impl ErrorKey {
     /// Whether its records failed or are indeterminate.
-    pub(crate) fn is_failure(&self) -> bool {
+    pub fn is_failure(&self) -> bool {
         ["failed", "indeterminate"].contains(&self.outcome.as_str())
     }
 
-    pub(crate) fn is_retry(&self) -> bool {
+    pub fn is_retry(&self) -> bool {
         self.outcome.is_empty()
     }
 }
 
 impl ErrorSum {
     /// The first message, without the outcome that `text` begins with.
-    pub(crate) fn message(&self, key: &ErrorKey) -> &str {
+    pub fn message(&self, key: &ErrorKey) -> &str {
         self.text.get(key.outcome.len() + ": ".len()..).unwrap_or_default()
     }
 }

@@ -488,4 +488,4 @@ pub const UNKNOWN_REASON: &str = "unknown";
 
 /// The shortest interval without acknowledgements that is recorded as a [`Event::Gap`].
 pub const GAP_MIN_US: i64 = 100_000;
-pub(crate) const GAP_MIN: std::time::Duration = std::time::Duration::from_micros(GAP_MIN_US.unsigned_abs());
+pub const GAP_MIN: std::time::Duration = std::time::Duration::from_micros(GAP_MIN_US.unsigned_abs());

@@ -7,36 +7,36 @@
 //!
 //! `analyze` interprets the events, and `report` writes the files that depend on that analysis.
 
-pub(crate) mod apps;
+pub mod apps;
 pub mod audit;
-pub(crate) mod broker_second;
-pub(crate) mod bulk;
-pub(crate) mod channel;
+pub mod broker_second;
+pub mod bulk;
+pub mod channel;
 pub mod consumers;
-pub(crate) mod counts;
-pub(crate) mod course;
-pub(crate) mod detected;
-pub(crate) mod effects;
+pub mod counts;
+pub mod course;
+pub mod detected;
+pub mod effects;
 pub mod error;
 pub mod error_sums;
-pub(crate) mod event;
-pub(crate) mod event_reader;
-pub(crate) mod evidence;
+pub mod event;
+pub mod event_reader;
+pub mod evidence;
 pub mod files;
 pub mod folder;
-pub(crate) mod format;
-pub(crate) mod groups;
+pub mod format;
+pub mod groups;
 pub mod histogram;
-pub(crate) mod layer_events;
-pub(crate) mod load_test;
+pub mod layer_events;
+pub mod load_test;
 mod phase;
 pub mod process;
 pub mod requesters;
 pub mod run;
 pub mod second;
 pub mod step;
-pub(crate) mod unapplied;
-pub(crate) mod workers;
+pub mod unapplied;
+pub mod workers;
 
 pub use crate::compat::paths::broker;
 pub use crate::compat::paths::fact;
@@ -46,7 +46,7 @@ pub use crate::compat::paths::read;
 pub use crate::compat::paths::sink;
 
 #[cfg(test)]
-pub(crate) mod sample;
+pub mod sample;
 
 #[cfg(fuzzing)]
 pub use evidence::fuzz::fuzz as fuzz_log;

@@ -9,16 +9,16 @@ use crate::record::consumers::ConsumerInfo;
 use crate::record::requesters::RequesterInfo;
 
 /// The entry of [`RunStarted::versions`] that an existing cluster has instead of `kafka`: its ID.
-pub(crate) const EXISTING_CLUSTER: &str = "cluster";
+pub const EXISTING_CLUSTER: &str = "cluster";
 
 /// The entry of [`RunStarted::versions`] that only an unoptimised build has: its optimisation level.
-pub(crate) const OPT_LEVEL: &str = "opt_level";
+pub const OPT_LEVEL: &str = "opt_level";
 
 /// It stands beside each throughput that such a build has measured.
-pub(crate) const UNOPTIMISED: &str = "chaos is not optimised; to measure throughput, use `cargo install --locked --path .`";
+pub const UNOPTIMISED: &str = "chaos is not optimised; to measure throughput, use `cargo install --locked --path .`";
 
 /// The optimisation level of this program, if it is below that of a release.
-pub(crate) fn low_opt_level() -> Option<&'static str> {
+pub fn low_opt_level() -> Option<&'static str> {
     Some(env!("CHAOS_OPT_LEVEL")).filter(|level| !["2", "3"].contains(level))
 }
 
@@ -57,22 +57,22 @@ pub struct RunStarted {
     pub warnings: Vec<String>,
     /// The settings of the plan's topics that an existing cluster did not apply, or did not report.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) unapplied: Vec<super::unapplied::Unapplied>,
+    pub unapplied: Vec<super::unapplied::Unapplied>,
 }
 
 impl RunStarted {
     /// `Kafka 4.3.0`, or the ID of an existing cluster, whose version is unknown.
-    pub(crate) fn cluster(&self) -> Option<String> {
+    pub fn cluster(&self) -> Option<String> {
         let named = |key, label| Some(format!("{label} {}", self.versions.get(key)?));
         named("kafka", "Kafka").or_else(|| named(EXISTING_CLUSTER, "existing cluster"))
     }
 
-    pub(crate) fn is_unoptimised(&self) -> bool {
+    pub fn is_unoptimised(&self) -> bool {
         self.versions.contains_key(OPT_LEVEL)
     }
 
     /// The time of day of a moment of the run, in UTC.
-    pub(crate) fn time_of_day(&self, time_us: i64) -> Option<String> {
+    pub fn time_of_day(&self, time_us: i64) -> Option<String> {
         let steady: jiff::Timestamp = self.steady_at.parse().ok()?;
         Some(steady.checked_add(jiff::SignedDuration::from_micros(time_us)).ok()?.strftime("%H:%M:%S UTC").to_string())
     }

@@ -20,13 +20,7 @@ pub fn second_end(second: i64, steady: Moment) -> Moment {
 }
 
 /// Calls `report(second, end, is_last)` at the end of each second after `from`, and at `stop` for the last, partial second.
-pub(crate) async fn each_second(
-    clock: &Clock,
-    from: Moment,
-    steady: Moment,
-    stop: &CancellationToken,
-    mut report: impl FnMut(i64, Moment, bool),
-) {
+pub async fn each_second(clock: &Clock, from: Moment, steady: Moment, stop: &CancellationToken, mut report: impl FnMut(i64, Moment, bool)) {
     for second in second_of(from, steady).. {
         let end = second_end(second, steady);
         tokio::select! {

@@ -55,10 +55,10 @@ pub struct StepRecord {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct DeclaredStep {
-    pub(crate) record: StepRecord,
-    pub(crate) effect: Effect,
-    pub(crate) subject: Subject,
+pub struct DeclaredStep {
+    pub record: StepRecord,
+    pub effect: Effect,
+    pub subject: Subject,
 }
 
 impl Deref for DeclaredStep {
@@ -119,11 +119,11 @@ impl StepLedger {
         self.declared().map(|step| &step.record)
     }
 
-    pub(crate) fn declared(&self) -> impl Iterator<Item = &DeclaredStep> + Clone {
+    pub fn declared(&self) -> impl Iterator<Item = &DeclaredStep> + Clone {
         self.steps.values()
     }
 
-    pub(crate) fn find(&self, step: StepNumber) -> Option<&DeclaredStep> {
+    pub fn find(&self, step: StepNumber) -> Option<&DeclaredStep> {
         self.steps.get(&step)
     }
 

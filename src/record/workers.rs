@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 #[non_exhaustive]
 pub struct WorkerEnvelope {
     #[serde(flatten)]
-    pub(crate) event: WorkerEvent,
+    pub event: WorkerEvent,
     /// The bound on the error of the worker's times so far.
-    pub(crate) clock_error_us: u64,
+    pub clock_error_us: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
-pub(crate) enum WorkerEvent {
+pub enum WorkerEvent {
     Started {
         /// Its process or pod.
         name: String,

@@ -4,7 +4,7 @@
 //! them, and a test checks that list.
 
 mod families;
-pub(crate) mod groups;
+pub mod groups;
 #[cfg(test)]
 mod tests;
 

@@ -9,23 +9,23 @@
 //! - [`compare`]: reports of comparisons
 
 mod app_files;
-pub(crate) mod bench;
-pub(crate) mod capacity;
+pub mod bench;
+pub mod capacity;
 pub mod compare;
 pub mod exposition;
-pub(crate) mod forecast;
+pub mod forecast;
 mod group_files;
-pub(crate) mod headline;
+pub mod headline;
 pub mod html;
-pub(crate) mod hunt;
+pub mod hunt;
 mod incidents;
 pub mod json;
 pub mod junit;
-pub(crate) mod markdown;
-pub(crate) mod problem;
+pub mod markdown;
+pub mod problem;
 pub mod replay;
 pub mod results;
-pub(crate) mod scorecard;
+pub mod scorecard;
 mod sections;
-pub(crate) mod summary;
+pub mod summary;
 pub mod text;

@@ -148,12 +148,12 @@ impl Replay {
         &self.findings
     }
 
-    pub(crate) fn analysis(&self) -> &Analysis {
+    pub fn analysis(&self) -> &Analysis {
         &self.analysis
     }
 
     /// The verdict that the run got when it ended. `None` without a readable `run.json`, which no report needs.
-    pub(crate) fn stored_verdict(&self) -> Option<Verdict> {
+    pub fn stored_verdict(&self) -> Option<Verdict> {
         #[derive(serde::Deserialize)]
         struct Stored {
             verdict: Verdict,
@@ -180,7 +180,7 @@ impl Replay {
         self.view(View::Markdown, false, false)
     }
 
-    pub(crate) fn view(&self, view: View, has_page: bool, colour: bool) -> String {
+    pub fn view(&self, view: View, has_page: bool, colour: bool) -> String {
         let location = Place { folder: &self.folder, has_page };
         Summary { run: self.run(), findings: &self.findings, location, view }.render(colour)
     }
@@ -215,7 +215,7 @@ impl Replay {
 
 /// Writes a sample run's directory. Unless `is_complete`, the run is killed before its end.
 #[cfg(test)]
-pub(crate) fn sample_run(folder: &Path, is_complete: bool) {
+pub fn sample_run(folder: &Path, is_complete: bool) {
     use crate::record::sample::{Pair, Sample};
     let stream = Sample::new(&[("steady", 1)]).pairs("steady", 1, 2).load("steady", -2, 20).step(1, "kill", "2", 10_000).gap(
         Pair("steady", 0, 0),

@@ -37,7 +37,7 @@ impl Results {
         Self::with_compression(folder, false)
     }
 
-    pub(crate) fn with_compression(folder: RunFolder, gzip_events: bool) -> Result<Self> {
+    pub fn with_compression(folder: RunFolder, gzip_events: bool) -> Result<Self> {
         let files = Files::with_compression(&folder, gzip_events)?;
         write_recovery(&folder.file(RECOVERY), &[])?;
         Ok(Self { folder, files, analysis: Analysis::new(), outage_count: 0 })
@@ -93,7 +93,7 @@ impl Results {
         &self.folder
     }
 
-    pub(crate) fn analysis(&self) -> &Analysis {
+    pub fn analysis(&self) -> &Analysis {
         &self.analysis
     }
 

@@ -75,7 +75,7 @@ pub(super) enum ClusterSource<'a> {
 }
 
 /// The directory of `--out`, which must be empty, or else a new one in `results`.
-pub(crate) fn results_folder(out: Option<&std::path::Path>, name: &str, clock: &Clock) -> Result<RunFolder, RunError> {
+pub fn results_folder(out: Option<&std::path::Path>, name: &str, clock: &Clock) -> Result<RunFolder, RunError> {
     Ok(match out {
         Some(path) => RunFolder::exactly(path)?,
         None => RunFolder::create("results".as_ref(), clock.wall_time_of(clock.now()), name)?,

@@ -36,27 +36,27 @@ const PARALLEL_HINT: &str =
     "it has no file open for writing, and connects only to Kafka; unless it keeps other state, --parallel 4 is faster";
 
 /// What the trials of a hunt share.
-pub(crate) struct Hunt<'a> {
+pub struct Hunt<'a> {
     /// The plan of a trial in a namespace.
-    pub(crate) plan: &'a dyn Fn(&Trial, &str) -> anyhow::Result<Parsed>,
+    pub plan: &'a dyn Fn(&Trial, &str) -> anyhow::Result<Parsed>,
     /// A plan with the `[cluster]` of all trials.
-    pub(crate) base: &'a Parsed,
+    pub base: &'a Parsed,
     /// `None`: the hunt starts a cluster.
-    pub(crate) existing: Option<&'a Existing>,
+    pub existing: Option<&'a Existing>,
     /// Saves the results so far.
-    pub(crate) save: &'a dyn Fn(&Search) -> anyhow::Result<()>,
-    pub(crate) folder: &'a Path,
+    pub save: &'a dyn Fn(&Search) -> anyhow::Result<()>,
+    pub folder: &'a Path,
     /// `None`: until the list is complete.
-    pub(crate) time: Option<Duration>,
-    pub(crate) parallel: usize,
+    pub time: Option<Duration>,
+    pub parallel: usize,
     /// A shell command that precedes each trial.
-    pub(crate) reset: Option<&'a str>,
-    pub(crate) series: &'a Series<'a>,
+    pub reset: Option<&'a str>,
+    pub series: &'a Series<'a>,
 }
 
 impl Hunt<'_> {
     /// Returns when the time is up, nothing is left to try, or a signal has come. The cluster is removed in any case.
-    pub(crate) async fn run(&self, search: &mut Search) -> anyhow::Result<()> {
+    pub async fn run(&self, search: &mut Search) -> anyhow::Result<()> {
         let began = self.series.clock.now();
         let workloads = super::started::workloads(&self.base.plan, &mut Vec::new())?;
         workloads.iter().try_for_each(|workload| workload.check_ports()).map_err(RunError::from)?;

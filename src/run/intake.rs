@@ -68,7 +68,7 @@ impl RunResults {
         self.view(View::Screen, colours)
     }
 
-    pub(crate) fn view(&self, view: View, colours: bool) -> String {
+    pub fn view(&self, view: View, colours: bool) -> String {
         // A run has an HTML report if its first event was recorded.
         let has_report = self.analysis.run().is_some();
         let place = Place { folder: self.folder.path(), has_page: has_report };

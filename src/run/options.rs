@@ -14,28 +14,28 @@ use crate::plan::{Parsed, Scenario};
 use crate::worker::Workers;
 
 #[derive(Clone, Debug)]
-pub(crate) struct RunOptions<'a> {
+pub struct RunOptions<'a> {
     /// With the command line's overrides.
-    pub(crate) plan: Scenario,
+    pub plan: Scenario,
     /// The plan's problems that do not prevent a run.
-    pub(crate) warnings: Vec<String>,
-    pub(crate) site: Site<'a>,
-    pub(crate) permissions: Permissions,
+    pub warnings: Vec<String>,
+    pub site: Site<'a>,
+    pub permissions: Permissions,
     /// `None`: a new directory in `results/`.
-    pub(crate) out: Option<PathBuf>,
-    pub(crate) keep: bool,
+    pub out: Option<PathBuf>,
+    pub keep: bool,
     /// Use a kept cluster that matches, if there is one.
-    pub(crate) reuse: bool,
+    pub reuse: bool,
     /// A cluster that was started from the plan's `[cluster]`. The run resets it, and its owner removes it.
-    pub(crate) lent: Option<Arc<dyn Deployment>>,
-    pub(crate) request_log: bool,
-    pub(crate) metrics: Option<SocketAddr>,
+    pub lent: Option<Arc<dyn Deployment>>,
+    pub request_log: bool,
+    pub metrics: Option<SocketAddr>,
     /// Set in the runs of a benchmark.
-    pub(crate) handover: Option<Arc<Handover>>,
+    pub handover: Option<Arc<Handover>>,
 }
 
 impl<'a> RunOptions<'a> {
-    pub(crate) fn new(parsed: &Parsed, site: Site<'a>, permissions: Permissions, out: Option<PathBuf>) -> Self {
+    pub fn new(parsed: &Parsed, site: Site<'a>, permissions: Permissions, out: Option<PathBuf>) -> Self {
         let warnings = parsed.warnings.lines();
         Self {
             plan: parsed.plan.clone(),
@@ -54,32 +54,32 @@ impl<'a> RunOptions<'a> {
 }
 
 /// A plan, with the cluster and the permissions that the command line gives it.
-pub(crate) struct Prepared {
-    pub(crate) checked: Parsed,
-    pub(crate) existing: Option<Existing>,
-    pub(crate) permissions: Permissions,
+pub struct Prepared {
+    pub checked: Parsed,
+    pub existing: Option<Existing>,
+    pub permissions: Permissions,
 }
 
 impl Prepared {
-    pub(crate) fn options<'a>(&'a self, workers: Option<&'a Workers>, out: Option<PathBuf>) -> RunOptions<'a> {
+    pub fn options<'a>(&'a self, workers: Option<&'a Workers>, out: Option<PathBuf>) -> RunOptions<'a> {
         RunOptions::new(&self.checked, self.site(workers), self.permissions, out)
     }
 
-    pub(crate) fn site<'a>(&'a self, workers: Option<&'a Workers>) -> Site<'a> {
+    pub fn site<'a>(&'a self, workers: Option<&'a Workers>) -> Site<'a> {
         Site { existing: self.existing.as_ref(), workers }
     }
 }
 
 /// Where a run happens. By default, this process starts a cluster and runs all clients.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Site<'a> {
-    pub(crate) existing: Option<&'a Existing>,
-    pub(crate) workers: Option<&'a Workers>,
+pub struct Site<'a> {
+    pub existing: Option<&'a Existing>,
+    pub workers: Option<&'a Workers>,
 }
 
 impl<'a> Site<'a> {
     /// All clients run in this process.
-    pub(crate) fn of(existing: Option<&'a Existing>) -> Self {
+    pub fn of(existing: Option<&'a Existing>) -> Self {
         Self { existing, workers: None }
     }
 
@@ -93,23 +93,23 @@ impl<'a> Site<'a> {
 
 /// What the user has allowed. Plans get shared, so this never comes from a plan. The default allows nothing.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Permissions {
+pub struct Permissions {
     /// Running the plan's applications and images on this machine.
-    pub(crate) programs: bool,
+    pub programs: bool,
     /// Running the commands of `[[node]]`.
-    pub(crate) node_commands: bool,
+    pub node_commands: bool,
     /// Node faults and changes of broker properties on an existing cluster.
-    pub(crate) faults: bool,
+    pub faults: bool,
     /// Writing to topics that the run has not created.
-    pub(crate) writes: bool,
+    pub writes: bool,
 }
 
 impl Permissions {
-    pub(crate) fn check_images(self, cluster: &ClusterConfig) -> Result<(), ClusterError> {
+    pub fn check_images(self, cluster: &ClusterConfig) -> Result<(), ClusterError> {
         cluster.own_image().filter(|_| !self.programs).map_or(Ok(()), |image| Err(ClusterError::ImageNotAllowed(image.clone())))
     }
 
-    pub(crate) fn check_programs(self, plan: &Scenario) -> Result<(), RunError> {
+    pub fn check_programs(self, plan: &Scenario) -> Result<(), RunError> {
         self.check_images(&plan.cluster)?;
         let first = plan.other_program().or(plan.apps.first().map(|app| app.name.as_str()));
         let Some(name) = first.filter(|_| !self.programs) else { return Ok(()) };

@@ -19,11 +19,11 @@ use crate::plan::Scenario;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 
-pub(crate) struct Series<'a> {
+pub struct Series<'a> {
     runtime: &'a dyn Runtime,
-    pub(crate) screen: Screen,
+    pub screen: Screen,
     pub(super) clock: Clock,
-    pub(crate) stop: Stop,
+    pub stop: Stop,
     resources: Mutex<Resources>,
 }
 
@@ -35,18 +35,18 @@ struct Resources {
 }
 
 impl Series<'_> {
-    pub(crate) fn new(screen: Screen, clock: &Clock, stop: Stop) -> Self {
+    pub fn new(screen: Screen, clock: &Clock, stop: Stop) -> Self {
         Self { runtime: runtime::DEFAULT, screen, clock: clock.clone(), stop, resources: Mutex::default() }
     }
 
     /// A series that SIGINT, SIGTERM and SIGHUP stop.
-    pub(crate) fn with_signals(screen: Screen, clock: &Clock) -> std::io::Result<Self> {
+    pub fn with_signals(screen: Screen, clock: &Clock) -> std::io::Result<Self> {
         let stop = Stop::default();
         stop.listen_to_signals()?;
         Ok(Self::new(screen, clock, stop))
     }
 
-    pub(crate) fn is_interrupted(&self) -> bool {
+    pub fn is_interrupted(&self) -> bool {
         self.stop.cause().is_some_and(|cause| cause.signal().is_some())
     }
 

@@ -31,14 +31,14 @@ fn read(arguments: &Fields<'_>, change: NodeChange, scene: &mut Scene<'_>) -> Op
     node::read(arguments, change, scene)
 }
 
-pub(crate) fn disconnect(target: &Target) -> Operation {
+pub fn disconnect(target: &Target) -> Operation {
     let call = |node| Call::new(perform, (node, false)).public(Primitive::Node { act: NodeAct::Disconnect, node });
     node::each(DISCONNECT.kind(), target, "", call)
         .needs(Capability::Disconnect)
         .public(target.released().map(|target| Action::Disconnect { target }))
 }
 
-pub(crate) fn connect(target: &Target) -> Operation {
+pub fn connect(target: &Target) -> Operation {
     let call = |node| Call::new(perform, (node, true)).public(Primitive::Node { act: NodeAct::Connect, node });
     node::each(CONNECT.kind(), target, "", call)
         .needs(Capability::Disconnect)

@@ -39,12 +39,12 @@ fn read_unpause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operati
     node::read(arguments, NodeChange::Unpause, scene).as_ref().map(unpause)
 }
 
-pub(crate) fn pause(target: &Target) -> Operation {
+pub fn pause(target: &Target) -> Operation {
     let call = |node| Call::new(inject, node).public(Primitive::Node { act: NodeAct::Pause, node });
     node::each(PAUSE.kind(), target, "", call).needs(Capability::Pause).public(target.released().map(|target| Action::Pause { target }))
 }
 
-pub(crate) fn unpause(target: &Target) -> Operation {
+pub fn unpause(target: &Target) -> Operation {
     let call = |node| Call::new(repair, node).public(Primitive::Node { act: NodeAct::Unpause, node });
     node::each(UNPAUSE.kind(), target, "", call).needs(Capability::Pause).public(target.released().map(|target| Action::Unpause { target }))
 }

@@ -70,7 +70,7 @@ fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation
     node::read(arguments, NodeChange::Start, scene).as_ref().map(start)
 }
 
-pub(crate) fn take_down(target: &Target, how: Down) -> Operation {
+pub fn take_down(target: &Target, how: Down) -> Operation {
     let call = move |node| Call::new(inject, (node, how)).public(Primitive::Node { act: how.into(), node });
     let Down::Stop { grace } = how else {
         return node::each(KILL.kind(), target, "", call)
@@ -84,7 +84,7 @@ pub(crate) fn take_down(target: &Target, how: Down) -> Operation {
         .public(target.released().map(|target| Action::Stop { target, grace }))
 }
 
-pub(crate) fn start(target: &Target) -> Operation {
+pub fn start(target: &Target) -> Operation {
     let call = |node| Call::new(repair, node).public(Primitive::Node { act: NodeAct::Start, node });
     node::each(START.kind(), target, "", call)
         .needs(Capability::Restart)

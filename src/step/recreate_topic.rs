@@ -47,7 +47,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(operation(topic.value.into(), shape))
 }
 
-pub(crate) fn operation(topic: TopicName, shape: Reshape) -> Operation {
+pub fn operation(topic: TopicName, shape: Reshape) -> Operation {
     let call = Call::new(perform, (topic.clone(), shape.clone()));
     let call = call.public(Primitive::RecreateTopic { topic: topic.clone(), shape: shape.clone() });
     let mut kind = KIND.kind();

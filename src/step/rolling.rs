@@ -73,7 +73,7 @@ pub(super) fn waits(then: Option<&Condition>, within: Duration) -> Vec<Operation
 }
 
 /// Empty `brokers` means all.
-pub(crate) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Condition>, within: Duration) -> Operation {
+pub fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Condition>, within: Duration) -> Operation {
     let waits = waits(then.as_ref(), within);
     let listed = brokers.clone();
     let longest_wait = within * waits.len() as u32;

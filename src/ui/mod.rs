@@ -7,7 +7,7 @@ mod bars;
 pub mod colour;
 mod metrics;
 mod plain;
-pub(crate) mod printer;
+pub mod printer;
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -119,7 +119,7 @@ impl Screen {
     }
 
     /// Prints an error that cannot be returned, also in the quiet style.
-    pub(crate) fn error(&self, text: &str) {
+    pub fn error(&self, text: &str) {
         self.draw().error(text);
     }
 
@@ -177,7 +177,7 @@ impl Draw for NullDraw {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+pub mod tests {
     use super::*;
 
     #[derive(Clone, Debug, Default)]
@@ -202,7 +202,7 @@ pub(crate) mod tests {
         fn clear(&mut self) {}
     }
 
-    pub(crate) fn recorded(style: Style) -> (Screen, Arc<Mutex<Vec<String>>>) {
+    pub fn recorded(style: Style) -> (Screen, Arc<Mutex<Vec<String>>>) {
         let recorder = Recorder::default();
         let lines = Arc::clone(&recorder.0);
         (Screen { drawn: Arc::new(Mutex::new(Box::new(recorder))), style, is_part: false, shown_warnings: Arc::default() }, lines)

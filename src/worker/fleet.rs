@@ -31,7 +31,7 @@ use crate::record::workers::WorkerEvent;
 
 /// Dropping it closes the streams, which ends the workers.
 #[derive(Debug)]
-pub(crate) struct Fleet {
+pub struct Fleet {
     links: WorkerLinks,
     coordinator: Share,
     undivided: Vec<String>,
@@ -47,10 +47,10 @@ struct WorkerLinks(Arc<[Arc<WorkerLink>]>);
 
 impl Fleet {
     /// Time for the start command to reach the workers, and for them to create their clients' tasks.
-    pub(crate) const LEAD: Duration = Duration::from_secs(1);
+    pub const LEAD: Duration = Duration::from_secs(1);
 
     /// Does not start the workers.
-    pub(crate) fn new(workers: &Workers, plan: &Scenario, contents: &Contents, run: &RunId, clock: &Clock) -> Result<Self, ClusterError> {
+    pub fn new(workers: &Workers, plan: &Scenario, contents: &Contents, run: &RunId, clock: &Clock) -> Result<Self, ClusterError> {
         let platform: Arc<dyn Platform> = match &workers.job {
             Some(settings) => Arc::new(Job::new(settings.clone(), workers.count, plan, run, clock)),
             None => Arc::new(Processes::new(workers.count)),
@@ -62,26 +62,26 @@ impl Fleet {
         Ok(Self { links: WorkerLinks(links.collect()), coordinator, undivided, platform, contents, loaded, tasks: Mutex::default() })
     }
 
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.links.0.len()
     }
 
     /// The clients that the coordinator runs itself.
-    pub(crate) fn share(&self) -> Share {
+    pub fn share(&self) -> Share {
         self.coordinator.clone()
     }
 
-    pub(crate) fn warning(&self) -> Option<String> {
+    pub fn warning(&self) -> Option<String> {
         let reason = "workers run no Java clients, applications, [[consumers]] or groups behind the proxy";
         (!self.undivided.is_empty()).then(|| format!("the coordinator runs `{}` itself: {reason}", self.undivided.join("`, `")))
     }
 
-    pub(crate) fn members(&self) -> Arc<dyn Remote> {
+    pub fn members(&self) -> Arc<dyn Remote> {
         Arc::new(self.links.clone())
     }
 
     /// Returns when every worker has reached the brokers and its clock is known. May be cancelled.
-    pub(crate) async fn launch(&self, plan: &Scenario, cluster: &dyn Deployment) -> Result<(), ClusterError> {
+    pub async fn launch(&self, plan: &Scenario, cluster: &dyn Deployment) -> Result<(), ClusterError> {
         let credentials = cluster.access().client_files();
         let brokers = cluster.nodes().iter().filter_map(|node| Some((node.id, node.load_listener()?, node.joins_later)));
         for link in self.links.0.iter() {
@@ -107,12 +107,12 @@ impl Fleet {
     }
 
     /// Waits until every worker has delivered its results or is lost.
-    pub(crate) async fn delivered(&self) {
+    pub async fn delivered(&self) {
         join_all(self.links.0.iter().map(|link| link.reached(WorkerStage::Done))).await;
     }
 
     /// Closes the streams, and marks the producers and groups of lost workers as unknown for the audit.
-    pub(crate) async fn close(&self, ledger: &Ledger) {
+    pub async fn close(&self, ledger: &Ledger) {
         let mut tasks = std::mem::take(&mut *self.tasks.lock().unwrap_or_else(PoisonError::into_inner));
         tasks.shutdown().await;
         for link in self.links.0.iter() {
@@ -130,7 +130,7 @@ impl Fleet {
         }
     }
 
-    pub(crate) async fn remove(&self) -> Result<(), ClusterError> {
+    pub async fn remove(&self) -> Result<(), ClusterError> {
         self.tasks.lock().unwrap_or_else(PoisonError::into_inner).abort_all();
         self.platform.remove().await
     }

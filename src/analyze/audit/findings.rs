@@ -105,14 +105,14 @@ impl AuditFinding {
     }
 
     /// How many indeterminate records are not in the log. `None` if one could be among the records that were not read or not identified.
-    pub(crate) fn indeterminate_absent(&self, group: Option<&str>) -> Option<u64> {
+    pub fn indeterminate_absent(&self, group: Option<&str>) -> Option<u64> {
         let counts = self.counts(group);
         let is_known = self.is_complete(group) && self.corrupt == 0 && counts.untold_found == 0;
         is_known.then(|| counts.indeterminate.saturating_sub(counts.indeterminate_found))
     }
 
     /// What the audit left out. `None` if it is complete.
-    pub(crate) fn gap(&self, group: Option<&str>) -> Option<String> {
+    pub fn gap(&self, group: Option<&str>) -> Option<String> {
         if self.is_complete(group) { None } else { super::remarks(self).pop() }
     }
 

@@ -20,20 +20,20 @@
 
 mod autocorrelation;
 mod checks;
-pub(crate) mod direction;
+pub mod direction;
 mod drift;
 mod duplicates;
-pub(crate) mod gate;
+pub mod gate;
 mod metrics;
 mod multiplicity;
 mod permutation;
-pub(crate) mod refresh;
-pub(crate) mod results;
-pub(crate) mod runs;
+pub mod refresh;
+pub mod results;
+pub mod runs;
 mod sample;
 mod seconds;
 mod student;
-pub(crate) mod text;
+pub mod text;
 pub mod values;
 mod welch;
 
@@ -43,11 +43,11 @@ pub use crate::compat::paths::compare_words as words;
 
 use std::collections::BTreeMap;
 
-pub(crate) use crate::analyze::compare::checks::alerts;
+pub use crate::analyze::compare::checks::alerts;
 use crate::analyze::compare::checks::{exclusion_reason, is_usable};
 use crate::analyze::compare::metrics::UsableVariant;
 use crate::analyze::compare::multiplicity::power_penalty;
-pub(crate) use crate::analyze::compare::multiplicity::{is_testable, runs_min};
+pub use crate::analyze::compare::multiplicity::{is_testable, runs_min};
 use crate::analyze::compare::results::{
     Basis, ComparisonFindings, DifferenceFinding, Judgement, LeftOutRun, MetricFinding, RunFinding, VariantFinding, VariantLatency,
 };

@@ -42,12 +42,12 @@ pub struct ComparisonFindings {
 
 impl ComparisonFindings {
     /// A metric over all groups, under any of its names.
-    pub(crate) fn metric(&self, metric: &str, window: &str) -> Option<&MetricFinding> {
+    pub fn metric(&self, metric: &str, window: &str) -> Option<&MetricFinding> {
         self.figures.iter().find(|found| found.is_called(|name| name.metric == metric && name.window == window && name.group.is_none()))
     }
 
     /// The keys that have more than one value.
-    pub(crate) fn varied_keys(&self) -> Vec<&str> {
+    pub fn varied_keys(&self) -> Vec<&str> {
         let settings = self.cells.first().into_iter().flat_map(|baseline| &baseline.settings);
         let varied = settings.filter(|setting| self.cells.iter().any(|variant| !variant.settings.contains(setting)));
         varied.map(|(key, _)| key.as_str()).collect()

@@ -48,16 +48,16 @@ pub struct RunMetrics {
     pub unconfirmed: Option<String>,
     /// The settings of its topics that the cluster did not apply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) unapplied: Vec<Unapplied>,
+    pub unapplied: Vec<Unapplied>,
     /// Whether one of those is a value that distinguishes its variant.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) is_variant_unapplied: bool,
+    pub is_variant_unapplied: bool,
     /// It is UNKNOWN only because its audit did not finish.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) lacks_only_audit: bool,
+    pub lacks_only_audit: bool,
     /// The records that its groups and applications have provably skipped. For an application, the metric is often unknown.
     #[serde(skip)]
-    pub(crate) skipped: u64,
+    pub skipped: u64,
     /// Every metric, most important first. Names are unique.
     pub figures: Vec<RunMetric>,
     /// Per-second series, used when a variant has a single run. May be empty.
@@ -169,14 +169,14 @@ pub struct LatencyPoints {
 }
 
 impl RunMetrics {
-    pub(crate) fn has_sound_measurements(&self) -> bool {
+    pub fn has_sound_measurements(&self) -> bool {
         self.lacks_only_audit || !matches!(self.verdict, Verdict::Unknown | Verdict::Interrupted)
     }
 }
 
 #[cfg(test)]
 impl RunMetrics {
-    pub(crate) fn sample(order: u32, metrics: Vec<RunMetric>) -> Self {
+    pub fn sample(order: u32, metrics: Vec<RunMetric>) -> Self {
         Self {
             name: format!("run-{order:03}"),
             order,
@@ -201,7 +201,7 @@ impl RunMetrics {
 #[cfg(test)]
 impl RunMetric {
     /// A main metric of the whole run.
-    pub(crate) fn sample(metric: &str, unit: Unit, value: Option<f64>) -> Self {
+    pub fn sample(metric: &str, unit: Unit, value: Option<f64>) -> Self {
         let name = MetricName { metric: metric.to_owned(), group: None, window: "run".to_owned() };
         Self { name, unit, value, is_main: true, about: String::new() }
     }

@@ -147,7 +147,7 @@ fn not_compared(findings: &ComparisonFindings) -> impl Iterator<Item = String> {
 }
 
 /// Suggests a number of runs, if there were fewer.
-pub(crate) fn repeat(findings: &ComparisonFindings) -> Option<String> {
+pub fn repeat(findings: &ComparisonFindings) -> Option<String> {
     let runs = findings.cells.iter().map(|variant| variant.runs).min()?;
     let needed = findings.runs_suggested?;
     let what = "a difference of two standard deviations in a main metric";
@@ -155,7 +155,7 @@ pub(crate) fn repeat(findings: &ComparisonFindings) -> Option<String> {
 }
 
 /// Describes drift for the warnings.
-pub(crate) fn drift(name: &MetricName, unit: Unit, seen: &Drift, is_interleaved: bool) -> String {
+pub fn drift(name: &MetricName, unit: Unit, seen: &Drift, is_interleaved: bool) -> String {
     let effect = if is_interleaved {
         "the variants were interleaved, so it affects them equally"
     } else {
@@ -191,7 +191,7 @@ pub fn drift_tags(metric: &MetricFinding, variants: &[&str]) -> String {
 }
 
 /// Lists the first `NAMED_MAX` names and counts the rest.
-pub(crate) fn list_names<T: Display>(names: &[T]) -> String {
+pub fn list_names<T: Display>(names: &[T]) -> String {
     if names.len() <= NAMED_MAX {
         return listed(names);
     }

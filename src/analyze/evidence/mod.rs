@@ -6,11 +6,11 @@
 //! other events (`derived`)  /             \ client      -> observations for `proof`, which alone gives a cause
 //! ```
 
-pub(crate) mod client;
+pub mod client;
 pub(super) mod compare;
 mod derived;
 pub(super) mod describe;
-pub(crate) mod proof;
+pub mod proof;
 #[cfg(test)]
 mod tests;
 mod wait_states;
@@ -151,7 +151,7 @@ impl Series {
 type Observed = BTreeMap<Key, Series>;
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Signals {
+pub struct Signals {
     clients: BTreeMap<String, Observed>,
     /// Each key has the node that was observed.
     nodes: Observed,

@@ -65,7 +65,7 @@ impl Observation {
 
 /// A part of a stall, with the reason of an observation that covers all of it. Only a proof can be worded as a cause.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Proof(OutageSegment);
+pub struct Proof(OutageSegment);
 
 impl Deref for Proof {
     type Target = OutageSegment;

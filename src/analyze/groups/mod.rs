@@ -3,7 +3,7 @@
 //! Incidents and advice are in `incident::groups`, and end-to-end latency is in `consumers`.
 
 mod lag;
-pub(crate) mod model;
+pub mod model;
 mod observed;
 mod pauses;
 mod rebalances;
@@ -41,7 +41,7 @@ use crate::record::step::DeclaredStep;
 const IN_FLIGHT_US: i64 = 500_000;
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Groups {
+pub struct Groups {
     timelines: BTreeMap<String, Timeline>,
     /// Transaction counts of consumer groups and producer groups.
     pub(super) transactions: BTreeMap<String, TransactionCounts>,
@@ -76,7 +76,7 @@ impl Groups {
 
 impl Analysis {
     /// The groups that have formed, in the plan's order, and then those of applications.
-    pub(crate) fn consumer_groups(&self) -> &[ConsumerGroup] {
+    pub fn consumer_groups(&self) -> &[ConsumerGroup] {
         let of_spec = |spec: &GroupSpec, app: Option<&App>| {
             let timeline = self.groups.timelines.get(&spec.name)?;
             let windows = step_windows(&self.steps);
@@ -118,7 +118,7 @@ impl Analysis {
     }
 
     /// A quantile of a consumer's end-to-end latency.
-    pub(crate) fn end_to_end_us(&self, name: &str, quantile: f64) -> Option<u64> {
+    pub fn end_to_end_us(&self, name: &str, quantile: f64) -> Option<u64> {
         super::load::merged(self.consumers.named(Some(name)).flat_map(|consumer| consumer.times(&Window::Run)))?.quantile_us(quantile)
     }
 }

@@ -35,7 +35,7 @@ const IN_FLIGHT_US: i64 = SECOND_US / 2;
 const COMMIT_INTERVAL_US: i64 = 5 * SECOND_US + SECOND_US / 2;
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct OutageShare {
+pub struct OutageShare {
     pub(super) interval: usize,
     /// `None`: no step explains it.
     pub(super) episode: Option<usize>,
@@ -50,12 +50,12 @@ impl OutageShare {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Attribution {
-    pub(crate) windows: Vec<StepWindow>,
-    pub(crate) basis: Vec<GroupBasis>,
+pub struct Attribution {
+    pub windows: Vec<StepWindow>,
+    pub basis: Vec<GroupBasis>,
     /// The indices of the intervals that are outages, in the order of their start.
-    pub(crate) outages: Vec<usize>,
-    pub(crate) step_outages: Vec<StepOutage>,
+    pub outages: Vec<usize>,
+    pub step_outages: Vec<StepOutage>,
     pub(super) episodes: Vec<Episode>,
     /// The shares of one outage are consecutive.
     pub(super) shares: Vec<OutageShare>,
@@ -68,7 +68,7 @@ pub(crate) struct Attribution {
 }
 
 impl Attribution {
-    pub(crate) fn of(analysis: &Analysis) -> Self {
+    pub fn of(analysis: &Analysis) -> Self {
         let Analysis { intervals: all, steps, .. } = analysis;
         let basis: Vec<GroupBasis> = all.groups.iter().map(|(_, name)| analysis.basis(name)).collect();
         let outages = all.outages(&basis, analysis.end_us());

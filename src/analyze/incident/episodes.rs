@@ -13,7 +13,7 @@ use crate::record::step::{DeclaredStep, StepLedger, StepRecord};
 const SIMULTANEOUS_US: i64 = SECOND_US;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Episode {
+pub struct Episode {
     pub(super) first: DeclaredStep,
     /// Positions among the step windows, in order.
     pub(super) windows: Vec<usize>,

@@ -10,11 +10,11 @@
 pub(super) mod advice;
 pub(super) mod attribution;
 mod changes;
-pub(crate) mod damage;
+pub mod damage;
 mod episodes;
 mod groups;
-pub(crate) mod model;
-pub(crate) mod parts;
+pub mod model;
+pub mod parts;
 mod replicas;
 mod slowdown;
 

@@ -12,12 +12,12 @@ use crate::judge::segment::Reason;
 use crate::record::files::millis;
 
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct CauseSegment {
-    pub(crate) cause: Cause,
-    pub(crate) layer: Option<String>,
-    pub(crate) node: Option<i32>,
-    pub(crate) start_ms: i64,
-    pub(crate) duration_ms: i64,
+pub struct CauseSegment {
+    pub cause: Cause,
+    pub layer: Option<String>,
+    pub node: Option<i32>,
+    pub start_ms: i64,
+    pub duration_ms: i64,
 }
 
 /// Boundaries are rounded from the first start, so that the durations add up to the rounded length.
@@ -38,14 +38,14 @@ pub(super) fn location(reason: Reason) -> (Option<String>, Option<i32>) {
 
 /// An explanation in parts, which begin in lower case and have no full stop.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Parts {
+pub struct Parts {
     /// For a stall it lacks the length, as in "writes to orders/0 waited".
-    pub(crate) effect: String,
-    pub(crate) cause: Option<String>,
+    pub effect: String,
+    pub cause: Option<String>,
     /// What a broker or the client said with the cause.
-    pub(crate) message: Option<String>,
+    pub message: Option<String>,
     /// Each with its start, if that is known.
-    pub(crate) observations: Vec<(Option<i64>, String)>,
+    pub observations: Vec<(Option<i64>, String)>,
 }
 
 impl Parts {
@@ -59,32 +59,32 @@ impl Parts {
 
 /// Lines of a log that are the same apart from their numbers and IDs.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct LogLines {
+pub struct LogLines {
     /// A lower bound: only the first kinds of each second are counted.
-    pub(crate) count: u64,
-    pub(crate) start_ms: i64,
-    pub(crate) end_ms: i64,
+    pub count: u64,
+    pub start_ms: i64,
+    pub end_ms: i64,
     /// That of the first of them.
-    pub(crate) message: String,
+    pub message: String,
     /// Otherwise its level is that of a warning.
-    pub(crate) is_error: bool,
+    pub is_error: bool,
 }
 
 /// What a client was doing in a part of its stall.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct WaitState {
+pub struct WaitState {
     /// Of an application with several instances.
-    pub(crate) instance: Option<u32>,
-    pub(crate) state: State,
-    pub(crate) start_ms: i64,
-    pub(crate) duration_ms: i64,
-    pub(crate) description: String,
+    pub instance: Option<u32>,
+    pub state: State,
+    pub start_ms: i64,
+    pub duration_ms: i64,
+    pub description: String,
 }
 
 /// If several apply to a second, it has the last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum State {
+pub enum State {
     /// It had no errors and no late response, and does not report its requests.
     Unobserved,
     NotAsking,
@@ -94,12 +94,12 @@ pub(crate) enum State {
     NotRunning,
 }
 
-pub(crate) fn cause_ms(breakdown: &[CauseSegment], cause: Cause) -> i64 {
+pub fn cause_ms(breakdown: &[CauseSegment], cause: Cause) -> i64 {
     breakdown.iter().filter(|part| part.cause == cause).map(|part| part.duration_ms).sum()
 }
 
 /// The part of an outage that a report gives for these causes. It is the whole length if the others have less than 2 % of it.
-pub(crate) fn stated_ms(breakdown: &[CauseSegment], causes: &[Cause]) -> i64 {
+pub fn stated_ms(breakdown: &[CauseSegment], causes: &[Cause]) -> i64 {
     let whole_ms: i64 = breakdown.iter().map(|part| part.duration_ms).sum();
     let others_ms: i64 = breakdown.iter().filter(|part| !causes.contains(&part.cause)).map(|part| part.duration_ms).sum();
     if 50 * others_ms < whole_ms { whole_ms } else { whole_ms - others_ms }
@@ -107,24 +107,24 @@ pub(crate) fn stated_ms(breakdown: &[CauseSegment], causes: &[Cause]) -> i64 {
 
 /// Something that was different during an incident than in the healthy time before it.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Change {
-    pub(crate) kind: ChangeKind,
+pub struct Change {
+    pub kind: ChangeKind,
     /// The name of the error or property, or the stage at which connections failed.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) code: Option<String>,
+    pub code: Option<String>,
     /// The producer group, consumer, consumer group or application that saw it. `None`: the cluster.
-    pub(crate) client: Option<String>,
-    pub(crate) nodes: Vec<i32>,
-    pub(crate) start_ms: i64,
-    pub(crate) end_ms: i64,
+    pub client: Option<String>,
+    pub nodes: Vec<i32>,
+    pub start_ms: i64,
+    pub end_ms: i64,
     /// What happened, without its times.
-    pub(crate) description: String,
+    pub description: String,
 }
 
 /// Of changes that match a stall equally well, an earlier kind comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum ChangeKind {
+pub enum ChangeKind {
     Error,
     Throttled,
     ConnectionFailed,
@@ -148,7 +148,7 @@ pub(crate) enum ChangeKind {
 
 impl ChangeKind {
     /// Whether it is a problem for a client by itself.
-    pub(crate) fn is_problem(self) -> bool {
+    pub fn is_problem(self) -> bool {
         self <= Self::BufferFull || self == Self::Refetched
     }
 }
@@ -160,25 +160,25 @@ impl Change {
     }
 
     /// `3.0 to 12.0 s`, or `at 3.0 s`.
-    pub(crate) fn time(&self) -> String {
+    pub fn time(&self) -> String {
         let (start, end) = (seconds(self.start_ms * 1_000), seconds(self.end_ms * 1_000));
         if start == end { format!("at {start} s") } else { format!("{start} to {end} s") }
     }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Advice {
-    pub(crate) setting: String,
+pub struct Advice {
+    pub setting: String,
     /// Its value in this run; `None`: unknown.
-    pub(crate) value: Option<String>,
+    pub value: Option<String>,
     /// The value to try; `None` if only the direction is known.
     #[serde(default)]
-    pub(crate) new_value: Option<String>,
+    pub new_value: Option<String>,
     /// The settings that must change with it, such as `acks=all`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) along: Vec<String>,
-    pub(crate) change: String,
-    pub(crate) trade_off: String,
+    pub along: Vec<String>,
+    pub change: String,
+    pub trade_off: String,
     /// A shell command that measures the change. `None` if the plan cannot vary the setting.
-    pub(crate) command: Option<String>,
+    pub command: Option<String>,
 }

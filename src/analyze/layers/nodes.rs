@@ -22,14 +22,14 @@ struct StateChange {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct NodeStates {
+pub struct NodeStates {
     changes: BTreeMap<BrokerId, Vec<StateChange>>,
     /// When a broker was unfenced.
     unfenced: BTreeMap<BrokerId, Vec<i64>>,
 }
 
 impl NodeStates {
-    pub(crate) fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
+    pub fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
         match &timed.fact {
             Event::StepRequested { step, nodes, .. } => {
                 let is_up = match steps.find(*step).map_or(NodeEffect::Unchanged, |step| step.effect.on_nodes()) {
@@ -50,7 +50,7 @@ impl NodeStates {
         }
     }
 
-    pub(crate) fn unfenced(&mut self, node: BrokerId, time_us: i64) {
+    pub fn unfenced(&mut self, node: BrokerId, time_us: i64) {
         self.unfenced.entry(node).or_default().push(time_us);
     }
 
@@ -66,22 +66,22 @@ impl NodeStates {
     }
 
     /// Whether the node was down (or frozen) then.
-    pub(crate) fn is_down(&self, node: BrokerId, time_us: i64) -> bool {
+    pub fn is_down(&self, node: BrokerId, time_us: i64) -> bool {
         self.last_change(node, time_us).is_some_and(|change| !change.is_up)
     }
 
-    pub(crate) fn has_returned(&self, node: BrokerId, time_us: i64) -> bool {
+    pub fn has_returned(&self, node: BrokerId, time_us: i64) -> bool {
         self.last_change(node, time_us).is_some_and(|change| change.is_up)
     }
 
     /// Whether it was down (or frozen) at any time in the interval.
-    pub(crate) fn was_down(&self, node: BrokerId, from_us: i64, until_us: i64) -> bool {
+    pub fn was_down(&self, node: BrokerId, from_us: i64, until_us: i64) -> bool {
         let is_within = |change: &StateChange| !change.is_up && (from_us..=until_us).contains(&change.time_us);
         self.is_down(node, from_us) || self.changes.get(&node).into_iter().flatten().any(is_within)
     }
 
     /// Whether it was running at that time, and had caught up since it last came up.
-    pub(crate) fn is_settled(&self, node: BrokerId, time_us: i64) -> bool {
+    pub fn is_settled(&self, node: BrokerId, time_us: i64) -> bool {
         match self.last_change(node, time_us) {
             None => true,
             Some(StateChange { is_up: false, .. }) => false,

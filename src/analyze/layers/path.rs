@@ -10,7 +10,7 @@
 //!
 //! Steps only help to date a failure; their kind is never read.
 
-pub(crate) mod behaviour;
+pub mod behaviour;
 mod blocks;
 mod delivery;
 mod failures;
@@ -40,20 +40,20 @@ use crate::record::step::StepLedger;
 
 /// An outage of a producer on an observed partition.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Wait {
-    pub(crate) producer_key: ProducerKey,
-    pub(crate) partition: PartitionKey,
+pub struct Wait {
+    pub producer_key: ProducerKey,
+    pub partition: PartitionKey,
     /// When the first record that waited was due.
-    pub(crate) from_us: i64,
+    pub from_us: i64,
     /// The next acknowledgement; `None`: there was none.
-    pub(crate) until_us: Option<i64>,
+    pub until_us: Option<i64>,
 }
 
 /// A partition, and whether its followers matter.
 type BlocksKey = (PartitionKey, bool);
 
 #[derive(Debug)]
-pub(crate) struct OutageExplainer<'a> {
+pub struct OutageExplainer<'a> {
     layers: &'a Layers,
     signals: &'a Signals,
     replication: &'a Replication,
@@ -73,7 +73,7 @@ pub(crate) struct OutageExplainer<'a> {
 
 impl<'a> OutageExplainer<'a> {
     /// `outages` are indices into the intervals.
-    pub(crate) fn new(analysis: &'a Analysis, outages: &[usize]) -> Self {
+    pub fn new(analysis: &'a Analysis, outages: &[usize]) -> Self {
         let Analysis { layers, signals, replication, settings, steps, intervals, .. } = analysis;
         let end_us = analysis.end_us();
         let controller_gaps = failures::controller_gaps(layers, settings, steps, end_us);
@@ -100,7 +100,7 @@ impl<'a> OutageExplainer<'a> {
     }
 
     /// `None`: nothing was observed of the partition.
-    pub(crate) fn wait(&self, interval: &OutageInterval) -> Option<Wait> {
+    pub fn wait(&self, interval: &OutageInterval) -> Option<Wait> {
         let index = &self.layers.index;
         let pair = interval.pair;
         let partition = index.find_partition(&TopicName::from(self.intervals.topics.name(pair.topic)), PartitionIndex(pair.partition))?;
@@ -110,7 +110,7 @@ impl<'a> OutageExplainer<'a> {
     }
 
     /// Consecutive parts that cover the whole outage.
-    pub(crate) fn explain(&self, interval: &OutageInterval) -> Vec<Proof> {
+    pub fn explain(&self, interval: &OutageInterval) -> Vec<Proof> {
         let outage = interval.first_due_us..interval.first_ok_us.unwrap_or(self.end_us);
         let (group, wait) = (self.intervals.groups.name(interval.pair.group), self.wait(interval));
         let on_path = wait.into_iter().flat_map(|wait| self.walk(wait));
@@ -122,7 +122,7 @@ impl<'a> OutageExplainer<'a> {
     }
 
     /// Whether a periodic refresh gave the client a new leader during the outage.
-    pub(crate) fn learned_by_age(&self, interval: &OutageInterval) -> bool {
+    pub fn learned_by_age(&self, interval: &OutageInterval) -> bool {
         let Layers { log, clients, index, .. } = self.layers;
         let Some(wait) = self.wait(interval) else { return false };
         let moves = log.changes_of(wait.partition).filter(|change| change.moves_leader());
@@ -132,14 +132,14 @@ impl<'a> OutageExplainer<'a> {
     }
 
     /// The broker behind an application's only bootstrap address, if it did not respond in any of this time.
-    pub(crate) fn silent_bootstrap(&self, group: &str, during: &Range<i64>) -> Option<BrokerId> {
+    pub fn silent_bootstrap(&self, group: &str, during: &Range<i64>) -> Option<BrokerId> {
         let (node, _) = self.layers.interruptions.only_bootstrap(group)?;
         let silences = self.layers.health.silences(node, during);
         silences.iter().any(|silence| silence.during.start <= during.start && during.end <= silence.during.end).then_some(node)
     }
 
     /// Whether the outage ended when the client's request timeout first expired on a connection.
-    pub(crate) fn ended_by_timeout(&self, interval: &OutageInterval) -> bool {
+    pub fn ended_by_timeout(&self, interval: &OutageInterval) -> bool {
         let clients = &self.layers.clients;
         let Some((wait, until_us)) = self.wait(interval).zip(interval.first_ok_us) else { return false };
         let ended = clients.connections_ended(clients.client_of(wait.producer_key).unwrap_or(wait.producer_key), wait.from_us..=until_us);

@@ -17,7 +17,7 @@ const DISAGREEMENT_MIN_US: i64 = 100_000;
 /// A leader that returns within this time has flapped.
 const FLAP_US: i64 = 50_000;
 
-pub(crate) fn of(layers: &Layers, step: &LayerStep<'_>) -> Vec<String> {
+pub fn of(layers: &Layers, step: &LayerStep<'_>) -> Vec<String> {
     [disagreement, flaps, unclean].iter().filter_map(|remark| remark(layers, step)).collect()
 }
 
@@ -68,7 +68,7 @@ fn disagreement(layers: &Layers, step: &LayerStep<'_>) -> Option<String> {
 }
 
 /// Formats a broker's view of a partition, such as `leader 2, epoch 4`.
-pub(crate) fn describe_leader(leader: Option<BrokerId>, epoch: Option<LeaderEpoch>) -> String {
+pub fn describe_leader(leader: Option<BrokerId>, epoch: Option<LeaderEpoch>) -> String {
     let leader = leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
     epoch.map_or_else(|| leader.clone(), |epoch| format!("{leader}, epoch {}", epoch.0))
 }

@@ -77,7 +77,7 @@ pub struct Waterfall {
 }
 
 /// The `what` of a leader that was not probed. [`StageFinding`] has no other field for that.
-pub(crate) const NOT_PROBED: &str = "not asked";
+pub const NOT_PROBED: &str = "not asked";
 
 /// A stage of a change: a layer, at a node or for a group.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

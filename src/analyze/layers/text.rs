@@ -20,7 +20,7 @@ use crate::record::layer_events::Layer;
 const LEADER_HINT: &str = "leader_hint";
 
 /// A duration with its unit.
-pub(crate) fn span(us: i64) -> String {
+pub fn span(us: i64) -> String {
     if us.abs() < 1_000_000 { format!("{} ms", (us + 500).div_euclid(1_000)) } else { format!("{} s", seconds(us)) }
 }
 
@@ -28,7 +28,7 @@ pub(super) fn nodes(nodes: &[BrokerId]) -> String {
     if nodes.is_empty() { "none".to_owned() } else { nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ") }
 }
 
-pub(crate) fn leader(leader: Option<BrokerId>) -> String {
+pub fn leader(leader: Option<BrokerId>) -> String {
     leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string())
 }
 
@@ -97,7 +97,7 @@ pub(super) fn stuck_in(layers: &Layers, path: &ExplainedWait, segment: &Proof) -
 }
 
 /// The reason as a clause. `None` if it is blank.
-pub(crate) fn clause(reason: Reason, group: &str) -> Option<String> {
+pub fn clause(reason: Reason, group: &str) -> Option<String> {
     let group = crate::record::apps::owner_of(group);
     let broker = reason.node.map_or_else(|| "a replica".to_owned(), |node| format!("broker {node}"));
     Some(match reason.why {

@@ -12,7 +12,7 @@ use crate::ordering::Order;
 use crate::record::event::{Event, Phase, StepOutcome, TimedEvent};
 
 /// Kafka measures a quota over this time, and lets a client use all of it at once.
-pub(crate) const QUOTA_SECONDS: i64 = 11;
+pub const QUOTA_SECONDS: i64 = 11;
 const LONG_WINDOW_SECONDS: i64 = 3 * QUOTA_SECONDS;
 /// A rate rises or falls if the halves of a window differ by this factor, and no second of one is within the range of the other.
 const TREND: f64 = 1.1;
@@ -29,7 +29,7 @@ const ADAPTING_SECONDS: i64 = 3;
 
 /// Each has the least number of seconds that are measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Measurement {
+pub enum Measurement {
     /// The maximum rate, once it has stopped rising or falling.
     Maximum(i64),
     /// A fixed rate, until it is clear whether that is sustained.
@@ -40,7 +40,7 @@ pub(crate) enum Measurement {
 
 impl Measurement {
     /// The seconds of load that it can need.
-    pub(crate) fn longest(self) -> i64 {
+    pub fn longest(self) -> i64 {
         match self {
             Self::Maximum(seconds) => ADAPTING_SECONDS + SETTLING_SECONDS + seconds + LONG_WINDOW_SECONDS,
             Self::Hold(seconds) => ADAPTING_SECONDS + seconds + seconds / 2 + 2 * RECOVERY_SECONDS,
@@ -50,13 +50,13 @@ impl Measurement {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Decision {
+pub enum Decision {
     Measure(Range<i64>),
     Done,
 }
 
 #[derive(Debug)]
-pub(crate) struct WindowChoice {
+pub struct WindowChoice {
     measurement: Measurement,
     /// The start of the first window.
     began: Option<i64>,
@@ -64,12 +64,12 @@ pub(crate) struct WindowChoice {
 }
 
 impl WindowChoice {
-    pub(crate) fn new(measurement: Measurement) -> Self {
+    pub fn new(measurement: Measurement) -> Self {
         Self { measurement, began: None, is_done: false }
     }
 
     /// Call it before the analysis gets the event. A window is complete when the first event of a later second arrives.
-    pub(crate) fn before(&mut self, timed: &TimedEvent, analysis: &Analysis) -> Option<Decision> {
+    pub fn before(&mut self, timed: &TimedEvent, analysis: &Analysis) -> Option<Decision> {
         if self.is_done {
             return None;
         }

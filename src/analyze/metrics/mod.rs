@@ -15,11 +15,11 @@ mod selection;
 mod steps;
 #[cfg(test)]
 mod tests;
-pub(crate) mod traffic;
+pub mod traffic;
 
 use std::collections::BTreeSet;
 
-pub(crate) use self::scope::MetricSource;
+pub use self::scope::MetricSource;
 use self::scope::Scope;
 use self::selection::Selection;
 use crate::analyze::Analysis;
@@ -31,18 +31,18 @@ use crate::ordering::CollectTree;
 use crate::record::course::Effect;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct MetricKey {
-    pub(crate) metric: MetricId,
+pub struct MetricKey {
+    pub metric: MetricId,
     /// `None` for all groups together, or for a metric that has no groups.
-    pub(crate) group: Option<String>,
-    pub(crate) window: Window,
+    pub group: Option<String>,
+    pub window: Window,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct MetricValue {
-    pub(crate) key: MetricKey,
+pub struct MetricValue {
+    pub key: MetricKey,
     /// In the metric's unit.
-    pub(crate) value: Result<f64, Unknown>,
+    pub value: Result<f64, Unknown>,
 }
 
 /// Why a metric has no value.
@@ -97,7 +97,7 @@ pub enum Unknown {
 
 impl Analysis {
     /// Every metric, known or not, for each of its groups and windows. `findings` must come from this analysis.
-    pub(crate) fn metrics(&self, findings: &Findings) -> Vec<MetricValue> {
+    pub fn metrics(&self, findings: &Findings) -> Vec<MetricValue> {
         let measured = MetricSource::of(self, findings);
         let has_groups = self.settings.plan.as_ref().is_some_and(|plan| !plan.groups.is_empty() || !plan.transactions.is_empty())
             || !self.consumer_groups().is_empty()

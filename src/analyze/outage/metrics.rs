@@ -37,14 +37,14 @@ pub struct OutageMetrics {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct OutageReport {
-    pub(crate) by_step: BTreeMap<StepNumber, Vec<OutageMetrics>>,
+pub struct OutageReport {
+    pub by_step: BTreeMap<StepNumber, Vec<OutageMetrics>>,
     /// Outages after the warm-up that no step explains.
-    pub(crate) outside: Vec<OutageMetrics>,
+    pub outside: Vec<OutageMetrics>,
     /// Unexplained outages that began in the warm-up.
-    pub(crate) warm_up: Vec<OutageMetrics>,
+    pub warm_up: Vec<OutageMetrics>,
     /// Pairs that had not recovered by the end, by group number.
-    pub(crate) never: BTreeMap<usize, BTreeSet<Pair>>,
+    pub never: BTreeMap<usize, BTreeSet<Pair>>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -83,7 +83,7 @@ type Impacts = BTreeMap<Pair, PairImpact>;
 type Round = Vec<usize>;
 
 /// The metrics of every step, including those with child steps.
-pub(crate) fn report(analysis: &Analysis) -> OutageReport {
+pub fn report(analysis: &Analysis) -> OutageReport {
     let (Analysis { intervals: all, steps, .. }, Attribution { windows, basis, step_outages, .. }) = (analysis, analysis.attribution());
     let mut report = OutageReport::default();
     let mut by_window = vec![Impacts::new(); windows.len()];
@@ -182,7 +182,7 @@ impl ImpactsByGroup {
 }
 
 /// The rows of `recovery.csv`: one per outage and step. With `zeros`, also one for each pair that a step did not affect.
-pub(crate) fn rows(analysis: &Analysis, zeros: bool) -> impl Iterator<Item = RecoveryRow> {
+pub fn rows(analysis: &Analysis, zeros: bool) -> impl Iterator<Item = RecoveryRow> {
     let (all, Attribution { windows, basis, step_outages, .. }) = (&analysis.intervals, analysis.attribution());
     // Steps in order, then the outages that belong to none.
     (0..windows.len()).map(Some).chain([None]).flat_map(move |at| {

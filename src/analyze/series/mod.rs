@@ -4,7 +4,7 @@
 //! is counted in `left_out`.
 
 mod caches;
-pub(crate) mod charts;
+pub mod charts;
 mod generator;
 mod lanes;
 mod lines;
@@ -36,7 +36,7 @@ use scale::Scale;
 const PHASES_MAX: usize = 100;
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Series {
+pub struct Series {
     scale: Scale,
     phases: Vec<(Phase, i64)>,
     groups: Lines<String, load::GroupSeries>,
@@ -48,7 +48,7 @@ pub(crate) struct Series {
 }
 
 impl Series {
-    pub(crate) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms) {
+    pub fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms) {
         let worker = timed.worker;
         match &timed.fact {
             Event::RunStarted(run) => {
@@ -103,7 +103,7 @@ impl Series {
         self.scale.bucket(second)
     }
 
-    pub(crate) fn finding(&self, analysis: &Analysis) -> SeriesFinding {
+    pub fn finding(&self, analysis: &Analysis) -> SeriesFinding {
         let scale = self.scale;
         let time_ms: Vec<i64> = scale.buckets().map(|bucket| scale.begin_ms(bucket)).collect();
         let to_ms = millis(analysis.end_us());

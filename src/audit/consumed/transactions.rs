@@ -12,30 +12,30 @@ use crate::record::groups::{GroupEvent, TransactionCounts, TransactionOutcome};
 
 /// The Java driver sends the fields as an array, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Transaction {
+pub struct Transaction {
     /// `first` and `last` are the sequence numbers of its first and last record.
-    pub(crate) first: u32,
-    pub(crate) last: u32,
+    pub first: u32,
+    pub last: u32,
     /// Number of records that the client accepted.
-    pub(crate) records: u32,
-    pub(crate) outcome: TransactionOutcome,
-    pub(crate) duration_us: u64,
+    pub records: u32,
+    pub outcome: TransactionOutcome,
+    pub duration_us: u64,
 }
 
 type LogShapes<'a> = (&'a BTreeMap<TopicPartition, LogShape>, bool);
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Transactions(BTreeMap<String, BTreeMap<ProducerIndex, Vec<Transaction>>>);
+pub struct Transactions(BTreeMap<String, BTreeMap<ProducerIndex, Vec<Transaction>>>);
 
 impl Transactions {
     /// A transaction is recorded as indeterminate before it ends, and again with its outcome.
-    pub(crate) fn record(&mut self, group: &str, producer: ProducerIndex, transaction: Transaction) {
+    pub fn record(&mut self, group: &str, producer: ProducerIndex, transaction: Transaction) {
         let known = self.0.entry(group.to_owned()).or_default().entry(producer).or_default();
         known.pop_if(|last| last.first == transaction.first);
         known.push(transaction);
     }
 
-    pub(crate) fn merge(&mut self, more: Self) {
+    pub fn merge(&mut self, more: Self) {
         more.0.into_iter().for_each(|(group, producers)| self.0.entry(group).or_default().extend(producers));
     }
 
@@ -44,7 +44,7 @@ impl Transactions {
     }
 
     /// The flag in `logs` is true if no topic was deleted. Without logs, atomicity is unknown.
-    pub(crate) fn events(&self, logs: Option<LogShapes<'_>>) -> Vec<Event> {
+    pub fn events(&self, logs: Option<LogShapes<'_>>) -> Vec<Event> {
         let of_group = |(group, producers): (&String, &BTreeMap<ProducerIndex, Vec<Transaction>>)| {
             let not_atomic = logs.and_then(|logs| producers.iter().map(|(producer, all)| not_atomic(group, *producer, all, logs)).sum());
             let mut counts = TransactionCounts { not_atomic, ..TransactionCounts::default() };

@@ -7,25 +7,25 @@ use crate::ordering::CollectTree;
 use crate::record::effects::{AppTopics, upstream_of};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ReadPosition {
+pub struct ReadPosition {
     /// The first offset that the application had to process.
-    pub(crate) start: i64,
+    pub start: i64,
     /// `None` if it commits no offsets.
-    pub(crate) committed: Option<i64>,
-    pub(crate) fetched: i64,
+    pub committed: Option<i64>,
+    pub fetched: i64,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct AppProgress {
-    pub(crate) positions: BTreeMap<TopicPartition, ReadPosition>,
+pub struct AppProgress {
+    pub positions: BTreeMap<TopicPartition, ReadPosition>,
     /// Topics that still had old unprocessed records.
-    pub(crate) behind: BTreeSet<TopicName>,
+    pub behind: BTreeSet<TopicName>,
     /// The topics that it has written to.
-    pub(crate) outputs: BTreeSet<TopicName>,
+    pub outputs: BTreeSet<TopicName>,
 }
 
 /// Leaves out the applications that only share a flow's input. If no reader of it is seen to feed `to`, any of them may have had to.
-pub(crate) fn on_path(from: Option<&TopicName>, to: &TopicName, all: &BTreeMap<String, AppProgress>) -> BTreeMap<String, AppProgress> {
+pub fn on_path(from: Option<&TopicName>, to: &TopicName, all: &BTreeMap<String, AppProgress>) -> BTreeMap<String, AppProgress> {
     let mut apps = Vec::new();
     for (name, progress) in all {
         let inputs = progress.positions.keys().map(|partition| &partition.topic).collect_tree();
@@ -40,22 +40,17 @@ pub(crate) fn on_path(from: Option<&TopicName>, to: &TopicName, all: &BTreeMap<S
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Readers {
-    pub(crate) apps: Vec<String>,
+pub struct Readers {
+    pub apps: Vec<String>,
     /// The positions of the slowest reader.
-    pub(crate) positions: BTreeMap<TopicPartition, ReadPosition>,
+    pub positions: BTreeMap<TopicPartition, ReadPosition>,
     /// Intermediate topics, such as repartition topics, that still had old unprocessed records.
-    pub(crate) behind: BTreeSet<TopicName>,
+    pub behind: BTreeSet<TopicName>,
 }
 
 impl Readers {
     /// `only` is the application that the flow names. `is_end` identifies topics that cannot be intermediate.
-    pub(crate) fn of(
-        from: &TopicName,
-        only: Option<&str>,
-        all: &BTreeMap<String, AppProgress>,
-        is_end: impl Fn(&TopicName) -> bool,
-    ) -> Self {
+    pub fn of(from: &TopicName, only: Option<&str>, all: &BTreeMap<String, AppProgress>, is_end: impl Fn(&TopicName) -> bool) -> Self {
         let behind =
             all.values().flat_map(|progress| &progress.behind).filter(|topic| *topic != from && !is_end(topic)).cloned().collect_tree();
         let mut readers = Self { behind, ..Self::default() };

@@ -19,10 +19,10 @@ use bollard::models::{
 };
 use bollard::query_parameters::InspectNetworkOptions;
 
-pub(crate) use self::definition::{Definition, Unusable};
+pub use self::definition::{Definition, Unusable};
 use self::inline::InlineFile;
 use self::program::COMMAND_TIMEOUT;
-pub(crate) use self::services::ServiceAccess;
+pub use self::services::ServiceAccess;
 use self::services::{inspect, until_ready};
 use super::daemon::{Daemon, engine_error};
 use super::guest::{Guest, GuestRequest, share};
@@ -38,18 +38,18 @@ use crate::ordering::Tree;
 const NAMED_ADDRESSES: usize = 4;
 
 /// Starts the proxy through which the other services reach Kafka, on the gateway of their network or on loopback.
-pub(crate) type StartProxy<'a> = &'a (dyn Fn(Option<AppSubnet>) -> std::io::Result<(KafkaProxy, Box<dyn ServiceAccess>)> + Sync);
+pub type StartProxy<'a> = &'a (dyn Fn(Option<AppSubnet>) -> std::io::Result<(KafkaProxy, Box<dyn ServiceAccess>)> + Sync);
 
 #[derive(derive_more::Debug)]
 // The template holds the service's environment.
 #[debug("Project({subnet:?})")]
-pub(crate) struct Project {
+pub struct Project {
     host: GuestHost,
     template: ContainerCreateBody,
     inline_files: Vec<InlineFile>,
     /// `None`: the service is on the host's network.
-    pub(crate) subnet: Option<AppSubnet>,
-    pub(crate) names: Option<Arc<NameServer>>,
+    pub subnet: Option<AppSubnet>,
+    pub names: Option<Arc<NameServer>>,
     run: RunId,
     /// The other services, except those that only run once.
     services: Vec<String>,
@@ -59,17 +59,17 @@ pub(crate) struct Project {
 
 impl Project {
     /// The label of the project of a run's application.
-    pub(crate) fn run_id(run: &RunId, index: usize) -> Result<RunId, ClusterError> {
+    pub fn run_id(run: &RunId, index: usize) -> Result<RunId, ClusterError> {
         RunId::new(&format!("{run}-app{index}"))
     }
 
     /// The name of that project.
-    pub(crate) fn name(run: &RunId, index: usize) -> String {
+    pub fn name(run: &RunId, index: usize) -> String {
         format!("chaos-{run}-app{index}")
     }
 
     /// Starts the other services and waits until they are ready. With `listens`, the broker's host name resolves to the proxy.
-    pub(crate) async fn create(
+    pub async fn create(
         host: GuestHost,
         run: &RunId,
         (spec, definition): (&ComposeService, Definition),
@@ -111,7 +111,7 @@ impl Project {
     }
 
     /// Gives the service a name server. Its containers reach this machine only at gateways, so each address takes an empty network.
-    pub(crate) async fn serve_names(&mut self) -> Result<(), String> {
+    pub async fn serve_names(&mut self) -> Result<(), String> {
         let server = if let Some(subnet) = self.subnet {
             let (daemon, mut addresses) = (self.host.daemon(), Vec::new());
             for name in (0..NAMED_ADDRESSES).map(|number| format!("{}-address-{number}", self.run.network_name())) {
@@ -130,7 +130,7 @@ impl Project {
     }
 
     /// Closes the proxy of the other services, and describes each one that has exited by now.
-    pub(crate) async fn disconnect_services(&self) -> Vec<String> {
+    pub async fn disconnect_services(&self) -> Vec<String> {
         let mut exits = Vec::new();
         for service in &self.services {
             exits.extend(services::exit_of(self.host.daemon(), &self.run, service).await);
@@ -140,17 +140,17 @@ impl Project {
     }
 
     /// A variable of the service's environment.
-    pub(crate) fn variable(&self, name: &str) -> Option<&str> {
+    pub fn variable(&self, name: &str) -> Option<&str> {
         self.template.env.iter().flatten().find_map(|variable| variable.strip_prefix(name)?.strip_prefix('='))
     }
 
-    pub(crate) fn secrets(&self) -> Vec<String> {
+    pub fn secrets(&self) -> Vec<String> {
         let inline = self.inline_files.iter().filter(|file| file.is_secret && !file.content.is_empty()).map(|file| file.content.clone());
         services::secrets(self.template.cmd.as_deref(), self.template.env.as_deref()).into_iter().chain(inline).collect()
     }
 
     /// The request's environment overrides the service's. `command` replaces its entry point, and `fill` replaces the placeholders.
-    pub(crate) async fn start(
+    pub async fn start(
         &self,
         request: &GuestRequest,
         command: &[String],

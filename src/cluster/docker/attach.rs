@@ -15,7 +15,7 @@ use crate::model::ClusterConfig;
 
 impl DockerCluster {
     /// Attaches to the newest unused kept cluster with the same configuration, and undoes its faults.
-    pub(crate) async fn find_kept(spec: &ClusterConfig, options: &UpOptions) -> Result<Option<Self>, ClusterError> {
+    pub async fn find_kept(spec: &ClusterConfig, options: &UpOptions) -> Result<Option<Self>, ClusterError> {
         let daemon = Daemon::connect().await?;
         let began = options.clock.now();
         let digest = labels::digest(spec, options.request_log);
@@ -34,7 +34,7 @@ impl DockerCluster {
     }
 
     /// Undoes the faults of a run. Fails if the run may have added, upgraded or moved a broker.
-    pub(crate) async fn restore(&self, spec: &ClusterConfig, options: &UpOptions) -> Result<(), ClusterError> {
+    pub async fn restore(&self, spec: &ClusterConfig, options: &UpOptions) -> Result<(), ClusterError> {
         if !spec.is_reusable() {
             return Err(ClusterError::NotAsStarted(self.run.to_string()));
         }

@@ -105,7 +105,7 @@ impl DockerCluster {
     }
 
     /// An indented excerpt of a node's log for an error message, or the reason why it cannot be read.
-    pub(crate) async fn log_excerpt(&self, node: BrokerId) -> String {
+    pub async fn log_excerpt(&self, node: BrokerId) -> String {
         match self.read_log(node, LogRange::Lines(LINES_SEARCHED)).await {
             Ok(log) => excerpt(&log.masked()),
             Err(error) => format!("  (its log cannot be read: {error})"),

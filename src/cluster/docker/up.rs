@@ -72,7 +72,7 @@ impl std::fmt::Debug for UpOptions {
 
 impl DockerCluster {
     /// Starts a cluster and waits until it is ready. Leaves nothing behind if it fails or is cancelled.
-    pub(crate) async fn create(spec: &ClusterConfig, run: &RunId, options: &UpOptions) -> Result<Self, ClusterError> {
+    pub async fn create(spec: &ClusterConfig, run: &RunId, options: &UpOptions) -> Result<Self, ClusterError> {
         check(spec, run)?;
         if options.keep && spec.security.is_some() {
             return Err(ClusterError::SecuredCannotStay);

@@ -45,13 +45,13 @@ enum Resource {
 
 /// The requests of a step, from which its ACLs follow.
 #[derive(Clone, Debug)]
-pub(crate) struct StepAccess {
-    pub(crate) line: usize,
-    pub(crate) name: &'static str,
-    pub(crate) apis: &'static [(ApiKey, i16)],
+pub struct StepAccess {
+    pub line: usize,
+    pub name: &'static str,
+    pub apis: &'static [(ApiKey, i16)],
     /// `None`: it acts on brokers.
-    pub(crate) topic: Option<TopicName>,
-    pub(crate) deletes_topic: bool,
+    pub topic: Option<TopicName>,
+    pub deletes_topic: bool,
 }
 
 fn of_topic(api: ApiKey) -> Option<Operation> {
@@ -263,7 +263,7 @@ impl AclCheck<'_> {
 }
 
 /// What an authorization error means, and what to do about it.
-pub(crate) fn missing_acl(code: ErrorCode) -> String {
+pub fn missing_acl(code: ErrorCode) -> String {
     let (operations, resources) = match code {
         ErrorCode::TOPIC_AUTHORIZATION_FAILED => ("Create, Describe, Write, Read and Delete", "topics"),
         ErrorCode::GROUP_AUTHORIZATION_FAILED => ("Describe, Read and Delete", "groups"),

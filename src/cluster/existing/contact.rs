@@ -107,7 +107,7 @@ impl Contact {
 impl ClusterEndpoint {
     /// Checks that each bootstrap server that responds lists the topic as the advertised brokers do. Cluster IDs are not unique.
     /// Without a topic, they must have one in common, unless neither has any.
-    pub(crate) async fn check_lists(&self, survey: &Survey, topic: Option<&TopicName>) -> Result<(), ClusterError> {
+    pub async fn check_lists(&self, survey: &Survey, topic: Option<&TopicName>) -> Result<(), ClusterError> {
         let (admin, advertised) = (self.admin(Vec::new()), survey.listeners());
         let ids_in =
             |view: ClusterView| BTreeSet::of(view.topics.into_iter().filter(|one| one.error.is_none()).map(|one| (one.name, one.id)));

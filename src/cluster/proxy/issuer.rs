@@ -9,18 +9,18 @@ use crate::cluster::security::certificates::Authority;
 use crate::kafka::net::security::{Secret, ServerTls, Truststores};
 use crate::kafka::proxy::DOMAIN;
 
-pub(crate) const CA_FILE: &str = "ca.pem";
-pub(crate) const TRUSTSTORE_FILE: &str = "truststore.jks";
-pub(crate) const PASSWORD_FILE: &str = "password";
+pub const CA_FILE: &str = "ca.pem";
+pub const TRUSTSTORE_FILE: &str = "truststore.jks";
+pub const PASSWORD_FILE: &str = "password";
 
 #[derive(Debug)]
-pub(crate) struct Issuer {
+pub struct Issuer {
     /// The names and addresses in its certificates.
     hosts: Vec<String>,
     /// `None`: its clients are built in, and read no files.
     directory: Option<PathBuf>,
     /// Every new password contains it, so that a running process's output can be masked.
-    pub(crate) password_stem: Secret,
+    pub password_stem: Secret,
     issued: Mutex<Issued>,
 }
 
@@ -31,7 +31,7 @@ struct Issued {
 }
 
 impl Issuer {
-    pub(crate) fn new(mut hosts: Vec<String>, directory: Option<PathBuf>, password: Option<Secret>) -> io::Result<Self> {
+    pub fn new(mut hosts: Vec<String>, directory: Option<PathBuf>, password: Option<Secret>) -> io::Result<Self> {
         hosts.push(format!("*.{DOMAIN}"));
         let password_stem = Secret::made_up().map_err(|error| io::Error::other(error.to_string()))?;
         Ok(Self { hosts, directory, password_stem, issued: Issued { passwords: Vec::from_iter(password), ..Issued::default() }.into() })
@@ -41,7 +41,7 @@ impl Issuer {
         self.issued.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn password(&self) -> Option<Secret> {
+    pub fn password(&self) -> Option<Secret> {
         self.issued().passwords.last().cloned()
     }
 
@@ -53,24 +53,24 @@ impl Issuer {
         self.write_password().map(|()| password)
     }
 
-    pub(crate) fn write_password(&self) -> io::Result<()> {
+    pub fn write_password(&self) -> io::Result<()> {
         self.password().map_or(Ok(()), |password| self.write(PASSWORD_FILE, password.expose().as_bytes()))
     }
 
     /// All its CAs so far, as PEM.
-    pub(crate) fn authorities(&self) -> String {
+    pub fn authorities(&self) -> String {
         self.issued().authorities.iter().map(Authority::pem).collect()
     }
 
     /// Adds a CA to the truststores. It signs the certificates from now on.
-    pub(crate) fn new_authority(&self) -> io::Result<()> {
+    pub fn new_authority(&self) -> io::Result<()> {
         self.issued().authorities.push(Authority::new().map_err(io::Error::other)?);
         let stores = Truststores::with(&self.authorities()).map_err(io::Error::other)?;
         self.write(CA_FILE, stores.pem.as_bytes())?;
         self.write(TRUSTSTORE_FILE, &stores.jks)
     }
 
-    pub(crate) fn new_certificate(&self) -> io::Result<ServerTls> {
+    pub fn new_certificate(&self) -> io::Result<ServerTls> {
         let issued = self.issued();
         let authority = issued.authorities.last().ok_or_else(|| io::Error::other("the proxy has no CA"))?;
         let certificate = authority.node(&self.hosts, None).map_err(io::Error::other)?;

@@ -33,7 +33,7 @@ const COMMANDS_MAX: usize = 1_024;
 pub(super) const PROBE_INSTANCE: Option<u32> = Some(u32::MAX);
 
 /// Called on the proxy's thread, so it must not block.
-pub(crate) trait Observer: Debug + Send + Sync {
+pub trait Observer: Debug + Send + Sync {
     fn observe(&self, at: Moment, source: ConnectionSource, observation: ProxyEvent<'_>);
 
     /// A change or a lookup of a broker's name.
@@ -46,50 +46,50 @@ pub(crate) trait Observer: Debug + Send + Sync {
 
 /// A rule with [`Fault::Action`] has fired.
 #[derive(Debug)]
-pub(crate) struct Trigger {
-    pub(crate) rule: usize,
-    pub(crate) instance: u32,
+pub struct Trigger {
+    pub rule: usize,
+    pub instance: u32,
     /// The request reaches the broker when this is dropped.
-    pub(crate) request: DropGuard,
+    pub request: DropGuard,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ProxyConfig {
+pub struct ProxyConfig {
     /// The group name that link faults refer to.
-    pub(crate) group: String,
-    pub(crate) bootstrap: Vec<(BrokerId, HostPort)>,
+    pub group: String,
+    pub bootstrap: Vec<(BrokerId, HostPort)>,
     /// Brokers that are not reached at the address that they advertise.
-    pub(crate) direct: BTreeMap<BrokerId, HostPort>,
+    pub direct: BTreeMap<BrokerId, HostPort>,
     /// For the connections to the brokers.
-    pub(crate) security: Security,
+    pub security: Security,
     /// For its clients.
-    pub(crate) tls: Option<ServerTls>,
+    pub tls: Option<ServerTls>,
     /// Its clients may also connect without `tls` and `login`.
-    pub(crate) allows_plaintext: bool,
+    pub allows_plaintext: bool,
     /// `None`: its clients authenticate to the brokers, unless `security` does.
-    pub(crate) login: Option<Arc<LoginPolicy>>,
+    pub login: Option<Arc<LoginPolicy>>,
     /// The source of `tls` and `login`, unless its clients use the cluster's credentials.
-    pub(crate) issuer: Option<Arc<Issuer>>,
+    pub issuer: Option<Arc<Issuer>>,
     /// The brokers are advertised by the names that it serves.
-    pub(crate) names: Option<Arc<NameServer>>,
-    pub(crate) links: Option<watch::Receiver<Arc<ClientLinks>>>,
-    pub(crate) seed: u64,
+    pub names: Option<Arc<NameServer>>,
+    pub links: Option<watch::Receiver<Arc<ClientLinks>>>,
+    pub seed: u64,
     /// It listens on the gateway of this network, and serves only its containers. `None`: on loopback.
-    pub(crate) subnet: Option<AppSubnet>,
+    pub subnet: Option<AppSubnet>,
     /// The port of the first bootstrap server, for a single instance.
-    pub(crate) port: Option<u16>,
+    pub port: Option<u16>,
     /// `None`: its clients reach everything.
-    pub(crate) namespace: Option<NamespaceSpec>,
-    pub(crate) owner: Option<Arc<dyn ProxyOwner>>,
+    pub namespace: Option<NamespaceSpec>,
+    pub owner: Option<Arc<dyn ProxyOwner>>,
     /// Active from the first connection.
-    pub(crate) rules: Vec<Rule>,
-    pub(crate) triggers: Option<mpsc::UnboundedSender<Trigger>>,
+    pub rules: Vec<Rule>,
+    pub triggers: Option<mpsc::UnboundedSender<Trigger>>,
     /// Requests get the hashes of their records, and their preconditions.
-    pub(crate) follows_rules: bool,
+    pub follows_rules: bool,
 }
 
 impl ProxyConfig {
-    pub(crate) fn host(&self) -> Ipv4Addr {
+    pub fn host(&self) -> Ipv4Addr {
         self.subnet.map_or(Ipv4Addr::LOCALHOST, |subnet| subnet.gateway)
     }
 
@@ -102,7 +102,7 @@ impl ProxyConfig {
         if self.names.is_some() { ProxyHost::Names } else { ProxyHost::Address(self.host()) }
     }
 
-    pub(crate) fn of(cluster: &dyn Cluster, group: &str, seed: u64) -> Self {
+    pub fn of(cluster: &dyn Cluster, group: &str, seed: u64) -> Self {
         let listeners = || cluster.nodes().iter().filter_map(|node| Some((node, node.client_listener.clone()?)));
         Self {
             group: group.to_owned(),
@@ -130,7 +130,7 @@ impl Observer for Unobserved {
 impl LinkProxy {
     /// The address and security settings that reach a broker under a group's link faults. A broker that does not advertise the cluster's
     /// proxy gets a temporary `KafkaProxy` like the group's own, which ends when it is dropped.
-    pub(crate) fn route_to(
+    pub fn route_to(
         cluster: &dyn Cluster,
         node: &Node,
         group: Option<&str>,
@@ -195,7 +195,7 @@ enum Command {
 
 /// Dropping it ends all its connections.
 #[derive(Debug)]
-pub(crate) struct KafkaProxy {
+pub struct KafkaProxy {
     pub(super) config: ProxyConfig,
     pub(super) observer: Arc<dyn Observer>,
     pub(super) clock: Clock,
@@ -208,7 +208,7 @@ pub(crate) struct KafkaProxy {
 }
 
 impl KafkaProxy {
-    pub(crate) fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
+    pub fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
         let faults = Arc::new(ProxyFaults { rules: Mutex::new(Rules::new(&config.rules)), ..ProxyFaults::default() });
         let (refused, end) = (Arc::<AtomicU64>::default(), CancellationToken::new());
@@ -242,12 +242,12 @@ impl KafkaProxy {
     }
 
     /// For a program that is not measured.
-    pub(crate) fn unobserved(config: ProxyConfig, clock: &Clock) -> io::Result<Self> {
+    pub fn unobserved(config: ProxyConfig, clock: &Clock) -> io::Result<Self> {
         Self::start(config, Arc::new(Unobserved), clock)
     }
 
     /// Whether `localhost` would lead to a proxy on this port, and to nothing else.
-    pub(crate) fn check_port(port: u16) -> io::Result<()> {
+    pub fn check_port(port: u16) -> io::Result<()> {
         listen(Ipv4Addr::LOCALHOST, port)?;
         let in_use =
             std::net::TcpListener::bind((Ipv6Addr::LOCALHOST, port)).err().filter(|error| error.kind() == io::ErrorKind::AddrInUse);
@@ -255,7 +255,7 @@ impl KafkaProxy {
     }
 
     /// The bootstrap servers of an instance. They listen from the first call on, and are never advertised.
-    pub(crate) fn bootstrap(&self, instance: Option<u32>) -> io::Result<Vec<HostPort>> {
+    pub fn bootstrap(&self, instance: Option<u32>) -> io::Result<Vec<HostPort>> {
         let mut known = self.bootstrap.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(servers) = known.get(&instance) {
             return Ok(servers.clone());
@@ -276,12 +276,12 @@ impl KafkaProxy {
         Ok(servers)
     }
 
-    pub(crate) fn name_server(&self) -> Option<std::net::SocketAddr> {
+    pub fn name_server(&self) -> Option<std::net::SocketAddr> {
         self.config.names.as_ref().map(|names| names.address)
     }
 
     /// Replaces the rule of the last `protocol` step. If there was one, returns how often it was applied.
-    pub(crate) fn inject(&self, rule: Option<Rule>) -> io::Result<Option<u64>> {
+    pub fn inject(&self, rule: Option<Rule>) -> io::Result<Option<u64>> {
         if rule.is_some_and(|rule| rule.fault == Fault::NewAddresses) {
             return self.send(Command::NewAddresses).map(|()| None);
         }
@@ -292,22 +292,22 @@ impl KafkaProxy {
     }
 
     /// Whether no protocol fault or link fault is active.
-    pub(crate) fn is_undisturbed(&self) -> bool {
+    pub fn is_undisturbed(&self) -> bool {
         !self.faults.rules().has_step_rule() && self.config.links.as_ref().is_none_or(|links| links.borrow().is_whole())
     }
 
     /// Whether a client can try to connect without the proxy seeing it.
-    pub(crate) fn is_refusing(&self) -> bool {
+    pub fn is_refusing(&self) -> bool {
         self.faults.closed_listeners.load(Ordering::Relaxed) > 0
     }
 
     /// Ends all its connections, and accepts no more.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         self.end.cancel();
     }
 
     /// See [`LinkProxy::refused`].
-    pub(crate) fn refused(&self) -> u64 {
+    pub fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 

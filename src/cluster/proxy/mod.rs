@@ -20,11 +20,11 @@ mod decoder;
 mod flow;
 mod handshakes;
 mod identify;
-pub(crate) mod issuer;
+pub mod issuer;
 mod kafka_proxy;
 mod launcher;
 mod listeners;
-pub(crate) mod name_server;
+pub mod name_server;
 mod pace;
 mod pipe;
 mod private_resolver;
@@ -55,15 +55,15 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::{LocalSet, spawn_local};
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use access::AccessFault;
+pub use access::AccessFault;
 use connection::{Connection, ThreadState};
-pub(crate) use issuer::Issuer;
-pub(crate) use kafka_proxy::{KafkaProxy, Observer, ProxyConfig, Trigger};
-pub(crate) use launcher::Launcher;
-pub(crate) use name_server::NameServer;
-pub(crate) use private_resolver::{PrivateResolver, check_dns_faults};
-pub(crate) use subnet::AppSubnet;
-pub(crate) use zone::{DeadAddress, LookupFault};
+pub use issuer::Issuer;
+pub use kafka_proxy::{KafkaProxy, Observer, ProxyConfig, Trigger};
+pub use launcher::Launcher;
+pub use name_server::NameServer;
+pub use private_resolver::{PrivateResolver, check_dns_faults};
+pub use subnet::AppSubnet;
+pub use zone::{DeadAddress, LookupFault};
 
 use super::Node;
 use crate::clock::Clock;
@@ -119,7 +119,7 @@ impl LinkProxy {
     }
 
     /// The handle, and the function that serves its listeners on the calling thread.
-    pub(crate) fn split(
+    pub fn split(
         subnet: Option<AppSubnet>,
         legs: &[ProxiedBroker],
         clock: &Clock,
@@ -172,7 +172,7 @@ impl LinkProxy {
     }
 
     /// Moves a broker's listener to a new port. The old port refuses connections from then on.
-    pub(crate) fn move_listener(&self, broker: BrokerId) -> io::Result<HostPort> {
+    pub fn move_listener(&self, broker: BrokerId) -> io::Result<HostPort> {
         let socket = listen(Ipv4Addr::LOCALHOST, 0)?;
         let address = socket.local_addr()?;
         let sent = self.moves.get(&broker).and_then(|moves| moves.try_send(socket).ok());
@@ -182,7 +182,7 @@ impl LinkProxy {
     }
 
     /// Names the run's consumers, before they connect. Their client ids lack the `-N` suffix that identifies members of other groups.
-    pub(crate) fn set_consumers(&self, names: impl IntoIterator<Item = String>) {
+    pub fn set_consumers(&self, names: impl IntoIterator<Item = String>) {
         self.consumers.send_replace(names.into_iter().collect_tree());
     }
 

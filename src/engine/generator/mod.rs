@@ -32,20 +32,20 @@ pub struct Generator {
     lateness: Box<[Mutex<LatencyHistogram>]>,
     /// The count of connections that had failed for lack of resources before this generator was created.
     refused_before: u64,
-    pub(crate) share: Share,
+    pub share: Share,
     /// The record sources of groups that do not send binary values.
-    pub(crate) contents: Contents,
+    pub contents: Contents,
     profiles: BTreeMap<String, GroupProfile>,
     /// The clients also report what the analysis of a load test needs.
-    pub(crate) is_load_test: bool,
+    pub is_load_test: bool,
 }
 
 /// A group's planned profile, with what is derived from it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct GroupProfile {
-    pub(crate) planned: LoadProfile,
+pub struct GroupProfile {
+    pub planned: LoadProfile,
     /// The share of each value's filler that is random. `None`: all of it.
-    pub(crate) random_share: Option<f64>,
+    pub random_share: Option<f64>,
 }
 
 impl Default for Generator {
@@ -75,7 +75,7 @@ impl Generator {
         }
     }
 
-    pub(crate) fn of(plan: &Scenario, share: Share, contents: Contents) -> Self {
+    pub fn of(plan: &Scenario, share: Share, contents: Contents) -> Self {
         let profile = |group: &ProducerSpec| {
             let planned = plan.profile(&group.name);
             let random_share = calibrate(group, &planned).map(|found| found.random_share);
@@ -90,7 +90,7 @@ impl Generator {
         }
     }
 
-    pub(crate) fn profile(&self, group: &str) -> GroupProfile {
+    pub fn profile(&self, group: &str) -> GroupProfile {
         self.profiles.get(group).cloned().unwrap_or_default()
     }
 
@@ -111,7 +111,7 @@ impl Generator {
         GeneratorWatch { stop, task: AbortOnDropHandle::new(task) }
     }
 
-    pub(crate) fn take_second(&self, second: i64, sum: &mut LatencyHistogram) -> GeneratorSecond {
+    pub fn take_second(&self, second: i64, sum: &mut LatencyHistogram) -> GeneratorSecond {
         sum.reset();
         for shard in &self.lateness {
             let mut shard = lock(shard);

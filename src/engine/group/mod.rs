@@ -2,11 +2,11 @@
 //!
 //! Schedule, keys, payloads and metrics are the same for every engine; only the [`client::Client`] differs.
 
-pub(crate) mod client;
-pub(crate) mod handle;
+pub mod client;
+pub mod handle;
 mod records;
-pub(crate) mod sender;
-pub(crate) mod state;
+pub mod sender;
+pub mod state;
 #[cfg(test)]
 mod tests;
 
@@ -17,7 +17,7 @@ use crate::engine::group::state::Group;
 use crate::model::ProducerGroup;
 use crate::record::event::Event;
 
-pub(crate) fn start_group<M: ClientFactory>(spec: &ProducerGroup, context: &EngineContext, factory: M) -> RunningGroup<M> {
+pub fn start_group<M: ClientFactory>(spec: &ProducerGroup, context: &EngineContext, factory: M) -> RunningGroup<M> {
     context.facts.emit(context.clock.now(), Event::GroupStarted { group: spec.name.clone(), warnings: Vec::new() });
     RunningGroup::start(Group::new(spec, context, factory), context.load_start)
 }

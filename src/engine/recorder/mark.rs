@@ -19,13 +19,13 @@ pub fn pack(slot: u32, due: Moment) -> u64 {
 
 /// When the record was due.
 #[inline]
-pub(crate) fn due(mark: u64) -> Moment {
+pub fn due(mark: u64) -> Moment {
     Moment(mark & DUE_MASK)
 }
 
 /// Which sender of the client it belongs to.
 #[inline]
-pub(crate) fn slot(mark: u64) -> usize {
+pub fn slot(mark: u64) -> usize {
     (mark >> DUE_BITS) as usize
 }
 

@@ -130,4 +130,3 @@ impl Wire {
 fn no_proxy(name: &str, error: &io::Error) -> EngineError {
     EngineError::App { app: name.to_owned(), reason: format!("cannot start its proxy: {error}"), is_plan_fault: false }
 }
-

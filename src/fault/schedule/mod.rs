@@ -24,7 +24,7 @@ use crate::record::course::Effect;
 
 pub use crate::compat::fault::{Firing, Next};
 
-pub(crate) enum Instruction {
+pub enum Instruction {
     /// Find the target's nodes, and pass them to [`Schedule::resolved`] before anything else. `is_fault`: their roles matter too.
     Resolve {
         target: Target,
@@ -121,7 +121,7 @@ impl fmt::Debug for Schedule {
 }
 
 impl Schedule {
-    pub(crate) fn of(steps: &[Timed], brokers: Vec<BrokerId>, joiners: Vec<BrokerId>, zero: Moment) -> Self {
+    pub fn of(steps: &[Timed], brokers: Vec<BrokerId>, joiners: Vec<BrokerId>, zero: Moment) -> Self {
         Self {
             brokers,
             joiners: joiners.into(),
@@ -138,11 +138,11 @@ impl Schedule {
     }
 
     /// The next instruction for a run without applications, in which every `if` condition is false.
-    pub(crate) fn next_instruction(&mut self, now: Moment) -> Instruction {
+    pub fn next_instruction(&mut self, now: Moment) -> Instruction {
         self.next_instruction_with(now, &|_| false)
     }
 
-    pub(crate) fn next_instruction_with(&mut self, now: Moment, holds: &dyn Fn(&Usage) -> bool) -> Instruction {
+    pub fn next_instruction_with(&mut self, now: Moment, holds: &dyn Fn(&Usage) -> bool) -> Instruction {
         loop {
             if let Some(instruction) = self.outbox.pop_front() {
                 return instruction;

@@ -51,7 +51,7 @@ impl Caller {
     }
 
     /// Fetches the OAuth token, if a new connection needs one. Returns false if there is none.
-    pub(crate) async fn prefetch_token(&mut self) -> bool {
+    pub async fn prefetch_token(&mut self) -> bool {
         self.connection.as_mut().is_some_and(Rpc::is_usable) || self.identity.security.prefetch_token().await
     }
 
@@ -84,7 +84,7 @@ impl Caller {
     }
 
     /// Sends a request of about this size that costs the broker no work, and waits for its response.
-    pub(crate) async fn send_padding(&mut self, bytes: usize) -> Result<(), RpcError> {
+    pub async fn send_padding(&mut self, bytes: usize) -> Result<(), RpcError> {
         /// Brokers skip a tagged field that they do not know.
         const UNKNOWN_TAG: i32 = 10_000;
         let request = versions_request().with_unknown_tagged_field(UNKNOWN_TAG, vec![0; bytes].into());

@@ -70,7 +70,7 @@ pub enum AdminError {
 
 impl AdminError {
     /// Whether an ACL is missing: for a topic, a group, the cluster or a transactional ID.
-    pub(crate) fn is_authorization(&self) -> bool {
+    pub fn is_authorization(&self) -> bool {
         self.code().is_some_and(ErrorCode::is_authorization)
     }
 

@@ -14,7 +14,7 @@ use crate::ids::{LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition
 use crate::kafka::wire::error::ErrorCode;
 
 /// Placeholder ID for a topic whose brokers report none.
-pub(crate) const NO_TOPIC_ID: TopicId = TopicId(Uuid::nil());
+pub const NO_TOPIC_ID: TopicId = TopicId(Uuid::nil());
 
 /// The last version that names topics, and the first that validates a position.
 const LAST_BY_NAME: i16 = 12;
@@ -61,28 +61,28 @@ pub struct Fetched {
 
 /// The leader's log differs from what the consumer has read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Divergence {
+pub struct Divergence {
     /// The leader's latest epoch that is not after the last one read.
-    pub(crate) epoch: LeaderEpoch,
+    pub epoch: LeaderEpoch,
     /// Where that epoch ends in the leader's log.
-    pub(crate) end_offset: i64,
+    pub end_offset: i64,
 }
 
 /// A fetch position that the leader validates against its log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct FetchPosition {
+pub struct FetchPosition {
     /// It identifies the topic if the broker's Fetch version has no topic IDs, or if the ID is [`NO_TOPIC_ID`].
-    pub(crate) name: TopicName,
-    pub(crate) from: FetchFrom,
+    pub name: TopicName,
+    pub from: FetchFrom,
     /// The leader epoch of the last batch read. `None` skips the validation.
-    pub(crate) last_epoch: Option<LeaderEpoch>,
+    pub last_epoch: Option<LeaderEpoch>,
 }
 
 #[derive(Debug)]
-pub(crate) struct FetchedBatches {
-    pub(crate) log: Bytes,
+pub struct FetchedBatches {
+    pub log: Bytes,
     /// The first offset and the producer ID of each aborted transaction in them.
-    pub(crate) aborted: Vec<(i64, i64)>,
+    pub aborted: Vec<(i64, i64)>,
 }
 
 impl Caller {
@@ -118,7 +118,7 @@ impl Caller {
 
     /// Like [`Caller::fetch`], but the broker waits for `min_bytes`, and a partition that was truncated below its position returns a
     /// divergence. The caller must wait for the returned throttle time. Over a quota, there are no results.
-    pub(crate) async fn fetch_at_least(
+    pub async fn fetch_at_least(
         &mut self,
         min_bytes: i32,
         from: &[FetchPosition],
@@ -138,12 +138,7 @@ impl Caller {
     }
 
     /// Reads one partition; with `is_committed`, only up to its last stable offset. An error of the partition is an error here.
-    pub(crate) async fn fetch_one(
-        &mut self,
-        from: &FetchPosition,
-        bounds: FetchBounds,
-        is_committed: bool,
-    ) -> Result<FetchedBatches, AdminError> {
+    pub async fn fetch_one(&mut self, from: &FetchPosition, bounds: FetchBounds, is_committed: bool) -> Result<FetchedBatches, AdminError> {
         let from = std::slice::from_ref(from);
         let response =
             self.send_within_quota(&request(from, bounds, false).with_isolation_level(is_committed.into()), version_max(from)).await?;
@@ -155,7 +150,7 @@ impl Caller {
         Ok(FetchedBatches { log: partition.records.unwrap_or_default(), aborted })
     }
 
-    pub(crate) async fn end_of(&mut self, end: End, partition: &TopicPartition) -> Result<i64, AdminError> {
+    pub async fn end_of(&mut self, end: End, partition: &TopicPartition) -> Result<i64, AdminError> {
         let offset = self.ends(end, &[(partition.clone(), None)]).await?.remove(partition);
         let offset = offset.ok_or(AdminError::Incomplete { asked: "ListOffsets", missing: "partition" })?;
         offset.map_err(|code| AdminError::Refused { asked: "ListOffsets", code, message: None })

@@ -15,7 +15,7 @@ mod describe;
 mod eligible;
 mod error;
 #[cfg(test)]
-pub(crate) mod fake;
+pub mod fake;
 mod features;
 mod fetch;
 mod groups;
@@ -42,27 +42,27 @@ use std::time::Duration;
 
 use kafka_protocol::protocol::Request;
 
-pub(crate) use acls::{Acl, AclOperation, AclPermission, AclResource, AclState};
-pub(crate) use caller::MetadataResult;
+pub use acls::{Acl, AclOperation, AclPermission, AclResource, AclState};
+pub use caller::MetadataResult;
 pub use caller::{Caller, MetadataResult as MetadataAnswer};
 pub use configs::{ConfigChange, ConfigResource, ConfigValue};
 pub use error::{AdminError, PartitionFailure, TopicFailure};
-pub(crate) use features::{Features, METADATA_VERSION};
-pub(crate) use fetch::{Divergence, FetchPosition, FetchedBatches, NO_TOPIC_ID};
+pub use features::{Features, METADATA_VERSION};
+pub use fetch::{Divergence, FetchPosition, FetchedBatches, NO_TOPIC_ID};
 pub use fetch::{FetchBounds, FetchFrom, Fetched};
-pub(crate) use groups::{GroupView, KeyType};
-pub(crate) use log_dirs::LogDir;
+pub use groups::{GroupView, KeyType};
+pub use log_dirs::LogDir;
 pub use offsets::{End, InEpoch};
 pub use partitions::{Election, Replicas};
 pub use placement::Placement;
-pub(crate) use placement::rejects_placement;
-pub(crate) use quotas::Quotas;
-pub(crate) use records::{LedPartition, MarkedBatches};
+pub use placement::rejects_placement;
+pub use quotas::Quotas;
+pub use records::{LedPartition, MarkedBatches};
 pub use requester::{MetadataQuery as MetadataQuestion, MetadataRequester, ResponseCounts as AnswerCounts};
-pub(crate) use requester::{MetadataQuery, ResponseCounts};
+pub use requester::{MetadataQuery, ResponseCounts};
 pub use topics::NewTopic;
-pub(crate) use topics::THROTTLE_MAX;
-pub(crate) use validation::ValidatedTopics;
+pub use topics::THROTTLE_MAX;
+pub use validation::ValidatedTopics;
 pub use view::{BrokerView, ClusterDescription, ClusterView, EligibleReplicas, PartitionView, QuorumView, ReplicaView, TopicView};
 
 use self::attempts::Attempts;
@@ -139,7 +139,7 @@ impl Admin {
 
     /// Makes [`Admin::metadata`] skip the servers of other clusters. A broker that has left may have passed its address on to one.
     #[must_use]
-    pub(crate) fn in_cluster(mut self, cluster_id: &str) -> Self {
+    pub fn in_cluster(mut self, cluster_id: &str) -> Self {
         self.cluster_id = Some(cluster_id.to_owned());
         self
     }
@@ -152,7 +152,7 @@ impl Admin {
     }
 
     /// Sends one request to one broker. A pooled connection that turns out to be closed is replaced, because the broker may be up again.
-    pub(crate) async fn send<R: Request>(&self, broker: &HostPort, request: &R) -> Result<R::Response, RpcError> {
+    pub async fn send<R: Request>(&self, broker: &HostPort, request: &R) -> Result<R::Response, RpcError> {
         if let Some(mut pooled) = self.take_idle(broker) {
             match pooled.call(request, self.call_timeout).await {
                 Err(RpcError::Closed { .. }) => {}

@@ -37,11 +37,7 @@ pub type InEpoch = (TopicPartition, Option<LeaderEpoch>);
 
 impl Admin {
     /// The last stable offsets: where `read_committed` consumers must stop. Partitions with an error are left out.
-    pub(crate) async fn stable_ends_of(
-        &self,
-        broker: &HostPort,
-        partitions: &[InEpoch],
-    ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
+    pub async fn stable_ends_of(&self, broker: &HostPort, partitions: &[InEpoch]) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
         let ends = read_ends(self.send(broker, &ends_request(End::HighWatermark, partitions).with_isolation_level(1)).await?);
         Ok(ends.into_iter().filter_map(|(partition, end)| Some((partition, end.ok()?))).collect_tree())
     }

@@ -86,7 +86,7 @@ impl Admin {
     }
 
     /// The replicas that all running reassignments are adding.
-    pub(crate) async fn adding_replicas(&self) -> Result<Vec<(TopicPartition, BrokerId)>, AdminError> {
+    pub async fn adding_replicas(&self) -> Result<Vec<(TopicPartition, BrokerId)>, AdminError> {
         let request = ListPartitionReassignmentsRequest::default().with_topics(None).with_timeout_ms(to_wire_ms(self.call_timeout));
         let ongoing = self.send_any(&request, read_ongoing).await?;
         Ok(ongoing.iter().flat_map(|(partition, adding)| adding.iter().map(|replica| (partition.clone(), BrokerId(replica.0)))).collect())

@@ -30,7 +30,7 @@ use crate::kafka::wire::error::ErrorCode;
 const RECORDS_PER_REQUEST: usize = 1_000;
 
 /// The longest wait for the controller's quota (KIP-599): twice the period of MSK Serverless's limit on partition changes.
-pub(crate) const THROTTLE_MAX: Duration = Duration::from_secs(600);
+pub const THROTTLE_MAX: Duration = Duration::from_secs(600);
 
 /// A topic to create.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,12 +120,12 @@ impl Admin {
     }
 
     /// How long the controller's quota has delayed this client's changes of topics, including the rest of a current wait.
-    pub(crate) fn throttled(&self) -> Duration {
+    pub fn throttled(&self) -> Duration {
         Duration::from_millis(self.throttled_ms.load(Ordering::Relaxed))
     }
 
     /// Runs `work`, and describes each of this client's waits for the controller's quota within a second of its start.
-    pub(crate) async fn reporting_throttling<T>(&self, work: impl Future<Output = T>, mut report: impl FnMut(String)) -> T {
+    pub async fn reporting_throttling<T>(&self, work: impl Future<Output = T>, mut report: impl FnMut(String)) -> T {
         let (mut work, mut reported) = (std::pin::pin!(work), self.throttled());
         loop {
             if let Ok(result) = tokio::time::timeout(Duration::from_secs(1), &mut work).await {

@@ -95,7 +95,7 @@ pub struct PartitionView {
 impl PartitionView {
     /// A partition without errors, led by the first replica of its ISR.
     #[cfg(test)]
-    pub(crate) fn sample(index: i32, epoch: Option<i32>, replicas: &[i32], isr: &[i32]) -> Self {
+    pub fn sample(index: i32, epoch: Option<i32>, replicas: &[i32], isr: &[i32]) -> Self {
         let [replicas, isr] = [replicas, isr].map(|ids| ids.iter().copied().map(BrokerId).collect::<Vec<_>>());
         let leader = isr.first().copied();
         let leader_epoch = epoch.map(LeaderEpoch);
@@ -175,7 +175,7 @@ pub struct ReplicaView {
 
 #[cfg(test)]
 impl TopicView {
-    pub(crate) fn orders(partitions: Vec<PartitionView>) -> Self {
+    pub fn orders(partitions: Vec<PartitionView>) -> Self {
         Self { name: "orders".into(), id: None, is_internal: false, error: None, partitions }
     }
 }
@@ -183,7 +183,7 @@ impl TopicView {
 #[cfg(test)]
 impl ReplicaView {
     /// A negative log end is unknown.
-    pub(crate) fn sample(id: i32, end: i64, last_fetch_ms: Option<i64>) -> Self {
+    pub fn sample(id: i32, end: i64, last_fetch_ms: Option<i64>) -> Self {
         Self { id: BrokerId(id), log_end_offset: (end >= 0).then_some(end), last_fetch_ms, last_caught_up_ms: None }
     }
 }

@@ -165,7 +165,7 @@ impl Accumulator {
 
     /// The common case, a record that joins a batch, is inlined into the sender's loop.
     #[inline(always)]
-    pub(crate) fn append_with(
+    pub fn append_with(
         &mut self,
         record: &Append<'_>,
         extras: Extras<'_>,

@@ -96,14 +96,7 @@ impl Batch {
     }
 
     #[inline(always)]
-    pub(crate) fn try_append_with(
-        &mut self,
-        timestamp_ms: i64,
-        key: Option<&[u8]>,
-        value: &[u8],
-        extras: Extras<'_>,
-        tag: RecordTag,
-    ) -> bool {
+    pub fn try_append_with(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: &[u8], extras: Extras<'_>, tag: RecordTag) -> bool {
         let BatchContent::Open(builder) = &mut self.content else { return false };
         let appended = builder.try_append_with(timestamp_ms, key, value, extras);
         if appended {

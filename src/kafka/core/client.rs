@@ -95,7 +95,7 @@ impl ProducerCore {
     }
 
     /// Shares equal metadata with the pool's other clients from the next update on.
-    pub(crate) fn share_views(&mut self, views: ViewPool) {
+    pub fn share_views(&mut self, views: ViewPool) {
         self.machine.views = views;
     }
 
@@ -124,7 +124,7 @@ impl ProducerCore {
     }
 
     #[inline(always)]
-    pub(crate) fn append_with(
+    pub fn append_with(
         &mut self,
         record: &Append<'_>,
         extras: Extras<'_>,
@@ -363,7 +363,7 @@ impl ProducerCore {
         }
     }
 
-    pub(crate) fn throttle_ms_since(&self, since: Moment) -> u32 {
+    pub fn throttle_ms_since(&self, since: Moment) -> u32 {
         let (until, throttle_ms) = self.last_throttle;
         if until > since { throttle_ms } else { 0 }
     }

@@ -10,7 +10,7 @@ use crate::kafka::wire::batch::{BatchBuilder, value_record_bytes_max};
 use crate::kafka::wire::headers::Extras;
 
 /// It takes only records that neither fill the batch nor change the partition, so the result is that of appending them one by one.
-pub(crate) struct OpenBatch<'a> {
+pub struct OpenBatch<'a> {
     builder: &'a mut BatchBuilder,
     tags: &'a mut Vec<RecordTag>,
     sticky_bytes: &'a mut usize,
@@ -20,13 +20,13 @@ pub(crate) struct OpenBatch<'a> {
 
 impl OpenBatch<'_> {
     #[inline]
-    pub(crate) fn has_room(&self) -> bool {
+    pub fn has_room(&self) -> bool {
         *self.sticky_bytes < self.sticky_bytes_max
     }
 
     /// The batch must have room, and the value must not be longer than it was opened for.
     #[inline(always)]
-    pub(crate) fn append(&mut self, timestamp_ms: i64, value: &[u8], tag: RecordTag) {
+    pub fn append(&mut self, timestamp_ms: i64, value: &[u8], tag: RecordTag) {
         let before = self.builder.plain_bytes();
         let is_appended = self.builder.try_append_with(timestamp_ms, None, value, Extras::default());
         assert!(is_appended, "an open batch has room for the longest value");
@@ -51,7 +51,7 @@ impl TopicQueues {
 
 impl ProducerCore {
     /// For values of up to `value_bytes`. `None`: the next record needs [`Self::append`], and the checks before it.
-    pub(crate) fn open_batch(&mut self, topic: &TopicName, value_bytes: usize, now: Moment) -> Option<OpenBatch<'_>> {
+    pub fn open_batch(&mut self, topic: &TopicName, value_bytes: usize, now: Moment) -> Option<OpenBatch<'_>> {
         let record_bytes = value_record_bytes_max(value_bytes);
         let is_too_large = record_bytes > self.config.request_bytes_max.min(self.config.buffer_bytes);
         if is_too_large || self.is_closing() || self.snapshot().topic(topic)?.partition_count() == 0 {

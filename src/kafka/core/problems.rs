@@ -18,7 +18,7 @@ use crate::kafka::wire::producer_messages::DecodedMetadata;
 
 /// Where a connection failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FailedAt {
+pub enum FailedAt {
     Lookup,
     Connect,
     Tls,
@@ -28,7 +28,7 @@ pub(crate) enum FailedAt {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ProblemKind {
+pub enum ProblemKind {
     Error(ApiKey, ErrorCode),
     Throttled(ApiKey),
     Failed(FailedAt),
@@ -36,17 +36,17 @@ pub(crate) enum ProblemKind {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Problem {
-    pub(crate) kind: ProblemKind,
-    pub(crate) node: BrokerId,
-    pub(crate) count: u64,
-    pub(crate) longest: Duration,
+pub struct Problem {
+    pub kind: ProblemKind,
+    pub node: BrokerId,
+    pub count: u64,
+    pub longest: Duration,
     /// The first message, which can be empty.
-    pub(crate) message: String,
+    pub message: String,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Problems(pub(crate) Vec<Problem>);
+pub struct Problems(pub Vec<Problem>);
 
 impl Problems {
     pub(super) fn add(&mut self, kind: ProblemKind, node: BrokerId, length: Duration, message: impl FnOnce() -> String) {
@@ -69,7 +69,7 @@ impl Problems {
 
 impl ProducerCore {
     /// Notes why the network ended a connection. Call it before the core handles that.
-    pub(crate) fn note_failure(&mut self, node: BrokerId, id: ConnectionId, at: FailedAt, message: &str) {
+    pub fn note_failure(&mut self, node: BrokerId, id: ConnectionId, at: FailedAt, message: &str) {
         let Some(connection) = self.connections.current_mut(node, id) else { return };
         let at = if at == FailedAt::Established && connection.state != ConnectionState::Ready { FailedAt::Connect } else { at };
         self.problems.add(ProblemKind::Failed(at), node, Duration::ZERO, || format!("{}: {message}", connection.address));
@@ -87,12 +87,12 @@ impl ProducerCore {
         self.note_failure(node, connection.id, at, message);
     }
 
-    pub(crate) fn take_problems(&mut self) -> Problems {
+    pub fn take_problems(&mut self) -> Problems {
         std::mem::take(&mut self.problems)
     }
 
     /// The requests that have had no response for `after`.
-    pub(crate) fn waiting_requests(&self, now: Moment, after: Duration) -> Problems {
+    pub fn waiting_requests(&self, now: Moment, after: Duration) -> Problems {
         let mut waiting = Problems::default();
         for (node, connection) in self.connections.iter() {
             for request in connection.in_flight.iter().filter(|request| now.since(request.sent_at) >= after) {
@@ -110,7 +110,7 @@ impl ProducerCore {
     }
 
     /// The buffer memory that the batches for each leader hold. Empty unless a `send` has waited for memory since the last call.
-    pub(crate) fn take_memory_by_leader(&mut self) -> BTreeMap<Option<BrokerId>, u64> {
+    pub fn take_memory_by_leader(&mut self) -> BTreeMap<Option<BrokerId>, u64> {
         let mut held = BTreeMap::new();
         if std::mem::take(&mut self.has_lacked_memory) || self.accumulator.memory.is_exhausted() {
             for batch in self.accumulator.batches().chain(self.batches_in_flight()) {

@@ -8,16 +8,16 @@ pub mod connector;
 mod doorbell;
 mod driver;
 pub mod exhausted;
-pub(crate) mod failed;
+pub mod failed;
 mod link;
 #[cfg(test)]
 mod loom_tests;
 pub mod producer;
-pub(crate) mod resolver;
+pub mod resolver;
 pub mod rpc;
 pub mod security;
 mod shared;
-pub(crate) mod tcp;
+pub mod tcp;
 pub mod traffic;
 
 /// The doorbell's synchronization primitives. The loom test in `loom_tests` substitutes its own.
@@ -28,4 +28,4 @@ mod parts {
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+pub mod tests;

@@ -72,14 +72,14 @@ pub struct ClientView {
 
 /// What keeps a client from sending.
 #[derive(Debug)]
-pub(crate) struct Obstacles {
+pub struct Obstacles {
     /// The throttle time of a broker that has throttled this client within the last second; otherwise 0.
-    pub(crate) throttle_ms: u32,
+    pub throttle_ms: u32,
     /// Since they were last taken.
-    pub(crate) problems: Problems,
-    pub(crate) waiting_requests: Problems,
+    pub problems: Problems,
+    pub waiting_requests: Problems,
     /// Empty unless a `send` has waited for memory.
-    pub(crate) memory_by_leader: BTreeMap<Option<BrokerId>, u64>,
+    pub memory_by_leader: BTreeMap<Option<BrokerId>, u64>,
 }
 
 /// A handle to a producer; clones share the client. If the last handle is dropped without [`Producer::close`], the client ends and its
@@ -117,7 +117,7 @@ impl Producer {
         Self::start_resolving(Arc::new(NameCache::new(clock.clone(), None, None)), config, bootstrap, client.into(), clock, seed, observer)
     }
 
-    pub(crate) fn start_resolving(
+    pub fn start_resolving(
         names: Arc<NameCache>,
         config: ProducerConfig,
         bootstrap: Vec<HostPort>,
@@ -161,7 +161,7 @@ impl Producer {
     }
 
     /// See [`ViewPool`].
-    pub(crate) fn sharing(self, views: ViewPool) -> Self {
+    pub fn sharing(self, views: ViewPool) -> Self {
         self.shared.core().share_views(views);
         self
     }
@@ -176,7 +176,7 @@ impl Producer {
 
     /// A `try_send` for a few consecutive records. It loads the metadata once, and keeps the client locked while records join a batch
     /// that is not full. Drop it before any other call to the producer.
-    pub(crate) fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError> {
+    pub fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError> {
         let snapshot = self.shared.cell.load();
         let mut appender = Appender::new(&self.shared);
         #[inline(always)]
@@ -191,7 +191,7 @@ impl Producer {
     }
 
     /// Calls `fill` with the client locked, if the topic has an [`OpenBatch`] for values of up to `value_bytes`.
-    pub(crate) fn fill_open_batch(&self, now: Moment, topic: &TopicName, value_bytes: usize, fill: impl FnOnce(OpenBatch<'_>)) {
+    pub fn fill_open_batch(&self, now: Moment, topic: &TopicName, value_bytes: usize, fill: impl FnOnce(OpenBatch<'_>)) {
         if !self.shared.is_closing()
             && let Some(batch) = self.shared.core().open_batch(topic, value_bytes, now)
         {
@@ -207,7 +207,7 @@ impl Producer {
         self.send_with(record, Extras::default()).await
     }
 
-    pub(crate) async fn send_with(&self, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
+    pub async fn send_with(&self, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
         self.validate(record)?;
         let called_at = self.shared.clock.now();
         let deadline = called_at + self.shared.core().config().block_max;
@@ -350,12 +350,12 @@ impl Producer {
     }
 
     /// The time that it has spent on requests and responses since the last call.
-    pub(crate) fn take_busy_us(&self) -> u64 {
+    pub fn take_busy_us(&self) -> u64 {
         self.shared.busy_us.swap(0, std::sync::atomic::Ordering::Relaxed)
     }
 
     /// A request counts as waiting after `waiting_after`.
-    pub(crate) fn take_obstacles(&self, waiting_after: Duration) -> Obstacles {
+    pub fn take_obstacles(&self, waiting_after: Duration) -> Obstacles {
         let (now, mut core) = (self.shared.clock.now(), self.shared.core());
         Obstacles {
             throttle_ms: core.throttle_ms_since(now - Duration::from_secs(1)),

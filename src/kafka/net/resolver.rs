@@ -23,7 +23,7 @@ const NEGATIVE_TTL: Duration = Duration::from_secs(10);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The plan check has accepted the value.
-pub(crate) fn cache_ttl(config: &BTreeMap<String, String>) -> Option<i64> {
+pub fn cache_ttl(config: &BTreeMap<String, String>) -> Option<i64> {
     config.get(DNS_CACHE_TTL)?.trim().parse().ok()
 }
 
@@ -32,7 +32,7 @@ type CacheEntry = Arc<tokio::sync::Mutex<Option<(Moment, Vec<SocketAddr>)>>>;
 
 /// The producers of a group share one, like those of one JVM.
 #[derive(Debug)]
-pub(crate) struct NameCache {
+pub struct NameCache {
     clock: Clock,
     ttl: Duration,
     /// Replaces the system's resolver.
@@ -41,7 +41,7 @@ pub(crate) struct NameCache {
 }
 
 impl NameCache {
-    pub(crate) fn new(clock: Clock, ttl_seconds: Option<i64>, name_server: Option<SocketAddr>) -> Self {
+    pub fn new(clock: Clock, ttl_seconds: Option<i64>, name_server: Option<SocketAddr>) -> Self {
         let ttl = ttl_seconds.map_or(DEFAULT_TTL, |seconds| u64::try_from(seconds).map_or(Duration::MAX, Duration::from_secs));
         Self { clock, ttl, name_server, hosts: Mutex::default() }
     }
@@ -143,7 +143,7 @@ fn ipv4_first(found: impl Iterator<Item = SocketAddr>) -> Vec<SocketAddr> {
 }
 
 /// Sends one DNS message over UDP, and returns the response.
-pub(crate) async fn exchange(source: IpAddr, server: SocketAddr, message: &[u8]) -> io::Result<Vec<u8>> {
+pub async fn exchange(source: IpAddr, server: SocketAddr, message: &[u8]) -> io::Result<Vec<u8>> {
     let socket = UdpSocket::bind((source, 0)).await?;
     socket.connect(server).await?;
     socket.send(message).await?;
@@ -153,7 +153,7 @@ pub(crate) async fn exchange(source: IpAddr, server: SocketAddr, message: &[u8])
 }
 
 /// The A records of a host. Empty if the server returns an error.
-pub(crate) async fn query(source: IpAddr, server: SocketAddr, host: &str) -> io::Result<Vec<IpAddr>> {
+pub async fn query(source: IpAddr, server: SocketAddr, host: &str) -> io::Result<Vec<IpAddr>> {
     let mut packet = Packet::new_query(0);
     packet.questions.push(Question::new(Name::new(host).map_err(io::Error::other)?, TYPE::A.into(), CLASS::IN.into(), false));
     let response = exchange(source, server, &packet.build_bytes_vec().map_err(io::Error::other)?).await?;

@@ -271,7 +271,7 @@ impl Rpc {
         })
     }
 
-    pub(crate) fn highest_version<R: Request>(&self) -> Result<i16, RpcError> {
+    pub fn highest_version<R: Request>(&self) -> Result<i16, RpcError> {
         let unsupported = || RpcError::Unsupported { address: self.address.clone(), api: api_name(R::KEY) };
         self.versions.highest_common::<R>().ok_or_else(unsupported)
     }

@@ -35,21 +35,21 @@ const FAILED_LOGIN_DELAY: Duration = Duration::from_millis(100);
 /// After about this time, Linux gives up a connection whose data is not acknowledged.
 const RETRANSMISSION_TIME: Duration = Duration::from_secs(900);
 
-pub(crate) struct TapContext<'a> {
-    pub(crate) now: Moment,
-    pub(crate) broker: BrokerId,
-    pub(crate) view: &'a mut ProxyView,
-    pub(crate) rules: &'a mut Rules,
+pub struct TapContext<'a> {
+    pub now: Moment,
+    pub broker: BrokerId,
+    pub view: &'a mut ProxyView,
+    pub rules: &'a mut Rules,
     /// The phase of the client process, after the request has been observed.
-    pub(crate) phase: &'a dyn Fn() -> ClientPhase,
-    pub(crate) rng: &'a mut ChaCha12Rng,
+    pub phase: &'a dyn Fn() -> ClientPhase,
+    pub rng: &'a mut ChaCha12Rng,
     /// Returns the local port that proxies a broker's advertised address.
-    pub(crate) listener: &'a mut dyn FnMut(BrokerId, HostPort) -> io::Result<u16>,
-    pub(crate) observe: &'a mut dyn FnMut(ProxyEvent<'_>),
+    pub listener: &'a mut dyn FnMut(BrokerId, HostPort) -> io::Result<u16>,
+    pub observe: &'a mut dyn FnMut(ProxyEvent<'_>),
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum CloseReason {
+pub enum CloseReason {
     Injected,
     Violation(String),
 }
@@ -71,7 +71,7 @@ struct PendingRequest {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Tap {
+pub struct Tap {
     pending: VecDeque<PendingRequest>,
     has_begun: bool,
     /// Bare tokens that follow a SaslHandshake of version 0.
@@ -91,20 +91,20 @@ pub(crate) struct Tap {
 }
 
 impl Tap {
-    pub(crate) fn new(login: Option<Login>) -> Self {
+    pub fn new(login: Option<Login>) -> Self {
         Self { login, ..Self::default() }
     }
 
-    pub(crate) fn is_full(&self) -> bool {
+    pub fn is_full(&self) -> bool {
         self.pending.len() >= IN_FLIGHT_MAX
     }
 
-    pub(crate) fn has_begun(&self) -> bool {
+    pub fn has_begun(&self) -> bool {
         self.has_begun
     }
 
     /// The broker's address is gone. Requests are still observed, but nothing passes in either direction.
-    pub(crate) fn fall_silent(&mut self, now: Moment) {
+    pub fn fall_silent(&mut self, now: Moment) {
         (self.is_cut, self.is_lost, self.not_before) = (true, true, now + RETRANSMISSION_TIME);
     }
 
@@ -116,17 +116,17 @@ impl Tap {
         true
     }
 
-    pub(crate) fn next_at(&self, now: Moment) -> Option<Moment> {
+    pub fn next_at(&self, now: Moment) -> Option<Moment> {
         Some(self.not_before).filter(|at| *at > now)
     }
 
     /// A request to forward after the given delay, although the client's connection has closed.
-    pub(crate) fn take_held(&mut self) -> Option<(Bytes, Duration)> {
+    pub fn take_held(&mut self) -> Option<(Bytes, Duration)> {
         self.held.take()
     }
 
     /// Handles a request frame and returns the frame to forward now, if any.
-    pub(crate) fn request(&mut self, mut frame: Bytes, context: &mut TapContext<'_>) -> Result<Option<Bytes>, CloseReason> {
+    pub fn request(&mut self, mut frame: Bytes, context: &mut TapContext<'_>) -> Result<Option<Bytes>, CloseReason> {
         if self.tokens > 0 {
             // A broker that rejects the handshake would take this frame for a request.
             if context.view.namespace.is_some() && self.in_flight().any(|call| call.api == ApiKey::SaslHandshake as i16) {
@@ -241,7 +241,7 @@ impl Tap {
     }
 
     /// The next frame for the client, if one is due. `arrived` yields the broker's frames.
-    pub(crate) fn next_response(
+    pub fn next_response(
         &mut self,
         mut arrived: impl FnMut() -> Option<Bytes>,
         context: &mut TapContext<'_>,
@@ -321,7 +321,7 @@ impl Tap {
         Ok(Some(frame))
     }
 
-    pub(crate) fn in_flight(&self) -> impl Iterator<Item = &Call> {
+    pub fn in_flight(&self) -> impl Iterator<Item = &Call> {
         self.pending.iter().filter_map(|pending| pending.call.as_ref())
     }
 }

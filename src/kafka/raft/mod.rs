@@ -17,7 +17,7 @@ mod local_log;
 mod machine;
 pub mod record;
 #[cfg(test)]
-pub(crate) mod sample;
+pub mod sample;
 mod search;
 mod snapshot;
 mod tail;
@@ -25,5 +25,5 @@ mod tail;
 pub use event::{ImageReason, LogEntry, TailEvent, TailObserver, TailRecord};
 pub use local_log::Skipped;
 #[cfg(test)]
-pub(crate) use tail::fake;
+pub use tail::fake;
 pub use tail::{Tail, TailConfig};

@@ -13,7 +13,7 @@ use crate::ids::{BrokerId, PartitionIndex, TopicId};
 use crate::kafka::wire::batch::BatchBuilder;
 
 /// The tagged fields that `version` lacks must have their defaults.
-pub(crate) fn value_of(record: &MetadataRecord, version: i16) -> Vec<u8> {
+pub fn value_of(record: &MetadataRecord, version: i16) -> Vec<u8> {
     let (mut out, mut body) = (Writer::default(), Writer::default());
     let kind = body.body_of(record, version);
     body.end_struct();
@@ -224,7 +224,7 @@ impl Writer {
 }
 
 /// Key and value of a control record.
-pub(crate) fn control_of(record: &ControlRecord) -> (Vec<u8>, Vec<u8>) {
+pub fn control_of(record: &ControlRecord) -> (Vec<u8>, Vec<u8>) {
     let (kind, mut value) = match record {
         ControlRecord::LeaderChange { leader } => (2_i16, [&[0, 0][..], &leader.0.to_be_bytes()].concat()),
         ControlRecord::SnapshotHeader { last_contained_timestamp_ms: at } => (3, [&[0, 0][..], &at.to_be_bytes()].concat()),
@@ -237,17 +237,17 @@ pub(crate) fn control_of(record: &ControlRecord) -> (Vec<u8>, Vec<u8>) {
     ([&[0, 0][..], &kind.to_be_bytes()].concat(), value)
 }
 
-pub(crate) fn batch(base_offset: i64, epoch: i32, records: &[MetadataRecord]) -> Bytes {
+pub fn batch(base_offset: i64, epoch: i32, records: &[MetadataRecord]) -> Bytes {
     let records: Vec<_> = records.iter().map(|record| (None, value_of(record, newest(record)))).collect();
     batch_of(base_offset, epoch, false, &records)
 }
 
-pub(crate) fn control_batch(base_offset: i64, epoch: i32, record: &ControlRecord) -> Bytes {
+pub fn control_batch(base_offset: i64, epoch: i32, record: &ControlRecord) -> Bytes {
     let (key, value) = control_of(record);
     batch_of(base_offset, epoch, true, &[(Some(key), value)])
 }
 
-pub(crate) const TIMESTAMP_MS: i64 = 1_700_000_000_000;
+pub const TIMESTAMP_MS: i64 = 1_700_000_000_000;
 
 /// A producer's batch, with the header fields that only a controller sets.
 fn batch_of(base_offset: i64, epoch: i32, is_control: bool, records: &[(Option<Vec<u8>>, Vec<u8>)]) -> Bytes {
@@ -263,7 +263,7 @@ fn batch_of(base_offset: i64, epoch: i32, is_control: bool, records: &[(Option<V
     batch.into()
 }
 
-pub(crate) fn newest(record: &MetadataRecord) -> i16 {
+pub fn newest(record: &MetadataRecord) -> i16 {
     match record {
         MetadataRecord::RegisterBroker(_) => 4,
         MetadataRecord::BrokerRegistrationChange(_) => 3,
@@ -272,20 +272,20 @@ pub(crate) fn newest(record: &MetadataRecord) -> i16 {
     }
 }
 
-pub(crate) fn topic_id(number: u128) -> TopicId {
+pub fn topic_id(number: u128) -> TopicId {
     TopicId(Uuid::from_u128(number))
 }
 
-pub(crate) fn brokers<const COUNT: usize>(ids: [i32; COUNT]) -> Vec<BrokerId> {
+pub fn brokers<const COUNT: usize>(ids: [i32; COUNT]) -> Vec<BrokerId> {
     ids.map(BrokerId).to_vec()
 }
 
-pub(crate) fn topic(name: &str, number: u128) -> MetadataRecord {
+pub fn topic(name: &str, number: u128) -> MetadataRecord {
     MetadataRecord::Topic { name: name.into(), id: topic_id(number) }
 }
 
 /// A partition on brokers 1 to 3, led by broker 1.
-pub(crate) fn partition_record(number: u128, partition: i32) -> PartitionRecord {
+pub fn partition_record(number: u128, partition: i32) -> PartitionRecord {
     PartitionRecord {
         partition: PartitionIndex(partition),
         topic: topic_id(number),
@@ -304,13 +304,13 @@ pub(crate) fn partition_record(number: u128, partition: i32) -> PartitionRecord 
 }
 
 /// A record that changes a partition's leader.
-pub(crate) fn leads(number: u128, partition: i32, leader: i32) -> MetadataRecord {
+pub fn leads(number: u128, partition: i32, leader: i32) -> MetadataRecord {
     let none = PartitionChangeRecord::of(topic_id(number), PartitionIndex(partition));
     MetadataRecord::PartitionChange(PartitionChangeRecord { leader: Some(BrokerId(leader)), ..none })
 }
 
 /// A broker's registration, fenced.
-pub(crate) fn registration(broker: i32, broker_epoch: i64) -> BrokerRegistration {
+pub fn registration(broker: i32, broker_epoch: i64) -> BrokerRegistration {
     BrokerRegistration {
         broker: BrokerId(broker),
         is_migrating: false,

@@ -75,14 +75,14 @@ pub fn single_record_bytes_max(key: Option<&[u8]>, value: &[u8]) -> usize {
 }
 
 #[inline]
-pub(crate) fn single_record_bytes_max_with(key: Option<&[u8]>, value: &[u8], extras: Extras<'_>) -> usize {
+pub fn single_record_bytes_max_with(key: Option<&[u8]>, value: &[u8], extras: Extras<'_>) -> usize {
     let key_bytes = key.map_or(1, |key| varint_bytes(key.len()) + key.len());
     HEADER_BYTES + RECORD_OVERHEAD_BYTES_MAX + key_bytes + varint_bytes(value.len()) + value.len() + extras.headers.encoded().len()
 }
 
 /// The same for a record that has only a value.
 #[inline]
-pub(crate) fn value_record_bytes_max(value_bytes: usize) -> usize {
+pub fn value_record_bytes_max(value_bytes: usize) -> usize {
     single_record_bytes_max_with(None, &[], Extras::default()) - varint_bytes(0) + varint_bytes(value_bytes) + value_bytes
 }
 
@@ -156,7 +156,7 @@ impl BatchBuilder {
     }
 
     /// Like [`Self::pack_with`], for an empty batch that is expected to get this many bytes before compression.
-    pub(crate) fn pack_expecting(&mut self, packing: Packing, expected_bytes: usize) {
+    pub fn pack_expecting(&mut self, packing: Packing, expected_bytes: usize) {
         self.pack_with(packing);
         let mut plain_bytes = expected_bytes;
         if let Some(codec) = packing.codec.in_blocks().filter(|codec| expected_bytes > codec.block_bytes()) {
@@ -189,7 +189,7 @@ impl BatchBuilder {
     }
 
     #[inline]
-    pub(crate) fn free_bytes(&self) -> usize {
+    pub fn free_bytes(&self) -> usize {
         self.limit_bytes.saturating_sub(self.bytes())
     }
 
@@ -211,7 +211,7 @@ impl BatchBuilder {
     }
 
     #[inline(always)]
-    pub(crate) fn try_append_with(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: &[u8], extras: Extras<'_>) -> bool {
+    pub fn try_append_with(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: &[u8], extras: Extras<'_>) -> bool {
         let headers = extras.headers.encoded();
         if self.count == 0 {
             self.base_timestamp_ms = timestamp_ms;

@@ -17,7 +17,7 @@ pub struct ErrorCode(pub i16);
 impl ErrorCode {
     /// -1. Unknown codes are also mapped to it.
     pub const UNKNOWN_SERVER_ERROR: Self = Self(-1);
-    pub(crate) const OFFSET_OUT_OF_RANGE: Self = Self(1);
+    pub const OFFSET_OUT_OF_RANGE: Self = Self(1);
     /// 2
     pub const CORRUPT_MESSAGE: Self = Self(2);
     /// 3
@@ -26,11 +26,11 @@ impl ErrorCode {
     pub const LEADER_NOT_AVAILABLE: Self = Self(5);
     /// 6
     pub const NOT_LEADER_OR_FOLLOWER: Self = Self(6);
-    pub(crate) const NOT_ENOUGH_REPLICAS: Self = Self(19);
-    pub(crate) const GROUP_AUTHORIZATION_FAILED: Self = Self(30);
-    pub(crate) const CONCURRENT_TRANSACTIONS: Self = Self(51);
-    pub(crate) const TOPIC_DELETION_DISABLED: Self = Self(73);
-    pub(crate) const THROTTLING_QUOTA_EXCEEDED: Self = Self(89);
+    pub const NOT_ENOUGH_REPLICAS: Self = Self(19);
+    pub const GROUP_AUTHORIZATION_FAILED: Self = Self(30);
+    pub const CONCURRENT_TRANSACTIONS: Self = Self(51);
+    pub const TOPIC_DELETION_DISABLED: Self = Self(73);
+    pub const THROTTLING_QUOTA_EXCEEDED: Self = Self(89);
     /// 7. The client also uses it for requests that time out.
     pub const REQUEST_TIMED_OUT: Self = Self(7);
     /// 10
@@ -96,7 +96,7 @@ impl ErrorCode {
     }
 
     /// Whether a healthy client gets it in the ordinary course of the protocol. `api` is the response's API key, if that is known.
-    pub(crate) fn is_protocol_step(self, api: Option<i16>) -> bool {
+    pub fn is_protocol_step(self, api: Option<i16>) -> bool {
         match ResponseError::try_from_code(self.0) {
             Some(ResponseError::DuplicateSequenceNumber | ResponseError::MemberIdRequired) => true,
             Some(ResponseError::RebalanceInProgress) => api == Some(ApiKey::Heartbeat as i16),
@@ -106,12 +106,12 @@ impl ErrorCode {
     }
 
     /// Like [`Self::is_protocol_step`], but also for an error that is only a problem if it is more frequent than usual.
-    pub(crate) fn is_routine(self, api: Option<i16>) -> bool {
+    pub fn is_routine(self, api: Option<i16>) -> bool {
         self.is_protocol_step(api) || self == Self::CONCURRENT_TRANSACTIONS
     }
 
     /// Whether an ACL is missing on a topic, a group, the cluster or a transactional ID.
-    pub(crate) fn is_authorization(self) -> bool {
+    pub fn is_authorization(self) -> bool {
         matches!(self.0, 29..=31 | 53)
     }
 

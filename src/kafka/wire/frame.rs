@@ -79,12 +79,12 @@ pub fn decode_response<R: Request>(mut frame: Bytes, version: i16) -> Result<R::
 }
 
 /// Validates the counts and lengths of a request frame (without its length prefix) and returns its body.
-pub(crate) fn request_body(frame: &Bytes, api: ApiKey, version: i16) -> Result<Bytes, String> {
+pub fn request_body(frame: &Bytes, api: ApiKey, version: i16) -> Result<Bytes, String> {
     check_request(frame, api, version).map(|header_bytes| frame.slice(header_bytes..))
 }
 
 /// Encodes a response: 4 bytes of length, header, body.
-pub(crate) fn encode_response<R: Encodable + HeaderVersion>(correlation_id: i32, version: i16, response: &R) -> Result<Bytes, String> {
+pub fn encode_response<R: Encodable + HeaderVersion>(correlation_id: i32, version: i16, response: &R) -> Result<Bytes, String> {
     let failed = |error: anyhow::Error| format!("cannot encode a response of version {version}: {error:#}");
     let mut frame = BytesMut::with_capacity(16 + response.compute_size(version).map_err(failed)?);
     frame.put_i32(0);
@@ -96,7 +96,7 @@ pub(crate) fn encode_response<R: Encodable + HeaderVersion>(correlation_id: i32,
 }
 
 /// Puts the 4 bytes of length before a frame's content.
-pub(crate) fn with_length(content: &[u8]) -> Bytes {
+pub fn with_length(content: &[u8]) -> Bytes {
     [&(content.len() as u32).to_be_bytes()[..], content].concat().into()
 }
 
@@ -113,7 +113,7 @@ impl FrameReader {
     }
 
     /// The buffer to receive into, with room for the rest of the frame. A declared length is trusted only up to `bytes_max`.
-    pub(crate) fn buffer(&mut self, bytes_min: usize, bytes_max: usize) -> &mut BytesMut {
+    pub fn buffer(&mut self, bytes_min: usize, bytes_max: usize) -> &mut BytesMut {
         let declared = self.pending.first_chunk().map(|prefix| 4 + u32::from_be_bytes(*prefix) as usize);
         let missing = declared.map_or(bytes_min, |bytes| bytes.saturating_sub(self.pending.len()).max(1));
         if self.pending.capacity() - self.pending.len() < missing.min(bytes_min) {

@@ -95,9 +95,9 @@ pub struct LogBatch {
     /// Whether it holds control records.
     pub is_control: bool,
     /// The producer ID, if the batch is part of a transaction or ends one.
-    pub(crate) txn_producer_id: Option<i64>,
+    pub txn_producer_id: Option<i64>,
     /// See [`BatchHeader`](super::header::BatchHeader).
-    pub(crate) fingerprint: u64,
+    pub fingerprint: u64,
     /// If set, the log append time, which replaces each record's timestamp.
     append_time_ms: Option<i64>,
     base_timestamp_ms: i64,
@@ -122,27 +122,27 @@ pub struct LogRecord<'a> {
 
 /// A record with its headers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RecordEntry<'a> {
-    pub(crate) record: LogRecord<'a>,
-    pub(crate) headers: Headers<'a>,
+pub struct RecordEntry<'a> {
+    pub record: LogRecord<'a>,
+    pub headers: Headers<'a>,
 }
 
 impl<'a> RecordEntry<'a> {
     /// The attributes needed, besides key and value, to write the record again.
-    pub(crate) fn extras(&self) -> Extras<'a> {
+    pub fn extras(&self) -> Extras<'a> {
         Extras { headers: self.headers, is_tombstone: self.record.value.is_none() }
     }
 
     /// Empty for a tombstone.
     #[inline]
-    pub(crate) fn value(&self) -> &'a [u8] {
+    pub fn value(&self) -> &'a [u8] {
         self.record.value.unwrap_or_default()
     }
 }
 
 impl LogRecord<'_> {
     /// For a transaction marker, whether it commits. `None` for other control records.
-    pub(crate) fn commits(&self) -> Option<bool> {
+    pub fn commits(&self) -> Option<bool> {
         // The key holds a version and the type.
         match self.key?.get(2..4)? {
             [0, 0] => Some(false),
@@ -230,12 +230,12 @@ fn check(offset: i64, batch: &[u8]) -> Result<(), LogError> {
 
 impl LogBatch {
     /// Whether it has a record for each of its offsets.
-    pub(crate) fn is_whole(&self) -> bool {
+    pub fn is_whole(&self) -> bool {
         i64::from(self.record_count) == self.next_offset - self.base_offset
     }
 
     /// Equals the `records_crc` of the produced batch, unless the broker has compressed the records again.
-    pub(crate) fn records_crc(&self) -> u32 {
+    pub fn records_crc(&self) -> u32 {
         crc32c::crc32c(&self.stored)
     }
 
@@ -246,7 +246,7 @@ impl LogBatch {
 
     /// Like `records`, with the headers.
     #[inline]
-    pub(crate) fn entries(&self) -> impl Iterator<Item = Result<RecordEntry<'_>, LogError>> {
+    pub fn entries(&self) -> impl Iterator<Item = Result<RecordEntry<'_>, LogError>> {
         let mut rest = &self.records[..];
         let mut left = self.record_count;
         let malformed = |what| LogError::Record { offset: self.base_offset, what };

@@ -3,32 +3,32 @@
 //! Message types come from the `kafka-protocol` crate and are not visible outside `kafka`.
 
 pub mod batch;
-pub(crate) mod batch_header;
+pub mod batch_header;
 mod cluster_layouts;
 pub mod compression;
 pub mod error;
 pub(super) mod field_reader;
 pub mod frame;
 mod group_layouts;
-pub(crate) mod headers;
-pub(crate) mod init_producer_id;
+pub mod headers;
+pub mod init_producer_id;
 mod layouts;
 pub mod log;
-pub(crate) mod names;
+pub mod names;
 pub mod outgoing;
 pub mod produce_request;
-pub(crate) mod producer_messages;
+pub mod producer_messages;
 mod proxy_layouts;
 pub mod records;
 mod request_layouts;
-pub(crate) mod scram;
-pub(crate) mod step_marker;
-pub(crate) mod validate;
+pub mod scram;
+pub mod step_marker;
+pub mod validate;
 pub mod versions;
 
 #[cfg(test)]
 #[path = "../../../tests/support/fake_broker/mod.rs"]
-pub(crate) mod fake_broker;
+pub mod fake_broker;
 #[cfg(test)]
 mod tests;
 

@@ -17,7 +17,7 @@ impl BrokerVersions {
     }
 
     /// The ranges of these APIs alone. A broker lists about 80, and every connection keeps a copy.
-    pub(crate) fn only(&self, apis: &[ApiKey]) -> Self {
+    pub fn only(&self, apis: &[ApiKey]) -> Self {
         Self(self.0.iter().filter(|(key, ..)| apis.iter().any(|api| *api as i16 == *key)).copied().collect())
     }
 

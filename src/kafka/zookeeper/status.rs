@@ -13,13 +13,13 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 const RESPONSE_BYTES_MAX: u64 = 4_096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ServerStatus {
+pub enum ServerStatus {
     Serving,
     /// It is starting, or is not part of a majority.
     NotServing,
 }
 
-pub(crate) async fn status(server: &HostPort) -> Result<ServerStatus, String> {
+pub async fn status(server: &HostPort) -> Result<ServerStatus, String> {
     let request = async {
         let mut stream = TcpStream::connect((&*server.host, server.port)).await?;
         stream.write_all(b"srvr").await?;

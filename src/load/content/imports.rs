@@ -9,14 +9,14 @@ use crate::model::SchemaSpec;
 const FILES_MAX: usize = 100;
 
 #[derive(Clone, Debug)]
-pub(crate) struct SchemaFile {
+pub struct SchemaFile {
     /// As other files refer to it, which is also its subject in a registry.
-    pub(crate) name: String,
+    pub name: String,
     /// Relative to the plan.
-    pub(crate) path: String,
-    pub(crate) text: String,
+    pub path: String,
+    pub text: String,
     /// The names of the files that it refers to, except those that a registry has built in.
-    pub(crate) references: Vec<String>,
+    pub references: Vec<String>,
 }
 
 /// What the importer needs to know of a schema language.

@@ -13,16 +13,16 @@ use crate::load::payload::mix;
 use crate::load::seed::{Purpose, group_hash, producer_seed_u64};
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Written<'a> {
-    pub(crate) key: Option<&'a [u8]>,
-    pub(crate) value: &'a [u8],
-    pub(crate) extras: Extras<'a>,
+pub struct Written<'a> {
+    pub key: Option<&'a [u8]>,
+    pub value: &'a [u8],
+    pub extras: Extras<'a>,
     /// `None` if the plan turns the ID header off.
-    pub(crate) id: Option<&'a [u8; ID_BYTES]>,
+    pub id: Option<&'a [u8; ID_BYTES]>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Writer<C = Arc<Content>> {
+pub struct Writer<C = Arc<Content>> {
     content: C,
     author: ProducerKey,
     producer: ProducerIndex,
@@ -47,7 +47,7 @@ fn decoded<'a>(content: &'a Content, cursor: Option<&ReplayCursor>) -> Option<&'
 }
 
 impl<C: Deref<Target = Content>> Writer<C> {
-    pub(crate) fn new(content: C, plan_seed: u64, producer: ProducerIndex) -> Self {
+    pub fn new(content: C, plan_seed: u64, producer: ProducerIndex) -> Self {
         let seed = producer_seed_u64(plan_seed, &content.group, producer, Purpose::Payload);
         Self {
             author: ProducerKey::new(group_hash(&content.group), plan_seed, producer),
@@ -67,7 +67,7 @@ impl<C: Deref<Target = Content>> Writer<C> {
 
     /// Generates a record without encoding it, and returns its value. Sequence numbers must be consecutive from 0.
     #[inline]
-    pub(crate) fn text(&mut self, sequence: u64, unix_ms: i64) -> Result<&[u8], String> {
+    pub fn text(&mut self, sequence: u64, unix_ms: i64) -> Result<&[u8], String> {
         let Content { spec, producers, topics, values, .. } = &*self.content;
         if let ValueSource::Replay(replay) = values {
             self.cursor.get_or_insert_with(|| replay.cursor(self.producer.0, *producers)).next(replay, &mut self.own_record)?;
@@ -93,7 +93,7 @@ impl<C: Deref<Target = Content>> Writer<C> {
 
     /// Generates a complete record. Without `due_us`, the caller adds the ID header. The error never quotes the record.
     #[inline]
-    pub(crate) fn write(&mut self, sequence: u64, unix_ms: i64, due_us: Option<i64>) -> Result<(), String> {
+    pub fn write(&mut self, sequence: u64, unix_ms: i64, due_us: Option<i64>) -> Result<(), String> {
         self.text(sequence, unix_ms)?;
         let Content { spec, encoder, .. } = &*self.content;
         let shared = decoded(&self.content, self.cursor.as_ref());
@@ -119,7 +119,7 @@ impl<C: Deref<Target = Content>> Writer<C> {
     }
 
     #[inline]
-    pub(crate) fn written(&self) -> Written<'_> {
+    pub fn written(&self) -> Written<'_> {
         let shared = decoded(&self.content, self.cursor.as_ref());
         let FileRecord { key, value, is_tombstone, .. } = shared.map_or(&self.own_record, |(record, _)| record);
         let value = if self.content.encoder.is_some() && !is_tombstone { &self.encoded } else { value };

@@ -19,7 +19,7 @@ use toml_edit::DocumentMut;
 
 use self::patch::Aliases;
 use self::path::KeyPath;
-pub(crate) use self::set::set;
+pub use self::set::set;
 use self::value::KeyValue;
 use super::{Parsed, Problems};
 use crate::masking;
@@ -60,12 +60,12 @@ pub struct Setting {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Variant {
+pub struct Variant {
     /// The values of the `--vary` keys, joined with `, `. Empty if it is the only variant.
-    pub(crate) name: String,
+    pub name: String,
     /// Every key that varies, in the order of the command line.
-    pub(crate) settings: Vec<Setting>,
-    pub(crate) checked: Parsed,
+    pub settings: Vec<Setting>,
+    pub checked: Parsed,
 }
 
 /// Why the arguments cannot be applied to a plan.
@@ -140,7 +140,7 @@ struct Varied {
 struct Axis(Vec<Varied>);
 
 /// Every combination of values as a plan of its own. The last key of the command line changes fastest.
-pub(crate) fn variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
+pub fn variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
     if let Some(change) = changes.iter().find(|(Change::Vary(text) | Change::Along(text))| masked(text).is_some()) {
         let why = "a secret cannot be varied, because values appear in variant names, directory names and reports".to_owned();
         return Err(VaryError::Unfit { change: change.to_string(), why });
@@ -149,12 +149,12 @@ pub(crate) fn variants(plan_path: &str, text: &str, changes: &[Change]) -> Resul
 }
 
 /// The variants of a stored comparison. Format 1 allowed secrets to vary, and such a comparison must still resume.
-pub(crate) fn stored_variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
+pub fn stored_variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
     variants_with(plan_path, text, changes, Aliases::Remove)
 }
 
 /// The variants with the texts that the first release gave them: it left other spellings of a varied property in place.
-pub(crate) fn released_variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
+pub fn released_variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
     variants_with(plan_path, text, changes, Aliases::Keep)
 }
 
@@ -184,7 +184,7 @@ fn variants_with(plan_path: &str, text: &str, changes: &[Change], aliases: Alias
 }
 
 /// The unchecked text of each variant. It has none for invalid changes, which [`variants`] reports.
-pub(crate) fn texts(text: &str, changes: &[Change]) -> Vec<String> {
+pub fn texts(text: &str, changes: &[Change]) -> Vec<String> {
     let axes = axes(changes).unwrap_or_default();
     (0..count(&axes).unwrap_or(0))
         .filter_map(|combination| patched(text, &axes, &chosen(&axes, combination), Aliases::Remove).ok())

@@ -18,7 +18,7 @@ mod rows;
 mod shared_topics;
 mod snapshot;
 #[cfg(test)]
-pub(crate) mod tests;
+pub mod tests;
 mod text;
 mod tracer;
 mod zookeeper;
@@ -26,16 +26,16 @@ mod zookeeper;
 pub use changes::{Change, Subject, changes};
 pub use diagnose::diagnose;
 pub use diagnosis::{Cause, Diagnosis, Finding, NoLeader, Outcome};
-pub(crate) use membership::Responder;
+pub use membership::Responder;
 pub use membership::{Responder as Speaker, Role};
 pub use observation::{
     AddressResponses as Voice, ControllerLog, FailureKind as Silence, HighWatermarks as Served, Observation as Sighting,
     ProbeFailure as Unheard, ProbeResult as Heard, Scope, View,
 };
 #[cfg(test)]
-pub(crate) use observation::{FailureKind, Observation};
+pub use observation::{FailureKind, Observation};
 pub use rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
 pub use snapshot::ClusterSnapshot as Picture;
-pub(crate) use snapshot::ClusterSnapshot;
+pub use snapshot::ClusterSnapshot;
 pub use tracer::Tracer;
-pub(crate) use zookeeper::{TraceReport, TraceRound, ZooKeeperRow};
+pub use zookeeper::{TraceReport, TraceRound, ZooKeeperRow};

@@ -57,13 +57,13 @@ impl Tracer {
     }
 
     /// Starts to read the controller's layers from ZooKeeper. Must be called on a Tokio runtime.
-    pub(crate) fn with_zookeeper(mut self, ensemble: Option<Ensemble>) -> Self {
+    pub fn with_zookeeper(mut self, ensemble: Option<Ensemble>) -> Self {
         self.zookeeper = ensemble.map(|ensemble| ZnodeReader::start(ensemble, &self.client.scope));
         self
     }
 
     /// Renews the OAuth token, if necessary, outside the time limit of a round.
-    pub(crate) async fn prefetch_token(&self) {
+    pub async fn prefetch_token(&self) {
         self.security.prefetch_token().await;
     }
 
@@ -73,7 +73,7 @@ impl Tracer {
     }
 
     /// Runs one round, including the znodes.
-    pub(crate) async fn observe(&mut self, within: Duration) -> TraceRound {
+    pub async fn observe(&mut self, within: Duration) -> TraceRound {
         let Self { client, bootstrap, controllers, security, known, topics, log, zookeeper } = self;
         let read_znodes = async |until| Some(zookeeper.as_ref()?.current(&client.clock, until).await);
         let began = client.clock.now();

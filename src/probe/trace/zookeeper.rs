@@ -74,27 +74,27 @@ impl Znodes {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct TraceRound {
-    pub(crate) observation: Observation,
+pub struct TraceRound {
+    pub observation: Observation,
     znodes: Option<Znodes>,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct TraceReport {
+pub struct TraceReport {
     #[serde(flatten)]
-    pub(crate) picture: ClusterSnapshot,
+    pub picture: ClusterSnapshot,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) zookeeper: Option<ZooKeeperRow>,
+    pub zookeeper: Option<ZooKeeperRow>,
 }
 
 /// The field names are an interface (docs/reference/trace.md).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct ZooKeeperRow {
-    pub(crate) address: String,
-    pub(crate) controller: Option<BrokerId>,
-    pub(crate) controller_epoch: Option<i32>,
+pub struct ZooKeeperRow {
+    pub address: String,
+    pub controller: Option<BrokerId>,
+    pub controller_epoch: Option<i32>,
     /// Why it was not read.
-    pub(crate) why: Option<String>,
+    pub why: Option<String>,
 }
 
 impl TraceRound {
@@ -122,7 +122,7 @@ impl TraceRound {
         self.znodes.as_ref().filter(|znodes| !matches!(znodes.after, Err(ZnodeError::KRaft)))
     }
 
-    pub(crate) fn diagnose(&self) -> Diagnosis {
+    pub fn diagnose(&self) -> Diagnosis {
         let mut diagnosis = diagnose_with(&self.observation, self.znodes());
         if self.znodes.is_some() && self.znodes().is_none() {
             diagnosis.unknown.push(format!("ZooKeeper ({})", ZnodeError::KRaft));
@@ -140,7 +140,7 @@ impl TraceRound {
         })
     }
 
-    pub(crate) fn report(&self, diagnosis: &Diagnosis) -> TraceReport {
+    pub fn report(&self, diagnosis: &Diagnosis) -> TraceReport {
         let mut snapshot = ClusterSnapshot::of(&self.observation, diagnosis);
         let zookeeper = self.row();
         if zookeeper.is_some() {
@@ -153,7 +153,7 @@ impl TraceRound {
         TraceReport { picture: snapshot, zookeeper }
     }
 
-    pub(crate) fn changes(&self, diagnosis: &Diagnosis, (before, diagnosed): (&Self, &Diagnosis)) -> Vec<Change> {
+    pub fn changes(&self, diagnosis: &Diagnosis, (before, diagnosed): (&Self, &Diagnosis)) -> Vec<Change> {
         let [was, is] = [before, self].map(|observation| observation.row().map(|row| row.controller_state()));
         let text = was.zip(is).filter(|(was, is)| was != is).map(|(was, is)| format!("active controller {was} -> {is}"));
         let controller = text.map(|text| Change { about: Subject::Quorum, shown_by: Vec::new(), text });
@@ -163,7 +163,7 @@ impl TraceRound {
 
 impl ZooKeeperRow {
     /// `2 in epoch 5`, `none` or `unknown`.
-    pub(crate) fn controller_state(&self) -> String {
+    pub fn controller_state(&self) -> String {
         match (self.controller, self.controller_epoch, &self.why) {
             (Some(controller), Some(epoch), _) => format!("{controller} in epoch {epoch}"),
             (Some(controller), None, _) => controller.to_string(),

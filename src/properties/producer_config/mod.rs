@@ -4,7 +4,7 @@
 
 mod keys;
 pub mod librdkafka;
-pub(crate) mod librdkafka_names;
+pub mod librdkafka_names;
 mod reasons;
 
 use std::collections::BTreeMap;
@@ -101,7 +101,7 @@ pub fn settings() -> &'static [Setting] {
 }
 
 /// The same, and the one that a group's producers share.
-pub(crate) fn group_settings() -> &'static [Setting] {
+pub fn group_settings() -> &'static [Setting] {
     keys::SETTINGS
 }
 

@@ -23,10 +23,10 @@ pub use audit::{AUDIT, AUDIT_PARTITIONS, LOST};
 pub use hlog::{Interval, IntervalLog};
 pub use layers::LayerRows;
 pub use metadata::{ROWS_PER_SECOND_MAX as METADATA_ROWS_PER_SECOND_MAX, RowBudget};
-pub(crate) use recovery::write_recovery_rows;
+pub use recovery::write_recovery_rows;
 pub use recovery::{RecoveryRow, write_recovery};
 pub use replace::replace;
-pub(crate) use replace::replace_table;
+pub use replace::replace_table;
 
 use self::append::CsvFile;
 use self::replace::ReplacedTable;
@@ -39,7 +39,7 @@ use crate::record::step::StepLedger;
 /// Name of the event stream.
 pub const FACTS: &str = "facts.jsonl";
 /// Its name with `event-compression = "gzip"`.
-pub(crate) const EVENTS_GZIP: &str = "facts.jsonl.gz";
+pub const EVENTS_GZIP: &str = "facts.jsonl.gz";
 /// Name of the table of per-second producer metrics.
 pub const SECONDS: &str = "seconds.csv";
 /// Name of the table of steps.
@@ -95,7 +95,7 @@ impl Files {
         Self::with_compression(folder, false)
     }
 
-    pub(crate) fn with_compression(folder: &RunFolder, gzip_events: bool) -> Result<Self> {
+    pub fn with_compression(folder: &RunFolder, gzip_events: bool) -> Result<Self> {
         Ok(Self {
             events: events::EventsFile::create(folder.file(if gzip_events { EVENTS_GZIP } else { FACTS }), gzip_events)?,
             seconds: CsvFile::create(folder.file(SECONDS), seconds::COLUMNS)?,
@@ -185,11 +185,11 @@ impl Files {
     }
 }
 
-pub(crate) fn millis(time_us: i64) -> i64 {
+pub fn millis(time_us: i64) -> i64 {
     (time_us + 500).div_euclid(1000)
 }
 
-pub(crate) fn cell<T: ToString>(value: Option<T>) -> String {
+pub fn cell<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(String::new, |value| value.to_string())
 }
 

@@ -47,7 +47,7 @@ pub fn write_recovery(path: &Path, rows: &[RecoveryRow]) -> Result<()> {
     write_recovery_rows(path, rows.iter().cloned())
 }
 
-pub(crate) fn write_recovery_rows(path: &Path, rows: impl Iterator<Item = RecoveryRow>) -> Result<()> {
+pub fn write_recovery_rows(path: &Path, rows: impl Iterator<Item = RecoveryRow>) -> Result<()> {
     replace_table(path, COLUMNS, rows.map(|row| cells(&row)))
 }
 

@@ -17,7 +17,7 @@ pub fn replace(path: &Path, content: &[u8]) -> Result<()> {
     fs::rename(&part, path).map_err(RecordError::io("replace", path))
 }
 
-pub(crate) fn replace_table<C: AsRef<[u8]>, R: IntoIterator<Item = C>>(
+pub fn replace_table<C: AsRef<[u8]>, R: IntoIterator<Item = C>>(
     path: &Path,
     columns: &str,
     rows: impl IntoIterator<Item = R>,

@@ -5,9 +5,9 @@
 pub mod csv;
 pub mod html;
 pub mod json;
-pub(crate) mod markdown;
+pub mod markdown;
 mod overview;
-pub(crate) mod screen;
+pub mod screen;
 pub mod text;
 
 #[cfg(test)]

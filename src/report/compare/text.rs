@@ -33,7 +33,7 @@ pub fn render(findings: &ComparisonFindings, colour: bool) -> String {
     with_alerts(findings, &findings.released_alerts(), colour)
 }
 
-pub(crate) fn with_alerts(findings: &ComparisonFindings, alerts: &[String], colour: bool) -> String {
+pub fn with_alerts(findings: &ComparisonFindings, alerts: &[String], colour: bool) -> String {
     let style = Style { colour };
     let overview = Overview::of(findings, alerts);
     let mut lines = screen::opening(findings, &overview, style);

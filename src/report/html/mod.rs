@@ -12,14 +12,14 @@
 
 pub(super) mod about;
 pub(super) mod apps;
-pub(crate) mod assets;
-pub(crate) mod chart;
+pub mod assets;
+pub mod chart;
 pub(super) mod consumer_groups;
 mod data;
-pub(crate) mod frame;
-pub(crate) mod head;
+pub mod frame;
+pub mod head;
 pub(super) mod incidents;
-pub(crate) mod inline_code;
+pub mod inline_code;
 pub(super) mod layers;
 pub(super) mod load_test;
 pub(super) mod overview;
@@ -27,8 +27,8 @@ pub(super) mod plot;
 pub(super) mod problems;
 pub(super) mod sections;
 pub(super) mod steps;
-pub(crate) mod summary;
-pub(crate) mod table;
+pub mod summary;
+pub mod table;
 mod time_chart;
 
 #[cfg(test)]
@@ -61,7 +61,7 @@ pub struct Content<'a> {
 }
 
 /// The whole page.
-pub(crate) fn page(content: Content<'_>) -> Result<String, serde_json::Error> {
+pub fn page(content: Content<'_>) -> Result<String, serde_json::Error> {
     let Content { run, findings, .. } = content;
     let rows = Vec::from_iter(findings.incidents.iter().flat_map(Incident::rows));
     let input = Input { content, problems: &findings.problems, headline: &Headline::of(findings), incidents: &rows };

@@ -10,7 +10,7 @@ use crate::hunt::{Finding, SymptomKind};
 
 /// By trial. The trials of releases before 1.2 have none.
 #[derive(Debug, Default)]
-pub(crate) struct Problems(BTreeMap<u32, Vec<Problem>>);
+pub struct Problems(BTreeMap<u32, Vec<Problem>>);
 
 #[derive(Deserialize)]
 struct Run {
@@ -19,7 +19,7 @@ struct Run {
 }
 
 impl Problems {
-    pub(crate) fn add(&mut self, trial: u32, run_json: &str) -> serde_json::Result<()> {
+    pub fn add(&mut self, trial: u32, run_json: &str) -> serde_json::Result<()> {
         let Run { mut problems } = serde_json::from_str(&run_json.replace(&trial_namespace(trial), ""))?;
         // A trial's plan is not a file that `chaos compare` could read.
         problems.iter_mut().flat_map(|problem| &mut problem.fixes).for_each(|fix| fix.command = None);

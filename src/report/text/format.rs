@@ -1,6 +1,6 @@
 //! Wraps text for the terminal.
 
-pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
+pub fn wrapped(text: &str, width: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in text.split_whitespace() {
         match lines.last_mut() {
@@ -15,7 +15,7 @@ pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
 }
 
 /// Also breaks the words that are longer than a line.
-pub(crate) fn wrapped_strictly(text: &str, width: usize) -> Vec<String> {
+pub fn wrapped_strictly(text: &str, width: usize) -> Vec<String> {
     let mut lines = Vec::new();
     for line in wrapped(text, width) {
         let characters = Vec::from_iter(line.chars());
@@ -25,7 +25,7 @@ pub(crate) fn wrapped_strictly(text: &str, width: usize) -> Vec<String> {
 }
 
 /// An item of a list, with its text wrapped at `width`.
-pub(crate) fn bullet(indent: &str, text: &str, width: usize) -> Vec<String> {
+pub fn bullet(indent: &str, text: &str, width: usize) -> Vec<String> {
     let lines = wrapped(text, width).into_iter().enumerate();
     lines.map(|(at, line)| format!("{indent}{} {line}", if at == 0 { "-" } else { " " })).collect()
 }

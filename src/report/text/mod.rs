@@ -3,21 +3,21 @@
 //! Plain text, at most 120 characters wide, with colour only if the caller enables it. Other commands also use `table`, `format` and
 //! `style`, and `report::html` renders the same tables.
 
-pub(crate) mod apps;
-pub(crate) mod audit;
-pub(crate) mod consumer_groups;
-pub(crate) mod consumers;
-pub(crate) mod flows;
-pub(crate) mod format;
-pub(crate) mod groups;
-pub(crate) mod head;
-pub(crate) mod layers;
-pub(crate) mod requesters;
-pub(crate) mod steps;
-pub(crate) mod storm;
-pub(crate) mod style;
-pub(crate) mod table;
-pub(crate) mod workers;
+pub mod apps;
+pub mod audit;
+pub mod consumer_groups;
+pub mod consumers;
+pub mod flows;
+pub mod format;
+pub mod groups;
+pub mod head;
+pub mod layers;
+pub mod requesters;
+pub mod steps;
+pub mod storm;
+pub mod style;
+pub mod table;
+pub mod workers;
 
 use std::path::Path;
 
@@ -37,7 +37,7 @@ pub struct Place<'a> {
 }
 
 /// `run` is `None` if the run's first event is missing.
-pub(crate) fn details(run: Option<&RunStarted>, findings: &Findings, style: Style) -> Vec<String> {
+pub fn details(run: Option<&RunStarted>, findings: &Findings, style: Style) -> Vec<String> {
     let mut page = TextPage { style, lines: Vec::new() };
     head::identity(&mut page, run);
     for section in SECTIONS {
@@ -52,7 +52,7 @@ pub(crate) fn details(run: Option<&RunStarted>, findings: &Findings, style: Styl
 }
 
 #[derive(Debug)]
-pub(crate) struct TextPage {
+pub struct TextPage {
     style: Style,
     lines: Vec<String>,
 }

@@ -3,28 +3,28 @@
 use crate::analyze::findings::Verdict;
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Style {
-    pub(crate) colour: bool,
+pub struct Style {
+    pub colour: bool,
 }
 
 impl Style {
-    pub(crate) fn heading(self, text: &str) -> String {
+    pub fn heading(self, text: &str) -> String {
         self.paint("1", text)
     }
 
-    pub(crate) fn faint(self, text: &str) -> String {
+    pub fn faint(self, text: &str) -> String {
         self.paint("2", text)
     }
 
-    pub(crate) fn bad(self, text: &str) -> String {
+    pub fn bad(self, text: &str) -> String {
         self.paint("31", text)
     }
 
-    pub(crate) fn warning(self, text: &str) -> String {
+    pub fn warning(self, text: &str) -> String {
         self.paint("33", text)
     }
 
-    pub(crate) fn verdict(self, verdict: Verdict) -> String {
+    pub fn verdict(self, verdict: Verdict) -> String {
         let code = match verdict {
             Verdict::Pass => "1;32",
             Verdict::Fail | Verdict::Hang => "1;31",

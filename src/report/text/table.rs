@@ -6,14 +6,14 @@ use super::format::wrapped_strictly;
 use super::style::Style;
 
 /// The default maximum line width.
-pub(crate) const WIDTH: usize = 120;
+pub const WIDTH: usize = 120;
 
 const INDENT: &str = "  ";
 const GAP: usize = 2;
 const COLUMN_WIDTH_MIN: usize = 12;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Align {
+pub enum Align {
     /// For text.
     Left,
     /// For numbers.
@@ -21,20 +21,20 @@ pub(crate) enum Align {
 }
 
 #[derive(Debug)]
-pub(crate) struct Titled {
-    pub(crate) title: &'static str,
-    pub(crate) table: Table,
-    pub(crate) notes: Vec<String>,
+pub struct Titled {
+    pub title: &'static str,
+    pub table: Table,
+    pub notes: Vec<String>,
 }
 
 impl Titled {
-    pub(crate) fn new(title: &'static str, table: Table) -> Self {
+    pub fn new(title: &'static str, table: Table) -> Self {
         Self { title, table, notes: Vec::new() }
     }
 }
 
 #[derive(Debug)]
-pub(crate) struct Table {
+pub struct Table {
     columns: Vec<(Cow<'static, str>, Align)>,
     rows: Vec<Vec<String>>,
     width: usize,
@@ -42,7 +42,7 @@ pub(crate) struct Table {
 
 impl Table {
     /// A column whose title begins with `<` is left-aligned; the others are right-aligned.
-    pub(crate) fn new(titles: &[&'static str]) -> Self {
+    pub fn new(titles: &[&'static str]) -> Self {
         let column = |title: &&'static str| match title.strip_prefix('<') {
             Some(title) => (Cow::Borrowed(title), Align::Left),
             None => (Cow::Borrowed(*title), Align::Right),
@@ -50,43 +50,43 @@ impl Table {
         Self { columns: titles.iter().map(column).collect(), rows: Vec::new(), width: WIDTH }
     }
 
-    pub(crate) fn within(self, width: usize) -> Self {
+    pub fn within(self, width: usize) -> Self {
         Self { width, ..self }
     }
 
     /// Adds a right-aligned column with a computed title. Add all columns before the first row.
-    pub(crate) fn column(&mut self, title: String) {
+    pub fn column(&mut self, title: String) {
         self.columns.push((Cow::Owned(title), Align::Right));
     }
 
     /// Adds a row; missing cells are empty.
-    pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = String>) {
+    pub fn row(&mut self, cells: impl IntoIterator<Item = String>) {
         let mut row: Vec<String> = cells.into_iter().collect();
         row.resize(self.columns.len(), String::new());
         self.rows.push(row);
     }
 
     /// Removes the matching rows and returns their number, unless they are fewer than `min`, or all.
-    pub(crate) fn remove_rows(&mut self, is_match: impl Fn(&[String]) -> bool, min: usize) -> usize {
+    pub fn remove_rows(&mut self, is_match: impl Fn(&[String]) -> bool, min: usize) -> usize {
         let count = self.rows.iter().filter(|row| is_match(row)).count();
         if (min..self.rows.len()).contains(&count) { self.rows.extract_if(.., |row| is_match(row)).count() } else { 0 }
     }
 
-    pub(crate) fn columns(&self) -> &[(Cow<'static, str>, Align)] {
+    pub fn columns(&self) -> &[(Cow<'static, str>, Align)] {
         &self.columns
     }
 
     /// Rows in order, each with a cell per column.
-    pub(crate) fn rows(&self) -> &[Vec<String>] {
+    pub fn rows(&self) -> &[Vec<String>] {
         &self.rows
     }
 
-    pub(crate) fn used_columns(&self) -> Vec<usize> {
+    pub fn used_columns(&self) -> Vec<usize> {
         (0..self.columns.len()).filter(|at| self.rows.iter().any(|row| !row[*at].is_empty())).collect()
     }
 
     /// The table's lines, header first; empty if there are no rows.
-    pub(crate) fn lines(&self, style: Style) -> Vec<String> {
+    pub fn lines(&self, style: Style) -> Vec<String> {
         if self.rows.is_empty() {
             return Vec::new();
         }
@@ -146,7 +146,7 @@ fn length(text: &str) -> usize {
 }
 
 /// Appends a section, unless `body` is empty.
-pub(crate) fn push_section(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
+pub fn push_section(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
     if !body.is_empty() {
         lines.extend([String::new(), style.heading(title)]);
         lines.extend(body);

@@ -10,7 +10,7 @@
 
 mod error;
 mod folder;
-pub(crate) mod gate;
+pub mod gate;
 mod grouping;
 mod line;
 mod load;
@@ -30,10 +30,10 @@ pub use error::CompareError;
 pub use folder::{Opened, begun, empty_folder};
 pub use grouping::{CellOfFolders, of_cells, of_folders};
 pub use load::{Loaded, load};
-pub(crate) use load_tests::load_tests;
+pub use load_tests::load_tests;
 pub use manifest::{CellEntry, MANIFEST, Manifest, RUNS, RunEntry};
 pub use order::Role;
 pub use pace::{Pace, words as time_words};
-pub(crate) use runner::ComparisonRunner;
-pub(crate) use schedules::schedules;
+pub use runner::ComparisonRunner;
+pub use schedules::schedules;
 pub use state::{State, count_set_aside, states};

@@ -22,26 +22,26 @@ use crate::ui::colour::Tone;
 
 const ATTEMPTS: u32 = 2;
 
-pub(crate) struct ComparisonRunner<'a> {
-    pub(crate) folder: &'a Path,
-    pub(crate) manifest: &'a Manifest,
+pub struct ComparisonRunner<'a> {
+    pub folder: &'a Path,
+    pub manifest: &'a Manifest,
     /// In the manifest's order.
-    pub(crate) variants: &'a [Variant],
-    pub(crate) repeat_unusable: bool,
+    pub variants: &'a [Variant],
+    pub repeat_unusable: bool,
     /// Each run restores an existing cluster, and has its own workers.
-    pub(crate) site: Site<'a>,
-    pub(crate) permissions: Permissions,
-    pub(crate) series: &'a Series<'a>,
+    pub site: Site<'a>,
+    pub permissions: Permissions,
+    pub series: &'a Series<'a>,
 }
 
 impl ComparisonRunner<'_> {
     /// Executes all unfinished runs, unless stopped, and then removes the shared cluster.
-    pub(crate) async fn execute(&self) -> Result<(), CompareError> {
+    pub async fn execute(&self) -> Result<(), CompareError> {
         self.series.execute(self.runs()).await
     }
 
     /// On an existing cluster, no variant may put load on it if a later one would be refused.
-    pub(crate) async fn admit(&self) -> anyhow::Result<()> {
+    pub async fn admit(&self) -> anyhow::Result<()> {
         let states = states(self.folder, self.manifest)?;
         let has_runs =
             |index| self.manifest.runs.iter().zip(&states).any(|(run, state)| run.cell == index && state.is_missing(self.repeat_unusable));

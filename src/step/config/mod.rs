@@ -5,7 +5,7 @@
 
 mod dynamic;
 
-pub(crate) use self::dynamic::{Risk, risk_of};
+pub use self::dynamic::{Risk, risk_of};
 use super::node::{self, BROKER};
 use super::prelude::*;
 use crate::clock::Clock;
@@ -99,7 +99,7 @@ fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
     is_valid.then_some(PropertyChange { set, unset })
 }
 
-pub(crate) fn of_topic(topic: TopicName, change: PropertyChange) -> Operation {
+pub fn of_topic(topic: TopicName, change: PropertyChange) -> Operation {
     let call = Call::new(configure_topic, (topic.clone(), change.clone()));
     let call = call.public(Primitive::ConfigureTopic { topic: topic.clone(), change: change.clone() });
     let operation =
@@ -107,7 +107,7 @@ pub(crate) fn of_topic(topic: TopicName, change: PropertyChange) -> Operation {
     operation.details(format!("({change})")).public(Action::ConfigureTopic { topic, change })
 }
 
-pub(crate) fn of_broker(target: &Target, change: PropertyChange) -> Operation {
+pub fn of_broker(target: &Target, change: PropertyChange) -> Operation {
     let each = change.clone();
     let operation = node::each(KIND.kind(), target, &format!(": {change}"), move |broker| {
         Call::new(configure_broker, (broker, each.clone())).public(Primitive::ConfigureBroker { broker, change: each.clone() })

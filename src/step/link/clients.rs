@@ -13,7 +13,7 @@ const DROP_TIMEOUT: Duration = Duration::from_millis(300);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
-pub(crate) struct ClientLinkState {
+pub struct ClientLinkState {
     links: ClientLinks,
     /// Whether a step that targets a role, or an invalid step, may have changed the links.
     is_uncertain: bool,
@@ -24,11 +24,11 @@ pub(crate) struct ClientLinkState {
 
 impl ClientLinkState {
     /// Marks the state as uncertain, because an invalid step may have changed anything.
-    pub(crate) fn forget_all(&mut self) {
+    pub fn forget_all(&mut self) {
         self.is_uncertain = true;
     }
 
-    pub(crate) fn affects(&self, group: &str) -> bool {
+    pub fn affects(&self, group: &str) -> bool {
         self.affects_all || self.groups.iter().any(|(name, _)| name == group)
     }
 
@@ -106,7 +106,7 @@ pub(super) fn client_fault(fault: Option<&str>, arguments: &Fields<'_>, scene: &
 }
 
 /// Checks that the groups named by steps exist. `names` is `None` if a group's name was invalid.
-pub(crate) fn check_groups(scene: &mut Scene<'_>, names: Option<&[String]>) {
+pub fn check_groups(scene: &mut Scene<'_>, names: Option<&[String]>) {
     let Some(names) = names else { return };
     for (group, span) in std::mem::take(&mut scene.client_links.groups) {
         if !names.contains(&group) {
@@ -116,7 +116,7 @@ pub(crate) fn check_groups(scene: &mut Scene<'_>, names: Option<&[String]>) {
     }
 }
 
-pub(crate) fn operation(to: &Target, group: Option<String>, fault: ClientFault, lasts: Option<Duration>) -> Operation {
+pub fn operation(to: &Target, group: Option<String>, fault: ClientFault, lasts: Option<Duration>) -> Operation {
     let clients = group.as_ref().map_or("clients".to_owned(), |group| format!("clients of {group}"));
     let role = to.clone();
     let name = group.clone();

@@ -5,7 +5,7 @@
 
 mod flows;
 mod loss;
-pub(crate) mod model;
+pub mod model;
 pub(super) mod skips;
 
 use std::cmp::Reverse;

@@ -13,42 +13,42 @@ use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::course::Subject;
 use crate::record::layer_events::Layer;
 
-pub(crate) const IDLE: Reason = reason(Cause::ApplicationStalled, Layer::Delivery, None, Why::Idle);
+pub const IDLE: Reason = reason(Cause::ApplicationStalled, Layer::Delivery, None, Why::Idle);
 
 /// Periods with their reasons, the most specific first.
-pub(crate) type Periods = Vec<(Range<i64>, Reason)>;
+pub type Periods = Vec<(Range<i64>, Reason)>;
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct AppBehaviour {
-    pub(crate) topics: BTreeSet<TopicName>,
+pub struct AppBehaviour {
+    pub topics: BTreeSet<TopicName>,
     /// Periods that explain both reads and writes.
-    pub(crate) common: Periods,
-    pub(crate) of_writes: Periods,
+    pub common: Periods,
+    pub of_writes: Periods,
     /// Periods in which its group could not commit.
-    pub(crate) of_commits: Periods,
+    pub of_commits: Periods,
     /// Periods that explain one instance's writes.
-    pub(crate) of_instances: BTreeMap<u32, Periods>,
+    pub of_instances: BTreeMap<u32, Periods>,
     /// By instance: since when it has had no process, if it never had one again.
-    pub(crate) ended_us: BTreeMap<u32, i64>,
+    pub ended_us: BTreeMap<u32, i64>,
     /// The same for all of its instances.
-    pub(crate) all_ended_us: Option<i64>,
+    pub all_ended_us: Option<i64>,
     /// By topic and partition.
-    pub(crate) of_reads: BTreeMap<(String, i32), Periods>,
+    pub of_reads: BTreeMap<(String, i32), Periods>,
     /// Periods that explain only otherwise unexplained time.
-    pub(crate) while_idle: Periods,
+    pub while_idle: Periods,
     /// When it was losing connections, or had lost all contact.
-    pub(crate) lost_contact: Vec<Range<i64>>,
+    pub lost_contact: Vec<Range<i64>>,
     /// When it waited for a leader's response.
-    pub(crate) leader_waits: Periods,
+    pub leader_waits: Periods,
 }
 
 impl OutageExplainer<'_> {
-    pub(crate) fn is_application(&self, interval: &OutageInterval) -> bool {
+    pub fn is_application(&self, interval: &OutageInterval) -> bool {
         self.behaviours.contains_key(owner_of(self.intervals.groups.name(interval.pair.group)))
     }
 
     /// Whether the topic or client that a step names is that of the outage. Plans often apply the same step to several in turn.
-    pub(crate) fn targets(&self, subject: &Subject, interval: &OutageInterval) -> Option<bool> {
+    pub fn targets(&self, subject: &Subject, interval: &OutageInterval) -> Option<bool> {
         let client = owner_of(self.intervals.groups.name(interval.pair.group));
         let Some(behaviour) = self.behaviours.get(client) else {
             return Some(subject.guarded_topic()? == self.intervals.topics.name(interval.pair.topic));
@@ -97,7 +97,7 @@ impl OutageExplainer<'_> {
     }
 
     /// Whether the segment's reason is that of the outage's own partition.
-    pub(crate) fn is_blocked(&self, interval: &OutageInterval, segment: &OutageSegment) -> bool {
+    pub fn is_blocked(&self, interval: &OutageInterval, segment: &OutageSegment) -> bool {
         let needs_followers = self.needs_followers(self.intervals.groups.name(interval.pair.group));
         let is_same = |block: &OutageSegment| block.reason == segment.reason && block.clipped(segment.from_us, segment.until_us).is_some();
         self.wait(interval).is_some_and(|wait| self.blocks(wait.partition, needs_followers).iter().any(is_same))

@@ -18,7 +18,7 @@ use crate::record::layer_events::Layer;
 const CLOSED_MIN: usize = 5;
 
 impl OutageExplainer<'_> {
-    pub(crate) fn evidence(&self, group: &str) -> Rc<ClientEvidence> {
+    pub fn evidence(&self, group: &str) -> Rc<ClientEvidence> {
         let (client, mut known) = (owner_of(group), self.evidence.borrow_mut());
         if let Some(evidence) = known.get(client) {
             return Rc::clone(evidence);
@@ -27,7 +27,7 @@ impl OutageExplainer<'_> {
     }
 
     /// The segments of an application's stall that belongs to no partition.
-    pub(crate) fn explain_by_observations(&self, app: &str, stall: &Range<i64>) -> Vec<Proof> {
+    pub fn explain_by_observations(&self, app: &str, stall: &Range<i64>) -> Vec<Proof> {
         Proof::of(stall, self.observed(app, stall, None))
     }
 

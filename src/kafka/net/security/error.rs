@@ -100,7 +100,7 @@ impl HandshakeError {
     }
 
     /// Amazon MSK with IAM enforces its quota of new connections by rejecting logins. Only the message differs from a real rejection.
-    pub(crate) fn is_throttled(&self) -> bool {
+    pub fn is_throttled(&self) -> bool {
         matches!(self, Self::Denied(message) if is_connection_quota(message))
     }
 

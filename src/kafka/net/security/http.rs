@@ -16,14 +16,14 @@ use crate::kafka::net::tcp;
 const RESPONSE_MIB_MAX: usize = 1;
 
 /// TLS with the system's CAs for an `https:` URL.
-pub(crate) fn system_tls(url: &Uri) -> Result<Option<Arc<ClientConfig>>, String> {
+pub fn system_tls(url: &Uri) -> Result<Option<Arc<ClientConfig>>, String> {
     let cipher_suites = rustls::crypto::ring::DEFAULT_CIPHER_SUITES.to_vec();
     let config = || Tls { truststore: None, keys: Vec::new(), verifies_host: true, cipher_suites }.into_config();
     (url.scheme_str() == Some("https")).then(config).transpose().map_err(|error| format!("cannot be verified: {error}"))
 }
 
 /// Has no time limit. Errors read as the predicate of a sentence about the server.
-pub(crate) async fn exchange(
+pub async fn exchange(
     url: &Uri,
     tls: Option<&Arc<ClientConfig>>,
     request: hyper::http::Result<Request<Full<Bytes>>>,
@@ -31,7 +31,7 @@ pub(crate) async fn exchange(
     exchange_up_to(RESPONSE_MIB_MAX, url, tls, request).await
 }
 
-pub(crate) async fn exchange_up_to(
+pub async fn exchange_up_to(
     response_mib: usize,
     url: &Uri,
     tls: Option<&Arc<ClientConfig>>,

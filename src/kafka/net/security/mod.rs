@@ -6,7 +6,7 @@
 mod client_keys;
 mod error;
 mod files;
-pub(crate) mod http;
+pub mod http;
 mod identity;
 mod java;
 mod oauth;
@@ -33,14 +33,14 @@ use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 pub use error::{HandshakeError, SecurityError};
-pub(crate) use files::ClientFiles;
+pub use files::ClientFiles;
 pub use identity::Identity;
 pub use java::PropertiesError;
 pub use sasl::{Credentials, Mechanism};
 pub use scram::{ScramError, ScramVerifier};
 pub use secret::Secret;
-pub(crate) use server::{ServerTls, TRUSTSTORE_PASSWORD, Truststores};
-pub(crate) use session::Session;
+pub use server::{ServerTls, TRUSTSTORE_PASSWORD, Truststores};
+pub use session::Session;
 pub use stream::Stream;
 pub use tls::{ClientCertificate, TlsSettings};
 
@@ -91,52 +91,52 @@ impl Security {
     }
 
     /// The settings of the proxy, and those of its clients. The proxy handles TLS and tokens, and its clients handle passwords.
-    pub(crate) fn split(&self) -> (Self, Self) {
+    pub fn split(&self) -> (Self, Self) {
         if self.uses_oauth() {
             return (self.clone(), Self::default());
         }
         (self.without_sasl(), Self { sasl: self.sasl.clone(), ..Self::default() })
     }
 
-    pub(crate) fn without_sasl(&self) -> Self {
+    pub fn without_sasl(&self) -> Self {
         Self { sasl: None, ..self.clone() }
     }
 
-    pub(crate) fn has_sasl(&self) -> bool {
+    pub fn has_sasl(&self) -> bool {
         self.sasl.is_some()
     }
 
     /// Whether tokens come from a token endpoint, which other programs can ask too.
-    pub(crate) fn uses_token_endpoint(&self) -> bool {
+    pub fn uses_token_endpoint(&self) -> bool {
         matches!(self.sasl.as_deref(), Some(Sasl::OAuth(source)) if source.is_grant())
     }
 
     /// The TLS settings of a properties file, in a form that other Kafka clients accept.
-    pub(crate) fn stores(&self) -> Option<&TlsSettings> {
+    pub fn stores(&self) -> Option<&TlsSettings> {
         self.stores.as_deref()
     }
 
     /// False only if a properties file turns host name verification off.
-    pub(crate) fn verifies_host(&self) -> bool {
+    pub fn verifies_host(&self) -> bool {
         self.stores().is_none_or(|stores| stores.verifies_host)
     }
 
-    pub(crate) fn source(&self) -> Option<&ClientFiles> {
+    pub fn source(&self) -> Option<&ClientFiles> {
         self.source.as_deref()
     }
 
     /// The user and password, unless there is no SASL or it uses OAuth.
-    pub(crate) fn credentials(&self) -> Option<&Credentials> {
+    pub fn credentials(&self) -> Option<&Credentials> {
         if let Some(Sasl::Password(credentials, _)) = self.sasl.as_deref() { Some(credentials) } else { None }
     }
 
     /// The user that Kafka's default principal builder gives a connection. `None`: a token or a certificate decides that.
-    pub(crate) fn principal(&self) -> Option<&str> {
+    pub fn principal(&self) -> Option<&str> {
         let has_certificate = self.tls.as_ref().is_some_and(|tls| tls.client_auth_cert_resolver.has_certs());
         if self.has_sasl() { Some(&self.credentials()?.user) } else { (!has_certificate).then_some("ANONYMOUS") }
     }
 
-    pub(crate) fn uses_oauth(&self) -> bool {
+    pub fn uses_oauth(&self) -> bool {
         matches!(self.sasl.as_deref(), Some(Sasl::OAuth(_)))
     }
 
@@ -161,7 +161,7 @@ impl Security {
     }
 
     /// Like `secure`, but returns the SASL session if the broker limits its lifetime.
-    pub(crate) async fn open<S: AsyncRead + AsyncWrite + Unpin>(
+    pub async fn open<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         stream: S,
         host: &str,
@@ -177,7 +177,7 @@ impl Security {
 
     /// Fetches the OAuth token, if one is needed, so that a slow token endpoint is not mistaken for a slow broker. A failure is cached, and
     /// reported by the connections that follow. Returns false if they will fail for that reason.
-    pub(crate) async fn prefetch_token(&self) -> bool {
+    pub async fn prefetch_token(&self) -> bool {
         match self.sasl.as_deref() {
             Some(Sasl::OAuth(source)) => source.first_message().await.is_ok(),
             _ => true,
@@ -198,6 +198,6 @@ async fn connect_tls<S: AsyncRead + AsyncWrite + Unpin>(
 }
 
 /// Whether an invalid frame length is the start of a TLS alert, which means that plaintext was sent to a TLS listener.
-pub(crate) fn looks_like_tls(error: &WireError) -> bool {
+pub fn looks_like_tls(error: &WireError) -> bool {
     matches!(error, WireError::FrameLength(length) if length >> 16 == 0x1503)
 }

@@ -17,7 +17,7 @@ pub enum Stream<S> {
 }
 
 impl<S> Stream<S> {
-    pub(crate) fn socket(&self) -> &S {
+    pub fn socket(&self) -> &S {
         match self {
             Self::Plain(stream) => stream,
             Self::Tls(stream) => stream.get_ref().0,

@@ -23,7 +23,7 @@ pub struct Image {
     topics: BTreeMap<TopicId, Topic>,
     /// Topic IDs by name. Invariant: it holds the same topics as `topics`.
     ids: BTreeMap<TopicName, TopicId>,
-    pub(crate) brokers: BTreeMap<BrokerId, Broker>,
+    pub brokers: BTreeMap<BrokerId, Broker>,
     features: BTreeMap<String, i16>,
     configs: BTreeMap<ConfigResource, BTreeMap<String, String>>,
     /// The image before the open transaction, if there is one.

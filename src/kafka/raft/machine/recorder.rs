@@ -8,7 +8,7 @@ use crate::kafka::raft::image::{Change, Image};
 use crate::kafka::raft::{ImageReason, LogEntry, TailEvent, TailObserver, TailRecord};
 
 #[derive(Debug, Default)]
-pub(crate) struct EventRecorder(Mutex<Recorded>);
+pub struct EventRecorder(Mutex<Recorded>);
 
 #[derive(Debug, Default)]
 struct Recorded {
@@ -91,21 +91,21 @@ impl Recorded {
 
 impl EventRecorder {
     /// Takes the lines recorded since the last call.
-    pub(crate) fn lines(&self) -> Vec<String> {
+    pub fn lines(&self) -> Vec<String> {
         std::mem::take(&mut self.0.lock().unwrap().lines)
     }
 
     /// The reported records that were not truncated.
-    pub(crate) fn records(&self) -> Vec<TailRecord> {
+    pub fn records(&self) -> Vec<TailRecord> {
         self.0.lock().unwrap().records.values().cloned().collect()
     }
 
     /// The last reported image, with later records applied.
-    pub(crate) fn image(&self) -> Image {
+    pub fn image(&self) -> Image {
         self.0.lock().unwrap().image.clone()
     }
 
-    pub(crate) fn committed(&self) -> i64 {
+    pub fn committed(&self) -> i64 {
         self.0.lock().unwrap().committed
     }
 }

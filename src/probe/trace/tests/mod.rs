@@ -4,13 +4,13 @@ mod addresses;
 mod causes;
 mod controllers;
 mod differences;
-pub(crate) mod fixture;
+pub mod fixture;
 mod foreign;
 mod live;
 mod log;
 mod partitions;
 mod remedies;
-pub(crate) mod zookeeper;
+pub mod zookeeper;
 
 use super::diagnosis::{Cause, Outcome};
 use super::observation::Observation;

@@ -15,7 +15,7 @@ fn with_znodes(observation: Observation, reading: Result<Metadata, ReadError>) -
     TraceRound::new(observation, Some(Znodes { ensemble, before: after.clone().ok(), after }))
 }
 
-pub(crate) fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut Observation)) -> TraceRound {
+pub fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut Observation)) -> TraceRound {
     let mut observation = healthy();
     no_quorum(&mut observation, &[1, 2, 3], FailureKind::Unsupported);
     for cluster in observation.voices.iter_mut().flat_map(|responses| &mut responses.cluster) {

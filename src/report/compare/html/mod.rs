@@ -66,11 +66,7 @@ pub fn page(content: Content<'_>) -> Result<String, serde_json::Error> {
 }
 
 /// `load_tests` has the curves of one run of each variant.
-pub(crate) fn page_with_alerts(
-    content: Content<'_>,
-    alerts: &[String],
-    load_tests: &[(String, Curves)],
-) -> Result<String, serde_json::Error> {
+pub fn page_with_alerts(content: Content<'_>, alerts: &[String], load_tests: &[(String, Curves)]) -> Result<String, serde_json::Error> {
     let page = HtmlPage {
         title: format!("{}: comparison", heading(content)),
         version: env!("CARGO_PKG_VERSION"),

@@ -80,7 +80,7 @@ pub struct RunEntry {
 
 impl Manifest {
     /// The manifest of a new comparison. `seed` determines the run order and defaults to the plan's seed.
-    pub(crate) fn of(plan: &Scenario, changes: &[Change], repeats: u32, seed: Option<u64>, variants: &[Variant]) -> Self {
+    pub fn of(plan: &Scenario, changes: &[Change], repeats: u32, seed: Option<u64>, variants: &[Variant]) -> Self {
         let seed = seed.unwrap_or(plan.seed);
         let run = |slot: Slot| {
             let name = &variants[slot.variant].name;
@@ -145,14 +145,14 @@ impl Manifest {
     }
 
     /// This manifest with the node commands of one of these texts in its plan, if that gives the plan that it was started with.
-    pub(crate) fn with_node_commands(&self, sources: impl IntoIterator<Item = String>) -> Self {
+    pub fn with_node_commands(&self, sources: impl IntoIterator<Item = String>) -> Self {
         let is_original = |text: &String| plan::read(&self.plan_path, text).is_ok_and(|read| read.plan.source.sha256 == self.plan_sha256);
         let restored = sources.into_iter().filter_map(|source| secret::restore_node_commands(&self.plan_text, &source)).find(is_original);
         Self { plan_text: restored.unwrap_or_else(|| self.plan_text.clone()), ..self.clone() }
     }
 
     /// Rebuilds the variants from the stored plan. Fails if the plan was changed, or if this version would vary it differently.
-    pub(crate) fn variants(&self, folder: &Path) -> Result<Vec<Variant>, CompareError> {
+    pub fn variants(&self, folder: &Path) -> Result<Vec<Variant>, CompareError> {
         let variants = vary::stored_variants(&self.plan_path, &self.plan_text, &self.changes)?;
         let base = plan::read(&self.plan_path, &self.plan_text).map_err(VaryError::from)?.plan;
         if base.source.sha256 != self.plan_sha256 {
@@ -170,7 +170,7 @@ impl Manifest {
     }
 
     /// The variants to resume with: as the first release built them if their hashes match the stored ones, otherwise `cells`.
-    pub(crate) fn variants_for_resume(&self, plan: &Scenario, changes: &[Change], variants: Vec<Variant>) -> Vec<Variant> {
+    pub fn variants_for_resume(&self, plan: &Scenario, changes: &[Change], variants: Vec<Variant>) -> Vec<Variant> {
         let hashes = || self.cells.iter().map(|variant| &variant.plan_sha256);
         let are_stored = |variants: &Vec<Variant>| hashes().eq(variants.iter().map(|variant| &variant.checked.plan.source.sha256));
         if are_stored(&variants) {
