@@ -12,7 +12,7 @@ use kafka_chaos::clock::Moment;
 use kafka_chaos::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicName};
 use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::core::metadata::{Accepted, MetadataMachine, UpdateRequest};
-use kafka_chaos::kafka::wire::messages::{MetadataAnswer, PartitionAnswer, TopicAnswer};
+use kafka_chaos::kafka::wire::producer_messages::{DecodedMetadata, DecodedPartition, DecodedTopic};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
@@ -21,8 +21,8 @@ use support::cluster::{PARTITIONS_PER_TOPIC, nodes, topic_sizes};
 const PARTITIONS: [i32; 5] = [10, 100, 1_000, 10_000, 100_000];
 const NOW: Moment = Moment(86_400_000_000);
 
-fn response(topics: impl Iterator<Item = (TopicName, i32)>) -> MetadataAnswer {
-    let partition = |index: i32| PartitionAnswer {
+fn response(topics: impl Iterator<Item = (TopicName, i32)>) -> DecodedMetadata {
+    let partition = |index: i32| DecodedPartition {
         error: None,
         index: PartitionIndex(index),
         leader: Some(BrokerId(index % 3 + 1)),
@@ -31,14 +31,14 @@ fn response(topics: impl Iterator<Item = (TopicName, i32)>) -> MetadataAnswer {
         isr: (1..=3).map(BrokerId).collect(),
         offline: Vec::new(),
     };
-    let topic = |(name, partitions)| TopicAnswer {
+    let topic = |(name, partitions)| DecodedTopic {
         error: None,
         name,
         id: None,
         internal: false,
         partitions: (0..partitions).map(partition).collect(),
     };
-    MetadataAnswer { version: 12, brokers: nodes(), topics: topics.map(topic).collect(), ..MetadataAnswer::default() }
+    DecodedMetadata { version: 12, brokers: nodes(), topics: topics.map(topic).collect(), ..DecodedMetadata::default() }
 }
 
 /// Returns a metadata state machine that knows `partitions` partitions, its full update request and its random number generator.

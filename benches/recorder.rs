@@ -14,8 +14,8 @@ use kafka_chaos::clock::Moment;
 use kafka_chaos::engine::recorder::{ClientRecorder, GroupRecorder, mark};
 use kafka_chaos::ids::{PartitionIndex, ProducerIndex, TopicName};
 use kafka_chaos::kafka::event::{BatchDelivery, ClientObserver, Outcome, RecordTag};
-use kafka_chaos::plan::model::ProducerGroup;
-use kafka_chaos::record::sink::{self, FactSource};
+use kafka_chaos::model::ProducerSpec;
+use kafka_chaos::record::channel::{self, EventSource};
 
 /// The number of records in a large batch.
 const RECORDS_MAX: u64 = 9_000;
@@ -29,13 +29,13 @@ const SERVICE_US: u64 = 2_500;
 /// The capacity of the event channel, which this benchmark never reads.
 const EVENTS_MAX: usize = 1_024;
 
-fn group() -> ProducerGroup {
+fn group() -> ProducerSpec {
     let text = "name = 'bench'\n[[topic]]\nname = 'orders'\npartitions = 6\nreplication = 1\n[[producers]]\nname = 'native'\ntopics = ['orders']\nrate = 'max'\n";
-    kafka_chaos::plan::parse("bench", text).unwrap().plan.producers.remove(0)
+    kafka_chaos::plan::read("bench", text).unwrap().plan.producers.remove(0)
 }
 
-fn recorders() -> (Arc<GroupRecorder>, ClientRecorder, FactSource) {
-    let (events, source) = sink::channel(Moment(0), 0, EVENTS_MAX);
+fn recorders() -> (Arc<GroupRecorder>, ClientRecorder, EventSource) {
+    let (events, source) = channel::channel(Moment(0), 0, EVENTS_MAX);
     let group = Arc::new(GroupRecorder::native(&group(), events, Arc::new(Ledger::new(u64::MAX))));
     let client = ClientRecorder::new(Arc::clone(&group), ProducerIndex(0), 1, Moment(0));
     (group, client, source)

@@ -6,7 +6,7 @@ use kafka_chaos::kafka::raft::image::Image;
 use kafka_chaos::kafka::raft::record::{ControlRecord, MetadataRecord};
 use kafka_chaos::kafka::wire::frame::{FrameReader, decode_response};
 use kafka_chaos::kafka::wire::log::next_batch;
-use kafka_chaos::kafka::wire::messages::{decode_api_versions, decode_metadata, decode_produce};
+use kafka_chaos::kafka::wire::producer_messages::{decode_api_versions, decode_metadata, decode_produce};
 use kafka_protocol::messages::{
     CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeClusterRequest, DescribeQuorumRequest, FetchRequest,
     FetchSnapshotRequest, InitProducerIdRequest, ListOffsetsRequest,

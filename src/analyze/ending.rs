@@ -1,8 +1,8 @@
 //! When a run ended, and why if that was early.
 
-use crate::compat::stored;
 use crate::record::course::{EndCause, RunEvent};
 use crate::record::event::{Event, TimedEvent};
+use crate::record::migrate;
 
 #[derive(Clone, Debug, Default)]
 pub(super) enum Ending {
@@ -21,7 +21,7 @@ impl Ending {
         if let Some(RunEvent::Stopped { cause }) = RunEvent::of(&timed.fact) {
             *self = Self::Stopping(*cause);
         } else if let Event::RunEnded { interrupted } = &timed.fact {
-            let cause = |text: &str| if let Self::Stopping(cause) = *self { cause } else { stored::end_cause(text) };
+            let cause = |text: &str| if let Self::Stopping(cause) = *self { cause } else { migrate::end_cause(text) };
             *self = Self::Ended { time_us: timed.time_us, early: interrupted.as_ref().map(|text| (cause(text), text.clone())) };
         }
     }

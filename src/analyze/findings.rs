@@ -25,7 +25,6 @@ use crate::analyze::layers::results::{LayerFinding, ProbeFinding};
 use crate::analyze::load_test::model::{Backlog, LoadTest, Overload};
 use crate::analyze::metrics::traffic::Traffic;
 pub use crate::analyze::outage::OutageMetrics;
-pub use crate::analyze::outage::OutageMetrics as OutageFigures;
 use crate::analyze::problems::Problem;
 use crate::analyze::spread::Spread;
 use crate::analyze::storm::findings::StormFinding;

@@ -62,8 +62,6 @@ mod warnings;
 mod window;
 pub mod workers;
 
-pub use crate::compat::metric::expectation_fact;
-pub use crate::compat::paths::figures;
 pub use expect::expected;
 pub use load::P99_COUNT_MIN;
 pub use outage::ABOVE_BASELINE_US;

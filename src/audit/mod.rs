@@ -27,8 +27,6 @@ pub mod service;
 #[cfg(test)]
 mod tests;
 
-pub use crate::compat::paths::facts;
-
 pub use check::{PartitionCheck, PartitionFindings};
 pub use ledger::{Index, Ledger, Outcomes, PairOutcomes, ProducerEntry};
 pub use sequences::Sequences;

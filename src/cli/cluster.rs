@@ -185,7 +185,7 @@ fn spec_of(args: &UpArgs) -> Result<ClusterConfig, PlanError> {
         },
         ..ClusterConfig::default()
     };
-    crate::compat::cluster::decode(args.config.iter().cloned().collect_tree(), &mut spec);
+    crate::model::cluster::stored::decode(args.config.iter().cloned().collect_tree(), &mut spec);
     Ok(spec)
 }
 

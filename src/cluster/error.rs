@@ -8,7 +8,6 @@ use crate::ids::BrokerId;
 
 /// A cluster error. It is an environment error (exit code 3) unless the variant says otherwise.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ClusterError {
     /// The cluster has no such node.
     #[error("the cluster has no node {0}")]
@@ -226,7 +225,6 @@ pub enum ClusterError {
     Unsupported(String),
     /// A cluster that chaos did not start cannot be reached, used or restored.
     #[error("{reason}")]
-    #[non_exhaustive]
     Existing {
         /// What happened, and what to do.
         reason: String,

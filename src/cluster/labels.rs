@@ -13,9 +13,7 @@ use super::owner::{Owner, Place};
 use crate::clock::Clock;
 use crate::digits::hex;
 use crate::ids::BrokerId;
-use crate::model::{ClusterConfig, Layout, NetworkMode};
-
-pub use crate::compat::cluster::spec_digest;
+use crate::model::{ClusterConfig, Layout, Login, NetworkMode, PasswordSource, SecuritySpec};
 
 /// The run ID, on every container and network.
 pub const RUN: &str = "io.kafka-chaos.run";
@@ -126,12 +124,39 @@ impl fmt::Display for RunId {
 /// Digest of the settings that define a cluster. Include a new setting only when it is set, so that kept clusters still match.
 pub fn digest(spec: &ClusterConfig, request_log: bool) -> String {
     let ClusterConfig { kafka, layout, memory_bytes, heap_bytes, network, joining, links, disk, security, .. } = spec;
-    let config = crate::compat::cluster::encode(spec);
+    let config = crate::model::cluster::stored::encode(spec);
+    // These texts are a stored format, which must not follow the names in the code.
+    let layout = match layout {
+        Layout::Combined { nodes } => format!("Combined {{ nodes: {nodes} }}"),
+        Layout::Dedicated { brokers, controllers } => format!("Dedicated {{ brokers: {brokers}, controllers: {controllers} }}"),
+    };
+    let network = match network {
+        NetworkMode::Bridge => "Bridge",
+        NetworkMode::Host => "Host",
+    };
+    let links = format!("LinkNeeds {{ nodes: {}, clients: {} }}", links.nodes, links.clients);
+    let disk = optional(disk.map(|disk| format!("SmallDisk {{ broker: BrokerId({}), size_bytes: {} }}", disk.broker, disk.size_bytes)));
+    let security = optional(security.as_ref().map(security_text));
     // The leading version distinguishes clusters that were built differently from the same configuration.
-    let text = format!(
-        "3 {kafka} {layout:?} {config:?} {memory_bytes} {heap_bytes} {network:?} {joining} {links:?} {disk:?} {security:?} {request_log}"
-    );
+    let text =
+        format!("3 {kafka} {layout} {config:?} {memory_bytes} {heap_bytes} {network} {joining} {links} {disk} {security} {request_log}");
     hex(&Sha256::digest(text.as_bytes())[..8])
+}
+
+fn security_text(SecuritySpec { tls, login, valid }: &SecuritySpec) -> String {
+    let login = optional(login.as_ref().map(|Login { mechanism, user, password }| {
+        let password = match password {
+            PasswordSource::MadeUp => "MadeUp".to_owned(),
+            PasswordSource::Env(name) => format!("Env({name:?})"),
+            PasswordSource::File(path) => format!("File({path:?})"),
+        };
+        format!("Login {{ mechanism: {mechanism:?}, user: {user:?}, password: {password} }}")
+    }));
+    format!("SecuritySpec {{ tls: {tls}, login: {login}, valid: {valid:?} }}")
+}
+
+fn optional(text: Option<String>) -> String {
+    text.map_or_else(|| "None".to_owned(), |text| format!("Some({text})"))
 }
 
 /// Describes a layout for `chaos cluster status`.

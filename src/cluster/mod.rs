@@ -48,8 +48,6 @@ mod subnet;
 pub mod temporary;
 mod zookeeper;
 
-pub use crate::compat::paths::relay;
-
 pub use docker::{DockerCluster, RequestCounts, SavedLog, SavedLogs, UpOptions};
 pub use error::ClusterError;
 pub use guest::GuestHost;
@@ -57,7 +55,6 @@ pub use labels::RunId;
 pub use limits::Limits;
 pub use progress::{Progress, ProgressFn};
 pub use properties::ports_needed;
-pub use proxy::{LinkProxy as Relay, PROBE_CLIENT_SUFFIX as LOOKER};
 pub use proxy::{LinkProxy, PROBE_CLIENT_SUFFIX};
 pub use security::{Access, AccessParts};
 
@@ -157,7 +154,6 @@ pub struct NodeUsage {
 
 /// How a node differs from the one that it replaces. It keeps its ID and properties.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Replacement {
     /// `None`: the same image.
     pub release: Option<Release>,

@@ -10,7 +10,6 @@ pub type ProgressFn = dyn Fn(Progress) + Send + Sync;
 
 /// A step of a cluster's start.
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
-#[non_exhaustive]
 pub enum Progress {
     /// Clusters whose owner is dead were removed first.
     #[display("removed orphaned resources: {}", runs.join(", "))]

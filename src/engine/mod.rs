@@ -145,7 +145,6 @@ pub trait GroupHandle: Debug + Send + Sync {
 
 /// Why a group could not be started. Always the plan's fault (exit code 2) unless a variant says otherwise.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum EngineError {
     /// The client rejected the group's configuration.
     #[error("producers `{group}`: {source}")]
@@ -201,7 +200,6 @@ pub enum EngineError {
     },
     /// A consumer group was rejected or did not form.
     #[error("consumer group `{group}`: {reason}")]
-    #[non_exhaustive]
     ConsumerGroup {
         /// Its name.
         group: String,
@@ -212,7 +210,6 @@ pub enum EngineError {
     },
     /// An application, or the proxy of a group, cannot be started.
     #[error("`{app}`: {reason}")]
-    #[non_exhaustive]
     App {
         /// Its name.
         app: String,

@@ -1,63 +1,51 @@
 //! Tracks active faults so that they can be undone, in reverse order, when a run ends early.
 //!
-//! Undoing calls the container engine, so it cannot happen in `drop`: the owner of the [`Guards`] must call [`Guards::heal_all`] on every
+//! Undoing calls the container engine, so it cannot happen in `drop`: the owner of the [`Guards`] must call [`Guards::undo_all`] on every
 //! exit path. Containers that are kept are fully restored. Those about to be removed are only unpaused, because a paused process does not
 //! react to `stop`.
 
-use std::any::Any;
-use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::future::BoxFuture;
 
 use crate::clock::Clock;
 use crate::cluster::{Cluster, ClusterError};
-use crate::ids::BrokerId;
-use crate::kafka::admin::{AdminError, ConfigChange};
+use crate::ids::{BrokerId, TopicName};
+use crate::kafka::admin::{Acl, AdminError, ConfigChange};
 
-/// An action that undoes a fault.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Heal {
-    /// Resume a paused node.
+/// Identifies an action that undoes a fault. Its text completes "cannot".
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+pub enum UndoKey {
+    #[display("unpause node {_0}")]
     Unpause(BrokerId),
-    /// Start a node that was killed or stopped.
+    #[display("start node {_0}")]
     Start(BrokerId),
-    /// Reconnect a node to its network.
+    #[display("connect node {_0}")]
     Connect(BrokerId),
-    /// Remove all faults from the links between clients and brokers.
+    #[display("restore the links of the clients")]
     ClientLinks,
-    /// Restore a node's resource limits.
+    #[display("restore the links between brokers")]
+    ReplicationLinks,
+    #[display("restore the link from node {from} to node {to}")]
+    Link { from: BrokerId, to: BrokerId },
+    #[display("restore the limits of node {_0}")]
     Limits(BrokerId),
-    /// Restore a broker's configuration.
-    Properties {
-        /// The broker to reconfigure.
-        broker: BrokerId,
-        /// The change that restores the previous values.
-        back: ConfigChange,
-    },
-    /// Restore the link from one node to another.
-    MendLink {
-        /// The sending node.
-        from: BrokerId,
-        /// The receiving node.
-        to: BrokerId,
-    },
-}
-
-/// A fault that could not be undone.
-#[derive(Debug, thiserror::Error)]
-#[error("{heal:?} failed: {source}")]
-pub struct HealError {
-    /// The action that failed.
-    pub heal: Heal,
-    /// Why it failed.
-    pub source: HealFailure,
+    #[display("lift the disk limit of node {_0}")]
+    DiskLimit(BrokerId),
+    /// `back` restores the previous values.
+    #[display("restore the properties of broker {broker}")]
+    Properties { broker: BrokerId, back: ConfigChange },
+    #[display("remove the quotas")]
+    Quotas,
+    #[display("remove the throttle of {_0}")]
+    Throttle(TopicName),
+    #[display("delete the ACL {:?} {:?} of {} on the {:?} {}", _0.permission, _0.operation, _0.principal, _0.resource, _0.name)]
+    Acl(Acl),
 }
 
 /// Why a fault could not be undone.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum HealFailure {
+pub enum UndoError {
     /// The container engine failed.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
@@ -66,47 +54,26 @@ pub enum HealFailure {
     Admin(#[from] AdminError),
 }
 
-type UndoFuture<'a> = BoxFuture<'a, Result<(), HealFailure>>;
+type UndoFuture<'a> = BoxFuture<'a, Result<(), UndoError>>;
 type UndoCall = dyn for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + Send + Sync;
 
-#[derive(Clone, derive_more::Debug)]
-#[debug("{name}")]
+#[derive(Clone, derive_more::Debug, derive_more::Display)]
+#[debug("{key:?}")]
+#[display("{key}")]
 pub struct Undo {
-    name: String,
-    public: Option<Heal>,
+    key: UndoKey,
     before_teardown: bool,
     call: Arc<UndoCall>,
 }
 
 impl Undo {
-    /// The debug form of `key` identifies it. Unless it is a [`Heal`], it is text that describes the action.
-    /// The public methods of [`Guards`] list the keys that are a [`Heal`].
-    pub fn new(
-        key: &(impl Any + fmt::Debug),
-        call: impl for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + Send + Sync + 'static,
-    ) -> Self {
-        Self { name: format!("{key:?}"), public: (key as &dyn Any).downcast_ref().cloned(), before_teardown: false, call: Arc::new(call) }
+    pub fn new(key: UndoKey, call: impl for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + Send + Sync + 'static) -> Self {
+        Self { key, before_teardown: false, call: Arc::new(call) }
     }
 
     /// Also runs if the cluster is about to be removed.
     pub fn before_teardown(self) -> Self {
         Self { before_teardown: true, ..self }
-    }
-}
-
-/// Completes "cannot".
-impl fmt::Display for Undo {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.public {
-            Some(Heal::Unpause(node)) => write!(f, "unpause node {node}"),
-            Some(Heal::Start(node)) => write!(f, "start node {node}"),
-            Some(Heal::Connect(node)) => write!(f, "connect node {node}"),
-            Some(Heal::ClientLinks) => f.write_str("restore the links of the clients"),
-            Some(Heal::Limits(node)) => write!(f, "restore the limits of node {node}"),
-            Some(Heal::Properties { broker, .. }) => write!(f, "restore the properties of broker {broker}"),
-            Some(Heal::MendLink { from, to }) => write!(f, "restore the link from node {from} to node {to}"),
-            None => f.write_str(self.name.trim_matches('"')),
-        }
     }
 }
 
@@ -120,20 +87,14 @@ pub struct Guards {
 
 impl Guards {
     /// The actions that would undo the active faults, latest fault first.
-    #[must_use]
-    pub fn in_force(&self) -> Vec<Heal> {
-        self.lock().iter().rev().filter_map(|undo| undo.public.clone()).collect()
+    #[cfg(test)]
+    pub fn in_force(&self) -> Vec<UndoKey> {
+        self.lock().iter().rev().map(|undo| undo.key.clone()).collect()
     }
 
-    /// Undoes the active faults, latest first. Unless the cluster `is_kept`, only pauses are undone. Continues after a failure, forgets all
-    /// faults and returns the failures.
-    pub async fn heal_all(&self, cluster: &dyn Cluster, clock: &Clock, is_kept: bool) -> Vec<HealError> {
-        let failed = self.undo_all(cluster, clock, is_kept).await;
-        failed.into_iter().filter_map(|(undo, source)| Some(HealError { heal: undo.public?, source })).collect()
-    }
-
-    /// Like [`Self::heal_all`], but also returns the failures that have no `Heal`.
-    pub async fn undo_all(&self, cluster: &dyn Cluster, clock: &Clock, is_kept: bool) -> Vec<(Undo, HealFailure)> {
+    /// Undoes the active faults, latest first. Unless the cluster `is_kept`, only those that would hinder its teardown are undone.
+    /// Continues after a failure, forgets all faults and returns the failures.
+    pub async fn undo_all(&self, cluster: &dyn Cluster, clock: &Clock, is_kept: bool) -> Vec<(Undo, UndoError)> {
         let _one_at_a_time = self.undoing.lock().await;
         let mut failed = Vec::new();
         // Release each fault only after undoing it, so that a cancelled caller can call again and resume.
@@ -153,7 +114,7 @@ impl Guards {
 
     /// Forgets a fault that is no longer active.
     pub fn release(&self, undo: &Undo) {
-        self.lock().retain(|held| held.name != undo.name);
+        self.lock().retain(|held| held.key != undo.key);
     }
 
     fn latest(&self) -> Option<Undo> {

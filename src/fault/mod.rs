@@ -22,13 +22,11 @@ pub mod target;
 
 #[cfg(test)]
 pub mod fake;
-#[cfg(test)]
-mod tests;
 
-pub use crate::compat::fault::{FailedStep, StepEvent, StepInfo, StepSink, StepsSummary, What};
-pub use crate::compat::primitive::{NodeAct, Primitive};
 pub use event::{Outcome, Scope};
-pub use guard::{Guards, Heal, HealError, HealFailure};
+pub use guard::{Guards, UndoError, UndoKey};
+#[cfg(test)]
+pub use runner::StepResults;
 pub use runner::StepRunner;
 pub use target::ResolvedNode;
 

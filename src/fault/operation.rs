@@ -1,7 +1,6 @@
 //! A checked step, in the form that `plan` and `fault` use without knowing its kind.
 
 use std::fmt::{Debug, Display};
-use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,17 +9,12 @@ use futures_util::future::{BoxFuture, FutureExt};
 use super::footprint::{Change, Footprint};
 use super::{Attempt, Confirmed};
 use crate::cluster::runtime::Capability;
-use crate::compat::mirror::{Action, Primitive};
 use crate::fault::target::TargetError;
 use crate::ids::BrokerId;
 use crate::model::{PropertyChange, StepDuration, Target, TopicSpec, Usage};
 use crate::record::course::{Effect, NodeEffect, Subject};
 
-/// The auto traits of the public `Schedule`, which holds operations.
-pub trait ThreadSafe: Send + Sync + RefUnwindSafe + 'static {}
-impl<T: Send + Sync + RefUnwindSafe + 'static> ThreadSafe for T {}
-
-type Function<A, R> = Arc<dyn Fn(A) -> R + Send + Sync + RefUnwindSafe>;
+type Function<A, R> = Arc<dyn Fn(A) -> R + Send + Sync>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StepKind {
@@ -65,8 +59,6 @@ pub struct Operation {
     /// A no-op neither fails the run nor drops the later steps.
     pub may_change_nothing: bool,
     pub work: Work,
-    /// Its form in `Plan::steps`, if `Action` can express it.
-    pub public: Option<Action>,
 }
 
 #[derive(Clone)]
@@ -99,8 +91,6 @@ pub struct Part {
 #[derive(Clone)]
 pub struct Call {
     pub perform: Function<Attempt, BoxFuture<'static, Confirmed>>,
-    /// Its form in `Schedule::next`, if `Primitive` can express it.
-    pub public: Option<Primitive>,
 }
 
 impl Operation {
@@ -123,7 +113,6 @@ impl Operation {
             only_if: None,
             may_change_nothing: false,
             work,
-            public: None,
         }
     }
 
@@ -170,10 +159,6 @@ impl Operation {
     pub fn takes(self, length: StepDuration) -> Self {
         Self { length: Arc::new(move |_| length), ..self }
     }
-
-    pub fn public(self, action: impl Into<Option<Action>>) -> Self {
-        Self { public: action.into(), ..self }
-    }
 }
 
 impl Work {
@@ -185,15 +170,11 @@ impl Work {
 }
 
 impl Call {
-    pub fn new<A: Clone + ThreadSafe, F>(perform: fn(Attempt, A) -> F, arguments: A) -> Self
+    pub fn new<A: Clone + Send + Sync + 'static, F>(perform: fn(Attempt, A) -> F, arguments: A) -> Self
     where
         F: Future<Output = Confirmed> + Send + 'static,
     {
-        Self { perform: Arc::new(move |attempt| perform(attempt, arguments.clone()).boxed()), public: None }
-    }
-
-    pub fn public(self, primitive: impl Into<Option<Primitive>>) -> Self {
-        Self { public: primitive.into(), ..self }
+        Self { perform: Arc::new(move |attempt| perform(attempt, arguments.clone()).boxed()) }
     }
 }
 

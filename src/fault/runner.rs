@@ -70,7 +70,8 @@ pub struct StepResults {
 
 impl StepRunner {
     /// `seed` is the plan's.
-    pub fn of(cluster: Arc<dyn Cluster>, clock: Clock, seed: u64, guards: Arc<Guards>, observer: Arc<dyn StepObserver>) -> Self {
+    #[cfg(test)]
+    pub fn new(cluster: Arc<dyn Cluster>, clock: Clock, seed: u64, guards: Arc<Guards>, observer: Arc<dyn StepObserver>) -> Self {
         Self::build(cluster, None, clock, seed, guards, observer)
     }
 
@@ -136,11 +137,11 @@ impl StepRunner {
     }
 
     /// Runs steps, whose times count from `zero`, until all are finished. After the first failure, no more start.
-    pub async fn run_timed(&self, steps: &[Timed], zero: Moment) -> StepResults {
+    pub async fn run(&self, steps: &[Timed], zero: Moment) -> StepResults {
         let brokers = self.context.injector.cluster.nodes().iter().filter(|node| node.is_broker);
         let (joiners, brokers): (Vec<&Node>, Vec<&Node>) = brokers.partition(|node| node.joins_later);
         let ids = |nodes: Vec<&Node>| nodes.into_iter().map(|node| node.id).collect();
-        let mut event_loop = EventLoop::new(self.context.clone(), Schedule::of(steps, ids(brokers), ids(joiners), zero), self.seed);
+        let mut event_loop = EventLoop::new(self.context.clone(), Schedule::new(steps, ids(brokers), ids(joiners), zero), self.seed);
         while event_loop.advance().await {}
         event_loop.summary.dropped = event_loop.schedule.dropped();
         event_loop.summary
@@ -168,7 +169,7 @@ impl EventLoop {
     /// Executes the schedule's next instruction. Returns false when all steps are done.
     async fn advance(&mut self) -> bool {
         let Injector { clock, members, .. } = &self.context.injector;
-        match self.schedule.next_instruction_with(clock.now(), &|usage| members.is_used(usage)) {
+        match self.schedule.next(clock.now(), &|usage| members.is_used(usage)) {
             Instruction::Fire(step, call, nodes) => {
                 self.tasks.spawn(self.context.clone().perform(step, call, nodes, self.reporter.clone()));
             }

@@ -9,8 +9,6 @@ use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::{ClusterView, PartitionView};
 use crate::model::{Rack, Target};
 
-pub use crate::compat::target::resolve;
-
 /// A snapshot of the cluster just before a step fires.
 #[derive(Clone, Debug, Default)]
 pub struct Sight {
@@ -39,7 +37,6 @@ pub struct ResolvedNode {
 
 /// Why a target resolves to no node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum TargetError {
     /// No node has this id.
     #[error("node {0} does not exist")]

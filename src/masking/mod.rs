@@ -99,7 +99,7 @@ impl<'de> Deserialize<'de> for Masked {
     }
 }
 
-/// Deserializes a released field that can quote such text, but has to remain a `String`.
+/// Deserializes a `String` field that can quote such text.
 pub fn read_masked<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
     Masked::deserialize(from).map(String::from)
 }

@@ -1,5 +1,7 @@
 //! The `[cluster]` section, and what the plan's steps require of the cluster.
 
+pub mod stored;
+
 use std::collections::BTreeMap;
 use std::fmt;
 

@@ -3,7 +3,7 @@
 mod apps;
 mod bootstrap;
 mod client_links;
-mod cluster;
+pub mod cluster;
 mod consumers;
 mod content;
 pub mod describe;

@@ -27,7 +27,6 @@ const RATE_UNITS: [(&str, f64); 4] = [("s", 1.0), ("sec", 1.0), ("min", 60.0), (
 
 /// Why a text cannot be parsed as a duration, rate or size.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum UnitError {
     /// The text is not a duration.
     #[error("not a duration")]

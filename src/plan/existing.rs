@@ -58,7 +58,7 @@ impl Additions {
             ("cluster-id", cluster_id.as_str().into()),
             ("brokers", ids(brokers)),
             ("controllers", ids(controllers)),
-            ("config", crate::compat::cluster::encode(&self.config).into()),
+            ("config", crate::model::cluster::stored::encode(&self.config).into()),
             ("options", options.clone().into()),
         ];
         text + "\n" + HEADER + &values.map(|(key, value): (&str, toml::Value)| format!("{key} = {value}\n")).concat()

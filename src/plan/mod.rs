@@ -15,7 +15,6 @@ pub mod command;
 pub mod config_files;
 pub mod existing;
 pub mod forecast;
-pub mod model;
 pub mod omb;
 pub mod reference;
 pub mod scaling;
@@ -47,7 +46,6 @@ use crate::model::{PlanSource, secret};
 use crate::ordering::Order;
 use crate::step::scene::release;
 
-pub use crate::compat::plan::{Checked, load, parse};
 pub use crate::grammar::diagnostic::Problems;
 pub use crate::grammar::problem::{Problem, Severity};
 pub use crate::model::units;
@@ -66,7 +64,6 @@ pub struct Parsed {
 
 /// Why a plan could not be loaded.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PlanError {
     /// The file could not be read.
     #[error("cannot read the plan {path}: {source}", path = path.display())]

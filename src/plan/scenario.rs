@@ -12,7 +12,7 @@ use crate::model::{
     TransactionSpec, WatchSpec,
 };
 
-/// The only form in which the crate works with a plan. Lists are in the order of the file.
+/// Defaults are applied, and names are resolved. Lists are in the order of the file.
 #[derive(Clone, Debug)]
 pub struct Scenario {
     pub name: String,
@@ -54,8 +54,6 @@ pub struct Scenario {
     pub outage_threshold: Option<Duration>,
     /// Lost or skipped records and client bugs fail the run without an expectation.
     pub is_strict: bool,
-    /// A program built it from the public `Plan`, whose `source` is not a valid plan.
-    pub is_built_in_code: bool,
     pub gzip_events: bool,
     pub existing: Option<ExistingSpec>,
     pub node_map: NodeMap,

@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use super::timeline::Times;
 use super::{Scenario, show_groups, show_load};
 use crate::clock::millis;
-use crate::compat::cluster::shown_properties;
 use crate::fault::operation::{Timed, Work};
 use crate::ids::TopicName;
+use crate::model::cluster::stored::shown_properties;
 use crate::model::secret::mask_properties;
 use crate::model::units::{show_duration, show_size};
 use crate::model::{
@@ -18,8 +18,6 @@ use crate::model::{
     SecuritySpec, TopicList, TopicSpec, ValueSpec,
 };
 use crate::ordering::CollectTree;
-
-pub use crate::compat::plan::{json, text};
 
 /// The plan as text, with a trailing newline.
 pub fn to_text(plan: &Scenario) -> String {

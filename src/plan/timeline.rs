@@ -7,7 +7,6 @@ use crate::fault::operation::Timed;
 use crate::model::Phases;
 use crate::step::sequence::{StepTimes, lay_out};
 
-pub use crate::compat::plan::Timeline;
 pub use crate::model::Estimate;
 
 pub struct Times<'p> {
@@ -34,28 +33,28 @@ impl Scenario {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compat::action::{Action, Condition, Step, Target};
-    use crate::compat::step::from_released;
+    use crate::fault::operation::Operation;
     use crate::ids::BrokerId;
-    use crate::model::{Down, StepDuration};
+    use crate::model::{Condition, Down, StepDuration, Target};
+    use crate::step::{pause, process, repeat, rolling, wait};
 
-    fn length_of(action: &Action, brokers: usize) -> StepDuration {
-        (from_released(&[step(0, action.clone())], &[])[0].operation.length)(brokers)
+    fn length_of(operation: &Operation, brokers: usize) -> StepDuration {
+        (operation.length)(brokers)
     }
 
     fn seconds(seconds: u64) -> Duration {
         Duration::from_secs(seconds)
     }
 
-    fn step(at: u64, action: Action) -> Step {
-        Step { at: seconds(at), action, line: 1 }
+    fn step(at: u64, operation: Operation) -> Timed {
+        Timed { at: seconds(at), operation, line: 1 }
     }
 
     #[test]
     fn a_step_that_still_runs_delays_the_next() {
-        let wait = |time| Action::Wait { until: Condition::Elapsed(seconds(time)), within: seconds(time) };
+        let wait = |time| wait::operation(&Condition::Elapsed(seconds(time)), seconds(time));
         let steps = [step(0, wait(10)), step(4, wait(1)), step(20, wait(1))];
-        let StepTimes { fired, length } = lay_out(&from_released(&steps, &[]), Estimate::exactly(seconds(15)), 3);
+        let StepTimes { fired, length } = lay_out(&steps, Estimate::exactly(seconds(15)), 3);
         let at: Vec<u64> = fired.iter().map(|at| at.expected.as_secs()).collect();
         assert_eq!(at, [15, 25, 35]);
         assert_eq!(length, StepDuration::both(Estimate::exactly(seconds(36))));
@@ -64,8 +63,8 @@ mod tests {
     #[test]
     fn confirmation_does_not_delay_the_next_step() {
         let target = Target::Node(BrokerId(2));
-        let steps = [step(0, Action::Start { target: target.clone() }), step(1, Action::Pause { target })];
-        let StepTimes { fired, length } = lay_out(&from_released(&steps, &[]), Estimate::default(), 3);
+        let steps = [step(0, process::start(&target)), step(1, pause::pause(&target))];
+        let StepTimes { fired, length } = lay_out(&steps, Estimate::default(), 3);
         assert_eq!(fired[1], Estimate::exactly(seconds(1)));
         assert_eq!((length.acknowledged.expected, length.observed.expected), (seconds(1), StepDuration::start().observed.expected));
     }
@@ -73,7 +72,7 @@ mod tests {
     #[test]
     fn a_rolling_restart_takes_each_brokers_downtime_and_wait() {
         let how = Down::Kill;
-        let roll = |then| Action::Rolling { brokers: Vec::new(), how, down: seconds(4), then, within: seconds(60) };
+        let roll = |then| rolling::operation(Vec::new(), how, seconds(4), then, seconds(60));
         let waiting = length_of(&roll(Some(Condition::IsrFull)), 3).acknowledged;
         assert_eq!(waiting, Estimate { least: seconds(12), expected: seconds(66), most: seconds(3 * 64) });
         let hurried = length_of(&roll(None), 3);
@@ -83,11 +82,11 @@ mod tests {
     #[test]
     fn rounds_are_alike_and_never_overflow() {
         let target = Target::Node(BrokerId(2));
-        let body = vec![step(0, Action::Kill { target: target.clone() }), step(4, Action::Start { target })];
-        let round = Action::Repeat { times: 3, steps: body };
+        let body = vec![step(0, process::take_down(&target, Down::Kill)), step(4, process::start(&target))];
+        let round = repeat::operation(3, body);
         let length = length_of(&round, 3);
         assert_eq!((length.acknowledged.expected, length.observed.expected), (seconds(12), seconds(8 + 12)));
-        let deep = Action::Repeat { times: u32::MAX, steps: vec![step(u64::MAX, round)] };
+        let deep = repeat::operation(u32::MAX, vec![step(u64::MAX, round)]);
         assert_eq!(length_of(&deep, 3).observed.most, Duration::MAX);
     }
 }

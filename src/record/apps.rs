@@ -35,7 +35,6 @@ pub fn owner_of(group: &str) -> &str {
 
 /// An observation of one application.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct AppEnvelope {
     pub app: String,
     #[serde(flatten)]

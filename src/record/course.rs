@@ -1,7 +1,7 @@
 //! The course of a run as typed values: what each step does and to what, and why the run ended early.
 //!
 //! The released events describe these in words and cannot gain fields, so each [`RunEvent`] precedes the event that it completes.
-//! Conclusions come from these values. `compat::stored` derives them for runs that were recorded without them.
+//! Conclusions come from these values. `migrate` derives them for runs that were recorded without them.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,13 +9,12 @@ use super::effects::{CommandResult, FlowResult};
 use super::event::Event;
 use super::evidence::Evidence;
 use super::load_test::LoadEvent;
-use crate::compat::stored;
 use crate::ids::{BrokerId, StepNumber, TopicName, TopicPartition};
 use crate::masking::Masked;
+use crate::record::migrate;
 
 /// Typed details of the run, mostly of a later event. Read it through its serialised form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RunEnvelope {
     #[serde(flatten)]
     pub event: RunEvent,
@@ -147,7 +146,7 @@ pub struct Criteria {
     pub is_strict: bool,
     /// The applications that may exit.
     pub jobs: Vec<String>,
-    /// The plan's text is not its source, and need not be readable.
+    /// A program built the plan through the library of a release before 2.0.0, so its text need not be readable.
     pub is_built_in_code: bool,
 }
 
@@ -311,7 +310,7 @@ impl Declarations {
         }
         let Event::StepRequested { step, action, target, .. } = event else { return None };
         let declared = self.0.take_if(|(declared, ..)| declared == step);
-        Some(declared.map_or_else(|| stored::step(action, target), |(_, effect, subject)| (effect, subject)))
+        Some(declared.map_or_else(|| migrate::step(action, target), |(_, effect, subject)| (effect, subject)))
     }
 
     /// The same, for the effect alone.

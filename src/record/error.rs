@@ -11,7 +11,6 @@ pub type Result<T> = std::result::Result<T, RecordError>;
 
 /// Why results could not be written or read.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RecordError {
     /// A file operation failed.
     #[error("cannot {action} {}: {source}{}", path.display(), fix(source))]

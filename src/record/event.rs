@@ -38,7 +38,6 @@ pub struct TimedEvent {
 /// An event of a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "fact", rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Event {
     /// The run and its plan. Always the first event.
     RunStarted(Box<RunStarted>),

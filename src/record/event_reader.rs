@@ -2,7 +2,6 @@
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
-use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
 
 use flate2::read::MultiGzDecoder;
@@ -15,8 +14,7 @@ use crate::record::files::{EVENTS_GZIP, FACTS};
 #[derive(Debug)]
 pub(super) enum EventText {
     Plain(File),
-    /// The decoder can store an `io::Error`, which would cost [`EventReader`] its released auto traits.
-    Gzip(Box<AssertUnwindSafe<MultiGzDecoder<File>>>),
+    Gzip(Box<MultiGzDecoder<File>>),
 }
 
 impl Read for EventText {
@@ -33,10 +31,7 @@ pub(super) fn open_events(folder: &Path) -> Result<(PathBuf, BufReader<EventText
     let gzip = !folder.join(FACTS).exists() && folder.join(EVENTS_GZIP).exists();
     let path = folder.join(if gzip { EVENTS_GZIP } else { FACTS });
     let file = File::open(&path).map_err(RecordError::io("open", &path))?;
-    Ok((
-        path,
-        BufReader::new(if gzip { EventText::Gzip(Box::new(AssertUnwindSafe(MultiGzDecoder::new(file)))) } else { EventText::Plain(file) }),
-    ))
+    Ok((path, BufReader::new(if gzip { EventText::Gzip(Box::new(MultiGzDecoder::new(file))) } else { EventText::Plain(file) })))
 }
 
 /// Iterates over the events of a run, in the order in which they were written.
@@ -109,8 +104,6 @@ mod tests {
         let mut reader = EventReader::open(folder.path()).unwrap();
         (reader.by_ref().collect(), reader.was_cut())
     }
-
-    const _: fn(EventReader) -> Box<dyn std::panic::UnwindSafe + std::panic::RefUnwindSafe> = |reader| Box::new(reader);
 
     #[test]
     fn complete_lines_are_read_and_a_truncated_last_one_is_skipped() {

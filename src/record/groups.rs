@@ -11,7 +11,6 @@ use crate::masking::Masked;
 
 /// An observation of a consumer group or of transactional producers. Read it through its serialised form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct GroupEnvelope {
     pub group: String,
     #[serde(flatten)]

@@ -17,7 +17,6 @@ const SIGNIFICANT_DIGITS: u8 = 3;
 
 /// Why a histogram could not be encoded or decoded.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum HistogramError {
     /// Serialization failed.
     #[error("histogram cannot be encoded: {0}")]

@@ -69,7 +69,6 @@ pub struct ControllerRecord {
 /// The change that a metadata log record makes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "change", rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum ControllerChange {
     /// A broker has registered, for the first time or again: it is fenced until it has caught up.
     BrokerRegistered(BrokerState),
@@ -183,7 +182,6 @@ pub struct ControllerImage {
 /// first after a failure. Broker lists are sorted by ID.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "shows", rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum BrokerReport {
     /// The broker does not respond.
     Nothing {

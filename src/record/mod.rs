@@ -29,6 +29,7 @@ pub mod groups;
 pub mod histogram;
 pub mod layer_events;
 pub mod load_test;
+pub mod migrate;
 mod phase;
 pub mod process;
 pub mod requesters;
@@ -37,13 +38,6 @@ pub mod second;
 pub mod step;
 pub mod unapplied;
 pub mod workers;
-
-pub use crate::compat::paths::broker;
-pub use crate::compat::paths::fact;
-pub use crate::compat::paths::last;
-pub use crate::compat::paths::layer;
-pub use crate::compat::paths::read;
-pub use crate::compat::paths::sink;
 
 #[cfg(test)]
 pub mod sample;

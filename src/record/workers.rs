@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 /// An observation of the worker that [`TimedEvent::worker`](super::event::TimedEvent::worker) names. Read it through its serialised form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct WorkerEnvelope {
     #[serde(flatten)]
     pub event: WorkerEvent,

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 
 use crate::analyze::Analysis;
 use crate::analyze::findings::{Findings, Verdict};
-use crate::analyze::metrics::Figure;
 use crate::judge::history::{self, Rejudged};
 use crate::record::apps::AppEvent;
 use crate::record::error::RecordError;
@@ -24,7 +23,6 @@ use crate::report::text::Place;
 
 /// Why a run could not be replayed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReplayError {
     /// The events cannot be read.
     #[error("{} is not the folder of a run: {source}", folder.display())]
@@ -134,12 +132,6 @@ impl Replay {
     #[must_use]
     pub fn run(&self) -> Option<&RunStarted> {
         self.analysis.run()
-    }
-
-    /// Every metric of the run by name, group and window.
-    #[must_use]
-    pub fn figures(&self) -> Vec<Figure> {
-        self.analysis.figures(&self.findings)
     }
 
     /// The results of the analysis.

@@ -12,7 +12,6 @@ use crate::record::error::RecordError;
 
 /// Why a run could not be completed. Failed records, steps and expectations are results, not errors.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RunError {
     /// The cluster could not be started, used or removed.
     #[error(transparent)]

@@ -60,7 +60,6 @@ mod tests;
 mod topics;
 mod workers;
 
-pub use crate::compat::run::{Request, remarks, run};
 pub use bench::BenchRunner;
 pub use capacity::find_capacity;
 pub use conductor::Ended;
@@ -71,7 +70,7 @@ pub use dry_run::DryRun;
 pub use error::RunError;
 pub use existing::{Existing, check as check_cluster, run_at};
 pub use hunt::Hunt;
-pub use intake::RunResults as Taken;
+pub use intake::RunResults;
 pub use load_test::MetricsEndpoints;
 pub use options::{Permissions, Prepared, RunOptions, Site};
 pub use series::Series;

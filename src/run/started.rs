@@ -66,7 +66,7 @@ pub(super) fn event(
 /// The events that follow the first one: what the run is judged by.
 pub(super) fn criteria(plan: &Scenario) -> impl Iterator<Item = Event> {
     let jobs = plan.apps.iter().filter(|app| app.is_job).map(|app| app.name.clone()).collect();
-    let criteria = Criteria { is_strict: plan.is_strict, jobs, is_built_in_code: plan.is_built_in_code };
+    let criteria = Criteria { is_strict: plan.is_strict, jobs, is_built_in_code: false };
     let load_test = plan.is_load_test().then(|| LoadEvent::Started.into_event());
     std::iter::once(RunEvent::Criteria(criteria).into_event()).chain(plan.expectations.iter().map(expected)).chain(load_test)
 }

@@ -1,19 +1,27 @@
 //! Runs steps from plan text against fake brokers.
 
 mod known_answers;
+mod migration;
 
 use std::sync::Arc;
 
-use crate::clock::Clock;
+use crate::clock::{Clock, Moment};
 use crate::fault::fake::FakeCluster;
-use crate::fault::{Guards, Outcome, StepEvent, StepRunner, StepSink};
+use crate::fault::{Guards, NumberedStep, Outcome, ResolvedNode, StepObserver, StepRunner};
+use crate::ids::StepNumber;
 use crate::plan::read;
 
 #[derive(Debug)]
 struct Discard;
 
-impl StepSink for Discard {
-    fn on_step(&self, _: StepEvent) {}
+impl StepObserver for Discard {
+    fn requested(&self, _step: &NumberedStep, _nodes: Vec<ResolvedNode>, _at: Moment) {}
+
+    fn acknowledged(&self, _step: StepNumber, _at: Moment) {}
+
+    fn observed(&self, _step: StepNumber, _at: Moment, _detail: String) {}
+
+    fn finished(&self, _step: StepNumber, _at: Moment, _outcome: Outcome) {}
 }
 
 /// Three nodes of Kafka 3.9 with the topic `orders`.
@@ -35,7 +43,7 @@ async fn run(cluster: &Arc<FakeCluster>, actions: &[&str]) -> (Vec<Outcome>, Arc
     let clock = Clock::real();
     let guards = Arc::new(Guards::default());
     let runner = StepRunner::new(Arc::clone(cluster) as _, clock.clone(), 7, Arc::clone(&guards), Arc::new(Discard));
-    let summary = runner.run_timed(&plan.steps, clock.now()).await;
+    let summary = runner.run(&plan.steps, clock.now()).await;
     (summary.failed.into_iter().map(|(_, outcome)| outcome).collect(), guards)
 }
 

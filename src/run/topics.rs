@@ -283,10 +283,11 @@ mod tests {
 
     use super::*;
     use crate::clock::Clock;
-    use crate::compat::action::{Action, Step};
+    use crate::fault::operation::Timed;
     use crate::kafka::admin::fake::one_broker;
     use crate::kafka::admin::{PartitionView, TopicView};
     use crate::model::Replication;
+    use crate::step::{create_topic, repeat};
 
     fn spec(partitions: u32) -> TopicSpec {
         TopicSpec { name: "orders".into(), partitions, replication: Replication::Factor(2), config: BTreeMap::new() }
@@ -333,8 +334,8 @@ mod tests {
 
     #[test]
     fn topics_of_repeated_steps_are_found() {
-        let create = Step { at: Duration::ZERO, action: Action::CreateTopic { topic: spec(1) }, line: 1 };
-        let repeat = Step { at: Duration::ZERO, action: Action::Repeat { times: 2, steps: vec![create] }, line: 1 };
-        assert_eq!(created_by(&crate::compat::step::from_released(&[repeat], &[])), [TopicName::from("orders")]);
+        let create = Timed { at: Duration::ZERO, operation: create_topic::operation(spec(1)), line: 1 };
+        let repeat = Timed { at: Duration::ZERO, operation: repeat::operation(2, vec![create]), line: 1 };
+        assert_eq!(created_by(&[repeat]), [TopicName::from("orders")]);
     }
 }

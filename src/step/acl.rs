@@ -134,10 +134,8 @@ async fn states(poller: &Poller, acl: &Acl) -> Result<Vec<(BrokerId, AclState)>,
 
 /// The undo also runs before teardown, because the audit reads as the same user.
 fn undo(acl: &Acl) -> Undo {
-    let own = acl.clone();
-    let key =
-        format!("delete the ACL {:?} {:?} of {} on the {:?} {}", acl.permission, acl.operation, acl.principal, acl.resource, acl.name);
-    Undo::new(&key, move |cluster, clock| delete(cluster, clock, own.clone()).err_into().boxed()).before_teardown()
+    let acl = acl.clone();
+    Undo::new(UndoKey::Acl(acl.clone()), move |cluster, clock| delete(cluster, clock, acl.clone()).err_into().boxed()).before_teardown()
 }
 
 async fn delete(cluster: &dyn Cluster, clock: &Clock, acl: Acl) -> Result<(), AdminError> {

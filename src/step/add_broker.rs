@@ -32,8 +32,8 @@ pub(super) fn join(count: usize, span: Range<usize>, scene: &mut Scene<'_>) -> O
 }
 
 pub fn operation() -> Operation {
-    let call = |node| Call::new(perform, node).public(Primitive::Node { act: NodeAct::Add, node });
-    Operation::new(KIND.kind(), "", Work::Join(call)).needs(Capability::AddBroker).takes(StepDuration::start()).public(Action::AddBroker)
+    let call = |node| Call::new(perform, node);
+    Operation::new(KIND.kind(), "", Work::Join(call)).needs(Capability::AddBroker).takes(StepDuration::start())
 }
 
 pub(super) fn check_state(node: BrokerId, state: NodeState) -> Result<(), Outcome> {

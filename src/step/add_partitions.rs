@@ -29,11 +29,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 }
 
 pub fn operation(topic: TopicName, to: u32) -> Operation {
-    let call = Call::new(perform, (topic.clone(), to)).public(Primitive::AddPartitions { topic: topic.clone(), to });
+    let call = Call::new(perform, (topic.clone(), to));
     let operation = Operation::admin(KIND.kind(), &topic, format!(" to {to}"), call).details(format!("(to {to})"));
-    Operation { partitions: Some(to), ..operation }
-        .about(Subject::of_topic(&topic, TopicChange::Grow { from: None, to }))
-        .public(Action::AddPartitions { topic, to })
+    Operation { partitions: Some(to), ..operation }.about(Subject::of_topic(&topic, TopicChange::Grow { from: None, to }))
 }
 
 async fn perform(step: Attempt, (topic, to): (TopicName, u32)) -> Confirmed {

@@ -47,12 +47,11 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 
 pub fn operation(topic: TopicSpec) -> Operation {
     let TopicSpec { name, partitions, replication, .. } = &topic;
-    let call = Call::new(perform, topic.clone()).public(Primitive::CreateTopic(topic.clone()));
+    let call = Call::new(perform, topic.clone());
     let operation = Operation::admin(KIND.kind(), name, format!(": {partitions} partitions, {replication}"), call)
         .details(format!("({partitions} partition{})", if *partitions == 1 { "" } else { "s" }));
     Operation { partitions: Some(*partitions), new_topic: Some(topic.clone()), ..operation }
         .about(Subject::of_topic(name, TopicChange::Create))
-        .public(Action::CreateTopic { topic })
 }
 
 async fn perform(step: Attempt, topic: TopicSpec) -> Confirmed {

@@ -15,10 +15,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 }
 
 pub fn operation(topic: TopicName) -> Operation {
-    let call = Call::new(perform, topic.clone()).public(Primitive::DeleteTopic(topic.clone()));
-    Operation::admin(KIND.kind(), &topic, "", call)
-        .about(Subject::of_topic(&topic, TopicChange::Delete))
-        .public(Action::DeleteTopic { topic })
+    let call = Call::new(perform, topic.clone());
+    Operation::admin(KIND.kind(), &topic, "", call).about(Subject::of_topic(&topic, TopicChange::Delete))
 }
 
 async fn perform(step: Attempt, topic: TopicName) -> Confirmed {

@@ -47,12 +47,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 
 pub fn operation(topic: TopicName, partition: Option<PartitionIndex>, election: Election) -> Operation {
     let call = Call::new(perform, (topic.clone(), partition, election));
-    let call = call.public(Primitive::ElectLeaders { topic: topic.clone(), partition, election });
     let operation = Operation::admin(KIND.kind(), text::partitions(&topic, partition), format!(": {}", election.name()), call);
-    operation
-        .about(Subject::of_topic(&topic, TopicChange::Partitions))
-        .details(format!("({})", election.name()))
-        .public(Action::ElectLeaders { topic, partition, election })
+    operation.about(Subject::of_topic(&topic, TopicChange::Partitions)).details(format!("({})", election.name()))
 }
 
 async fn perform(step: Attempt, (topic, partition, election): (TopicName, Option<PartitionIndex>, Election)) -> Confirmed {

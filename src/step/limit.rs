@@ -53,10 +53,10 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 }
 
 pub fn operation(target: &Target, change: LimitChange) -> Operation {
-    let call = move |node| Call::new(perform, (node, change)).public(Primitive::Node { act: NodeAct::Limit(change), node });
+    let call = move |node| Call::new(perform, (node, change));
     let operation = node::each(KIND.kind(), target, &format!(": {change}"), call).needs(Capability::Limit);
     let is_lifted = [change.cpu_thousandths, change.memory_bytes].into_iter().flatten().all(|ceiling| ceiling == Ceiling::Usual);
-    operation.repairs_if(is_lifted).details(format!("({change})")).public(target.released().map(|target| Action::Limit { target, change }))
+    operation.repairs_if(is_lifted).details(format!("({change})"))
 }
 
 async fn perform(step: Attempt, (node, change): (BrokerId, LimitChange)) -> Confirmed {
@@ -67,7 +67,7 @@ async fn perform(step: Attempt, (node, change): (BrokerId, LimitChange)) -> Conf
         return Err(Outcome::NoOp(format!("node {node} already has these limits: {now}")));
     }
     // Never released: an earlier limit may still be in force, and the undo is harmless if none is.
-    let undo = Undo::new(&Heal::Limits(node), move |cluster, _| cluster.limit(node, cluster.usual_limits()).err_into().boxed());
+    let undo = Undo::new(UndoKey::Limits(node), move |cluster, _| cluster.limit(node, cluster.usual_limits()).err_into().boxed());
     step.injector.guards.hold(undo);
     step.inject(step.injector.call_runtime(cluster.limit(node, wanted(now)))).await?;
     let check = async |now| (if wanted(now) == now { PollResult::Met } else { PollResult::NotYet })(format!("container limits: {now}"));

@@ -41,6 +41,9 @@ mod unapplied;
 mod upgrade;
 pub mod wait;
 
+#[cfg(test)]
+mod tests;
+
 pub use create_topic::new_topic;
 pub use unapplied::unapplied;
 pub use upgrade::Releases;

@@ -32,17 +32,13 @@ fn read(arguments: &Fields<'_>, change: NodeChange, scene: &mut Scene<'_>) -> Op
 }
 
 pub fn disconnect(target: &Target) -> Operation {
-    let call = |node| Call::new(perform, (node, false)).public(Primitive::Node { act: NodeAct::Disconnect, node });
-    node::each(DISCONNECT.kind(), target, "", call)
-        .needs(Capability::Disconnect)
-        .public(target.released().map(|target| Action::Disconnect { target }))
+    let call = |node| Call::new(perform, (node, false));
+    node::each(DISCONNECT.kind(), target, "", call).needs(Capability::Disconnect)
 }
 
 pub fn connect(target: &Target) -> Operation {
-    let call = |node| Call::new(perform, (node, true)).public(Primitive::Node { act: NodeAct::Connect, node });
-    node::each(CONNECT.kind(), target, "", call)
-        .needs(Capability::Disconnect)
-        .public(target.released().map(|target| Action::Connect { target }))
+    let call = |node| Call::new(perform, (node, true));
+    node::each(CONNECT.kind(), target, "", call).needs(Capability::Disconnect)
 }
 
 async fn perform(step: Attempt, (node, connects): (BrokerId, bool)) -> Confirmed {
@@ -51,7 +47,7 @@ async fn perform(step: Attempt, (node, connects): (BrokerId, bool)) -> Confirmed
     if step.injector.call_runtime(cluster.is_connected(node)).await? == connects {
         return Err(Outcome::NoOp(format!("node {node} is already {}", state_name(connects))));
     }
-    let undo = Undo::new(&Heal::Connect(node), move |cluster, _| cluster.connect(node).err_into().boxed());
+    let undo = Undo::new(UndoKey::Connect(node), move |cluster, _| cluster.connect(node).err_into().boxed());
     if connects {
         step.repair(cluster.connect(node), undo).await?;
     } else {

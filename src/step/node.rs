@@ -4,7 +4,6 @@ use futures_util::future::BoxFuture;
 
 use super::prelude::*;
 use crate::cluster::ClusterError;
-use crate::fault::operation::ThreadSafe;
 use crate::kafka::admin::{Features, RpcError};
 use crate::kafka::zookeeper;
 
@@ -85,7 +84,7 @@ pub(super) fn listed<'p>(
 }
 
 /// An operation that makes one call for each node of the target; `more` ends its summary.
-pub(super) fn each(kind: StepKind, target: &Target, more: &str, call: impl Fn(BrokerId) -> Call + ThreadSafe) -> Operation {
+pub(super) fn each(kind: StepKind, target: &Target, more: &str, call: impl Fn(BrokerId) -> Call + Send + Sync + 'static) -> Operation {
     Operation::new(kind, format!("{target}{more}"), Work::EachNode(target.clone(), Arc::new(call))).on(text::target(target))
 }
 

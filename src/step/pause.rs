@@ -40,13 +40,13 @@ fn read_unpause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operati
 }
 
 pub fn pause(target: &Target) -> Operation {
-    let call = |node| Call::new(inject, node).public(Primitive::Node { act: NodeAct::Pause, node });
-    node::each(PAUSE.kind(), target, "", call).needs(Capability::Pause).public(target.released().map(|target| Action::Pause { target }))
+    let call = |node| Call::new(inject, node);
+    node::each(PAUSE.kind(), target, "", call).needs(Capability::Pause)
 }
 
 pub fn unpause(target: &Target) -> Operation {
-    let call = |node| Call::new(repair, node).public(Primitive::Node { act: NodeAct::Unpause, node });
-    node::each(UNPAUSE.kind(), target, "", call).needs(Capability::Pause).public(target.released().map(|target| Action::Unpause { target }))
+    let call = |node| Call::new(repair, node);
+    node::each(UNPAUSE.kind(), target, "", call).needs(Capability::Pause)
 }
 
 async fn inject(step: Attempt, node: BrokerId) -> Confirmed {
@@ -68,5 +68,5 @@ async fn repair(step: Attempt, node: BrokerId) -> Confirmed {
 
 /// The undo also runs before teardown, because a paused process does not react to `stop`.
 fn undo(node: BrokerId) -> Undo {
-    Undo::new(&Heal::Unpause(node), move |cluster, _| cluster.unpause(node).err_into().boxed()).before_teardown()
+    Undo::new(UndoKey::Unpause(node), move |cluster, _| cluster.unpause(node).err_into().boxed()).before_teardown()
 }

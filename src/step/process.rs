@@ -71,25 +71,19 @@ fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation
 }
 
 pub fn take_down(target: &Target, how: Down) -> Operation {
-    let call = move |node| Call::new(inject, (node, how)).public(Primitive::Node { act: how.into(), node });
+    let call = move |node| Call::new(inject, (node, how));
     let Down::Stop { grace } = how else {
-        return node::each(KILL.kind(), target, "", call)
-            .needs(Capability::Restart)
-            .public(target.released().map(|target| Action::Kill { target }));
+        return node::each(KILL.kind(), target, "", call).needs(Capability::Restart);
     };
     node::each(STOP.kind(), target, &format!(", grace {}", show_duration(grace)), call)
         .needs(Capability::Restart)
         .details(format!("(grace {})", text::duration(grace)))
         .takes(StepDuration::both(Estimate::between(SHUTDOWN, grace)))
-        .public(target.released().map(|target| Action::Stop { target, grace }))
 }
 
 pub fn start(target: &Target) -> Operation {
-    let call = |node| Call::new(repair, node).public(Primitive::Node { act: NodeAct::Start, node });
-    node::each(START.kind(), target, "", call)
-        .needs(Capability::Restart)
-        .takes(StepDuration::start())
-        .public(target.released().map(|target| Action::Start { target }))
+    let call = |node| Call::new(repair, node);
+    node::each(START.kind(), target, "", call).needs(Capability::Restart).takes(StepDuration::start())
 }
 
 async fn inject(step: Attempt, (node, how): (BrokerId, Down)) -> Confirmed {
@@ -148,5 +142,5 @@ pub(super) fn exited(code: i64) -> PollResult<String> {
 }
 
 pub(super) fn undo(node: BrokerId) -> Undo {
-    Undo::new(&Heal::Start(node), move |cluster, _| cluster.start(node).err_into().boxed())
+    Undo::new(UndoKey::Start(node), move |cluster, _| cluster.start(node).err_into().boxed())
 }

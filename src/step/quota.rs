@@ -57,7 +57,7 @@ async fn perform(step: Attempt, quotas: Quotas) -> Confirmed {
         return Err(Outcome::NoOp(format!("the quotas are already {}", describe(quotas))));
     }
     // It also runs before teardown, because the audit is a client too. It is harmless if no quota is in force.
-    let undo = Undo::new(&"remove the quotas", |cluster, clock| remove(cluster, clock).err_into().boxed());
+    let undo = Undo::new(UndoKey::Quotas, |cluster, clock| remove(cluster, clock).err_into().boxed());
     step.injector.guards.hold(undo.before_teardown());
     step.inject(async { Ok(step.injector.admin.set_default_quotas(quotas).await?) }).await?;
     let check = async |all: Vec<(BrokerId, Quotas)>| match all.iter().find(|(_, now)| *now != quotas) {

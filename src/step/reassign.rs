@@ -45,7 +45,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let Some(rate) = throttle? else { return Some(unthrottled) };
     let limit = format!("at {}/s", crate::digits::bytes(rate));
     let (summary, work) = (format!("{} {limit}", unthrottled.summary), Work::Call(Call::new(perform, (topic, to, within, Some(rate)))));
-    Some(Operation { summary, work, public: None, ..unthrottled }.details(limit).needs(Capability::Throttle))
+    Some(Operation { summary, work, ..unthrottled }.details(limit).needs(Capability::Throttle))
 }
 
 fn to_replicas(arguments: &Fields<'_>, topic: &At<&str>, partitions: Option<u32>, scene: &Scene<'_>) -> Option<Reassignment> {
@@ -88,13 +88,11 @@ fn over_brokers(arguments: &Fields<'_>, topic: &At<&str>, scene: &Scene<'_>) -> 
 pub fn operation(topic: TopicName, to: Reassignment, within: Duration) -> Operation {
     let target = text::partitions(&topic, if let Reassignment::One(partition, _) = to { Some(partition) } else { None });
     let call = Call::new(perform, (topic.clone(), to.clone(), within, None));
-    let call = call.public(Primitive::Reassign { topic: topic.clone(), to: to.clone(), within });
     let operation = Operation::admin(KIND.kind(), target, format!(": {to} within {}", show_duration(within)), call);
     operation
         .about(Subject::of_topic(&topic, TopicChange::Partitions))
         .details(format!("({to})"))
         .takes(StepDuration::background(MOVE, within))
-        .public(Action::Reassign { topic, to, within })
 }
 
 async fn perform(mut step: Attempt, (topic, to, within, throttle): (TopicName, Reassignment, Duration, Option<u64>)) -> Confirmed {

@@ -49,16 +49,13 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 
 pub fn operation(topic: TopicName, shape: Reshape) -> Operation {
     let call = Call::new(perform, (topic.clone(), shape.clone()));
-    let call = call.public(Primitive::RecreateTopic { topic: topic.clone(), shape: shape.clone() });
     let mut kind = KIND.kind();
     // With its own `config`, the step does not read the old topic's.
     if shape.config.is_some() {
         kind.footprint = kind.footprint.needs(&[TOPIC_IDS]);
     }
     let operation = Operation::admin(kind, &topic, format!(": {shape}"), call).details(format!("({shape})"));
-    Operation { partitions: shape.partitions, ..operation }
-        .about(Subject::of_topic(&topic, TopicChange::Recreate))
-        .public(Action::RecreateTopic { topic, shape })
+    Operation { partitions: shape.partitions, ..operation }.about(Subject::of_topic(&topic, TopicChange::Recreate))
 }
 
 /// Confirmed when all running brokers show the same new topic id.

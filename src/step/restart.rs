@@ -6,7 +6,6 @@ use super::member::{self, MEMBER, NODE_OR_MEMBER};
 use super::node::{self, BROKER, NODE};
 use super::prelude::*;
 use super::process::{GRACE, start, take_down};
-use crate::fault::operation::ThreadSafe;
 
 pub(super) const DOWN: Key = key("down", Kind::Duration, Default("4s"), "down = \"4s\"", "How long it stays down.");
 pub(super) const HOW: Kind = Kind::Choice { words: &["kill", "stop"] };
@@ -90,11 +89,10 @@ fn warn_if_all_restart(span: Range<usize>, scene: &Scene<'_>) {
 }
 
 pub fn operation(target: &Target, how: Down, down: Duration) -> Operation {
-    let public = target.released().map(|target| Action::Restart { target, how, down });
-    by_fault(target, move |target| take_down(target, how), how, down).public(public)
+    by_fault(target, move |target| take_down(target, how), how, down)
 }
 
-fn by_fault(target: &Target, fault: impl Fn(&Target) -> Operation + ThreadSafe, how: impl Display, down: Duration) -> Operation {
+fn by_fault(target: &Target, fault: impl Fn(&Target) -> Operation + Send + Sync + 'static, how: impl Display, down: Duration) -> Operation {
     let role = target.clone();
     let sample = fault(&Target::All);
     let then = Arc::new(move |nodes: Vec<BrokerId>| {

@@ -101,6 +101,5 @@ pub fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option
         let acknowledged = (outage + waited).times(count);
         StepDuration { acknowledged, observed: acknowledged.max(outage.times(count) + startup) }
     });
-    let public = then.map_or(Some(None), |until| until.released().map(Some));
-    Operation { length, ..operation }.on(target).public(public.map(|then| Action::Rolling { brokers, how, down, then, within }))
+    Operation { length, ..operation }.on(target)
 }

@@ -28,7 +28,7 @@ async fn perform(step: Attempt, (node, rate): (BrokerId, Option<u64>)) -> Confir
     let Injector { deployment, guards, clock, .. } = &step.injector;
     let deployment = deployment.clone().ok_or_else(|| Outcome::Failed("this cluster cannot slow a disk".to_owned()))?;
     let owner = Arc::clone(&deployment);
-    let undo = Undo::new(&format!("lift the disk limit of node {node}"), move |_, _| {
+    let undo = Undo::new(UndoKey::DiskLimit(node), move |_, _| {
         let owner = Arc::clone(&owner);
         async move { Ok(owner.limit_disk(node, None).await?) }.boxed()
     });

@@ -116,11 +116,10 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
 
 pub fn operation(until: &Condition, within: Duration) -> Operation {
     let (word, details) = if let Some(time) = until.time() { ("", text::duration(time)) } else { ("for ", until.to_string()) };
-    let call = Call::new(perform, (until.clone(), within)).public(until.released().map(|until| Primitive::Wait { until, within }));
+    let call = Call::new(perform, (until.clone(), within));
     Operation::new(KIND.kind(), format!("{word}{}", describe(until, within)), Work::Call(call))
         .details(details)
         .takes(StepDuration::both(estimate(until, EXPECTED, within)))
-        .public(until.released().map(|until| Action::Wait { until, within }))
 }
 
 pub(super) fn describe(until: &Condition, within: Duration) -> String {

@@ -54,8 +54,8 @@ fn mistakes_are_rejected_before_anything_starts() {
 fn a_plan_for_pods_cannot_choose_when_they_return() {
     let parse = |step: &str, pods: &str| {
         let text = format!("name = 'p'\nproducers = []\nstep = [{{ at = '0s', {step} }}]\n[pods]\n{pods}");
-        kafka_chaos::plan::parse("p.toml", &text)
-            .map(|checked| checked.plan.steps[0].action.to_string())
+        kafka_chaos::plan::read("p.toml", &text)
+            .map(|checked| checked.plan.steps[0].operation.summary.clone())
             .unwrap_or_else(|problems| problems.to_string())
     };
     for (step, pods, expected) in [

@@ -1,8 +1,8 @@
-//! Diagnostics of `plan::parse` for invalid plans: each kind of problem, several at once, and no panics.
+//! Diagnostics of `plan::read` for invalid plans: each kind of problem, several at once, and no panics.
 
 use std::fmt::Write as _;
 
-use kafka_chaos::plan::model::{Action, Condition, Down, LinkNeeds, Load, Target, TopicList};
+use kafka_chaos::model::{LinkNeeds, Load, TopicList};
 use kafka_chaos::plan::{self, Problems, Severity};
 use proptest::prelude::*;
 
@@ -60,7 +60,7 @@ is = "== 0"
 "#;
 
 pub(crate) fn problems(text: &str) -> Problems {
-    match plan::parse("plan.toml", text) {
+    match plan::read("plan.toml", text) {
         Ok(checked) => checked.warnings,
         Err(problems) => problems,
     }
@@ -299,7 +299,7 @@ fn requesters() {
         "link = { from = \"clients\", to = 2, group = \"storm\", fault = \"reset\" }",
         1,
     );
-    let plan = plan::parse("plan.toml", &text).unwrap().plan;
+    let plan = plan::read("plan.toml", &text).unwrap().plan;
     let [storm] = &plan.requesters[..] else { panic!() };
     assert_eq!((storm.count, storm.rate_per_second), (20, 0.5));
     assert!(matches!(&storm.list, TopicList::Named(topics) if topics.len() == 4));
@@ -333,9 +333,12 @@ fn links_from_clients() {
     insta::assert_snapshot!(diagnostics_of(&cases));
     let valid =
         then("to = \"all\", group = \"steady\", delay = \"50ms\", jitter = \"50ms\", rate = \"1 MB/s\"", "to = \"all\", fault = \"none\"");
-    let plan = plan::parse("plan.toml", &BASE.replacen(ROLLING, &valid, 1)).unwrap().plan;
+    let plan = plan::read("plan.toml", &BASE.replacen(ROLLING, &valid, 1)).unwrap().plan;
     assert_eq!(plan.cluster.links, LinkNeeds { nodes: false, clients: true });
-    assert_eq!(plan.steps[2].action.to_string(), "link from clients of steady to all brokers: delay 50ms, jitter 50ms, rate 1000000 B/s");
+    assert_eq!(
+        plan.steps[2].operation.summary.clone(),
+        "link from clients of steady to all brokers: delay 50ms, jitter 50ms, rate 1000000 B/s"
+    );
 }
 
 #[test]
@@ -358,11 +361,11 @@ fn a_ramp_that_reaches_into_the_baseline_or_beyond_the_run_is_a_warning() {
 #[test]
 fn a_lost_quorum_is_a_warning_and_not_with_dedicated_controllers() {
     let both = BASE.replacen(ROLLING, "kill = { broker = 3 }\n[[step]]\nat = \"20s\"\nkill = { broker = 1 }", 1);
-    let checked = plan::parse("plan.toml", &both).unwrap();
+    let checked = plan::read("plan.toml", &both).unwrap();
     assert_eq!(checked.warnings.count(Severity::Warning), 1);
     insta::assert_snapshot!(checked.warnings);
     let dedicated = both.replacen("nodes = 3", "brokers = 3\ncontrollers = 1", 1);
-    assert!(plan::parse("plan.toml", &dedicated).unwrap().warnings.is_empty());
+    assert!(plan::read("plan.toml", &dedicated).unwrap().warnings.is_empty());
 }
 
 #[test]
@@ -370,7 +373,7 @@ fn a_cluster_that_cannot_do_what_the_plan_asks_is_a_warning() {
     let warnings = |cluster: &str, step: &str| {
         let load = "topic = [{ name = 't', partitions = 1, replication = 1 }]\nproducers = [{ name = 'p', topics = ['t'], rate = '1/s' }]";
         let text = format!("name = 'x'\n{load}\ncluster = {{ {cluster} }}\n[[step]]\nat = '0s'\nrestart = {{ broker = {step} }}");
-        plan::parse("plan.toml", &text).unwrap().warnings
+        plan::read("plan.toml", &text).unwrap().warnings
     };
     let transactions = "config = { 'transaction.state.log.replication.factor' = 3 }";
     for (cluster, target, expected) in [
@@ -388,15 +391,13 @@ fn a_cluster_that_cannot_do_what_the_plan_asks_is_a_warning() {
 
 #[test]
 fn a_valid_plan_is_parsed_into_the_model() {
-    let plan = plan::parse("plan.toml", BASE).unwrap().plan;
+    let plan = plan::read("plan.toml", BASE).unwrap().plan;
     let topics: Vec<&str> = plan.topics.iter().map(|topic| topic.name.as_str()).collect();
     assert_eq!(topics, ["orders", "audit-0", "audit-1", "audit-2"]);
     assert!(matches!(plan.producers[0].load, Load::Open { rate_per_second: 20.0, .. }));
     assert_eq!(plan.producers[0].config["acks"], "all");
-    assert!(matches!(plan.steps[0].action, Action::Kill { target: Target::Node(_) }));
-    let Action::Rolling { brokers, how, down, then, within } = &plan.steps[2].action else { panic!("{:?}", plan.steps[2]) };
-    assert!(brokers.is_empty() && *how == Down::Kill && *then == Some(Condition::IsrFull));
-    assert_eq!((down.as_secs(), within.as_secs()), (4, 60));
+    assert_eq!(plan.steps[0].operation.summary, "kill 2");
+    assert_eq!(plan.steps[2].operation.summary, "rolling all brokers: kill, 4s down, then isr-full within 60s");
     assert_eq!(plan.steps[0].line, BASE.lines().position(|line| line == "[[step]]").unwrap() + 1);
     assert_eq!(plan.source.sha256.len(), 64);
 }
@@ -414,8 +415,8 @@ fn a_controller_is_named_as_a_node() {
 fn steps_are_in_order_of_time_not_of_the_file() {
     let text = BASE.replacen("at = \"0s\"\nkill", "at = \"12s\"\nkill", 1).replacen("at = \"10s\"\nstart", "at = \"13s\"\nstart", 1);
     let text = text.replacen("at = \"20s\"", "at = \"1s\"", 1);
-    let plan = plan::parse("plan.toml", &text).unwrap().plan;
-    let order: Vec<&str> = plan.steps.iter().map(|step| step.action.name()).collect();
+    let plan = plan::read("plan.toml", &text).unwrap().plan;
+    let order: Vec<&str> = plan.steps.iter().map(|step| step.operation.kind.name).collect();
     assert_eq!(order, ["rolling", "kill", "start"]);
 }
 
@@ -432,7 +433,7 @@ proptest! {
                 text.replace_range(start..end, &insert);
             }
         }
-        if let Err(problems) = plan::parse("plan.toml", &text) {
+        if let Err(problems) = plan::read("plan.toml", &text) {
             prop_assert!(!problems.render(true).is_empty() && !problems.lines().is_empty());
         }
     }
@@ -443,14 +444,14 @@ proptest! {
         let from = from % lines.len();
         let to = to % lines.len();
         lines.swap(from, to);
-        let _ = plan::parse("plan.toml", &lines.join("\n"));
+        let _ = plan::read("plan.toml", &lines.join("\n"));
     }
 }
 
 #[test]
 fn the_outage_threshold_is_at_least_the_shortest_recorded_gap() {
     let check = |value: &str| problems(&format!("outage-threshold = \"{value}\"\n{BASE}")).lines().concat();
-    let min_ms = kafka_chaos::record::fact::GAP_MIN_US / 1000;
+    let min_ms = kafka_chaos::record::event::GAP_MIN_US / 1000;
     assert_eq!(check(&format!("{min_ms}ms")), "");
     for ms in [0, min_ms - 1] {
         assert!(check(&format!("{ms}ms")).ends_with(":1:20: `outage-threshold` must be at least 100ms"), "{ms}");
@@ -460,7 +461,7 @@ fn the_outage_threshold_is_at_least_the_shortest_recorded_gap() {
 
 #[test]
 fn the_outage_threshold_can_be_varied() {
-    let variants = plan::vary::cells("plan.toml", BASE, &[plan::vary::Change::Vary("outage-threshold=200ms,2s".into())]).unwrap();
+    let variants = plan::vary::variants("plan.toml", BASE, &[plan::vary::Change::Vary("outage-threshold=200ms,2s".into())]).unwrap();
     let stored = [0, 1].map(|index| toml::from_str::<toml::Table>(&variants[index].checked.plan.source.text).unwrap());
     assert_eq!(stored.each_ref().map(|plan| plan["outage-threshold"].as_str()), [Some("200ms"), Some("2s")]);
 }

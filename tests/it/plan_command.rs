@@ -134,7 +134,7 @@ fn a_new_plan_is_valid_and_named() {
         assert_eq!((code, message.lines().next()), (Some(0), Some("Created mine.toml. Next steps:")), "{message}");
         let file = folder.path().join("mine.toml");
         assert_eq!(chaos_plan(&["check", file.to_str().unwrap()]), (0, format!("{}: ok\n", file.display())));
-        assert_eq!(plan::load(&file).unwrap().plan.name, "mine");
+        assert_eq!(plan::read_file(&file).unwrap().plan.name, "mine");
     }
 }
 
@@ -276,7 +276,7 @@ is = "<= 12s"
 
 #[test]
 fn show_says_all_of_a_plan() {
-    let checked = plan::parse("rich.toml", RICH).unwrap_or_else(|problems| panic!("{problems}"));
-    insta::assert_snapshot!("show_text", show::text(&checked.plan));
-    insta::assert_snapshot!("show_json", format!("{:#}", show::json(&checked.plan)).replace(&checked.plan.source.sha256, "SHA256"));
+    let checked = plan::read("rich.toml", RICH).unwrap_or_else(|problems| panic!("{problems}"));
+    insta::assert_snapshot!("show_text", show::to_text(&checked.plan));
+    insta::assert_snapshot!("show_json", format!("{:#}", show::to_json(&checked.plan)).replace(&checked.plan.source.sha256, "SHA256"));
 }

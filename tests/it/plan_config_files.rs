@@ -3,8 +3,8 @@
 use std::fs;
 
 use kafka_chaos::plan::vary::{self, Change};
-use kafka_chaos::plan::{self, Checked, PlanError};
-use kafka_chaos::run::compare::{Design, Manifest};
+use kafka_chaos::plan::{self, Parsed, PlanError};
+use kafka_chaos::run::compare::Manifest;
 use tempfile::TempDir;
 
 use crate::plan_properties::joined;
@@ -31,8 +31,8 @@ fn folder(plan: &str, file: impl AsRef<[u8]>) -> TempDir {
 }
 
 /// The files are deleted before this returns.
-fn load(plan: &str, file: impl AsRef<[u8]>) -> Result<Checked, PlanError> {
-    plan::load(&folder(plan, file).path().join("plan.toml"))
+fn load(plan: &str, file: impl AsRef<[u8]>) -> Result<Parsed, PlanError> {
+    plan::read_file(&folder(plan, file).path().join("plan.toml"))
 }
 
 fn run(folder: &TempDir, arguments: &str) -> (Option<i32>, String) {
@@ -65,12 +65,12 @@ fn the_stored_plan_needs_no_file_and_holds_no_secret() {
     let more = "security.protocol=SASL_SSL\nKAFKA_SSL_KEY_PASSWORD=made-up\nconfig.providers=https://me:made-up@host\n";
     let checked = load(PLAN, [PRODUCER, more].concat()).unwrap();
     let changes = [Change::Vary("producers.p.config.acks=1,all".to_owned())];
-    let variants = vary::cells("plan.toml", &checked.plan.source.text, &changes).unwrap();
-    let manifest = Manifest::new(Design { plan: &checked.plan, changes: &changes, repeats: 2, seed: None }, &variants);
+    let variants = vary::variants("plan.toml", &checked.plan.source.text, &changes).unwrap();
+    let manifest = Manifest::of(&checked.plan, &changes, 2, None, &variants);
     let everything = format!("{checked:?} {} {manifest:?}", checked.warnings);
     assert!(!everything.contains("made-up") && !everything.contains("example.com"), "{everything}");
     assert!(everything.contains("`security.protocol` is ignored: the cluster uses PLAINTEXT"), "{everything}");
-    let resumed = manifest.cells_of("stored".as_ref()).unwrap();
+    let resumed = manifest.variants("stored".as_ref()).unwrap();
     assert_eq!(joined(&resumed[0].checked.plan.producers[0].config), "acks=1 batch.size=32768 compression.type=lz4 linger.ms=7");
     // A stored plan can be rerun as a file, even if its config files have changed.
     assert_eq!(load(&manifest.plan_text, "acks=0").unwrap().plan.source.text, manifest.plan_text);
@@ -114,7 +114,7 @@ fn unusable_files_are_rejected_without_showing_their_content() {
         let error = load(&PLAN.replace("conf/a.properties", path), file).unwrap_err().render(false);
         assert!(error.contains(expected) && error.contains("plan.toml:8:15") && !error.contains("made-up"), "{error}");
     }
-    assert!(plan::parse("plan.toml", PLAN).unwrap_err().to_string().contains("conf/a.properties has not been read"));
+    assert!(plan::read("plan.toml", PLAN).unwrap_err().to_string().contains("conf/a.properties has not been read"));
 }
 
 #[test]

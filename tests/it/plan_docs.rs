@@ -16,12 +16,12 @@ fn examples(page: &str) -> Vec<String> {
 fn the_examples_are_valid() {
     let examples = examples(&page());
     let whole = &examples[0];
-    assert!(plan::parse("plan.toml", whole).is_ok_and(|checked| checked.warnings.is_empty()));
+    assert!(plan::read("plan.toml", whole).is_ok_and(|checked| checked.warnings.is_empty()));
     let start = whole.find("[[step]]").unwrap();
     let end = whole.find("[[expect]]").unwrap();
     for piece in &examples[1..] {
         let text = format!("{}{piece}\n{}", &whole[..start], &whole[end..]);
-        if let Err(problems) = plan::parse("plan.toml", &text) {
+        if let Err(problems) = plan::read("plan.toml", &text) {
             panic!("{problems}");
         }
     }
@@ -29,7 +29,7 @@ fn the_examples_are_valid() {
 
 #[test]
 fn the_plan_in_the_readme_is_valid() {
-    let checked = plan::parse("kill.toml", &examples(include_str!("../../README.md"))[0]).unwrap();
+    let checked = plan::read("kill.toml", &examples(include_str!("../../README.md"))[0]).unwrap();
     assert!(checked.warnings.is_empty());
 }
 
@@ -58,7 +58,7 @@ fn the_actions_are_valid() {
         };
         let action = action.replace("to = 6", "to = 7");
         let text = format!("{}{before}{action}\n\n{}", &whole[..start], &whole[end..]);
-        if let Err(problems) = plan::parse("plan.toml", &text) {
+        if let Err(problems) = plan::read("plan.toml", &text) {
             panic!("{problems}");
         }
     }

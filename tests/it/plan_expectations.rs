@@ -66,11 +66,11 @@ fn a_plan_without_steps_has_no_step_metrics() {
 fn windows_of_the_plans_own_steps_and_their_parts_are_known() {
     for window in ["warm-up", "baseline", "after", "run", "steps", "step 1", "step 3", "kill", "start", "rolling"] {
         let text = BASE.replacen("is = \"== 0\"", &format!("is = \"== 0\"\nwindow = \"{window}\""), 1);
-        let checked = plan::parse("plan.toml", &text).unwrap_or_else(|problems| panic!("{problems}"));
+        let checked = plan::read("plan.toml", &text).unwrap_or_else(|problems| panic!("{problems}"));
         assert_eq!(checked.plan.expectations[0].window.as_ref().unwrap().to_string(), window);
     }
     let text = BASE.replacen("is = \"== 0\"", "is = \"== 0\"\nexcept = [\"step 1\", \"rolling\"]", 1);
-    let plan = plan::parse("plan.toml", &text).unwrap().plan;
+    let plan = plan::read("plan.toml", &text).unwrap().plan;
     assert_eq!(plan.expectations[0].to_string(), "records.failed == 0 except the plan's step 1, rolling");
     let quiet = BASE.replacen(ROLLING, "wait = { for = \"3s\" }", 1).replacen("is = \"== 0\"", "is = \"== 0\"\nwindow = \"step 3\"", 1);
     assert!(problems(&quiet).to_string().contains("step 3 is a `wait`"), "{}", problems(&quiet));
@@ -91,7 +91,7 @@ fn bounds_have_the_metrics_units() {
         ("broker.cpu-percent", "<= 50", 50.0),
     ] {
         let text = BASE.replacen("\"records.failed\"", &format!("\"{metric}\""), 1).replacen("== 0", is, 1);
-        let plan = plan::parse("plan.toml", &text).unwrap_or_else(|problems| panic!("{problems}")).plan;
+        let plan = plan::read("plan.toml", &text).unwrap_or_else(|problems| panic!("{problems}")).plan;
         assert!((plan.expectations[0].value - value).abs() < f64::EPSILON, "{metric} {is}");
     }
 }

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use kafka_chaos::plan::timeline::Timeline;
 use kafka_chaos::plan::{self, reference, schema};
 
 /// From `chaos run` until the load begins.
@@ -30,7 +29,7 @@ fn shipped() -> Vec<PathBuf> {
 #[test]
 fn shipped_plans_are_valid_described_and_short_enough() {
     for file in shipped() {
-        let checked = plan::load(&file).unwrap_or_else(|error| panic!("{}", error.render(false)));
+        let checked = plan::read_file(&file).unwrap_or_else(|error| panic!("{}", error.render(false)));
         let plan = checked.plan;
         assert_eq!(
             checked.warnings.iter().count() > 0,
@@ -40,7 +39,7 @@ fn shipped_plans_are_valid_described_and_short_enough() {
         );
         assert_eq!(Some(plan.name.as_str()), file.file_stem().and_then(|stem| stem.to_str()), "the plan is named like its file");
         assert!(!plan.about.is_empty() && !plan.expectations.is_empty(), "{}", plan.name);
-        let whole = Timeline::of(&plan).end_at.expected + CLUSTER_START;
+        let whole = plan.timeline().end_at.expected + CLUSTER_START;
         assert!(whole <= WHOLE_RUN_MAX, "{} takes {whole:?}", plan.name);
         assert!(plan.source.text.starts_with("#:schema ./plan.schema.json\n"), "{} lacks its schema", plan.name);
     }
@@ -92,6 +91,6 @@ fn the_schema_rejects_what_check_rejects() {
         assert_ne!(text, base, "{from}");
         let value: toml::Table = toml::from_str(&text).unwrap();
         assert!(!validator.is_valid(&serde_json::to_value(value).unwrap()), "the schema takes {to:?}");
-        assert!(plan::parse("plan.toml", &text).is_err(), "check takes {to:?}");
+        assert!(plan::read("plan.toml", &text).is_err(), "check takes {to:?}");
     }
 }

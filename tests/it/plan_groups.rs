@@ -18,7 +18,7 @@ fn steps(actions: &str) -> String {
 
 #[track_caller]
 fn assert_rejected(text: &str, message: &str) {
-    let shown = plan::parse("p.toml", text).err().unwrap_or_else(|| panic!("accepted: {text}")).render(false);
+    let shown = plan::read("p.toml", text).err().unwrap_or_else(|| panic!("accepted: {text}")).render(false);
     assert!(shown.contains(message) && shown.matches(" --> ").count() == 1, "expected only `{message}`:\n{shown}");
 }
 
@@ -76,6 +76,6 @@ fn groups_and_their_steps_are_shown() {
     let actions = "scale = { group = 'g', to = 3 }; restart = { member = 'g/2', how = 'stop' }; \
         rolling = { group = 'g', then = 'groups-stable' }; link = { from = 'clients', group = 'g', to = 'coordinator-of(g)', delay = '1s' }; \
         kill = { broker = 'transaction-coordinator-of(g/2)' }";
-    let checked = plan::parse("p.toml", &format!("{HEAD}{group}{}", steps(actions))).unwrap();
-    insta::assert_snapshot!(plan::show::text(&checked.plan));
+    let checked = plan::read("p.toml", &format!("{HEAD}{group}{}", steps(actions))).unwrap();
+    insta::assert_snapshot!(plan::show::to_text(&checked.plan));
 }

@@ -1,6 +1,6 @@
 //! Plans that rehearse operations: racks, bootstrap lists, images, upgrades, replacements and ACLs.
 
-use kafka_chaos::plan::{self, Checked};
+use kafka_chaos::plan::{self, Parsed};
 
 use crate::program;
 
@@ -13,13 +13,13 @@ fn text(cluster: &str, actions: &[&str]) -> String {
     format!("name = 'operations'\n[cluster]\n{cluster}\n{steps}{LOAD}")
 }
 
-fn valid(text: &str) -> Checked {
-    plan::parse("plan.toml", text).unwrap_or_else(|error| panic!("{}", error.render(false)))
+fn valid(text: &str) -> Parsed {
+    plan::read("plan.toml", text).unwrap_or_else(|error| panic!("{}", error.render(false)))
 }
 
 #[track_caller]
 fn assert_rejected(text: &str, expected: &str) {
-    let message = plan::parse("plan.toml", text).map_or_else(|error| error.render(false), |_| "the plan is valid".to_owned());
+    let message = plan::read("plan.toml", text).map_or_else(|error| error.render(false), |_| "the plan is valid".to_owned());
     assert!(message.contains(expected), "expected {expected:?} for\n{text}\n{message}");
 }
 
@@ -35,7 +35,7 @@ fn a_rack_resolves_to_its_brokers() {
     let kill = "kill = { broker = 'rack(a)' }";
     let link = |fault| format!("link = {{ from = 'clients', to = 'rack(b)', fault = '{fault}' }}");
     let checked = valid(&text(racks, &[kill, "start = { broker = 'rack(a)' }", &link("reset"), &link("none")]));
-    assert_eq!(checked.plan.steps[0].action.to_string(), "kill rack(a)");
+    assert_eq!(checked.plan.steps[0].operation.summary.clone(), "kill rack(a)");
     assert!(checked.warnings.is_empty());
     valid(&text("nodes = 1\nracks = ['a', 'b']", &["add-broker = {}", "pause = { broker = 'rack(b)' }"]));
     for (cluster, actions, expected) in [
@@ -58,7 +58,7 @@ fn a_bootstrap_list_mixes_brokers_and_dead_loopback_addresses() {
     let consumers = |list: &str| format!("{}[[consumer-groups]]\nname = 'c'\ntopics = ['orders']\nbootstrap = {list}\n", text("", &[]));
     let mixed = "['127.0.0.1:9', 'broker(2)', '[::1]:9', 'localhost:9']";
     for text in [producers(mixed), consumers(mixed)] {
-        let shown = plan::show::text(&valid(&text).plan);
+        let shown = plan::show::to_text(&valid(&text).plan);
         assert!(shown.contains("bootstrap 127.0.0.1:9, broker(2), [::1]:9, localhost:9"), "{shown}");
     }
     valid(&producers("['broker(4)']"));
@@ -117,7 +117,7 @@ fn an_upgrade_begins_with_the_controllers_and_skips_a_canary() {
     let old = "kafka = '3.9'\nbrokers = 2\ncontrollers = 3";
     let upgrade = "upgrade = { kafka = '4.3' }";
     let plan = valid(&text(old, &["upgrade = { kafka = '4.3', nodes = [2] }", upgrade, "feature = {}"])).plan;
-    let summaries: Vec<String> = plan.steps.iter().map(|step| step.action.to_string()).collect();
+    let summaries: Vec<String> = plan.steps.iter().map(|step| step.operation.summary.clone()).collect();
     assert!(summaries[1].starts_with("upgrade nodes 3, 4, 5, 1 to Kafka 4.3.0: stop"), "{summaries:?}");
     assert_eq!(summaries[2], "feature metadata.version to the highest level");
     valid(&text(old, &[upgrade, "upgrade = { kafka = '3.9' }"]));

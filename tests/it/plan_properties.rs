@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use kafka_chaos::plan::model::Load;
+use kafka_chaos::model::Load;
 use kafka_chaos::plan::producer_config::librdkafka::translate;
 use kafka_chaos::plan::vary::{self, Change};
-use kafka_chaos::plan::{self, Checked, Severity, schema};
+use kafka_chaos::plan::{self, Parsed, Severity, schema};
 
 use crate::plan_check::{BASE, ROLLING, problems};
 
@@ -13,8 +13,8 @@ const AS_TYPED: &str = include_str!("../data/properties/as-typed.toml");
 const MATCHING: &str = include_str!("../data/properties/matching-protocol.toml");
 const LIBRDKAFKA: &str = include_str!("../data/properties/librdkafka-names.toml");
 
-fn checked(text: &str) -> Checked {
-    plan::parse("plan.toml", text).unwrap_or_else(|problems| panic!("{problems}"))
+fn checked(text: &str) -> Parsed {
+    plan::read("plan.toml", text).unwrap_or_else(|problems| panic!("{problems}"))
 }
 
 pub(crate) fn joined(config: &BTreeMap<String, String>) -> String {
@@ -28,7 +28,7 @@ fn messages(text: &str) -> Vec<String> {
 #[test]
 fn a_plan_is_accepted_as_typed() {
     let text = AS_TYPED.replace("zstd", "Gzip");
-    let Checked { plan, warnings } = checked(&text);
+    let Parsed { plan, warnings } = checked(&text);
     assert_eq!((plan.name.as_str(), plan.cluster.kafka.as_str()), ("Rolling restart prod", "4.3.0"));
     let group = &plan.producers[0];
     assert!(matches!(group.load, Load::Open { rate_per_second: 10_000.0, .. }) && group.record.size_bytes == 1_000);
@@ -49,11 +49,11 @@ fn a_plan_is_accepted_as_typed() {
 #[test]
 fn an_invalid_value_under_a_variable_name_is_ignored_as_in_the_release() {
     let text = |config: &str| format!("name = 'p'\nproducers = []\ncluster.config = {{ {config}, KAFKA_NUM_PARTITIONS = 2 }}");
-    let Checked { plan, warnings } = checked(&text("KAFKA_NUM_IO_THREADS = 'many'"));
+    let Parsed { plan, warnings } = checked(&text("KAFKA_NUM_IO_THREADS = 'many'"));
     assert_eq!(joined(&plan.cluster.config), "num.partitions=2");
     let warning = "`KAFKA_NUM_IO_THREADS` is ignored: `num.io.threads` must be a 32-bit integer of at least 1";
     assert!(warnings.iter().any(|problem| problem.severity == Severity::Warning && problem.message == warning), "{warnings}");
-    assert!(plan::parse("plan.toml", &text("'num.io.threads' = 'many'")).is_err());
+    assert!(plan::read("plan.toml", &text("'num.io.threads' = 'many'")).is_err());
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn a_secret_under_a_variable_name_is_ignored_as_in_the_release_and_never_shown()
         ["KAFKA_SASL_JAAS_CONFIG", "KAFKA_LISTENER_NAME_A_PLAIN_SASL_JAAS_CONFIG", "KAFKA_SSL_KEYSTORE_KEY", "KAFKA_A_CLIENT_SECRET_B"]
     {
         let checked = checked(&format!("name = 'p'\nproducers = []\ncluster.config = {{ {name} = 'made-up' }}"));
-        let shown = format!("{} {:?} {}", checked.warnings, checked.plan.cluster.config, plan::show::json(&checked.plan));
+        let shown = format!("{} {:?} {}", checked.warnings, checked.plan.cluster.config, plan::show::to_json(&checked.plan));
         assert!(shown.contains(&format!("`{name}` is ignored: a plan cannot set secrets")) && !shown.contains("made-up"), "{shown}");
     }
 }
@@ -76,7 +76,7 @@ fn broker_and_topic_properties_are_checked() {
     Error: `replica.lag.time.max.ms` must be an integer
     Warning: Kafka 4.3.0 has no topic property `min.insync.replica`; did you mean `min.insync.replicas`?
     ");
-    let Checked { plan, warnings } = checked(&text.replace("\"10s\"", "10000, KAFKA_NODE_ID = 7"));
+    let Parsed { plan, warnings } = checked(&text.replace("\"10s\"", "10000, KAFKA_NODE_ID = 7"));
     assert_eq!(plan.cluster.config["broker.session.timeout.ms"], "3000");
     assert!(!plan.cluster.config.contains_key("node.id") && warnings.to_string().contains("`node.id` is ignored"), "{warnings}");
 }
@@ -135,8 +135,8 @@ fn a_varied_property_replaces_every_spelling() {
     ] {
         for name in ["linger.ms", "queue.buffering.max.ms"] {
             let change = Change::Vary(format!("producers.*.config.{name}=7"));
-            let variants = vary::cells("plan.toml", &BASE.replace("config = { acks = \"all\" }", config), &[change]).unwrap();
-            let Checked { plan, warnings } = &variants[0].checked;
+            let variants = vary::variants("plan.toml", &BASE.replace("config = { acks = \"all\" }", config), &[change]).unwrap();
+            let Parsed { plan, warnings } = &variants[0].checked;
             assert_eq!((joined(&plan.producers[0].config).as_str(), warnings.is_empty()), ("acks=1 linger.ms=7", true), "{config}");
         }
     }

@@ -2,7 +2,7 @@
 
 use kafka_chaos::plan::vary::{self, Change};
 use kafka_chaos::plan::{self, show};
-use kafka_chaos::run::compare::{Design, Manifest};
+use kafka_chaos::run::compare::Manifest;
 
 use crate::plan_check::BASE;
 use crate::program::{chaos, text};
@@ -34,7 +34,7 @@ fn diagnostics_mask_secrets() {
         "password = 'made-up'\npassword = 'made-up'",
         "[cluster.security]\nprotocol = 'SASL_SSL'\npassword = 'made-up'",
     ] {
-        let problems = plan::parse("plan.toml", &BASE.replace(CONFIG, lines)).unwrap_err();
+        let problems = plan::read("plan.toml", &BASE.replace(CONFIG, lines)).unwrap_err();
         assert_masked(&format!("{problems} {problems:?} {:?}", problems.lines()));
     }
 }
@@ -52,7 +52,7 @@ fn commands_mask_a_rejected_secret() {
 
 #[test]
 fn a_secret_cannot_be_varied() {
-    let variants = |argument: &str| vary::cells("plan.toml", BASE, &[Change::Vary(argument.to_owned())]);
+    let variants = |argument: &str| vary::variants("plan.toml", BASE, &[Change::Vary(argument.to_owned())]);
     for argument in [
         "producers.*.config.\"ssl.key.password\"=made-up-1,made-up-2",
         "producers.*.config.\"ssl.key.password=made-up",
@@ -66,7 +66,7 @@ fn a_secret_cannot_be_varied() {
     for argument in
         ["cluster.security.password.env=A,B", "cluster.security.password={env='A'},{file='b'}", "producers.password-resets.count=1,2"]
     {
-        assert_eq!(vary::cells("plan.toml", &plan, &[Change::Vary(argument.to_owned())]).unwrap().len(), 2, "{argument}");
+        assert_eq!(vary::variants("plan.toml", &plan, &[Change::Vary(argument.to_owned())]).unwrap().len(), 2, "{argument}");
     }
 }
 
@@ -75,14 +75,15 @@ fn an_accepted_secret_reaches_only_the_broker() {
     let text = BASE.replace("\"broker.session.timeout.ms\" = 9000", "'delegation.token.secret.key' = 'made-up'");
     let text = text.replace("\"min.insync.replicas\" = 2", "'plugin.password' = 'made-up'");
     let text = text + "[[step]]\nat = '90s'\nconfig = { broker = 2, set = { 'plugin.api.key' = 'made-up' } }";
-    let checked = plan::parse("plan.toml", &text).unwrap();
+    let checked = plan::read("plan.toml", &text).unwrap();
     assert_eq!(checked.plan.cluster.config["delegation.token.secret.key"], SECRET);
     let manifest = manifest(&checked.plan);
-    for output in [show::text(&checked.plan), show::json(&checked.plan).to_string(), checked.warnings.to_string(), format!("{manifest:?}")]
+    for output in
+        [show::to_text(&checked.plan), show::to_json(&checked.plan).to_string(), checked.warnings.to_string(), format!("{manifest:?}")]
     {
         assert_masked(&output);
     }
-    let error = manifest.cells_of("stored".as_ref()).unwrap_err().to_string();
+    let error = manifest.variants("stored".as_ref()).unwrap_err().to_string();
     assert!(error.contains("repeat the original command with --out stored"), "{error}");
 }
 
@@ -90,11 +91,11 @@ fn an_accepted_secret_reaches_only_the_broker() {
 fn a_secret_in_a_comment_does_not_prevent_resuming() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, format!("# password = 'made-up'\n{BASE}")).unwrap();
-    let manifest = manifest(&plan::load(file.path()).unwrap().plan);
+    let manifest = manifest(&plan::read_file(file.path()).unwrap().plan);
     assert_masked(&manifest.plan_text);
-    assert_eq!(manifest.cells_of("stored".as_ref()).unwrap().len(), 1);
+    assert_eq!(manifest.variants("stored".as_ref()).unwrap().len(), 1);
 }
 
-fn manifest(plan: &plan::model::Plan) -> Manifest {
-    Manifest::new(Design { plan, changes: &[], repeats: 2, seed: None }, &vary::cells("plan.toml", &plan.source.text, &[]).unwrap())
+fn manifest(plan: &plan::Scenario) -> Manifest {
+    Manifest::of(plan, &[], 2, None, &vary::variants("plan.toml", &plan.source.text, &[]).unwrap())
 }

@@ -1,7 +1,7 @@
 //! `[cluster.security]` in plans: its valid settings, and the features that conflict with it.
 
+use kafka_chaos::model::PasswordSource;
 use kafka_chaos::plan;
-use kafka_chaos::plan::model::PasswordSource;
 
 use crate::plan_check::{BASE, KILL, diagnostics_of, problems};
 
@@ -67,7 +67,7 @@ fn no_property_of_a_plan_holds_a_secret() {
 
 #[test]
 fn a_plan_names_the_source_of_the_password() {
-    let of = |lines: &str| plan::parse("plan.toml", &secured(lines)).unwrap().plan.cluster.security.unwrap();
+    let of = |lines: &str| plan::read("plan.toml", &secured(lines)).unwrap().plan.cluster.security.unwrap();
     let login = "protocol = \"SASL_SSL\"\nmechanism = \"SCRAM-SHA-256\"";
     let rows = [
         ("", PasswordSource::MadeUp),

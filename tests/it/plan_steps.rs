@@ -1,8 +1,7 @@
-//! Diagnostics of `plan::parse` for invalid or ineffective steps, by action.
+//! Diagnostics of `plan::read` for invalid or ineffective steps, by action.
 
 use kafka_chaos::ids::BrokerId;
 use kafka_chaos::plan;
-use kafka_chaos::plan::model::{Action, Step};
 
 use crate::plan_check::{BASE, ROLLING, diagnostics_of, problems};
 
@@ -24,7 +23,7 @@ fn add_broker() {
     ]));
     let valid = ["repeat = { times = 3, steps = [{ at = \"0s\", add-broker = {} }] }", "kill = { broker = 6 }"];
     let text = BASE.replacen(ROLLING, &valid.join("\n[[step]]\nat = \"30s\"\n"), 1);
-    let plan = plan::parse("plan.toml", &text).unwrap().plan;
+    let plan = plan::read("plan.toml", &text).unwrap().plan;
     assert_eq!(plan.cluster.joiners(), [4, 5, 6].map(BrokerId));
 }
 
@@ -120,8 +119,8 @@ fn steps_are_shown_in_words() {
         "disconnect = { broker = \"follower-of(orders/0)\" }",
     ];
     let text = BASE.replacen(ROLLING, &actions.join("\n[[step]]\nat = \"30s\"\n"), 1);
-    let plan = plan::parse("plan.toml", &text).unwrap().plan;
-    insta::assert_snapshot!(plan.steps.iter().map(|step| step.action.to_string()).collect::<Vec<_>>().join("\n"));
+    let plan = plan::read("plan.toml", &text).unwrap().plan;
+    insta::assert_snapshot!(plan.steps.iter().map(|step| step.operation.summary.clone()).collect::<Vec<_>>().join("\n"));
 }
 
 #[test]
@@ -138,31 +137,28 @@ fn disconnect_and_connect() {
     insta::assert_snapshot!("on_the_hosts_network", problems(&on_host));
 }
 
-fn parsed(action: &str) -> plan::model::Plan {
-    plan::parse("plan.toml", &BASE.replacen(ROLLING, action, 1)).unwrap().plan
+fn parsed(action: &str) -> plan::Scenario {
+    plan::read("plan.toml", &BASE.replacen(ROLLING, action, 1)).unwrap().plan
 }
 
 #[test]
 fn clients_recovered_needs_producers() {
     for action in ["wait = { for = \"clients-recovered\" }", "rolling = { then = \"clients-recovered\" }"] {
         let text = format!("name = \"p\"\n[[requesters]]\nname = \"r\"\nrate = \"1/s\"\n[[step]]\nat = \"0s\"\n{action}\n");
-        let problems = plan::parse("plan.toml", &text).unwrap_err().render(false);
+        let problems = plan::read("plan.toml", &text).unwrap_err().render(false);
         assert!(problems.contains("`clients-recovered` requires producers, but the plan has none"), "{problems}");
     }
 }
 
 #[test]
-fn a_step_that_action_cannot_express_survives_editing() {
-    let length = |plan: &plan::model::Plan| plan::timeline::Timeline::of(plan).end_at;
-    let [new, old] = [("clients-recovered", 7), ("isr-full", 14)].map(|(condition, within)| {
-        let mut plan = parsed(&format!("rolling = {{ then = \"{condition}\", within = \"{within}s\" }}"));
-        let step = plan.steps.pop().unwrap();
-        assert_eq!(step.action.name(), "rolling");
-        assert_eq!(step.action.to_string(), format!("rolling all brokers: kill, 4s down, then {condition} within {within}s"));
-        plan.steps = vec![Step { action: Action::Repeat { times: 2, steps: vec![step.clone()] }, line: 1, ..step }];
-        plan
+fn clients_recovered_also_waits_for_the_isr() {
+    let [recovered, isr_full] = [("clients-recovered", 7), ("isr-full", 14)].map(|(condition, within)| {
+        let plan = parsed(&format!("rolling = {{ then = \"{condition}\", within = \"{within}s\" }}"));
+        let summary = &plan.steps.last().unwrap().operation.summary;
+        assert_eq!(*summary, format!("rolling all brokers: kill, 4s down, then {condition} within {within}s"));
+        plan.timeline().end_at
     });
-    assert_eq!(length(&new), length(&old), "`clients-recovered` also waits for the ISR");
+    assert_eq!(recovered, isr_full);
 }
 
 #[test]
@@ -172,7 +168,7 @@ fn delete_records() {
         ("topic = \"orders\"", "delete-records orders: before the high watermark"),
         ("topic = \"orders\", partition = 1, before = 7", "delete-records orders/1: before offset 7"),
     ] {
-        assert_eq!(parsed(&step(arguments)).steps.last().unwrap().action.to_string(), described);
+        assert_eq!(parsed(&step(arguments)).steps.last().unwrap().operation.summary.clone(), described);
     }
     insta::assert_snapshot!(instead(&[
         &[&step("partition = 0")],

@@ -1,6 +1,6 @@
 //! `metadata = "zookeeper"`: its layout, and what a plan cannot combine with it.
 
-use kafka_chaos::plan::model::Layout;
+use kafka_chaos::model::Layout;
 use kafka_chaos::plan::vary::{self, Change};
 use kafka_chaos::plan::{self, show};
 
@@ -19,9 +19,9 @@ fn messages(cluster: &str, steps: &[&str]) -> Vec<String> {
 fn zookeeper_servers_are_numbered_after_the_brokers() {
     let rows = [("", 3, 1, "brokers 1 to 3 and ZooKeeper server 4"), ("brokers = 2\ncontrollers = 3", 2, 3, "ZooKeeper servers 3 to 5")];
     for (nodes, brokers, controllers, expected) in rows {
-        let plan = plan::parse("p.toml", &text(&format!("kafka = '3.9'\n{nodes}"), &[])).unwrap().plan;
+        let plan = plan::read("p.toml", &text(&format!("kafka = '3.9'\n{nodes}"), &[])).unwrap().plan;
         assert_eq!(plan.cluster.layout, Layout::Dedicated { brokers, controllers });
-        assert!(show::text(&plan).contains(expected), "{}", show::text(&plan));
+        assert!(show::to_text(&plan).contains(expected), "{}", show::to_text(&plan));
     }
 }
 
@@ -56,7 +56,7 @@ fn the_controller_is_a_broker_and_zookeeper_can_lose_its_majority() {
 #[test]
 fn properties_without_effect_are_reported() {
     let config = "kafka = '3.9'\nconfig = { 'zookeeper.connect' = 'zk:2181', 'broker.session.timeout.ms' = 5000 }";
-    let checked = plan::parse("p.toml", &text(config, &[])).unwrap();
+    let checked = plan::read("p.toml", &text(config, &[])).unwrap();
     assert!(!checked.plan.cluster.config.contains_key("zookeeper.connect"));
     let reported = checked.warnings.to_string();
     assert!(reported.contains("`zookeeper.connect` is ignored") && reported.contains("has no effect in ZooKeeper mode"), "{reported}");
@@ -66,7 +66,7 @@ fn properties_without_effect_are_reported() {
 fn the_shipped_comparison_has_a_variant_for_each_mode() {
     let text = include_str!("../../plans/zookeeper-failover.toml");
     let change = text.lines().find_map(|line| line.split_once(" --vary ")).unwrap().1;
-    let variants = vary::cells("p.toml", text, &[Change::Vary(change.to_owned())]).unwrap();
+    let variants = vary::variants("p.toml", text, &[Change::Vary(change.to_owned())]).unwrap();
     let layouts: Vec<_> = variants.iter().map(|variant| (variant.name.as_str(), variant.checked.plan.cluster.layout)).collect();
     assert_eq!(layouts, [("zookeeper", Layout::Dedicated { brokers: 3, controllers: 1 }), ("kraft", Layout::Combined { nodes: 3 })]);
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use kafka_chaos::record::read::FactReader;
+use kafka_chaos::record::event_reader::EventReader;
 use kafka_chaos::report::replay::Replay;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -92,7 +92,7 @@ fn recordings() -> impl Iterator<Item = (String, TempDir)> {
 }
 
 fn events(folder: &Path) -> Vec<Value> {
-    FactReader::open(folder).unwrap().map(|event| serde_json::to_value(event.unwrap()).unwrap()).collect()
+    EventReader::open(folder).unwrap().map(|event| serde_json::to_value(event.unwrap()).unwrap()).collect()
 }
 
 /// Replaces the events of a run, and returns each client with each of its causes.

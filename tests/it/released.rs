@@ -14,8 +14,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use kafka_chaos::record::event_reader::EventReader;
 use kafka_chaos::record::folder::RunFolder;
-use kafka_chaos::record::read::FactReader;
 use kafka_chaos::report::results::Results;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -56,7 +56,7 @@ pub(crate) fn runs_in(folder: &Path) -> BTreeSet<PathBuf> {
 pub(crate) fn rewritten(run: &Path) -> TempDir {
     let new = tempfile::tempdir().unwrap();
     let mut results = Results::create(RunFolder::exactly(new.path()).unwrap()).unwrap();
-    for event in FactReader::open(run).unwrap() {
+    for event in EventReader::open(run).unwrap() {
         results.write(&event.unwrap()).unwrap();
     }
     results.finish().unwrap();

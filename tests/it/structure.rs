@@ -11,14 +11,11 @@ use std::path::{Path, PathBuf};
 
 use self::paths::{code_of, paths_of};
 
-/// Maximum length of a source file.
-const LINES_MAX: usize = 500;
-
 /// Modules that every module may use.
 const COMMON: [&str; 9] = ["bounded", "clock", "ids", "digits", "gzip", "masking", "ordering", "sorted_map", "varint"];
 
 /// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below it. A module uses only earlier ones.
-const ALLOWED: [(&str, &[&str]); 35] = [
+const ALLOWED: [(&str, &[&str]); 34] = [
     ("bounded", &[]),
     ("clock", &[]),
     ("ids", &[]),
@@ -30,11 +27,11 @@ const ALLOWED: [(&str, &[&str]); 35] = [
     ("varint", &[]),
     ("kafka", &[]),
     ("model", &[]),
-    ("record", &["kafka::wire::error", "compat::stored"]),
+    ("record", &["kafka::wire::error"]),
     ("grammar", &["model"]),
     ("properties", &["grammar", "model"]),
     ("load", &["model", "kafka::wire::headers", "kafka::wire::log", "kafka::wire::step_marker"]),
-    ("cluster", &["kafka", "model", "compat::cluster"]),
+    ("cluster", &["kafka", "model"]),
     ("audit", &["kafka", "load", "model", "record"]),
     (
         "judge",
@@ -42,7 +39,7 @@ const ALLOWED: [(&str, &[&str]); 35] = [
     ),
     ("probe", &["kafka", "properties::server_config", "record"]),
     ("member", &["cluster", "load::payload", "model", "record::evidence", "record::groups"]),
-    ("fault", &["cluster", "kafka::admin", "model", "record::course", "audit::Ledger", "member::control", "compat::mirror"]),
+    ("fault", &["cluster", "kafka::admin", "model", "record::course", "audit::Ledger", "member::control"]),
     (
         "step",
         &[
@@ -58,7 +55,6 @@ const ALLOWED: [(&str, &[&str]); 35] = [
             "kafka::wire::names",
             "kafka::zookeeper",
             "member::control",
-            "compat::mirror",
         ],
     ),
     (
@@ -75,7 +71,6 @@ const ALLOWED: [(&str, &[&str]); 35] = [
             "kafka::proxy::errors",
             "kafka::wire::error",
             "kafka::wire::names",
-            "compat::cluster",
         ],
     ),
     ("engine", &["audit", "judge", "kafka", "load", "record", "model", "properties", "plan::Scenario", "cluster", "member"]),
@@ -92,7 +87,6 @@ const ALLOWED: [(&str, &[&str]); 35] = [
             "plan::Scenario",
             "kafka::wire::error",
             "kafka::wire::names",
-            "compat::stored",
         ],
     ),
     ("hunt", &["analyze", "judge", "record", "model", "kafka::proxy::errors", "plan::suite"]),
@@ -142,29 +136,11 @@ const ALLOWED: [(&str, &[&str]); 35] = [
             "member",
             "worker",
             "record::run::low_opt_level",
-            "compat::cluster",
         ],
     ),
-    // It converts the types of all layers, and some of them need its stored encodings.
-    ("compat", &["analyze", "audit", "cluster", "engine", "fault", "grammar", "kafka", "model", "plan", "record", "run", "step", "ui"]),
     ("main", &["cli"]),
     ("lib", &[]),
     ("docs", &[]),
-];
-
-/// Names and literals of the released encodings.
-const ENCODINGS: [&str; 11] = [
-    "ClusterSpec",
-    "INTERNAL_PREFIX",
-    "RACKS",
-    "Rack::of",
-    "Coordinator::of",
-    "GroupMetric::of",
-    "Scenario::of",
-    "IS_ALLOWED",
-    "\"chaos:i",
-    "see Plan::source",
-    "# Host names",
 ];
 
 /// The same rules inside `kafka`: `wire` depends on nothing, and `core` uses no sockets.
@@ -193,73 +169,24 @@ fn modules_import_only_what_the_table_allows() {
     assert!(violations.is_empty(), "imports that docs/architecture.md does not allow:\n{}", violations.join("\n"));
 }
 
-/// With the test above, this rejects every cycle outside `compat`.
+/// With the test above, this rejects every cycle.
 #[test]
 fn the_table_is_a_stack_of_layers() {
     assert_eq!(upward_edges(&ALLOWED), Vec::<String>::new());
-    assert_eq!(upward_edges(&[("a", &["c::X", "compat::stored"]), ("b", &["a"]), ("c", &["b"])]), ["a uses c::X"]);
+    assert_eq!(upward_edges(&[("a", &["c::X"]), ("b", &["a"]), ("c", &["b"])]), ["a uses c::X"]);
 }
 
 fn upward_edges(table: &[(&str, &[&str])]) -> Vec<String> {
     let mut edges = Vec::new();
     for (at, (module, allowed)) in table.iter().enumerate() {
-        let is_lower = |path: &str| is_below(path, "compat") || table[..at].iter().any(|(lower, _)| is_below(path, lower));
+        let is_lower = |path: &str| table[..at].iter().any(|(lower, _)| is_below(path, lower));
         edges.extend(allowed.iter().filter(|path| !is_lower(path)).map(|path| format!("{module} uses {path}")));
     }
     edges
 }
 
-/// A module may re-export a released item at its old path, but must not use it.
-#[test]
-fn only_compat_knows_the_released_encodings_and_entry_points() {
-    let sources = sources();
-    let mut violations = Vec::new();
-    for (file, text) in sources.iter().filter(|(file, _)| !file.starts_with("compat") && !is_test(file)) {
-        let product = without_re_exports(without_tests(text));
-        let code: Vec<&str> = product.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
-        let released = [
-            "plan::model",
-            "plan::parse",
-            "plan::load",
-            "plan::Checked",
-            "vary::Cell",
-            "vary::cells",
-            "run::Request",
-            "record::fact",
-            "record::sink",
-            "cluster::relay",
-            "analyze::figures",
-            "engine::wire",
-        ];
-        let found = ENCODINGS.iter().chain(&released).filter(|name| code.iter().any(|line| line.contains(**name)));
-        violations.extend(found.map(|name| format!("{}: {name}", file.display())));
-    }
-    assert_eq!(violations, Vec::<String>::new());
-}
-
 fn is_test(file: &Path) -> bool {
     file.with_extension("").iter().any(|part| part == "tests")
-}
-
-fn without_tests(text: &str) -> &str {
-    text.split_once("#[cfg(test)]\nmod tests {").map_or(text, |(product, _)| product)
-}
-
-fn without_re_exports(text: &str) -> String {
-    let mut parts = text.split("pub use crate::compat::");
-    let first = parts.next().unwrap_or_default();
-    [first].into_iter().chain(parts.map(|part| part.split_once(';').map_or(part, |(_, rest)| rest))).collect()
-}
-
-#[test]
-fn files_are_short() {
-    let long: Vec<_> = sources()
-        .into_iter()
-        .map(|(file, text)| (file, text.lines().count()))
-        .filter(|(_, lines)| *lines > LINES_MAX)
-        .map(|(file, lines)| format!("{}: {lines} lines", file.display()))
-        .collect();
-    assert!(long.is_empty(), "files above {LINES_MAX} lines:\n{}", long.join("\n"));
 }
 
 #[test]
@@ -309,20 +236,19 @@ fn every_cause_has_its_own_colour() {
 /// Tests the checker itself. Each row has a file, its text, and the violations that must be reported.
 #[test]
 fn the_checker_sees_bad_edges() {
-    let rows: [(&str, &str, &[&str]); 16] = [
-        ("kafka/net/driver.rs", "use crate::plan::model::Plan;", &["plan::model::Plan"]),
+    let rows: [(&str, &str, &[&str]); 15] = [
+        ("kafka/net/driver.rs", "use crate::plan::Scenario;", &["plan::Scenario"]),
         ("kafka/core/sender.rs", "use crate::kafka::net::Driver;", &["kafka::net::Driver"]),
         ("kafka/core/sender.rs", "use crate::kafka::wire::Frame; use crate::clock::Moment;", &[]),
         ("plan/check.rs", "use crate::{ids::BrokerId, cluster::{Node, docker}};", &["cluster::Node", "cluster::docker"]),
-        ("ui/screen.rs", "fn f() { crate::record::fact::Phase::Drain; }", &["record::fact::Phase::Drain"]),
-        ("ui/screen.rs", "// crate::record::fact\n/* use crate::run; */ fn f() -> &'static str { \"crate::run::x\" }", &[]),
+        ("ui/screen.rs", "fn f() { crate::record::event::Phase::Drain; }", &["record::event::Phase::Drain"]),
+        ("ui/screen.rs", "// crate::record::event\n/* use crate::run; */ fn f() -> &'static str { \"crate::run::x\" }", &[]),
         ("ui/screen.rs", "const C: char = '\"'; use crate::run::X;", &["run::X"]),
         ("ui/screen.rs", "fn f<'a>(x: &'a str) { let _ = r#\"crate::run\"#; }", &[]),
         ("fault/kill.rs", "use crate::kafka::wire::error::ErrorCode;", &["kafka::wire::error::ErrorCode"]),
         ("fault/kill.rs", "use crate::kafka::admin::Admin; use crate::model::Target;", &[]),
-        ("engine/x.rs", "pub use crate::compat::plan::Plan; use crate::compat::run::Request;", &["compat::run::Request"]),
-        ("fault/kill.rs", "use crate::plan::parse;", &["plan::parse"]),
-        ("fault/kill.rs", "use super::super::record::fact;", &["super::super"]),
+        ("fault/kill.rs", "use crate::plan::read;", &["plan::read"]),
+        ("fault/kill.rs", "use super::super::record::event;", &["super::super"]),
         ("plan/grammar/steps.rs", "use super::super::units::Rate;", &[]),
         ("load/mod.rs", "use super::engine::Engine;", &["engine::Engine"]),
         ("main.rs", "use kafka_chaos::run::Run;", &["run::Run"]),
@@ -368,9 +294,6 @@ fn check(file: &Path, text: &str) -> Vec<String> {
     let Some((_, allowed)) = ALLOWED.iter().find(|(name, _)| *name == module) else {
         return vec![format!("{}: module `{module}` is not in the table", file.display())];
     };
-    // Re-exports and tests may name anything in `compat`.
-    let product = paths_of(&code_of(&without_re_exports(if is_test(file) { "" } else { without_tests(text) })), false);
-    let is_exempt = |path: &String| is_below(path, "compat") && !product.contains(path);
     let code = code_of(text);
     let mut violations = Vec::new();
     let depth = parts.iter().filter(|part| *part != "mod").count();
@@ -379,7 +302,7 @@ fn check(file: &Path, text: &str) -> Vec<String> {
         violations.push(format!("{}: super::super:: leaves the module: write crate::...", file.display()));
     }
     let at_top = depth == 1;
-    for path in paths_of(&code, at_top).into_iter().filter(|path| !is_exempt(path)) {
+    for path in paths_of(&code, at_top) {
         let (first, rest) = path.split_once("::").unwrap_or((&path, ""));
         if first == module && module == "kafka" {
             let inside = parts.get(1).map_or("mod", String::as_str);

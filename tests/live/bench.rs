@@ -5,7 +5,7 @@ use std::process::Output;
 use std::time::Duration;
 
 use kafka_chaos::cluster::DockerCluster;
-use kafka_chaos::plan::model::Layout;
+use kafka_chaos::model::Layout;
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use serde_json::Value;
@@ -32,7 +32,7 @@ async fn an_existing_topic_is_written_only_with_permission_and_read_without_a_co
     let _turn = support::turn(1).await;
     let mut spec = cluster_spec(KAFKA, Layout::Combined { nodes: 1 });
     spec.config.insert("auto.create.topics.enable".to_owned(), "true".to_owned());
-    let cluster = DockerCluster::up(&spec, &run_id("bench"), &up_options()).await.unwrap();
+    let cluster = DockerCluster::create(&spec, &run_id("bench"), &up_options()).await.unwrap();
     let bootstrap = cluster.bootstrap()[0].to_string();
     let (on, wait) = (["--bootstrap", &bootstrap, "--topic", "orders"], Duration::from_secs(30));
     let write = [&on[..], &["--records", "2001", "--size", "200", "--producers", "2"]].concat();

@@ -9,7 +9,7 @@ use std::time::Duration;
 use kafka_chaos::cluster::daemon::Daemon;
 use kafka_chaos::cluster::{Cluster, DockerCluster, NodeState, inventory};
 use kafka_chaos::ids::BrokerId;
-use kafka_chaos::plan::model::Layout;
+use kafka_chaos::model::Layout;
 
 pub(crate) const ONE_NODE: Layout = Layout::Combined { nodes: 1 };
 pub(crate) const THREE_NODES: Layout = Layout::Combined { nodes: 3 };

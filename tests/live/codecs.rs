@@ -11,7 +11,7 @@ use kafka_chaos::kafka::admin::{Admin, NewTopic, Placement};
 use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
 use kafka_chaos::kafka::net::producer::{Producer, Record};
-use kafka_chaos::plan::model::Layout;
+use kafka_chaos::model::Layout;
 
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 
@@ -69,7 +69,8 @@ fn dumped(container: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broker_accepts_every_codec_and_kafka_dump_log_reads_it() {
     let _turn = support::turn(1).await;
-    let cluster = DockerCluster::up(&cluster_spec(KAFKA, Layout::Combined { nodes: 1 }), &run_id("codecs"), &up_options()).await.unwrap();
+    let cluster =
+        DockerCluster::create(&cluster_spec(KAFKA, Layout::Combined { nodes: 1 }), &run_id("codecs"), &up_options()).await.unwrap();
     let admin = Admin::new(cluster.bootstrap(), "codecs-admin", Clock::real());
     let mut rows = vec![
         ("none", "NONE", vec![("compression.type", "none")]),

@@ -10,7 +10,7 @@ use kafka_chaos::clock::{Clock, Moment};
 use kafka_chaos::cluster::{DockerCluster, Progress, ProgressFn, RunId, UpOptions};
 use kafka_chaos::ids::{LeaderEpoch, PartitionIndex, TopicName, TopicPartition};
 use kafka_chaos::kafka::admin::{Admin, End};
-use kafka_chaos::plan::model::{ClusterSpec, Layout, LinkNeeds, NetworkMode};
+use kafka_chaos::model::{ClusterConfig, Layout};
 
 use crate::plans::LIGHT_BROKER;
 
@@ -127,18 +127,14 @@ pub(crate) async fn eventually<T>(mut read: impl AsyncFnMut() -> T, is_complete:
 /// Kafka's version for tests that need only one.
 pub(crate) const KAFKA: &str = "4.3.0";
 
-pub(crate) fn cluster_spec(kafka: &str, layout: Layout) -> ClusterSpec {
-    ClusterSpec {
+pub(crate) fn cluster_spec(kafka: &str, layout: Layout) -> ClusterConfig {
+    ClusterConfig {
         kafka: kafka.to_owned(),
         layout,
         config: LIGHT_BROKER.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
         memory_bytes: 768 << 20,
         heap_bytes: 384 << 20,
-        network: NetworkMode::Bridge,
-        joining: 0,
-        links: LinkNeeds::default(),
-        disk: None,
-        security: None,
+        ..ClusterConfig::default()
     }
 }
 

@@ -14,14 +14,14 @@ use kafka_chaos::kafka::admin::{Admin, NewTopic, Placement};
 use kafka_chaos::kafka::net::traffic::Traffic;
 use kafka_chaos::kafka::raft::image::{Change, Image};
 use kafka_chaos::kafka::raft::{ImageReason, TailRecord};
-use kafka_chaos::plan::model::{ClusterSpec, Layout};
+use kafka_chaos::model::{ClusterConfig, Layout};
 
 use self::commits::assert_each_is_reported;
 use self::seen::Seen;
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 
 /// A small cluster with more properties.
-fn spec(kafka: &str, layout: Layout, properties: &[(&str, &str)]) -> ClusterSpec {
+fn spec(kafka: &str, layout: Layout, properties: &[(&str, &str)]) -> ClusterConfig {
     let mut spec = cluster_spec(kafka, layout);
     spec.config.extend(properties.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
     spec
@@ -96,7 +96,7 @@ pub(crate) async fn assert_matches_dump(bootstrap: HostPort, controller: HostPor
 
 /// Compares the log with `kafka-dump-log.sh` across a controller failover and a controlled shutdown.
 pub(crate) async fn follow_a_failover(kafka: &str) {
-    let cluster = DockerCluster::up(&spec(kafka, Layout::Combined { nodes: 3 }, &[]), &run_id("tail"), &up_options()).await.unwrap();
+    let cluster = DockerCluster::create(&spec(kafka, Layout::Combined { nodes: 3 }, &[]), &run_id("tail"), &up_options()).await.unwrap();
     crate::priority::raise_cluster(&cluster);
     let clock = Clock::real();
     let traffic = Traffic::default();
@@ -173,7 +173,7 @@ async fn a_log_whose_beginning_is_gone_is_read_from_its_snapshot() {
 pub(crate) async fn read_a_snapshot(kafka: &str) {
     let snapshots = [("metadata.log.max.record.bytes.between.snapshots", "2000")];
     let cluster =
-        DockerCluster::up(&spec(kafka, Layout::Combined { nodes: 1 }, &snapshots), &run_id("snapshot"), &up_options()).await.unwrap();
+        DockerCluster::create(&spec(kafka, Layout::Combined { nodes: 1 }, &snapshots), &run_id("snapshot"), &up_options()).await.unwrap();
     let clock = Clock::real();
     let admin = admin_of(&cluster);
     let (whole, first_tail) = Seen::start(controllers_of(&cluster), &clock, &Traffic::default(), true);

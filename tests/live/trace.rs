@@ -7,7 +7,7 @@ use kafka_chaos::clock::Clock;
 use kafka_chaos::cluster::{Cluster, DockerCluster};
 use kafka_chaos::ids::{BrokerId, HostPort};
 use kafka_chaos::kafka::admin::{Admin, NewTopic, Placement};
-use kafka_chaos::plan::model::Layout;
+use kafka_chaos::model::Layout;
 use serde_json::Value;
 
 use crate::examples::{self, Rule};
@@ -103,7 +103,7 @@ pub(crate) async fn diagnose(topics: usize) {
     spec.links.nodes = true;
     // Long enough to trace a paused broker before it is fenced.
     spec.config.insert("broker.session.timeout.ms".to_owned(), "9000".to_owned());
-    let cluster = DockerCluster::up(&spec, &run_id("trace"), &up_options()).await.unwrap();
+    let cluster = DockerCluster::create(&spec, &run_id("trace"), &up_options()).await.unwrap();
     crate::priority::raise_cluster(&cluster);
     let bootstrap = joined(&cluster.bootstrap());
     let controllers: Vec<_> = cluster.nodes().iter().filter_map(|node| node.controller_listener).collect();

@@ -31,10 +31,10 @@ impl BenchCluster {
             "name = 'bench'\n[cluster]\nkafka = '{kafka}'\nnodes = 3\nnetwork = 'host'\nmemory = '1536 MiB'\nheap = '768 MiB'\n\
              [[topic]]\nname = 'x'\npartitions = 1\nreplication = 1\n[[producers]]\nname = 'x'\ntopics = ['x']\nrate = 'max'\n"
         );
-        let plan = kafka_chaos::plan::parse("bench", &text).map_err(|problems| anyhow::anyhow!("{}", problems.render(false)))?.plan;
+        let plan = kafka_chaos::plan::read("bench", &text).map_err(|problems| anyhow::anyhow!("{}", problems.render(false)))?.plan;
         let clock = Clock::real();
         let options = UpOptions::new(clock.clone(), Arc::new(|_| {}));
-        let docker = DockerCluster::up(&plan.cluster, &RunId::fresh(&clock), &options).await.context("cannot start the cluster")?;
+        let docker = DockerCluster::create(&plan.cluster, &RunId::fresh(&clock), &options).await.context("cannot start the cluster")?;
         let admin = Admin::new(docker.bootstrap(), "bench-admin", clock.clone());
         Ok(Self { docker, admin, clock, topics_created: 0 })
     }

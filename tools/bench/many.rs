@@ -187,7 +187,7 @@ mod tests {
         let args = ManyArgs { cases: Vec::new(), seconds: 60, chaos: None, released: None, kafka: "4.3.0".to_owned(), out: PathBuf::new() };
         for case in ["native:1", "native:4000"] {
             let text = plan_of(&case.parse().unwrap(), &args);
-            let checked = kafka_chaos::plan::parse("many.toml", &text).unwrap_or_else(|problems| panic!("{}", problems.render(false)));
+            let checked = kafka_chaos::plan::read("many.toml", &text).unwrap_or_else(|problems| panic!("{}", problems.render(false)));
             assert_eq!(checked.warnings.render(false), "");
         }
     }

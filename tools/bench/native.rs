@@ -12,7 +12,7 @@ use kafka_chaos::engine::recorder::{ClientRecorder, GroupRecorder, mark};
 use kafka_chaos::ids::{HostPort, ProducerIndex, TopicName};
 use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::net::producer::{Producer, Record, TrySendError};
-use kafka_chaos::record::sink;
+use kafka_chaos::record::channel;
 
 use crate::load::{LoadArgs, RECORDS_PER_BURST, write_sequence};
 use crate::measured::{Latency, Measurement, own_threads};
@@ -33,7 +33,7 @@ pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measurement> {
 
 async fn measure(load: LoadArgs) -> anyhow::Result<Measurement> {
     let clock = Clock::real();
-    let (events, _source) = sink::channel(clock.now(), 0, EVENTS_MAX);
+    let (events, _source) = channel::channel(clock.now(), 0, EVENTS_MAX);
     let group = Arc::new(GroupRecorder::native(&group_of(&load)?, events, Arc::new(Ledger::new(RECORDS_MAX))));
     let recorder = Arc::new(ClientRecorder::new(Arc::clone(&group), ProducerIndex(0), 1, clock.now()));
     let config = ProducerConfig::from_properties(&load.properties())?;
@@ -65,13 +65,13 @@ async fn measure(load: LoadArgs) -> anyhow::Result<Measurement> {
 }
 
 /// The recorder's producer group. Only a plan can create one.
-fn group_of(load: &LoadArgs) -> anyhow::Result<kafka_chaos::plan::model::ProducerGroup> {
+fn group_of(load: &LoadArgs) -> anyhow::Result<kafka_chaos::model::ProducerGroup> {
     let text = format!(
         "name = 'bench'\n[[topic]]\nname = '{topic}'\npartitions = 1\nreplication = 1\n[[producers]]\nname = 'native'\ntopics = ['{topic}']\nrate = 'max'\n",
         topic = load.topic
     );
-    let checked = kafka_chaos::plan::parse("bench", &text).map_err(|problems| anyhow::anyhow!("{}", problems.render(false)))?;
-    checked.plan.producers.into_iter().next().context("a plan with one group has one")
+    let checked = kafka_chaos::plan::read("bench", &text).map_err(|problems| anyhow::anyhow!("{}", problems.render(false)))?;
+    checked.plan.producers.into_iter().next().map(|spec| spec.group).context("a plan with one group has one")
 }
 
 pub(crate) fn bootstrap(text: &str) -> anyhow::Result<Vec<HostPort>> {

@@ -38,7 +38,7 @@ use anyhow::{Context as _, bail};
 use clap::Parser;
 use kafka_chaos::clock::Clock;
 use kafka_chaos::engine::registry;
-use kafka_chaos::plan::model::{EngineKind, ProducerGroup};
+use kafka_chaos::model::{EngineKind, ProducerSpec};
 use kafka_chaos::plan::units::show_duration;
 
 use crate::measure::{RUN_OVERHEAD, Runner};
@@ -196,7 +196,7 @@ fn variant(plan: &Path, clients: &[Client]) -> anyhow::Result<Variant> {
 }
 
 /// Why the group's engine rejects it, if it does.
-fn rejection(group: &ProducerGroup) -> Option<String> {
+fn rejection(group: &ProducerSpec) -> Option<String> {
     let engine = registry::engine(group.engine).map_err(|error| error.to_string());
     engine.and_then(|engine| engine.check(group).map_err(|error| error.to_string())).err()
 }

@@ -5,9 +5,11 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use kafka_chaos::model::{Load, ProducerSpec};
 use kafka_chaos::plan;
-use kafka_chaos::plan::model::{Action, Load, Plan, ProducerGroup};
-use kafka_chaos::plan::timeline::Timeline;
+use kafka_chaos::plan::Scenario;
+use kafka_chaos::record::course::{Subject, TopicChange};
+
 use kafka_chaos::plan::units::{self, Rate};
 use toml::{Table, Value};
 
@@ -68,7 +70,7 @@ pub(crate) struct Variant {
 }
 
 /// Returns why a client cannot run a group, or `None` if it can.
-pub(crate) type RejectionCheck<'a> = &'a dyn Fn(&ProducerGroup) -> Option<String>;
+pub(crate) type RejectionCheck<'a> = &'a dyn Fn(&ProducerSpec) -> Option<String>;
 
 /// Derives the variant of a plan for these clients.
 ///
@@ -103,23 +105,22 @@ pub(crate) fn derive(text: &str, clients: &[Client], rejection: RejectionCheck<'
     let expectations = expectations(&plan, &groups);
     plan.insert("expect".to_owned(), Value::Array(expectations));
     let text = toml::to_string(&plan)?;
-    let checked = plan::parse("the derived plan", &text)?.plan;
+    let checked = plan::read("the derived plan", &text)?.plan;
     let takes_nodes_down = tables(&plan, "step").iter().any(takes_a_node_down);
     let has_due_times = checked.producers.iter().any(|group| matches!(group.load, Load::Open { .. }));
     let growth = growth(&checked);
-    let load = Timeline::of(&checked).end_at.expected;
+    let load = checked.timeline().end_at.expected;
     Ok(Variant { plan: name, text, groups, left_out, has_due_times, takes_nodes_down, growth, load })
 }
 
-fn growth(plan: &Plan) -> Option<(String, u32)> {
+fn growth(plan: &Scenario) -> Option<(String, u32)> {
     plan.steps.iter().find_map(|step| {
-        let Action::AddPartitions { topic, .. } = &step.action else { return None };
+        let Subject::Topic { name: topic, change: TopicChange::Grow { .. } } = &step.operation.subject else { return None };
         let before = plan.topics.iter().find(|spec| spec.name == *topic)?;
         Some((topic.to_string(), before.partitions))
     })
 }
 
-/// Reads the TOML, because the public `Action` shows steps that it cannot express as waits.
 fn takes_a_node_down(step: &Table) -> bool {
     match step.get("repeat").and_then(Value::as_table) {
         Some(repeat) => tables(repeat, "steps").iter().any(takes_a_node_down),
@@ -153,7 +154,7 @@ fn rejection_reason(plan: &Table, clone: &Table, rejection: RejectionCheck<'_>) 
     let mut alone = plan.clone();
     alone.insert("producers".to_owned(), Value::Array(vec![Value::Table(clone.clone())]));
     alone.remove("expect");
-    match plan::parse("the derived plan", &toml::to_string(&alone)?) {
+    match plan::read("the derived plan", &toml::to_string(&alone)?) {
         Ok(checked) => Ok(checked.plan.producers.first().and_then(rejection)),
         Err(problems) => Ok(Some(problems.lines().join("; "))),
     }
@@ -196,8 +197,8 @@ mod tests {
         assert!(plans.len() >= 7);
         for text in plans {
             let variant = derive(&text, &CLIENTS, &|_| None).unwrap();
-            let original = plan::parse("original", &text).unwrap().plan;
-            let derived = plan::parse("derived", &variant.text).unwrap().plan;
+            let original = plan::read("original", &text).unwrap().plan;
+            let derived = plan::read("derived", &variant.text).unwrap().plan;
             let reason = match original.name.as_str() {
                 "exactly-once" => Some("the native engine has no transactions"),
                 "dns-move" => Some("librdkafka cannot run"),
@@ -220,7 +221,7 @@ mod tests {
                 assert_eq!((clone.load, clone.record, clone.active, &clone.config), (load, source.record, source.active, &source.config));
                 assert_eq!(clone.count as usize, described.count);
             }
-            let producers = |plan: &Plan| plan.producers.iter().map(|group| group.count).sum::<u32>();
+            let producers = |plan: &Scenario| plan.producers.iter().map(|group| group.count).sum::<u32>();
             let (before, now) = (producers(&original), producers(&derived));
             let groups = original.producers.len() as u32;
             assert!(
@@ -255,7 +256,7 @@ is = "== 1"
     #[test]
     fn expectations_are_copied_to_clones_that_report_the_metric() {
         let variant = derive(PLAN, &CLIENTS, &|_| None).unwrap();
-        let plan = plan::parse("derived", &variant.text).unwrap().plan;
+        let plan = plan::read("derived", &variant.text).unwrap().plan;
         let groups = |metric: &str| {
             let matching = plan.expectations.iter().map(ToString::to_string).filter(|text| text.starts_with(metric));
             matching.collect::<Vec<_>>()
@@ -267,7 +268,7 @@ is = "== 1"
 
     #[test]
     fn a_client_that_rejects_a_group_is_left_out_with_its_reason() {
-        let rejection = |group: &ProducerGroup| (group.engine.name() == "librdkafka").then(|| "no such key".to_owned());
+        let rejection = |group: &ProducerSpec| (group.engine.name() == "librdkafka").then(|| "no such key".to_owned());
         let variant = derive(PLAN, &CLIENTS, &rejection).unwrap();
         assert_eq!(variant.left_out, ["librdkafka cannot run `steady`: no such key"]);
         assert_eq!(variant.groups.len(), 3);

@@ -9,10 +9,11 @@ use std::path::Path;
 use anyhow::{Context as _, bail};
 use kafka_chaos::analyze::Analysis;
 use kafka_chaos::analyze::findings::{Findings, Verdict};
+use kafka_chaos::model::ProducerSpec;
 use kafka_chaos::plan;
-use kafka_chaos::plan::model::{Plan, ProducerGroup};
-use kafka_chaos::record::fact::{Fact, RunStarted};
-use kafka_chaos::record::read::FactReader;
+use kafka_chaos::plan::Scenario;
+use kafka_chaos::record::event::{Event, RunStarted};
+use kafka_chaos::record::event_reader::EventReader;
 use kafka_chaos::run::compare::{Manifest, RUNS, Role, RunEntry, states};
 
 #[derive(Debug)]
@@ -21,7 +22,7 @@ pub(crate) struct Run {
     /// Its first event.
     pub(crate) started: RunStarted,
     /// Its plan, with the variant's changes.
-    pub(crate) plan: Plan,
+    pub(crate) plan: Scenario,
     pub(crate) findings: Findings,
     /// Metadata requests, by group and second.
     requests: BTreeMap<(String, i64), u64>,
@@ -36,7 +37,7 @@ impl Run {
         }
     }
 
-    fn group(&self, name: &str) -> anyhow::Result<&ProducerGroup> {
+    fn group(&self, name: &str) -> anyhow::Result<&ProducerSpec> {
         self.plan.producers.iter().find(|group| group.name == name).with_context(|| format!("{} has no group `{name}`", self.name))
     }
 
@@ -79,9 +80,9 @@ fn without_controls(manifest: &Manifest) -> impl Iterator<Item = &RunEntry> {
 pub(crate) fn run(folder: &Path) -> anyhow::Result<Run> {
     let mut analysis = Analysis::new();
     let mut requests = BTreeMap::new();
-    for stamped in FactReader::open(folder)? {
+    for stamped in EventReader::open(folder)? {
         let stamped = stamped?;
-        if let Fact::Second(second) = &stamped.fact {
+        if let Event::Second(second) = &stamped.fact {
             let by_reason = second.metadata_requests.as_ref().context("a group does not count its Metadata requests")?;
             *requests.entry((second.group.clone(), second.second)).or_default() += by_reason.values().sum::<u64>();
         }
@@ -95,7 +96,7 @@ pub(crate) fn run(folder: &Path) -> anyhow::Result<Run> {
         bail!("a step did not complete as planned: {}", step.reasons.join("; "));
     }
     let started = analysis.run().context("its first event is missing")?.clone();
-    let plan = plan::parse(&started.plan_path, &started.plan_text)?.plan;
+    let plan = plan::read(&started.plan_path, &started.plan_text)?.plan;
     let name = folder.file_name().map_or_else(String::new, |name| name.to_string_lossy().into_owned());
     Ok(Run { name, started, plan, findings, requests })
 }
@@ -104,14 +105,13 @@ pub(crate) fn run(folder: &Path) -> anyhow::Result<Run> {
 mod tests {
     use super::*;
     use kafka_chaos::plan::vary::{self, Change};
-    use kafka_chaos::run::compare::Design;
 
     fn manifest() -> Manifest {
         let path = "plans/rolling-restart.toml";
-        let plan = plan::load(Path::new(path)).unwrap().plan;
+        let plan = plan::read_file(Path::new(path)).unwrap().plan;
         let changes = [Change::Vary("seed=1,2".to_owned())];
-        let cells = vary::cells(path, &plan.source.text, &changes).unwrap();
-        Manifest::new(Design { plan: &plan, changes: &changes, repeats: 3, seed: None }, &cells)
+        let cells = vary::variants(path, &plan.source.text, &changes).unwrap();
+        Manifest::of(&plan, &changes, 3, None, &cells)
     }
 
     #[test]

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use kafka_chaos::analyze::findings::Findings;
-use kafka_chaos::analyze::layers::findings::SegmentFinding;
-use kafka_chaos::record::layer::Layer;
+use kafka_chaos::analyze::layers::results::SegmentFinding;
+use kafka_chaos::record::layer_events::Layer;
 use serde::{Deserialize, Serialize};
 
 use crate::gather::{self, Run};

@@ -37,10 +37,6 @@ pub mod text;
 pub mod values;
 mod welch;
 
-pub use crate::compat::paths::compare_findings as findings;
-pub use crate::compat::paths::compare_model as model;
-pub use crate::compat::paths::compare_words as words;
-
 use std::collections::BTreeMap;
 
 pub use crate::analyze::compare::checks::alerts;

@@ -35,8 +35,6 @@ mod step;
 pub mod stuck;
 pub mod text;
 
-pub use crate::compat::paths::layers_findings as findings;
-
 use std::collections::BTreeSet;
 
 use crate::analyze::Analysis;

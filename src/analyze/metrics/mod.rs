@@ -25,7 +25,6 @@ use self::selection::Selection;
 use crate::analyze::Analysis;
 use crate::analyze::findings::Findings;
 use crate::analyze::parts::STEPS_MAX;
-pub use crate::compat::metric::{Figure, FigureKey};
 use crate::model::{Groups, MetricId, Window};
 use crate::ordering::CollectTree;
 use crate::record::course::Effect;
@@ -47,7 +46,6 @@ pub struct MetricValue {
 
 /// Why a metric has no value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Unknown {
     /// The metric's name is unknown. It may come from another version.
     #[error("this version does not know the metric")]

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use super::*;
-use crate::compat::metric::Metric;
 use crate::record::broker_second::Usage;
 use crate::record::event::{Event, StepOutcome, Totals};
 use crate::record::histogram::LatencyHistogram;
@@ -371,12 +370,12 @@ fn first_acks_nodes_and_the_generator_have_metrics() {
 fn every_metric_is_listed_once_and_matches_its_lookup() {
     let stream = stalled();
     let (analysis, findings) = analysis(&stream);
-    let metrics = analysis.figures(&findings);
-    let keys: BTreeSet<&FigureKey> = metrics.iter().map(|metric| &metric.key).collect();
-    assert_eq!(keys.len(), metrics.len());
-    for info in Metric::all().iter().filter(|info| !matches!(info.groups, Groups::Requesters | Groups::Consumers)) {
+    let metrics = analysis.metrics(&findings);
+    let keys = Vec::from_iter(metrics.iter().map(|metric| &metric.key));
+    assert_eq!(BTreeSet::from_iter(keys.iter().map(|key| (key.metric.name(), &key.group, &key.window))).len(), metrics.len());
+    for info in MetricId::all().iter().filter(|info| !matches!(info.groups, Groups::Requesters | Groups::Consumers)) {
         assert_eq!(
-            keys.contains(&FigureKey::of(info.metric)),
+            keys.contains(&&MetricKey { metric: info.metric, group: None, window: info.window.clone() }),
             !info.name.starts_with("transactions.") && !info.name.starts_with("flow."),
             "{}",
             info.name
@@ -411,13 +410,4 @@ fn steps_beyond_the_limit_share_their_seconds() {
             ("outage.max", "", "step 60", Ok(0.0)),
         ],
     );
-}
-
-#[test]
-fn keys_display_only_a_non_default_group_and_window() {
-    let outage = Metric::find("outage.max").unwrap();
-    let key = FigureKey::of(outage);
-    assert_eq!(key.to_string(), "outage.max");
-    let key = FigureKey { group: Some("steady".to_owned()), window: Window::Step(2), ..key };
-    assert_eq!(key.to_string(), "outage.max (steady) in step 2");
 }

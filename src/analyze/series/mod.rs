@@ -17,8 +17,6 @@ mod sample_count;
 mod scale;
 mod sketch;
 
-pub use crate::compat::paths::series_findings as findings;
-
 #[cfg(test)]
 mod tests;
 

@@ -6,7 +6,7 @@ use crate::analyze::compare::refresh::{self, Schedule};
 use crate::analyze::compare::{runs_min, runs_needed};
 use crate::digits::counted;
 use crate::plan::vary::Variant;
-use crate::run::compare::{Manifest, Pace, Role, RunEntry, State, time_words};
+use crate::run::compare::{Manifest, Pace, Role, RunEntry, State, describe_time};
 
 /// The number of primary metrics in a typical plan.
 const MAIN_METRICS: f64 = 15.0;
@@ -30,7 +30,7 @@ pub(super) fn text(manifest: &Manifest, variants: &[Variant], states: &[State], 
             manifest.repeats,
             manifest.runs.len(),
             progress(states, remaining.len(), rerun),
-            time_words(time)
+            describe_time(time)
         ),
         match manifest.one_cluster {
             true => "All runs share one cluster. Faults are undone and topics recreated between runs.".to_owned(),
@@ -42,7 +42,7 @@ pub(super) fn text(manifest: &Manifest, variants: &[Variant], states: &[State], 
     for (variant, load) in variants.iter().zip(&loads) {
         let settings: Vec<String> = variant.settings.iter().map(|setting| format!("{} = {}", setting.path, setting.value)).collect();
         let settings = if settings.is_empty() { "no overrides".to_owned() } else { settings.join(", ") };
-        lines.push(format!("  {}  {settings}; load for about {}", name_of(&variant.name), time_words(*load)));
+        lines.push(format!("  {}  {settings}; load for about {}", name_of(&variant.name), describe_time(*load)));
     }
     let in_brackets = if remaining.len() < manifest.runs.len() { "; finished runs in brackets" } else { "" };
     lines.extend([String::new(), format!("Run order, seed {}{in_brackets}", manifest.seed)]);

@@ -7,7 +7,7 @@ use crate::analyze::compare::results::ComparisonFindings;
 use crate::analyze::compare::runs::{RunMetric, VariantRuns};
 use crate::analyze::compare::{Options, alerts, compare, refresh};
 use crate::cli::Exit;
-use crate::report::compare::html::{COMPARE, ComparedPlan, Content, page_with_alerts};
+use crate::report::compare::html::{COMPARE, ComparedPlan, Content, page};
 use crate::report::compare::{csv, json, markdown, screen, text};
 use crate::report::replay::Replay;
 use crate::run::compare::{Manifest, RUNS, load_tests, schedules};
@@ -73,7 +73,7 @@ pub(super) fn print_report(
     let report = match options.format {
         Format::Json => json::compare_json(&findings)?,
         Format::Markdown => markdown::render(&findings, &alerts(variants), options.details),
-        Format::Text if options.details => text::with_alerts(&findings, &alerts(variants), options.colours),
+        Format::Text if options.details => text::render(&findings, &alerts(variants), options.colours),
         Format::Text => screen::render(&findings, &alerts(variants), options.colours),
     };
     write!(out, "{report}")?;
@@ -108,7 +108,7 @@ fn write_files(folder: &Path, variants: &[VariantRuns], findings: &ComparisonFin
         ("differences.csv", csv::differences_csv(findings)?),
         ("runs.csv", csv::runs_csv(variants)?),
         ("compare.json", json::compare_json(findings)?),
-        (COMPARE, page_with_alerts(Content { findings, plan, runs }, &alerts(variants), &load_tests(variants, options.runs))?),
+        (COMPARE, page(Content { findings, plan, runs }, &alerts(variants), &load_tests(variants, options.runs))?),
     ];
     for (name, content) in files {
         let path = folder.join(name);

@@ -9,7 +9,6 @@ use crate::masking::Masked;
 
 /// Why an admin call failed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum AdminError {
     /// No response.
     #[error(transparent)]

@@ -148,7 +148,6 @@ const IN_FLIGHT_MAX_WITH_IDEMPOTENCE: usize = 5;
 
 /// A property that cannot be used.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ConfigError {
     /// Its value is not one of those allowed.
     #[error("`{key}` is `{value}`, but must be {expected}")]

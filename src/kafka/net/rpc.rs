@@ -32,7 +32,6 @@ const THROTTLED_LOGIN_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Why a call returned no response.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RpcError {
     /// No connection: refused, unreachable, or a name that does not resolve.
     #[error("cannot connect to {address}: {source}")]

@@ -15,7 +15,6 @@ pub trait TailObserver: Debug + Send + Sync {
 
 /// An event from the metadata log tail.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum TailEvent<'a> {
     /// The complete metadata at one offset. Later records are reported individually.
     Image {

@@ -11,7 +11,6 @@ pub const FRAME_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 /// An encoding or decoding error.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum WireError {
     /// A request cannot be encoded in this version.
     #[error("cannot encode {api:?} version {version}: {reason}")]

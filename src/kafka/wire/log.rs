@@ -21,7 +21,6 @@ const LOG_APPEND_TIME_BIT: i16 = 1 << 3;
 
 /// Why log data cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum LogError {
     /// The declared length is shorter than a header or longer than the largest response.
     #[error("the batch at offset {offset} has an invalid length of {bytes} bytes")]

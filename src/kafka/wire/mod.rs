@@ -31,6 +31,3 @@ pub mod versions;
 pub mod fake_broker;
 #[cfg(test)]
 mod tests;
-
-pub use crate::compat::paths::wire_messages as messages;
-pub use crate::compat::paths::wire_producer_id as producer_id;

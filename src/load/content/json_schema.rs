@@ -1,7 +1,5 @@
 //! Checks JSON values against a JSON Schema.
 
-use std::panic::AssertUnwindSafe;
-
 use jsonschema::{Retrieve, Uri};
 use serde_json::{Map, Value};
 
@@ -28,9 +26,8 @@ const DATA_KEYWORDS: [&str; 4] = ["const", "default", "enum", "examples"];
 /// The keys of these keywords' objects are names, which can be those of keywords.
 const NAMING_KEYWORDS: [&str; 6] = ["properties", "patternProperties", "definitions", "$defs", "dependencies", "dependentSchemas"];
 
-/// A released type that is unwind safe holds this one. A check does not change the schema.
 #[derive(Debug)]
-pub(super) struct Validator(AssertUnwindSafe<jsonschema::Validator>);
+pub(super) struct Validator(jsonschema::Validator);
 
 /// The schemas that have been read, by their names.
 struct Imported(Vec<(String, Value)>);
@@ -130,7 +127,7 @@ impl Validator {
         let validator = options.build(&own).map_err(|error| {
             ContentError::new(&spec.schema_file, format!("invalid JSON Schema at #{}: {error}", error.instance_path), HINT)
         })?;
-        Ok((Self(AssertUnwindSafe(validator)), files))
+        Ok((Self(validator), files))
     }
 
     pub(super) fn check(&self, json: &[u8]) -> Result<(), String> {

@@ -25,8 +25,11 @@ pub(super) struct Cluster {
 pub(super) fn read(fields: &Fields<'_>, files: &Files) -> Cluster {
     let layout = layout(fields);
     let mut spec = ClusterConfig { kafka: kafka(fields).unwrap_or_default(), security: security::read(fields), ..ClusterConfig::default() };
-    // Released plans can also list their racks among the properties.
-    crate::compat::cluster::decode(config(fields, Context { files, kafka: &spec.kafka, security: spec.security.as_ref() }), &mut spec);
+    // Stored plans can also list their racks among the properties.
+    crate::model::cluster::stored::decode(
+        config(fields, Context { files, kafka: &spec.kafka, security: spec.security.as_ref() }),
+        &mut spec,
+    );
     if let Some(racks) = fields.texts("racks").filter(|racks| !racks.is_empty()) {
         if spec.config.contains_key("broker.rack") {
             fields.reject_key("racks", "`racks` and `broker.rack` are mutually exclusive", "remove `broker.rack` from `config`");
@@ -99,7 +102,7 @@ fn config(fields: &Fields<'_>, context: Context<'_>) -> BTreeMap<String, String>
         fields.problems.push(Problem::error(property.key_span, message).hint("configure TLS and SASL with `[cluster.security]`"));
     }
     others.retain(|property| {
-        let Some(prefix) = crate::compat::cluster::reserved_prefix(&property.key) else { return true };
+        let Some(prefix) = crate::model::cluster::stored::reserved_prefix(&property.key) else { return true };
         let problem = Problem::error(property.key_span.clone(), format!("`{}` is not a broker property", property.key));
         fields.problems.push(problem.hint(format!("remove it; names that begin with `{prefix}` are reserved")));
         false

@@ -37,7 +37,7 @@ pub(super) fn read(root: &Fields<'_>, cluster: &mut Cluster) -> Option<ExistingS
     let layout = if is_combined { Layout::Combined { nodes: brokers } } else { dedicated };
     let ClusterConfig { kafka, memory_bytes, heap_bytes, .. } = std::mem::take(spec);
     *spec = ClusterConfig { kafka, layout, memory_bytes, heap_bytes, ..ClusterConfig::default() };
-    crate::compat::cluster::decode(properties::values(&fields.config("config")), spec);
+    crate::model::cluster::stored::decode(properties::values(&fields.config("config")), spec);
     Some(existing)
 }
 

@@ -153,7 +153,6 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         audit,
         outage_threshold: outage_threshold(root),
         is_strict: root.choice("checks") == Some("strict"),
-        is_built_in_code: false,
         gzip_events: root.choice("event-compression") == Some("gzip"),
         existing,
         node_map,

@@ -25,8 +25,6 @@ use super::{Parsed, Problems};
 use crate::masking;
 use crate::model::secret;
 
-pub use crate::compat::plan::{Cell, cells};
-
 /// The maximum number of variants in a comparison.
 pub const CELLS_MAX: usize = 100;
 
@@ -70,7 +68,6 @@ pub struct Variant {
 
 /// Why the arguments cannot be applied to a plan.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum VaryError {
     /// An argument is malformed.
     #[error("{change}: {why}\n  write PATH=VALUE,VALUE, for example --vary 'producers.*.config.\"metadata.max.age.ms\"=5s,60s'")]

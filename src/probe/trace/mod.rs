@@ -26,8 +26,7 @@ mod zookeeper;
 pub use changes::{Change, Subject, changes};
 pub use diagnose::diagnose;
 pub use diagnosis::{Cause, Diagnosis, Finding, NoLeader, Outcome};
-pub use membership::Responder;
-pub use membership::{Responder as Speaker, Role};
+pub use membership::{Responder, Role};
 pub use observation::{
     AddressResponses as Voice, ControllerLog, FailureKind as Silence, HighWatermarks as Served, Observation as Sighting,
     ProbeFailure as Unheard, ProbeResult as Heard, Scope, View,
@@ -35,7 +34,6 @@ pub use observation::{
 #[cfg(test)]
 pub use observation::{FailureKind, Observation};
 pub use rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
-pub use snapshot::ClusterSnapshot as Picture;
 pub use snapshot::ClusterSnapshot;
 pub use tracer::Tracer;
 pub use zookeeper::{TraceReport, TraceRound, ZooKeeperRow};

@@ -156,7 +156,7 @@ mod tests {
 
     #[test]
     fn rows_are_bounded_per_layer_and_second_and_the_rest_is_counted() {
-        const ROWS_MAX: i64 = super::super::METADATA_ROWS_PER_SECOND_MAX as i64;
+        const ROWS_MAX: i64 = super::super::metadata::ROWS_PER_SECOND_MAX as i64;
         let mut stream = empty();
         for offset in 0..ROWS_MAX + 7 {
             stream = stream.committed(offset, 500);

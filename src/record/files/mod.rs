@@ -22,7 +22,7 @@ mod steps;
 pub use audit::{AUDIT, AUDIT_PARTITIONS, LOST};
 pub use hlog::{Interval, IntervalLog};
 pub use layers::LayerRows;
-pub use metadata::{ROWS_PER_SECOND_MAX as METADATA_ROWS_PER_SECOND_MAX, RowBudget};
+pub use metadata::RowBudget;
 pub use recovery::write_recovery_rows;
 pub use recovery::{RecoveryRow, write_recovery};
 pub use replace::replace;

@@ -268,7 +268,7 @@ fn metadata_rows_are_bounded_per_second_and_the_rest_is_counted() {
     assert_eq!((written.text(METADATA).lines().count(), written.files.metadata_rows_left_out()), (1 + ROWS_MAX + 1, 5));
 }
 
-const ROWS_MAX: usize = METADATA_ROWS_PER_SECOND_MAX as usize;
+const ROWS_MAX: usize = super::metadata::ROWS_PER_SECOND_MAX as usize;
 
 #[test]
 fn every_file_can_be_regenerated_from_the_events() {

@@ -42,13 +42,13 @@ pub(super) fn sample_findings(runs: u32) -> ComparisonFindings {
 
 #[test]
 fn the_page_shows_what_differs_and_what_does_not() {
-    let page = text::render(&sample_findings(8), false);
+    let page = text::render(&sample_findings(8), &[], false);
     assert_eq!(page, include_str!("sample.txt"));
 }
 
 #[test]
 fn the_page_reports_too_few_runs() {
-    let page = text::render(&sample_findings(3), false);
+    let page = text::render(&sample_findings(3), &[], false);
     assert!(page.contains("no, no overlap  5 runs"), "{page}");
     assert!(page.contains("of the mean, by Student's t"), "{page}");
 }
@@ -61,7 +61,7 @@ fn the_page_keeps_its_width_with_many_variants() {
         cell.name = format!("max-age={copy}00s");
         many.push(cell);
     }
-    let page = text::render(&compare(&many, Options::default()), false);
+    let page = text::render(&compare(&many, Options::default()), &[], false);
     let widest = page.lines().map(|line| line.chars().count()).max();
     assert!(widest.is_some_and(|widest| widest <= 140), "{widest:?}\n{page}");
     assert!((0..6).all(|copy| page.contains(&format!("max-age={copy}00s"))), "{page}");
@@ -70,7 +70,7 @@ fn the_page_keeps_its_width_with_many_variants() {
 #[test]
 fn colour_is_only_where_it_is_allowed() {
     let findings = sample_findings(8);
-    assert!(!text::render(&findings, false).contains('\u{1b}') && text::render(&findings, true).contains('\u{1b}'));
+    assert!(!text::render(&findings, &[], false).contains('\u{1b}') && text::render(&findings, &[], true).contains('\u{1b}'));
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn a_metric_with_aliases_appears_once_and_lists_them() {
         run.figures.push(alias);
     }
     let findings = compare(&variants, Options::default());
-    let page = text::render(&findings, false);
+    let page = text::render(&findings, &[], false);
     assert!(page.contains("outage.max (steps) has the same values as outage.max (kill)"), "{page}");
     assert_eq!(csv::compare_csv(&findings).unwrap().lines().count(), 1 + 3 * 2);
     assert!(csv::differences_csv(&findings).unwrap().lines().nth(1).unwrap().ends_with(",outage.max (kill),"));
@@ -110,9 +110,11 @@ fn a_metric_with_aliases_appears_once_and_lists_them() {
 #[test]
 fn drift_is_a_column_of_every_table() {
     let mut findings = sample_findings(8);
-    assert!(!text::render(&findings, false).contains("  drift"));
+    assert!(!text::render(&findings, &[], false).contains("  drift"));
     findings.figures[0].drift = vec![Drift::Trend { change: 300.0 }, Drift::TrendOfCell { cell: "600s".to_owned(), change: 1.0 }];
-    assert!(text::render(&findings, false).contains("  drift\n") && text::render(&findings, false).contains("trend, trend-of-cell\n"));
+    assert!(
+        text::render(&findings, &[], false).contains("  drift\n") && text::render(&findings, &[], false).contains("trend, trend-of-cell\n")
+    );
     let variants = csv::compare_csv(&findings).unwrap();
     let differences = csv::differences_csv(&findings).unwrap();
     let rows: Vec<&str> = variants.lines().collect();
@@ -152,7 +154,7 @@ fn the_same_findings_give_the_same_bytes() {
     let files = || {
         let findings = sample_findings(8);
         [
-            text::render(&findings, true),
+            text::render(&findings, &[], true),
             csv::compare_csv(&findings).unwrap(),
             csv::differences_csv(&findings).unwrap(),
             json::compare_json(&findings).unwrap(),
@@ -164,7 +166,7 @@ fn the_same_findings_give_the_same_bytes() {
 #[test]
 fn nothing_to_compare_gives_a_short_page_and_headers() {
     let findings = compare(&[], Options::default());
-    assert_eq!(text::render(&findings, false), "0 variants, 0 runs\n\nThere is nothing to compare.\n");
+    assert_eq!(text::render(&findings, &[], false), "0 variants, 0 runs\n\nThere is nothing to compare.\n");
     assert_eq!([csv::compare_csv(&findings).unwrap().lines().count(), csv::runs_csv(&[]).unwrap().lines().count()], [1, 1]);
 }
 
@@ -222,7 +224,6 @@ fn rewording_the_warning_of_a_loss_does_not_clear_the_runs() {
         variants[1].runs[2].verdict = Verdict::Unknown;
         let mut findings = compare(&variants, Options::default());
         let mut alerts = alerts(&variants);
-        assert_eq!(findings.released_alerts(), alerts);
         findings.warnings.iter_mut().chain(&mut alerts).for_each(|warning| *warning = warning.replace("Records lost", "Missing"));
         let screen = screen::render(&findings, &alerts, false);
         assert_eq!(screen.contains("No records were lost"), lost == 0.0, "{screen}");

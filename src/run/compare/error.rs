@@ -11,7 +11,6 @@ use crate::run::RunError;
 
 /// Why a comparison could not be run or reported. A run's verdict is never an error.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum CompareError {
     /// A run could not be completed.
     #[error("{run} could not be completed: {source}{}", resume_hint(*finished, folder))]

@@ -25,7 +25,6 @@ mod schedules;
 mod seconds;
 mod state;
 
-pub use crate::compat::run::{Design, Series, load_of};
 pub use error::CompareError;
 pub use folder::{Opened, begun, empty_folder};
 pub use grouping::{CellOfFolders, of_cells, of_folders};
@@ -33,7 +32,7 @@ pub use load::{Loaded, load};
 pub use load_tests::load_tests;
 pub use manifest::{CellEntry, MANIFEST, Manifest, RUNS, RunEntry};
 pub use order::Role;
-pub use pace::{Pace, words as time_words};
+pub use pace::{Pace, describe_time};
 pub use runner::ComparisonRunner;
 pub use schedules::schedules;
 pub use state::{State, count_set_aside, states};

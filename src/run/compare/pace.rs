@@ -40,7 +40,7 @@ impl Pace {
 
 /// Formats a duration: `50 s`, `14 min`, `2 h 5 min`.
 #[must_use]
-pub fn words(time: Duration) -> String {
+pub fn describe_time(time: Duration) -> String {
     let minutes = (time.as_secs() + 30) / 60;
     match (time.as_secs(), minutes) {
         (seconds @ 0..90, _) => format!("{seconds} s"),
@@ -76,7 +76,7 @@ mod tests {
         for (time, expected) in
             [(0, "0 s"), (89, "89 s"), (90, "2 min"), (860, "14 min"), (3_569, "59 min"), (3_570, "1 h 0 min"), (7_530, "2 h 6 min")]
         {
-            assert_eq!(words(seconds(time)), expected);
+            assert_eq!(describe_time(seconds(time)), expected);
         }
     }
 }

@@ -72,7 +72,7 @@ impl ComparisonRunner<'_> {
                 break;
             }
             let left = pace.expects(loads[index..].iter().copied(), self.series.cluster().is_none() && self.site.existing.is_none());
-            self.series.screen.note(Tone::Plain, &format!("{}: starting, about {} left", self.title(run), pace::words(left)));
+            self.series.screen.note(Tone::Plain, &format!("{}: starting, about {} left", self.title(run), pace::describe_time(left)));
             let Some((ended, took)) = self.run_with_retry(run).await? else { break };
             pace.took(loads[index], took);
             let (tone, line) = run_line(&ended.taken.findings);

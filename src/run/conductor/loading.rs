@@ -71,7 +71,7 @@ impl Run<'_> {
             match plan.watch {
                 Some(watch) => self.watch(watch, &events).await,
                 // Step failures are recorded as events, and reach the verdict that way.
-                None => _ = runner.with_ledger(Arc::clone(ledger)).run_timed(&plan.steps, steps_at).await,
+                None => _ = runner.with_ledger(Arc::clone(ledger)).run(&plan.steps, steps_at).await,
             }
         };
         let broker_probe = BrokerProbe::new(scope::watched(plan).0, brokers::POLL_TIMEOUT, &security, self.clock.clone(), prober.traffic());

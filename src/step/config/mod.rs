@@ -101,21 +101,16 @@ fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
 
 pub fn of_topic(topic: TopicName, change: PropertyChange) -> Operation {
     let call = Call::new(configure_topic, (topic.clone(), change.clone()));
-    let call = call.public(Primitive::ConfigureTopic { topic: topic.clone(), change: change.clone() });
     let operation =
         Operation::admin(KIND.kind(), &topic, format!(": {change}"), call).about(Subject::of_topic(&topic, TopicChange::Config));
-    operation.details(format!("({change})")).public(Action::ConfigureTopic { topic, change })
+    operation.details(format!("({change})"))
 }
 
 pub fn of_broker(target: &Target, change: PropertyChange) -> Operation {
     let each = change.clone();
-    let operation = node::each(KIND.kind(), target, &format!(": {change}"), move |broker| {
-        Call::new(configure_broker, (broker, each.clone())).public(Primitive::ConfigureBroker { broker, change: each.clone() })
-    });
-    Operation { broker_properties: Some(change.clone()), ..operation }
-        .details(format!("({change})"))
-        .takes(StepDuration::admin_change())
-        .public(target.released().map(|target| Action::ConfigureBroker { target, change }))
+    let operation =
+        node::each(KIND.kind(), target, &format!(": {change}"), move |broker| Call::new(configure_broker, (broker, each.clone())));
+    Operation { broker_properties: Some(change.clone()), ..operation }.details(format!("({change})")).takes(StepDuration::admin_change())
 }
 
 async fn configure_topic(step: Attempt, (topic, change): (TopicName, PropertyChange)) -> Confirmed {
@@ -142,10 +137,10 @@ async fn configure_broker(step: Attempt, (broker, change): (BrokerId, PropertyCh
     step.request();
     let reverse = reverse_change(&before(&step.injector, &change, || admin.configs_of(listener, resource, Some(&names))).await?, &change);
     step.cluster().before_config_change(broker, &reverse).map_err(|error| Outcome::Failed(error.to_string()))?;
-    let key = Heal::Properties { broker, back: reverse.clone() };
+    let key = UndoKey::Properties { broker, back: reverse.clone() };
     step.injector
         .guards
-        .hold(Undo::new(&key, move |cluster, clock| restore_config(cluster, clock, broker, reverse.clone()).err_into().boxed()));
+        .hold(Undo::new(key, move |cluster, clock| restore_config(cluster, clock, broker, reverse.clone()).err_into().boxed()));
     step.inject(admin.alter_broker_configs(broker, listener, &to_request(&change)).err_into()).await?;
     let brokers = [(broker, listener)];
     step.confirm(|| poll_configs(&step.poller, &brokers, resource, &change)).await

@@ -123,7 +123,6 @@ pub fn operation(to: &Target, group: Option<String>, fault: ClientFault, lasts: 
     let then = Arc::new(move |to: Vec<BrokerId>| {
         let part = |fault| operation(&node::pinned(&role, &to), name.clone(), fault, None);
         let call = Call::new(perform, (to.clone(), name.clone(), fault));
-        let call = call.public(Primitive::ClientLink { to: to.clone(), group: name.clone(), fault });
         Ok(lasts.map_or(Work::Call(call), |lasts| Work::temporary(part(fault), lasts, part(ClientFault::None))))
     });
     let work = Work::Resolve { targets: vec![to.clone()], is_fault: fault != ClientFault::None && lasts.is_none(), then };
@@ -132,7 +131,6 @@ pub fn operation(to: &Target, group: Option<String>, fault: ClientFault, lasts: 
         .on(format!("{clients} -> {}", text::target(to)))
         .about(Subject::ClientLinks { group: group.clone() })
         .repairs_if(fault == ClientFault::None && lasts.is_none())
-        .public(to.released().map(|to| Action::ClientLink { to, group, fault, lasts }))
 }
 
 async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<String>, ClientFault)) -> Confirmed {
@@ -142,7 +140,8 @@ async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<Strin
     if proxy.is_so(&to, group, fault) {
         return Err(Outcome::NoOp(format!("the links between these clients and broker {} are already in this state", text::nodes(&to))));
     }
-    let undo = Undo::new(&Heal::ClientLinks, |cluster, _| async { cluster.relay().into_iter().for_each(LinkProxy::heal) }.map(Ok).boxed());
+    let undo =
+        Undo::new(UndoKey::ClientLinks, |cluster, _| async { cluster.relay().into_iter().for_each(LinkProxy::heal) }.map(Ok).boxed());
     step.request();
     proxy.set(&to, group, fault);
     if proxy.is_whole() {

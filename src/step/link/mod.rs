@@ -5,7 +5,6 @@ pub mod nodes;
 pub mod replication;
 
 use super::prelude::*;
-use crate::fault::operation::ThreadSafe;
 use crate::fault::target::TargetError;
 use crate::grammar::raw::IdOrText;
 
@@ -92,7 +91,7 @@ fn operation(ends: &str, fault: &str, lasts: Option<Duration>, needs: Capability
 }
 
 /// Resolves both ends of a link between nodes. `work` gets the sender and the receivers, which are empty for "all".
-fn between(from: &Target, to: &Target, is_fault: bool, work: impl Fn(BrokerId, &[BrokerId]) -> Work + ThreadSafe) -> Work {
+fn between(from: &Target, to: &Target, is_fault: bool, work: impl Fn(BrokerId, &[BrokerId]) -> Work + Send + Sync + 'static) -> Work {
     let then = Arc::new(move |nodes: Vec<BrokerId>| {
         let (&from, to) = nodes.split_first().ok_or(TargetError::NobodyRuns)?;
         if to.contains(&from) { Err(TargetError::NoLinkToItself(from)) } else { Ok(work(from, to)) }

@@ -131,7 +131,7 @@ pub(super) fn ends_are_valid(from: &Target, to: &Target, act: LinkAct, arguments
 pub fn operation(from: &Target, to: &Target, act: LinkAct, lasts: Option<Duration>) -> Operation {
     let work = super::between(from, to, act == LinkAct::Cut && lasts.is_none(), move |from, to| {
         let part = |act| operation(&Target::Node(from), &to.first().copied().map_or(Target::All, Target::Node), act, None);
-        let call = Call::new(perform, (act, from, to.to_vec())).public(Primitive::NodeLink { act, from, to: to.to_vec() });
+        let call = Call::new(perform, (act, from, to.to_vec()));
         lasts.map_or(Work::Call(call), |lasts| Work::temporary(part(act), lasts, part(LinkAct::Mend)))
     });
     let ends = format!("{from} to {to}{}", if *to == Target::All { " others" } else { "" });
@@ -139,7 +139,6 @@ pub fn operation(from: &Target, to: &Target, act: LinkAct, lasts: Option<Duratio
         .on(format!("{} -> {}", text::target(from), text::target(to)))
         .about(Subject::NodeLinks)
         .repairs_if(act == LinkAct::Mend && lasts.is_none())
-        .public(from.released().zip(to.released()).map(|(from, to)| Action::NodeLink { from, to, act, lasts }))
 }
 
 /// Empty `to` means every other node.
@@ -172,7 +171,7 @@ async fn perform(step: Attempt, (act, from, mut to): (LinkAct, BrokerId, Vec<Bro
 }
 
 fn undo(from: BrokerId, to: BrokerId) -> Undo {
-    Undo::new(&Heal::MendLink { from, to }, move |cluster, _| async move { Ok(cluster.mend_links(from, &[to]).await?) }.boxed())
+    Undo::new(UndoKey::Link { from, to }, move |cluster, _| async move { Ok(cluster.mend_links(from, &[to]).await?) }.boxed())
 }
 
 #[cfg(test)]

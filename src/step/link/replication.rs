@@ -65,7 +65,7 @@ async fn perform(step: Attempt, (from, mut to, fault): (BrokerId, Vec<BrokerId>,
         return Err(Outcome::NoOp(format!("the links of broker {from} are already in this state")));
     }
     let owner = Arc::clone(deployment);
-    let undo = Undo::new(&"restore the links between brokers", move |_, _| {
+    let undo = Undo::new(UndoKey::ReplicationLinks, move |_, _| {
         owner.replication_proxy().into_iter().for_each(LinkProxy::heal);
         async { Ok(()) }.boxed()
     });

@@ -5,11 +5,11 @@ use std::fs::File;
 use std::path::Path;
 
 use kafka_chaos::analyze::Analysis;
-use kafka_chaos::analyze::layers::findings::Held;
+use kafka_chaos::analyze::layers::results::Bottleneck;
 use kafka_chaos::ids::StepNumber;
-use kafka_chaos::record::fact::{Fact, Stamped};
-use kafka_chaos::record::layer::Layer;
-use kafka_chaos::record::read::FactReader;
+use kafka_chaos::record::event::{Event, TimedEvent};
+use kafka_chaos::record::event_reader::EventReader;
+use kafka_chaos::record::layer_events::Layer;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum BlockedLayer {
@@ -28,12 +28,12 @@ enum BlockedLayer {
 const BLOCKING_ACTIONS: [&str; 2] = ["pause", "link"];
 
 /// The layers that delayed the change, found from the run's events without the blocking steps and the plan.
-fn read(folder: &Path) -> Vec<Held> {
-    let events: Vec<Stamped> = FactReader::open(folder).unwrap().map(Result::unwrap).collect();
+fn read(folder: &Path) -> Vec<Bottleneck> {
+    let events: Vec<TimedEvent> = EventReader::open(folder).unwrap().map(Result::unwrap).collect();
     let hidden: BTreeSet<StepNumber> = events
         .iter()
         .filter_map(|stamped| match &stamped.fact {
-            Fact::StepRequested { step, action, .. } if BLOCKING_ACTIONS.contains(&action.as_str()) => Some(*step),
+            Event::StepRequested { step, action, .. } if BLOCKING_ACTIONS.contains(&action.as_str()) => Some(*step),
             _ => None,
         })
         .collect();
@@ -43,17 +43,17 @@ fn read(folder: &Path) -> Vec<Held> {
 }
 
 /// The event as the analysis may see it, or `None` if it is hidden.
-fn blinded(mut stamped: Stamped, hidden: &BTreeSet<StepNumber>) -> Option<Stamped> {
+fn blinded(mut stamped: TimedEvent, hidden: &BTreeSet<StepNumber>) -> Option<TimedEvent> {
     match &mut stamped.fact {
-        Fact::StepRequested { step, .. }
-        | Fact::StepAcknowledged { step }
-        | Fact::StepObserved { step, .. }
-        | Fact::StepFinished { step, .. }
+        Event::StepRequested { step, .. }
+        | Event::StepAcknowledged { step }
+        | Event::StepObserved { step, .. }
+        | Event::StepFinished { step, .. }
             if hidden.contains(step) =>
         {
             return None;
         }
-        Fact::RunStarted(run) => {
+        Event::RunStarted(run) => {
             run.plan_text.clear();
             run.warnings.clear();
         }

@@ -108,7 +108,7 @@ fn without_throughput(path: &Path) -> Vec<Vec<(String, String)>> {
 fn an_unfinished_comparison_resumes_with_the_same_plans() {
     let folder = unpack("0c850cb/comparison");
     let manifest = Manifest::read(folder.path()).unwrap().unwrap();
-    let variants = manifest.cells_of(folder.path()).unwrap();
+    let variants = manifest.variants(folder.path()).unwrap();
     let hashes: Vec<&String> = variants.iter().map(|variant| &variant.checked.plan.source.sha256).collect();
     assert_eq!(hashes, [&manifest.cells[0].plan_sha256, &manifest.cells[1].plan_sha256]);
 

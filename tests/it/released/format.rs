@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
+use kafka_chaos::record::event_reader::EventReader;
 use kafka_chaos::record::folder::RunFolder;
-use kafka_chaos::record::read::FactReader;
 use kafka_chaos::report::results::Results;
 use kafka_chaos::run::compare::Manifest;
 use serde_json::Value;
@@ -30,7 +30,7 @@ fn assert_rejected(folder: &Path, file: &str, commands: &[&[&str]], code: i32) {
 fn new_runs_name_their_format_without_a_new_line() {
     let stored = unpack("runs/only-broker-down");
     let new = tempfile::tempdir().unwrap();
-    let read = |folder: &Path| FactReader::open(folder).unwrap().take(3).map(Result::unwrap).collect::<Vec<_>>();
+    let read = |folder: &Path| EventReader::open(folder).unwrap().take(3).map(Result::unwrap).collect::<Vec<_>>();
     let events = read(stored.path());
     let mut results = Results::create(RunFolder::exactly(new.path()).unwrap()).unwrap();
     events.iter().for_each(|event| results.write(event).unwrap());

@@ -4,14 +4,14 @@ use std::fmt::Write;
 use std::fs;
 use std::path::Path;
 
-use kafka_chaos::cluster::labels::spec_digest;
+use kafka_chaos::cluster::labels::digest;
 use kafka_chaos::plan;
-use kafka_chaos::plan::model::Plan;
+use kafka_chaos::plan::Scenario;
 
 use super::{assert_stored, assert_superset, chaos_in, printed_json, read_json, unpack};
 use crate::program::text;
 
-/// The 42 shipped plans of `0c850cb`, and 9 that use the features which the public types encode in strings.
+/// The 42 shipped plans of `0c850cb`, and 9 that use the features which are stored as broker properties.
 const PLANS: usize = 51;
 
 /// The file names of the plans in a folder, in order.
@@ -23,9 +23,9 @@ fn plans_in(folder: &Path, count: usize) -> Vec<String> {
     plans
 }
 
-fn parse(folder: &Path, name: &str) -> Plan {
+fn parse(folder: &Path, name: &str) -> Scenario {
     let text = fs::read_to_string(folder.join(name)).unwrap();
-    plan::parse(name, &text).unwrap_or_else(|problems| panic!("{problems}")).plan
+    plan::read(name, &text).unwrap_or_else(|problems| panic!("{problems}")).plan
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn clusters_keep_their_digest() {
     let mut digests = String::new();
     for name in plans_in(folder.path(), PLANS) {
         let cluster = parse(folder.path(), &name).cluster;
-        writeln!(digests, "{name} {} {}", spec_digest(&cluster, false), spec_digest(&cluster, true)).unwrap();
+        writeln!(digests, "{name} {} {}", digest(&cluster, false), digest(&cluster, true)).unwrap();
     }
     assert_stored("spec-digests.txt", &folder.path().join("spec-digests.txt"), digests);
 }

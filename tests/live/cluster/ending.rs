@@ -8,7 +8,7 @@ use std::time::Duration;
 use kafka_chaos::cluster::daemon::Daemon;
 use kafka_chaos::cluster::{ClusterError, DockerCluster, Progress, UpOptions, inventory};
 use kafka_chaos::ids::BrokerId;
-use kafka_chaos::plan::model::{ClusterSpec, NetworkMode};
+use kafka_chaos::model::{ClusterConfig, NetworkMode};
 use tokio::sync::Notify;
 
 use super::{ONE_NODE, THREE_NODES, assert_nothing_left, down};
@@ -36,7 +36,7 @@ async fn a_node_that_exits_during_startup_is_reported_with_its_last_output() {
     let run = run_id("broken");
     let folder = tempfile::tempdir().unwrap();
     let options = UpOptions { logs_on_failure: Some(folder.path().to_owned()), ..up_options() };
-    let error = DockerCluster::up(&spec, &run, &options).await.unwrap_err();
+    let error = DockerCluster::create(&spec, &run, &options).await.unwrap_err();
     assert!(matches!(error, ClusterError::NodeEnded { node: BrokerId(1), .. }), "{error}");
     assert!(error.to_string().contains("num.io.threads"), "{error}");
     let log = folder.path().join("broker-1.log");
@@ -49,7 +49,7 @@ async fn a_node_that_exits_during_startup_is_reported_with_its_last_output() {
 async fn a_missing_image_is_reported_with_the_command_that_builds_it() {
     let _turn = support::turn(1).await;
     let options = UpOptions { pull_within: Duration::from_secs(5), ..up_options() };
-    let error = DockerCluster::up(&cluster_spec("0.0.1", ONE_NODE), &run_id("image"), &options).await.unwrap_err();
+    let error = DockerCluster::create(&cluster_spec("0.0.1", ONE_NODE), &run_id("image"), &options).await.unwrap_err();
     assert!(matches!(error, ClusterError::ImageMissing { .. }), "{error}");
     assert!(error.to_string().contains("chaos setup --kafka 0.0.1"), "{error}");
 }
@@ -89,8 +89,8 @@ mod full {
         let _turn = support::turn(1).await;
         for network in [NetworkMode::Bridge, NetworkMode::Host] {
             let stolen = Arc::new(Mutex::new(None));
-            let spec = ClusterSpec { network, ..cluster_spec(KAFKA, ONE_NODE) };
-            let cluster = DockerCluster::up(&spec, &run_id("port"), &port_stealing_options(&stolen)).await.unwrap();
+            let spec = ClusterConfig { network, ..cluster_spec(KAFKA, ONE_NODE) };
+            let cluster = DockerCluster::create(&spec, &run_id("port"), &port_stealing_options(&stolen)).await.unwrap();
             let taken = stolen.lock().unwrap().as_ref().unwrap().local_addr().unwrap().port();
             assert_ne!(cluster.bootstrap()[0].port, taken, "{network:?}");
             down(&cluster).await;
@@ -118,7 +118,7 @@ mod full {
             let options = UpOptions { progress: Arc::new(progress), ..up_options() };
             tokio::select! {
                 () = reached.notified() => {}
-                ended = DockerCluster::up(&spec, &run, &options) => panic!("the start skipped a stage: {ended:?}"),
+                ended = DockerCluster::create(&spec, &run, &options) => panic!("the start skipped a stage: {ended:?}"),
             }
             assert_nothing_left(run.as_str()).await;
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use kafka_chaos::audit::Ledger;
 use kafka_chaos::clock::{Clock, Moment};
-use kafka_chaos::cluster::{Cluster, DockerCluster, Node, NodeState, Relay, UpOptions};
+use kafka_chaos::cluster::{Cluster, DockerCluster, LinkProxy, Node, NodeState, UpOptions};
 use kafka_chaos::engine::generator::Generator;
 use kafka_chaos::engine::{EngineContext, requesters};
 use kafka_chaos::ids::{BrokerId, HostPort, TopicName};
@@ -15,9 +15,9 @@ use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
 use kafka_chaos::kafka::net::producer::{Producer, Record};
 use kafka_chaos::kafka::net::security::Security;
-use kafka_chaos::plan::model::{Active, ClientFault, ClusterSpec, Layout, LinkNeeds, Pace, RequesterGroup, TopicList};
-use kafka_chaos::record::fact::Fact;
-use kafka_chaos::record::sink;
+use kafka_chaos::model::{Active, ClientFault, ClusterConfig, Layout, LinkNeeds, Pace, RequesterGroup, TopicList};
+use kafka_chaos::record::channel;
+use kafka_chaos::record::event::Event;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 
@@ -101,7 +101,7 @@ impl Client {
     }
 }
 
-async fn clients_connect_through_the_proxy(cluster: &DockerCluster, relay: &Relay) {
+async fn clients_connect_through_the_proxy(cluster: &DockerCluster, relay: &LinkProxy) {
     let (faulted, other) = (Client::new(cluster, "faulty-0"), Client::new(cluster, "other-0"));
     let timeout = support::TIMEOUT;
     assert!(faulted.send(timeout).await.is_some() && other.send(timeout).await.is_some(), "both are warm");
@@ -128,7 +128,7 @@ async fn clients_connect_through_the_proxy(cluster: &DockerCluster, relay: &Rela
 async fn requesters_are_counted_as_the_brokers_count_them(cluster: &DockerCluster) {
     let clock = Clock::real();
     let load_start = clock.now();
-    let (events, mut source) = sink::channel(load_start, 0, 1_024);
+    let (events, mut source) = channel::channel(load_start, 0, 1_024);
     let context = EngineContext {
         clock: clock.clone(),
         bootstrap: cluster.load_bootstrap(),
@@ -153,7 +153,7 @@ async fn requesters_are_counted_as_the_brokers_count_them(cluster: &DockerCluste
     handle.finish(Duration::from_secs(10)).await;
     let mut totals = [0; 4];
     while let Some(stamped) = source.try_next() {
-        let Fact::RequesterSecond(second) = stamped.fact else { continue };
+        let Event::RequesterSecond(second) = stamped.fact else { continue };
         totals = [totals[0] + second.due, totals[1] + second.sent, totals[2] + second.ok, totals[3] + second.response_bytes];
     }
     assert_eq!(totals[..3], [60, 60, 60], "{totals:?}");
@@ -207,12 +207,12 @@ mod full {
     #[tokio::test(flavor = "multi_thread")]
     async fn link_faults_are_injected_and_repaired() {
         let _turn = support::turn(3).await;
-        let spec = ClusterSpec {
+        let spec = ClusterConfig {
             links: LinkNeeds { nodes: true, clients: true },
             ..cluster_spec(KAFKA, Layout::Dedicated { brokers: 2, controllers: 1 })
         };
         let options = UpOptions { request_log: true, ..up_options() };
-        let cluster = DockerCluster::up(&spec, &run_id("links"), &options).await.unwrap();
+        let cluster = DockerCluster::create(&spec, &run_id("links"), &options).await.unwrap();
         crate::priority::raise_cluster(&cluster);
         let admin = Admin::new(cluster.bootstrap(), "test-admin", Clock::real());
         let placement = Placement::Assigned(vec![vec![LEADER, OTHER]]);

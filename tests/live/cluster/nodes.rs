@@ -6,7 +6,7 @@ use kafka_chaos::clock::Clock;
 use kafka_chaos::cluster::{Cluster, DockerCluster, NodeState, UpOptions};
 use kafka_chaos::ids::BrokerId;
 use kafka_chaos::kafka::admin::{Admin, AdminError, RpcError};
-use kafka_chaos::plan::model::ClusterSpec;
+use kafka_chaos::model::ClusterConfig;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 
@@ -57,7 +57,7 @@ mod full {
         let _turn = support::turn(1).await;
         let run = run_id("states");
         let options = UpOptions { request_log: true, ..up_options() };
-        let cluster = DockerCluster::up(&cluster_spec(KAFKA, ONE_NODE), &run, &options).await.unwrap();
+        let cluster = DockerCluster::create(&cluster_spec(KAFKA, ONE_NODE), &run, &options).await.unwrap();
         let node = BrokerId(1);
 
         cluster.pause(node).await.unwrap();
@@ -104,7 +104,7 @@ mod full {
         let settings = spec.config.iter().map(|(name, value)| format!("--set={name}={value}"));
         let output = chaos(&["cluster", "up", "--kafka", KAFKA, "--nodes", "3"]).args(settings).output().unwrap();
         assert!(output.status.success(), "{output:?}");
-        let cluster = DockerCluster::attach(&spec, &up_options()).await.unwrap().expect("the kept cluster fits");
+        let cluster = DockerCluster::find_kept(&spec, &up_options()).await.unwrap().expect("the kept cluster fits");
         let (run, listeners) = (cluster.run_id().to_string(), cluster.bootstrap());
         let kept = KeptCluster(run.clone());
         assert!(cluster.is_kept() && listeners.len() == 3);
@@ -117,9 +117,9 @@ mod full {
         cluster.pause(BrokerId(3)).await.unwrap();
         drop(cluster);
 
-        let other = ClusterSpec { heap_bytes: spec.heap_bytes + (1 << 20), ..spec.clone() };
-        assert!(DockerCluster::attach(&other, &up_options()).await.unwrap().is_none(), "another spec does not fit");
-        let again = DockerCluster::attach(&spec, &up_options()).await.unwrap().expect("it was left as it was");
+        let other = ClusterConfig { heap_bytes: spec.heap_bytes + (1 << 20), ..spec.clone() };
+        assert!(DockerCluster::find_kept(&other, &up_options()).await.unwrap().is_none(), "another spec does not fit");
+        let again = DockerCluster::find_kept(&spec, &up_options()).await.unwrap().expect("it was left as it was");
         assert_eq!((again.run_id().as_str(), again.bootstrap()), (run.as_str(), listeners));
         again.down().await.unwrap();
         for node in again.nodes() {

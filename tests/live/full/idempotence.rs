@@ -50,7 +50,7 @@ impl ClientObserver for Counts {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rolling_kill_leaves_every_acknowledged_record_once() {
     let _turn = support::alone().await;
-    let cluster = DockerCluster::up(&cluster_spec(KAFKA, THREE_NODES), &run_id("nothing-twice"), &up_options()).await.unwrap();
+    let cluster = DockerCluster::create(&cluster_spec(KAFKA, THREE_NODES), &run_id("nothing-twice"), &up_options()).await.unwrap();
     let topic = TopicName::from("orders");
     let admin = Admin::new(cluster.bootstrap(), "test-admin", Clock::real());
     let config = BTreeMap::from([("min.insync.replicas".to_owned(), "2".to_owned())]);

@@ -1,7 +1,7 @@
 //! Clusters of several nodes on the host's network.
 
 use kafka_chaos::cluster::DockerCluster;
-use kafka_chaos::plan::model::{ClusterSpec, Layout, NetworkMode};
+use kafka_chaos::model::{ClusterConfig, Layout, NetworkMode};
 
 use crate::cluster::{THREE_NODES, down};
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
@@ -10,8 +10,8 @@ use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 async fn the_hosts_network_needs_no_published_ports() {
     let _turn = support::turn(3).await;
     for layout in [THREE_NODES, Layout::Dedicated { brokers: 1, controllers: 1 }] {
-        let spec = ClusterSpec { network: NetworkMode::Host, ..cluster_spec(KAFKA, layout) };
-        let cluster = DockerCluster::up(&spec, &run_id("host"), &up_options()).await.unwrap();
+        let spec = ClusterConfig { network: NetworkMode::Host, ..cluster_spec(KAFKA, layout) };
+        let cluster = DockerCluster::create(&spec, &run_id("host"), &up_options()).await.unwrap();
         down(&cluster).await;
     }
 }

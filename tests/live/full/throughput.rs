@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use kafka_chaos::clock::Clock;
 use kafka_chaos::cluster::DockerCluster;
-use kafka_chaos::plan::model::Layout;
+use kafka_chaos::model::Layout;
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use serde_json::Value;
@@ -70,7 +70,7 @@ async fn measure(bootstrap: &str, engine: &str, load: &str) -> (Results, f64) {
 #[tokio::test(flavor = "multi_thread")]
 async fn throughput_is_the_growth_of_the_end_offset() {
     let _turn = support::alone().await;
-    let cluster = DockerCluster::up(&cluster_spec(KAFKA, Layout::Combined { nodes: 1 }), &run_id("rate"), &up_options()).await.unwrap();
+    let cluster = DockerCluster::create(&cluster_spec(KAFKA, Layout::Combined { nodes: 1 }), &run_id("rate"), &up_options()).await.unwrap();
     let bootstrap = cluster.bootstrap()[0].to_string();
     // One request at a time, with a few records each, cannot keep up.
     let overloaded = format!("rate = '{OVERLOAD}/s'\nconfig = {{ 'batch.size' = 500, 'max.in.flight.requests.per.connection' = 1 }}");

@@ -7,7 +7,7 @@ use kafka_chaos::clock::Clock;
 use kafka_chaos::cluster::{AccessParts, Cluster, DockerCluster};
 use kafka_chaos::ids::HostPort;
 use kafka_chaos::plan;
-use kafka_chaos::run::{Request, Stop, run};
+use kafka_chaos::run::{Permissions, RunOptions, Site, Stop, run_at};
 use kafka_chaos::ui::{Screen, Style};
 use serde_json::Value;
 
@@ -60,8 +60,8 @@ impl SecuredCluster {
     pub(crate) async fn up(test: &str, security: &str, config: &str) -> Self {
         let security = security.to_owned();
         let config = config.to_owned();
-        let checked = plan::parse("secured.toml", &plan_text(&security, &config, "1s")).unwrap();
-        let cluster = DockerCluster::up(&checked.plan.cluster, &run_id(test), &up_options()).await.unwrap();
+        let checked = plan::read("secured.toml", &plan_text(&security, &config, "1s")).unwrap();
+        let cluster = DockerCluster::create(&checked.plan.cluster, &run_id(test), &up_options()).await.unwrap();
         Self { cluster: Arc::new(cluster), folder: tempfile::tempdir().unwrap(), security, config }
     }
 
@@ -73,20 +73,12 @@ impl SecuredCluster {
     /// Runs the plan on this cluster, with a recovery phase of this length.
     pub(crate) async fn run(&self, recovery: &str, stop: &Stop) -> Results {
         let clock = Clock::real();
-        let checked = plan::parse("secured.toml", &plan_text(&self.security, &self.config, recovery)).unwrap();
+        let checked = plan::read("secured.toml", &plan_text(&self.security, &self.config, recovery)).unwrap();
         let out = self.out(recovery);
-        let request = Request {
-            plan: checked.plan,
-            warnings: Vec::new(),
-            out: Some(out.clone()),
-            keep: false,
-            reuse: false,
-            lent: Some(Arc::clone(&self.cluster)),
-            request_log: false,
-            metrics: None,
-        };
+        let mut options = RunOptions::new(&checked, Site::default(), Permissions::default(), Some(out.clone()));
+        options.lent = Some(Arc::clone(&self.cluster) as _);
         let screen = Screen::new(Style::Lines, false, clock.clone());
-        let ended = run(&request, &screen, &clock, stop).await.unwrap();
+        let ended = run_at(&options, &screen, &clock, stop).await.unwrap();
         drop(ended);
         Results::of(&out, None, String::new(), String::new())
     }

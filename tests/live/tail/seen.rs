@@ -62,7 +62,6 @@ impl TailObserver for Seen {
                 eprintln!("follows {controller:?}: {detail}");
                 state.followed.push((at, *controller, (*detail).to_owned()));
             }
-            other => state.violations.push(format!("{other:?}")),
         }
     }
 }

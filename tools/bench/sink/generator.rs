@@ -12,10 +12,10 @@ use kafka_chaos::engine::native::NativeEngine;
 use kafka_chaos::engine::{Engine, EngineContext, consumers};
 use kafka_chaos::ids::BrokerId;
 use kafka_chaos::kafka::net::security::Security;
-use kafka_chaos::plan::model::{ConsumerGroup, ProducerGroup};
-use kafka_chaos::record::fact::{Fact, Totals};
+use kafka_chaos::model::{ConsumerGroup, ProducerGroup};
+use kafka_chaos::record::channel::{self, EventSource};
+use kafka_chaos::record::event::{Event, Totals};
 use kafka_chaos::record::folder::RunFolder;
-use kafka_chaos::record::sink::{self, FactSource};
 use kafka_chaos::report::results::Results;
 
 use super::{CLIENT_CORE, Case, CaseArgs, RAMP, RECORD_BYTES, TOPIC, orders, tls};
@@ -30,7 +30,7 @@ pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measurement> {
     tokio::runtime::Runtime::new()?.block_on(measure(args))
 }
 
-/// The library's public API cannot replay a file, so this is `chaos run` itself.
+/// Only a run replays a file, so this is `chaos run` itself.
 pub(super) async fn run_with_file(args: &CaseArgs) -> anyhow::Result<Measurement> {
     let file = toml::Value::from(args.files.join(orders::FILE).display().to_string());
     let plan = format!(
@@ -71,8 +71,8 @@ fn group_of(args: &CaseArgs) -> anyhow::Result<ProducerGroup> {
          [[producers]]\nname = 'chaos'\ntopics = ['{TOPIC}']\n{load}\nrecord = {{ size = '{RECORD_BYTES} B'{keys} }}\n\
          [producers.config]\n{config}"
     );
-    let checked = kafka_chaos::plan::parse("bench", &text).map_err(|problems| anyhow!("{}", problems.render(false)))?;
-    checked.plan.producers.into_iter().next().context("the plan has no producers")
+    let checked = kafka_chaos::plan::read("bench", &text).map_err(|problems| anyhow!("{}", problems.render(false)))?;
+    checked.plan.producers.into_iter().next().map(|spec| spec.group).context("the plan has no producers")
 }
 
 /// Records in flight at the end are not counted, and neither is the drain's time.
@@ -81,7 +81,7 @@ async fn measure(args: &CaseArgs) -> anyhow::Result<Measurement> {
     let clock = Clock::real();
     let load_start = clock.now();
     let steady = load_start + case.warm_up();
-    let (events, source) = sink::channel(steady, 0, sink::CAPACITY);
+    let (events, source) = channel::channel(steady, 0, channel::CAPACITY);
     let measured_seconds = 0..duration.as_secs().cast_signed();
     let recording = std::thread::spawn(move || record(source, measured_seconds));
     let context = EngineContext {
@@ -120,7 +120,7 @@ async fn measure(args: &CaseArgs) -> anyhow::Result<Measurement> {
 }
 
 /// Stores and analyses all events, and returns the sum of these seconds.
-fn record(mut source: FactSource, seconds: std::ops::Range<i64>) -> anyhow::Result<Totals> {
+fn record(mut source: EventSource, seconds: std::ops::Range<i64>) -> anyhow::Result<Totals> {
     let folder = tempfile::tempdir()?;
     let mut results = Results::create(RunFolder::exactly(folder.path())?)?;
     let mut totals = Totals::default();
@@ -128,12 +128,12 @@ fn record(mut source: FactSource, seconds: std::ops::Range<i64>) -> anyhow::Resu
         while let Some(event) = source.next().await {
             results.write(&event)?;
             match &event.fact {
-                Fact::Second(second) if seconds.contains(&second.second) => totals.add(&second.counts),
-                Fact::ConsumerSecond(second) if seconds.contains(&second.second) => {
+                Event::Second(second) if seconds.contains(&second.second) => totals.add(&second.counts),
+                Event::ConsumerSecond(second) if seconds.contains(&second.second) => {
                     totals.ok += second.records;
                     totals.failed += second.undated + second.errors.values().sum::<u64>();
                 }
-                Fact::FactsLost { count } => anyhow::bail!("{count} events were dropped"),
+                Event::FactsLost { count } => anyhow::bail!("{count} events were dropped"),
                 _ => {}
             }
         }

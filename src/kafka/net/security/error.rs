@@ -13,7 +13,6 @@ use crate::kafka::wire::frame::WireError;
 
 /// Settings that cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum SecurityError {
     /// The text lacks a valid PEM section of the required kind.
     #[error("{what} cannot be read as PEM: {reason}")]
@@ -33,7 +32,6 @@ pub enum SecurityError {
 
 /// Why TLS or SASL failed while connecting.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum HandshakeError {
     /// The connection closed during the TLS handshake. A plaintext listener does this, because it reads the ClientHello as an oversized
     /// request.

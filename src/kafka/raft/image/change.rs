@@ -5,7 +5,6 @@ use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName};
 
 /// The effect of one record, with the state before and after it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Change {
     /// A broker registered or re-registered.
     BrokerRegistered {

@@ -6,7 +6,6 @@ use crate::kafka::raft::record::{BrokerChange, BrokerRegistration, MetadataRecor
 
 /// Why a record cannot be applied to an image.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReplayError {
     /// The record refers to an unknown topic.
     #[error("there is no topic {topic}")]

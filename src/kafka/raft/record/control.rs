@@ -6,7 +6,6 @@ use crate::ids::BrokerId;
 
 /// A control record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ControlRecord {
     /// A node has become the active controller: the first record of its epoch (type 2).
     LeaderChange {

@@ -24,7 +24,6 @@ const FRAME_VERSION: u32 = 1;
 
 /// Why a record cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum RecordError {
     /// The record is truncated.
     #[error("expected {needed} bytes, but only {left} remain")]
@@ -69,7 +68,6 @@ pub enum RecordError {
 
 /// A decoded record of the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum MetadataRecord {
     /// A broker registered (type 0).
     RegisterBroker(BrokerRegistration),

@@ -57,16 +57,8 @@ pub struct ComparedPlan<'a> {
     pub seed: u64,
 }
 
-/// Renders the page.
-///
-/// # Errors
-/// If serialization fails.
-pub fn page(content: Content<'_>) -> Result<String, serde_json::Error> {
-    page_with_alerts(content, &content.findings.released_alerts(), &[])
-}
-
 /// `load_tests` has the curves of one run of each variant.
-pub fn page_with_alerts(content: Content<'_>, alerts: &[String], load_tests: &[(String, Curves)]) -> Result<String, serde_json::Error> {
+pub fn page(content: Content<'_>, alerts: &[String], load_tests: &[(String, Curves)]) -> Result<String, serde_json::Error> {
     let page = HtmlPage {
         title: format!("{}: comparison", heading(content)),
         version: env!("CARGO_PKG_VERSION"),

@@ -13,7 +13,7 @@ use crate::report::html::tests::{HOSTILE, assert_links_resolve, assert_no_inject
 const PLAN: ComparedPlan<'_> = ComparedPlan { name: "refresh-rate", path: "plans/refresh-rate.toml", seed: 7 };
 
 fn page_of(findings: &ComparisonFindings) -> String {
-    page(Content { findings, plan: Some(PLAN), runs: Some("runs") }).unwrap()
+    page(Content { findings, plan: Some(PLAN), runs: Some("runs") }, &[], &[]).unwrap()
 }
 
 /// The page without its styles and scripts.
@@ -85,7 +85,7 @@ fn every_anchor_resolves_and_every_id_is_unique() {
 #[test]
 fn external_runs_have_no_link_and_variants_title_a_page_without_a_plan() {
     let findings = full_findings();
-    let page = markup(&page(Content { findings: &findings, plan: None, runs: None }).unwrap());
+    let page = markup(&page(Content { findings: &findings, plan: None, runs: None }, &[], &[]).unwrap());
     assert!(page.contains("<h1>600s against 5s</h1>") && !page.contains("/report.html"), "{page}");
 }
 
@@ -109,7 +109,7 @@ fn hostile_names_stay_text() {
         metric.also = vec![metric.name.clone()];
     }
     let plan = ComparedPlan { name: HOSTILE, path: HOSTILE, seed: 1 };
-    let page = page(Content { findings: &findings, plan: Some(plan), runs: Some("runs") }).unwrap();
+    let page = page(Content { findings: &findings, plan: Some(plan), runs: Some("runs") }, &[], &[]).unwrap();
     let markup = markup(&page);
     assert_no_injected_tags(&markup);
     assert!(markup.contains("&lt;img src=x onerror=alert(1)&gt;") && markup.contains("href=\"runs/%3C%2Fscript%3E"));
@@ -173,7 +173,7 @@ fn chart_data_has_the_curve_and_the_plotted_windows() {
 #[test]
 fn an_empty_comparison_has_a_page() {
     let nothing = crate::analyze::compare::compare(&[], crate::analyze::compare::Options::default());
-    let page = page(Content { findings: &nothing, plan: None, runs: None }).unwrap();
+    let page = page(Content { findings: &nothing, plan: None, runs: None }, &[], &[]).unwrap();
     assert!(page.contains("<h1>Empty comparison</h1>") && page.contains("There is nothing to compare."));
     assert!(!page.contains("<figure"), "there is nothing to draw");
 }

@@ -22,7 +22,6 @@ use crate::ordering::CollectTree;
 
 /// Why a client properties file cannot be used. No message shows a value that may be secret.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PropertiesError {
     /// A property's value cannot be used.
     #[error("`{name}` {wrong}")]

@@ -7,9 +7,6 @@
 //!
 //! No step fires after the first failure, because the cluster is then not in the state that the plan assumes.
 
-#[cfg(test)]
-mod tests;
-
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::time::Duration;
@@ -21,8 +18,6 @@ use crate::fault::target::{ResolvedNode, TargetError};
 use crate::ids::{BrokerId, StepNumber};
 use crate::model::{Target, Usage};
 use crate::record::course::Effect;
-
-pub use crate::compat::fault::{Firing, Next};
 
 pub enum Instruction {
     /// Find the target's nodes, and pass them to [`Schedule::resolved`] before anything else. `is_fault`: their roles matter too.
@@ -121,7 +116,7 @@ impl fmt::Debug for Schedule {
 }
 
 impl Schedule {
-    pub fn of(steps: &[Timed], brokers: Vec<BrokerId>, joiners: Vec<BrokerId>, zero: Moment) -> Self {
+    pub fn new(steps: &[Timed], brokers: Vec<BrokerId>, joiners: Vec<BrokerId>, zero: Moment) -> Self {
         Self {
             brokers,
             joiners: joiners.into(),
@@ -137,12 +132,8 @@ impl Schedule {
         }
     }
 
-    /// The next instruction for a run without applications, in which every `if` condition is false.
-    pub fn next_instruction(&mut self, now: Moment) -> Instruction {
-        self.next_instruction_with(now, &|_| false)
-    }
-
-    pub fn next_instruction_with(&mut self, now: Moment, holds: &dyn Fn(&Usage) -> bool) -> Instruction {
+    /// `holds` decides the `if` condition of a step that is due.
+    pub fn next(&mut self, now: Moment, holds: &dyn Fn(&Usage) -> bool) -> Instruction {
         loop {
             if let Some(instruction) = self.outbox.pop_front() {
                 return instruction;

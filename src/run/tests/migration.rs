@@ -1,20 +1,14 @@
-//! Conversions lose nothing, and the rules for older runs agree with what steps declare.
+//! The rules for the runs of 0.1.0 agree with what steps declare.
 
-use std::time::Duration;
-
-use super::action::{Action, Step, Target};
-use super::metric::Metric;
-use super::plan::{Plan, parse};
-use super::stored;
 use crate::fault::operation::{Operation, Work};
-use crate::ids::{BrokerId, HostPort};
-use crate::model::Point;
+use crate::ids::BrokerId;
 use crate::plan::{built_in, read};
 use crate::record::course::{Subject, TopicChange};
+use crate::record::migrate;
 
-/// Uses the encodings and subjects that shipped plans may lack.
-const ENCODED: &str = r#"
-name = "encoded"
+/// Uses the subjects that shipped plans may lack.
+const SUBJECTS: &str = r#"
+name = "subjects"
 cluster = { kafka = "4.0", image = "own/kafka:4.0", racks = ["a", "b"], security = { protocol = "SASL_PLAINTEXT", mechanism = "PLAIN" } }
 topic = [{ name = "t", partitions = 1, replication = 3 }]
 producers = [{ name = "p", topics = ["t"], rate = "1/s", bootstrap = ["127.0.0.1:9", "broker(2)"] }]
@@ -36,42 +30,7 @@ step = [
 "#;
 
 fn texts() -> impl Iterator<Item = (&'static str, &'static str)> {
-    built_in::all().chain([("encoded", ENCODED)])
-}
-
-fn assert_round_trip(plan: &Plan) {
-    assert_eq!(format!("{:#?}", Plan::of(&plan.scenario())), format!("{plan:#?}"));
-}
-
-#[test]
-fn every_shipped_plan_converts_both_ways_without_loss() {
-    assert!(texts().count() > 40);
-    for (name, text) in texts() {
-        let plan = parse(name, text).unwrap().plan;
-        assert_round_trip(&plan);
-        assert_eq!(format!("{:#?}", plan.scenario()), format!("{:#?}", read(name, text).unwrap().plan));
-    }
-}
-
-#[test]
-fn edits_override_the_source_and_survive_with_or_without_it() {
-    let mut plan = parse("encoded", ENCODED).unwrap().plan;
-    plan.cluster.config.remove("chaos:image");
-    plan.cluster.config.extend([("racks", "x,y,z"), ("chaos:metadata", "other")].map(|(name, value)| (name.into(), value.into())));
-    plan.producers[0].bootstrap = Some(vec![HostPort::new("broker(3)", 0), HostPort::new("broker(3)", 9)]);
-    plan.expectations[0].metric = Metric::Layer("group.moved", Point::Max);
-    plan.steps.reverse();
-    plan.steps.iter_mut().for_each(|step| step.line += 100);
-    plan.steps.push(Step { at: Duration::MAX, action: Action::Kill { target: Target::Random }, line: 0 });
-    assert_round_trip(&plan);
-    let scenario = plan.scenario();
-    assert_eq!((scenario.cluster.image, scenario.cluster.racks.len(), scenario.groups.len()), (None, 3, 1));
-    assert_eq!(scenario.expectations[0].metric.name(), "group.moved");
-    assert!(matches!(scenario.steps[0].operation.work, Work::Parts(_)), "the upgrade is restored from the source");
-
-    plan.source.text.clear();
-    assert_round_trip(&plan);
-    assert!(plan.scenario().groups.is_empty());
+    built_in::all().chain([("subjects", SUBJECTS)])
 }
 
 /// The operation and all its parts, with nodes 1 and 2 for the targets.
@@ -96,7 +55,7 @@ fn released_steps_declare_what_their_descriptions_implied() {
             // The description of a `config` step did not say whether it names a topic.
             let is_config = matches!(operation.subject, Subject::Topic { change: TopicChange::Config, .. });
             let subject = if is_config { Subject::Cluster } else { operation.subject.clone() };
-            assert_eq!(stored::step(operation.kind.name, target.trim()), (operation.effect(), subject), "{name}: {operation:?}");
+            assert_eq!(migrate::step(operation.kind.name, target.trim()), (operation.effect(), subject), "{name}: {operation:?}");
         }
     }
 }

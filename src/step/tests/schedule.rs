@@ -1,10 +1,15 @@
+//! The order and the times in which a schedule fires the parts of steps.
+
 use std::time::Duration;
 
-use super::*;
-use crate::clock::Clock;
-use crate::compat::action::{Action, Condition, Step, Target};
-use crate::compat::fault::{StepInfo, What, info};
-use crate::model::{ClientFault, Down, LinkAct};
+use crate::clock::{Clock, Moment};
+use crate::fault::operation::{Operation, Timed};
+use crate::fault::schedule::{Instruction, Schedule};
+use crate::fault::target::TargetError;
+use crate::fault::{NumberedStep, ResolvedNode};
+use crate::ids::{BrokerId, StepNumber};
+use crate::model::{ClientFault, Condition, Down, LinkAct, Target};
+use crate::step::{add_broker, add_partitions, link, pause, process, repeat, restart, rolling, wait};
 
 const BROKERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 
@@ -12,25 +17,33 @@ fn s(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-fn step(at: u64, action: Action) -> Step {
-    Step { at: s(at), action, line: 1 }
+fn step(at: u64, operation: Operation) -> Timed {
+    Timed { at: s(at), operation, line: 1 }
 }
 
-fn kill(node: i32) -> Action {
-    Action::Kill { target: Target::Node(BrokerId(node)) }
+fn kill(node: i32) -> Operation {
+    process::take_down(&Target::Node(BrokerId(node)), Down::Kill)
 }
 
-fn start(node: i32) -> Action {
-    Action::Start { target: Target::Node(BrokerId(node)) }
+fn start(node: i32) -> Operation {
+    process::start(&Target::Node(BrokerId(node)))
 }
 
-fn wait() -> Action {
-    Action::Wait { until: Condition::IsrFull, within: s(60) }
+fn wait() -> Operation {
+    wait::operation(&Condition::IsrFull, s(60))
 }
 
-fn rolling(brokers: &[i32], then: Option<Condition>) -> Action {
+fn rolling(brokers: &[i32], then: Option<Condition>) -> Operation {
     let brokers = brokers.iter().copied().map(BrokerId).collect();
-    Action::Rolling { brokers, how: Down::Kill, down: s(4), then, within: s(60) }
+    rolling::operation(brokers, Down::Kill, s(4), then, s(60))
+}
+
+/// What a schedule waits for when no instruction is due.
+#[derive(Debug, PartialEq)]
+enum Next {
+    Until(Moment),
+    Idle,
+    Done,
 }
 
 /// Drives a schedule on a manual clock and logs its instructions, with the time in seconds.
@@ -42,7 +55,7 @@ struct Driver {
 }
 
 impl Driver {
-    fn new(steps: &[Step]) -> Self {
+    fn new(steps: &[Timed]) -> Self {
         let clock = Clock::manual();
         let zero = clock.now();
         Self { schedule: Schedule::new(steps, BROKERS.to_vec(), vec![BrokerId(5)], zero), clock, zero, log: vec![] }
@@ -51,10 +64,10 @@ impl Driver {
     /// Executes all instructions that are due. The controller is node 2, and node 9 does not exist.
     fn drain(&mut self) -> Next {
         loop {
-            let next = self.schedule.next(self.clock.now());
+            let next = self.schedule.next(self.clock.now(), &|_| false);
             let at = self.clock.now().since(self.zero).as_secs();
             match next {
-                Next::Resolve { target, .. } => {
+                Instruction::Resolve { target, .. } => {
                     let ids = match target {
                         Target::Node(node @ BrokerId(9)) => Err(TargetError::NoSuchNode(node)),
                         Target::Node(node) => Ok(vec![node]),
@@ -64,12 +77,14 @@ impl Driver {
                     let node = |id| ResolvedNode { id, was_controller: None, led: None };
                     self.schedule.resolved(ids.map(|ids| ids.into_iter().map(node).collect()));
                 }
-                Next::Begin { step, .. } => self.log.push(format!("{at}s begin {}", line_of(&step))),
-                Next::Unresolved { step, error } => self.log.push(format!("{at}s {}: {error}", line_of(&step))),
-                Next::Fire(firing) => self.log.push(format!("{at}s {}", line_of(&firing.step))),
-                Next::GroupAcknowledged(group) => self.log.push(format!("{at}s acknowledged {group}")),
-                Next::GroupFinished(group, outcome) => self.log.push(format!("{at}s {} {group}", outcome.name())),
-                idle => return idle,
+                Instruction::Begin { step, .. } => self.log.push(format!("{at}s begin {}", line_of(&step))),
+                Instruction::Unresolved { step, error } => self.log.push(format!("{at}s {}: {error}", line_of(&step))),
+                Instruction::Fire(step, ..) => self.log.push(format!("{at}s {}", line_of(&step))),
+                Instruction::GroupAcknowledged(group) => self.log.push(format!("{at}s acknowledged {group}")),
+                Instruction::GroupFinished(group, outcome) => self.log.push(format!("{at}s {} {group}", outcome.name())),
+                Instruction::Until(moment) => return Next::Until(moment),
+                Instruction::Idle => return Next::Idle,
+                Instruction::Done => return Next::Done,
             }
         }
     }
@@ -103,8 +118,8 @@ impl Driver {
     }
 }
 
-fn line_of(step: &StepInfo) -> String {
-    let mut line = format!("{} {} {}", step.number, step.what, step.target).trim_end().to_owned();
+fn line_of(step: &NumberedStep) -> String {
+    let mut line = format!("{} {} {}", step.number, step.operation.kind.name, step.operation.target).trim_end().to_owned();
     if let Some(parent) = step.scope.parent {
         line += &format!(" in {parent}");
     }
@@ -139,7 +154,7 @@ fn a_step_waits_for_the_action_before_it_but_not_for_its_observation() {
 
 #[test]
 fn a_restart_brings_up_the_node_that_went_down() {
-    let restart = Action::Restart { target: Target::Controller, how: Down::Kill, down: s(3) };
+    let restart = restart::operation(&Target::Controller, Down::Kill, s(3));
     let mut driver = Driver::new(&[step(0, restart)]);
     driver.drain();
     driver.acknowledge(2);
@@ -154,10 +169,10 @@ fn a_restart_brings_up_the_node_that_went_down() {
 
 #[test]
 fn node_roles_are_resolved_only_for_faults() {
-    for (action, is_injection) in [(kill(1), true), (Action::Pause { target: Target::All }, true), (start(1), false)] {
+    for (operation, is_injection) in [(kill(1), true), (pause::pause(&Target::All), true), (start(1), false)] {
         let zero = Moment(0);
-        let next = Schedule::new(&[step(0, action)], BROKERS.to_vec(), vec![], zero).next(zero);
-        assert!(matches!(next, Next::Resolve { is_fault, .. } if is_fault == is_injection), "{next:?}");
+        let next = Schedule::new(&[step(0, operation)], BROKERS.to_vec(), vec![], zero).next(zero, &|_| false);
+        assert!(matches!(next, Instruction::Resolve { is_fault, .. } if is_fault == is_injection));
     }
 }
 
@@ -213,7 +228,7 @@ fn a_rolling_without_a_condition_goes_on_when_the_start_returns() {
 
 #[test]
 fn a_repeat_counts_its_steps_from_each_round() {
-    let repeat = Action::Repeat { times: 2, steps: vec![step(1, kill(1)), step(3, start(1))] };
+    let repeat = repeat::operation(2, vec![step(1, kill(1)), step(3, start(1))]);
     let mut driver = Driver::new(&[step(10, repeat)]);
     assert_eq!(driver.drain(), driver.until(10));
     assert_eq!(driver.sleep(10), driver.until(11));
@@ -242,7 +257,7 @@ fn a_repeat_counts_its_steps_from_each_round() {
 #[test]
 fn a_link_fault_resolves_both_ends_and_is_repaired_after_its_duration() {
     let lasts = Some(s(12));
-    let link = Action::NodeLink { from: Target::Node(BrokerId(1)), to: Target::Controller, act: LinkAct::Cut, lasts };
+    let link = link::nodes::operation(&Target::Node(BrokerId(1)), &Target::Controller, LinkAct::Cut, lasts);
     let mut driver = Driver::new(&[step(0, link), step(1, kill(3))]);
     driver.drain();
     assert_eq!(driver.complete(2), driver.until(12));
@@ -263,7 +278,7 @@ fn a_link_fault_resolves_both_ends_and_is_repaired_after_its_duration() {
 
 #[test]
 fn groups_nest() {
-    let repeat = Action::Repeat { times: 1, steps: vec![step(0, rolling(&[2], Some(Condition::CaughtUp)))] };
+    let repeat = repeat::operation(1, vec![step(0, rolling(&[2], Some(Condition::CaughtUp)))]);
     let mut driver = Driver::new(&[step(0, repeat)]);
     driver.drain();
     driver.complete(3);
@@ -288,7 +303,7 @@ fn groups_nest() {
 
 #[test]
 fn a_fault_on_all_nodes_is_a_group_that_fires_at_once() {
-    let mut driver = Driver::new(&[step(0, Action::Kill { target: Target::All }), step(0, wait())]);
+    let mut driver = Driver::new(&[step(0, process::take_down(&Target::All, Down::Kill)), step(0, wait())]);
     assert_eq!(driver.drain(), Next::Idle);
     assert_eq!(driver.take_log(), ["0s begin 1 kill all", "0s 2 kill 1 in 1", "0s 3 kill 2 in 1", "0s 4 kill 3 in 1"]);
     driver.complete(3);
@@ -321,7 +336,7 @@ fn an_unresolved_target_fails_as_a_numbered_step() {
 
 #[test]
 fn a_broker_that_joins_is_rolled_with_the_others_and_none_joins_twice() {
-    let mut driver = Driver::new(&[step(0, Action::AddBroker), step(1, rolling(&[], None)), step(2, Action::AddBroker)]);
+    let mut driver = Driver::new(&[step(0, add_broker::operation()), step(1, rolling(&[], None)), step(2, add_broker::operation())]);
     driver.drain();
     driver.sleep(1);
     driver.complete(1);
@@ -345,28 +360,25 @@ fn a_late_failure_of_an_observation_stops_what_comes_later() {
 
 #[test]
 fn step_descriptions_use_the_terms_of_the_plan() {
-    let actions = [
-        (Action::Stop { target: Target::Random, grace: s(30) }, "stop (grace 30s)", "random", What::Stop),
-        (rolling(&[], None), "rolling (kill, down 4s)", "all", What::Rolling),
+    let operations = [
+        (process::take_down(&Target::Random, Down::Stop { grace: s(30) }), "stop (grace 30s)", "random", "stop"),
+        (rolling(&[], None), "rolling (kill, down 4s)", "all", "rolling"),
         (
-            Action::ClientLink { to: Target::Random, group: Some("a".into()), fault: ClientFault::HalfOpen, lasts: None },
+            link::clients::operation(&Target::Random, Some("a".into()), ClientFault::HalfOpen, None),
             "link half-open",
             "clients of a -> random",
-            What::Link,
+            "link",
         ),
         (
-            Action::NodeLink { from: Target::Node(BrokerId(2)), to: Target::All, act: LinkAct::Cut, lasts: Some(s(12)) },
+            link::nodes::operation(&Target::Node(BrokerId(2)), &Target::All, LinkAct::Cut, Some(s(12))),
             "link black-hole (for 12s)",
             "2 -> all",
-            What::Link,
+            "link",
         ),
-        (Action::AddPartitions { topic: "orders".into(), to: 6 }, "add-partitions (to 6)", "orders", What::AddPartitions),
-        (Action::Wait { until: Condition::Elapsed(Duration::from_millis(1500)), within: s(2) }, "wait 1500ms", "", What::Wait),
+        (add_partitions::operation("orders".into(), 6), "add-partitions (to 6)", "orders", "add-partitions"),
+        (wait::operation(&Condition::Elapsed(Duration::from_millis(1500)), s(2)), "wait 1500ms", "", "wait"),
     ];
-    for (action, text, target, what) in actions {
-        let mut schedule = Driver::new(&[step(0, action)]).schedule;
-        let Some(QueueItem::Step(_, pending)) = schedule.queue.pop_front() else { panic!("{text} is not queued") };
-        let info = info(&schedule.open(&pending, false));
-        assert_eq!((info.action.as_str(), info.target.as_str(), info.what), (text, target, what));
+    for (operation, text, target, name) in operations {
+        assert_eq!((operation.action().as_str(), operation.target.as_str(), operation.kind.name), (text, target, name));
     }
 }
