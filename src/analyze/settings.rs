@@ -111,7 +111,7 @@ impl Settings {
     }
 
     pub fn group(&self, name: &str) -> Option<&ProducerSpec> {
-        self.plan.as_ref()?.producers.iter().find(|group| group.name == name)
+        self.plan.as_ref()?.producer(name)
     }
 
     pub fn topic(&self, name: &str) -> Option<&TopicSpec> {

@@ -11,7 +11,7 @@ use crate::kafka::wire::compression::Codec;
 use crate::load::keys::Keys;
 use crate::load::payload::Payload;
 use crate::load::seed::{Purpose, producer_seed_u64};
-use crate::model::{LoadProfile, ProducerGroup};
+use crate::model::ProducerSpec;
 use crate::ordering::Tree;
 
 /// Larger samples give the same ratio, and take longer.
@@ -21,19 +21,24 @@ const BISECTIONS: u32 = 10;
 const ERROR_MAX: f64 = 0.05;
 
 #[derive(Clone, Copy, Debug)]
-pub struct Calibration {
-    pub random_share: f64,
+struct Calibration {
+    random_share: f64,
     /// The ratio of the sample at that share.
     ratio: f64,
 }
 
+/// The share of each value's filler that must be random for the group's compression ratio.
+pub(super) fn random_share(group: &ProducerSpec) -> f64 {
+    calibrate(group).map_or(1.0, |found| found.random_share)
+}
+
 /// `None` if the plan asks for no ratio.
-pub fn calibrate(group: &ProducerGroup, profile: &LoadProfile) -> Option<Calibration> {
-    let wanted = profile.compression_ratio?;
+fn calibrate(group: &ProducerSpec) -> Option<Calibration> {
+    let wanted = group.profile.compression_ratio?;
     let (codec, batch_bytes) = settings(group);
     // A producer fills a batch until its compressed size is `batch.size`.
     let plain_bytes = ((batch_bytes as f64 / wanted.max(0.01)) as usize).min(SAMPLE_BYTES_MAX);
-    let ratio = |random_share| sample_ratio(group, profile, random_share, codec, plain_bytes);
+    let ratio = |random_share| sample_ratio(group, random_share, codec, plain_bytes);
     let (mut low, mut high) = (0.0_f64, 1.0);
     for _ in 0..BISECTIONS {
         let middle = low.midpoint(high);
@@ -42,14 +47,14 @@ pub fn calibrate(group: &ProducerGroup, profile: &LoadProfile) -> Option<Calibra
     Some(Calibration { random_share: high, ratio: ratio(high) })
 }
 
-pub(super) fn warning(group: &ProducerGroup, profile: &LoadProfile) -> Option<String> {
-    let (wanted, Calibration { ratio, .. }) = (profile.compression_ratio?, calibrate(group, profile)?);
+pub(super) fn warning(group: &ProducerSpec) -> Option<String> {
+    let (wanted, Calibration { ratio, .. }) = (group.profile.compression_ratio?, calibrate(group)?);
     let text = format!("records of this size cannot have a `compression-ratio` of {wanted}; the nearest is {ratio:.2}");
     ((ratio - wanted).abs() > ERROR_MAX * wanted).then_some(text)
 }
 
 /// The group's codec and `batch.size`. Without a codec, the ratio is that of lz4.
-fn settings(group: &ProducerGroup) -> (Codec, usize) {
+fn settings(group: &ProducerSpec) -> (Codec, usize) {
     let is_relevant = |name: &str| name.starts_with("compression.") || name == "batch.size";
     let relevant = BTreeMap::of(group.config.clone().into_iter().filter(|(name, _)| is_relevant(name)));
     // The engines accept a few levels that the native producer lacks. The level hardly changes the ratio of these values.
@@ -59,7 +64,7 @@ fn settings(group: &ProducerGroup) -> (Codec, usize) {
     (config.compression.unwrap_or(Codec::Lz4), config.batch_bytes)
 }
 
-fn sample_ratio(group: &ProducerGroup, profile: &LoadProfile, random_share: f64, codec: Codec, plain_bytes: usize) -> f64 {
+fn sample_ratio(group: &ProducerSpec, random_share: f64, codec: Codec, plain_bytes: usize) -> f64 {
     let capped = |bytes: usize| bytes.min(SAMPLE_BYTES_MAX);
     let payload = Payload::new(
         capped(group.record.size_bytes),
@@ -67,8 +72,8 @@ fn sample_ratio(group: &ProducerGroup, profile: &LoadProfile, random_share: f64,
         ProducerIndex(0),
         producer_seed_u64(0, &group.name, ProducerIndex(0), Purpose::Payload),
     );
-    let mut payload = payload.varied(profile.max_size_bytes.map(capped), random_share);
-    let mut keys = group.record.keys.map(|count| Keys::new(count, 0).with_hot_key(profile.hot_key_ratio.unwrap_or(0.0)));
+    let mut payload = payload.varied(group.profile.max_size_bytes.map(capped), random_share);
+    let mut keys = group.record.keys.map(|count| Keys::new(count, 0).with_hot_key(group.profile.hot_key_ratio.unwrap_or(0.0)));
     let mut batch = BatchBuilder::new(usize::MAX / 2, plain_bytes);
     let mut sequence = 0;
     while sequence == 0 || batch.plain_bytes() < plain_bytes {
@@ -86,14 +91,18 @@ fn other_records_compress_by_the_ratio_that_was_asked_for() {
     for (codec, name) in [(Codec::Lz4, "lz4"), (Codec::Snappy, "snappy"), (Codec::Gzip { level: 6 }, "gzip")] {
         let mut group = super::fixtures::group();
         (group.record.size_bytes, group.config) = (1_000, [("compression.type".to_owned(), name.to_owned())].into());
-        let profile = |ratio| LoadProfile { compression_ratio: Some(ratio), ..LoadProfile::default() };
-        let share = calibrate(&group, &profile(0.3)).unwrap().random_share;
+        let with_ratio = |ratio| {
+            let mut group = group.clone();
+            group.profile.compression_ratio = Some(ratio);
+            group
+        };
+        let share = random_share(&with_ratio(0.3));
         let mut payload = Payload::new(1_000, "other", ProducerIndex(5), 0x5bd1_e995_9e37_79b9).varied(None, share);
         let plain: Vec<u8> = (500..550).flat_map(|sequence| payload.write(sequence, 7).to_vec()).collect();
         let mut compressed = Vec::new();
         codec.compress(&plain, &mut compressed);
         let ratio = compressed.len() as f64 / plain.len() as f64;
         assert!((0.27..0.33).contains(&ratio), "{name}: {ratio}");
-        assert_eq!([0.3, 0.001].map(|ratio| warning(&group, &profile(ratio)).is_some()), [false, true], "{name}");
+        assert_eq!([0.3, 0.001].map(|ratio| warning(&with_ratio(ratio)).is_some()), [false, true], "{name}");
     }
 }

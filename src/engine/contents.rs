@@ -12,7 +12,7 @@ pub fn files(plan: &Scenario) -> PlanFiles {
 
 pub fn load(plan: &Scenario, files: &PlanFiles) -> Result<BTreeMap<String, Content>, EngineError> {
     let mut contents = BTreeMap::new();
-    for (group, spec) in plan.producers.iter().filter_map(|group| Some((group, plan.contents.get(&group.name)?))) {
+    for (group, spec) in plan.contents() {
         let content = Content::load(group, spec, files);
         contents
             .insert(group.name.clone(), content.map_err(|error| EngineError::Config { group: group.name.clone(), source: error.into() })?);

@@ -4,13 +4,14 @@ use super::*;
 use crate::engine::share::Share;
 use crate::engine::workload::{Starting, Workload};
 use crate::ids::BrokerId;
+use crate::model::LoadProfile;
 use crate::model::{Active, EngineKind, Load, RecordSpec};
 use crate::plan::Scenario;
 use crate::record::event::RunStarted;
 
 /// One native producer, `g`, that sends 100-byte records without keys to `orders` as fast as it can.
-pub fn group() -> ProducerGroup {
-    ProducerGroup {
+pub fn group() -> ProducerSpec {
+    ProducerSpec {
         name: "g".to_owned(),
         count: 1,
         engine: EngineKind::Native,
@@ -22,6 +23,9 @@ pub fn group() -> ProducerGroup {
         ramp: Duration::ZERO,
         config: [].into(),
         bootstrap: None,
+        profile: LoadProfile::default(),
+        content: None,
+        transaction: None,
     }
 }
 

@@ -44,7 +44,7 @@ use crate::cluster::{Access, ClusterError, GuestHost};
 use crate::engine::generator::Generator;
 use crate::ids::HostPort;
 use crate::kafka::net::security::Security;
-use crate::model::ProducerGroup;
+use crate::model::ProducerSpec;
 use crate::record::channel::EventSink;
 
 /// Records sent per clock reading. Each takes at most a microsecond, so their timestamps stay accurate to a few microseconds.
@@ -58,7 +58,7 @@ pub const BURSTS_PER_TURN: usize = 32;
 pub struct EngineContext {
     /// The run's clock.
     pub clock: Clock,
-    /// Listeners of the cluster for clients; a group may have its own list instead.
+    /// The cluster's listeners for clients, or the group's own list.
     pub bootstrap: Vec<HostPort>,
     /// The security settings for those listeners.
     pub security: Security,
@@ -83,7 +83,7 @@ pub struct EngineContext {
 pub struct Stage {
     /// The run's clock.
     pub clock: Clock,
-    /// Listeners of the cluster for clients; a group may have its own list instead.
+    /// The cluster's listeners for clients, or the group's own list.
     pub bootstrap: Vec<HostPort>,
     /// Security settings for clients in other processes.
     pub access: Access,
@@ -101,7 +101,7 @@ pub trait Engine: Debug + Send + Sync {
     ///
     /// # Errors
     /// When the group could not be started with this configuration.
-    fn check(&self, group: &ProducerGroup) -> Result<Vec<String>, EngineError>;
+    fn check(&self, group: &ProducerSpec) -> Result<Vec<String>, EngineError>;
 
     /// The client's version, for `run.json`; `None` for the native client.
     fn version(&self) -> Option<String>;
@@ -113,18 +113,15 @@ pub trait Engine: Debug + Send + Sync {
     ///
     /// # Errors
     /// If the client rejects the group, or a prerequisite is missing.
-    fn prepare<'a>(&'a self, group: &'a ProducerGroup, stage: &'a Stage) -> BoxFuture<'a, Result<(), EngineError>> {
+    fn prepare<'a>(&'a self, group: &'a ProducerSpec, stage: &'a Stage) -> BoxFuture<'a, Result<(), EngineError>> {
         let _ = (group, stage);
         Box::pin(std::future::ready(Ok(())))
     }
 
     /// Starts a group on the current tokio runtime. It sends from `context.load_start + active.from` until `active.until` or
     /// [`GroupHandle::stop_sending`].
-    fn start<'a>(
-        &'a self,
-        group: &'a ProducerGroup,
-        context: &'a EngineContext,
-    ) -> BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>>;
+    fn start<'a>(&'a self, group: &'a ProducerSpec, context: &'a EngineContext)
+    -> BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>>;
 }
 
 /// A running group. Dropping it without [`GroupHandle::finish`] aborts its tasks and reports nothing more.

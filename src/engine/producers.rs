@@ -15,7 +15,7 @@ use crate::cluster::{Access, Node, load_bootstrap};
 use crate::ids::{BrokerId, HostPort};
 use crate::judge::Role;
 use crate::member::control::Control;
-use crate::model::{EngineKind, ProducerGroup, ProducerSpec, TransactionSpec};
+use crate::model::{EngineKind, ProducerSpec, TransactionSpec};
 use crate::plan::Scenario;
 use crate::record::event::{GroupInfo, RunStarted};
 
@@ -29,8 +29,8 @@ pub(super) struct TransactionConfig {
 pub(super) struct Producers<'a> {
     plan: &'a Scenario,
     group: &'a ProducerSpec,
-    /// The group with the addresses of the brokers in its own bootstrap list, once it is prepared.
-    resolved: OnceLock<ProducerGroup>,
+    /// The addresses of the group's own bootstrap list, once it is prepared.
+    own_bootstrap: OnceLock<Vec<HostPort>>,
     engine: Arc<dyn Engine>,
     is_observed: bool,
     wire: OnceLock<(Wire, Access)>,
@@ -42,21 +42,24 @@ pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
 
 pub(super) fn groups<'a>(plan: &'a Scenario, is_wanted: impl Fn(&str) -> bool) -> Vec<Result<Producers<'a>, EngineError>> {
     let workload = |group: &'a ProducerSpec| {
-        let transactions = plan.transactions.get(&group.name).map(|&spec| TransactionConfig { spec, id_prefix: plan.prefix() });
+        let transactions = group.transaction.map(|spec| TransactionConfig { spec, id_prefix: plan.prefix() });
         let engine = registry::with_transactions(group.engine, transactions)?;
         let is_observed = plan.observed.contains(&group.name);
-        Ok(Producers { plan, group, engine, is_observed, resolved: OnceLock::new(), wire: OnceLock::new() })
+        Ok(Producers { plan, group, engine, is_observed, own_bootstrap: OnceLock::new(), wire: OnceLock::new() })
     };
     plan.producers.iter().filter(|group| is_wanted(&group.name)).map(workload).collect()
 }
 
 impl Producers<'_> {
     /// Gives the group its addresses and credentials.
-    pub(super) fn connect(&self, nodes: &[Node], access: &Access) -> Result<&ProducerGroup, EngineError> {
-        let own = self.group.bootstrap.as_deref().map(|list| bootstrap::resolve(list, nodes)).transpose();
-        let own = own.map_err(|error| EngineError::Config { group: self.group.name.clone(), source: error.into() })?;
+    pub(super) fn connect(&self, nodes: &[Node], access: &Access) -> Result<(), EngineError> {
+        if let Some(list) = &self.group.bootstrap {
+            let addresses = bootstrap::resolve(list, nodes)
+                .map_err(|error| EngineError::Config { group: self.group.name.clone(), source: error.into() })?;
+            self.own_bootstrap.get_or_init(|| addresses);
+        }
         self.engine.set_access(access);
-        Ok(self.resolved.get_or_init(|| ProducerGroup { bootstrap: own, ..self.group.group.clone() }))
+        Ok(())
     }
 }
 
@@ -75,7 +78,7 @@ impl GroupHandle for RemoteGroup {
 impl Workload for Producers<'_> {
     fn check(&self) -> Result<Vec<String>, EngineError> {
         let mut warnings = self.engine.check(self.group)?;
-        warnings.extend(compressibility::warning(self.group, &self.plan.profile(&self.group.name)));
+        warnings.extend(compressibility::warning(self.group));
         Ok(warnings.into_iter().map(|warning| format!("{}: {warning}", self.group.name)).collect())
     }
 
@@ -94,13 +97,14 @@ impl Workload for Producers<'_> {
                 let (wire, of_proxy) = self.wire.get_or_init(|| wire);
                 (bootstrap, access) = (wire.bootstrap(None)?, of_proxy.clone());
             }
-            let group = self.connect(cluster.nodes(), &access)?;
-            // The public `Stage` requires a host for containers; `needs` has rejected the Java engine if there is none.
+            self.connect(cluster.nodes(), &access)?;
+            let bootstrap = self.own_bootstrap.get().cloned().unwrap_or(bootstrap);
+            // Only the Java engine prepares anything, and `needs` has rejected it if there is no host for containers.
             let Some(guests) = cluster.guests() else { return Ok(()) };
             let guests =
                 guests.within(self.plan.namespace.as_deref()).resolving_with(self.wire.get().and_then(|(wire, _)| wire.name_server()));
             let stage = Stage { clock: clock.clone(), bootstrap, access, seed, kafka: self.plan.cluster.kafka.clone(), guests };
-            self.engine.prepare(group, &stage).await
+            self.engine.prepare(self.group, &stage).await
         })
     }
 
@@ -115,12 +119,16 @@ impl Workload for Producers<'_> {
     }
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
-        let group = self.resolved.get().unwrap_or(self.group);
+        let group = self.group;
         if context.generator.share.divided(&group.name).is_some_and(|range| range.is_empty()) {
             return Box::pin(async { Ok(Box::new(RemoteGroup) as _) });
         }
-        let Some((wire, access)) = self.wire.get() else { return self.engine.start(group, context) };
         Box::pin(async move {
+            // The plan's checks do not allow a bootstrap list in an observed group.
+            let Some((wire, access)) = self.wire.get() else {
+                let bootstrap = self.own_bootstrap.get().unwrap_or(&context.bootstrap).clone();
+                return self.engine.start(group, &EngineContext { bootstrap, ..context.clone() }).await;
+            };
             let context = EngineContext { bootstrap: wire.bootstrap(None)?, security: access.clients.clone(), ..context.clone() };
             let starting = match group.engine {
                 EngineKind::Native => NativeEngine::start_with(wire.name_server(), group, &context),

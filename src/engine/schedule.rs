@@ -8,41 +8,41 @@ use crate::engine::recorder::{SenderProgress, mark};
 use crate::ids::ProducerIndex;
 use crate::load::arrivals::DueTimes;
 use crate::load::seed::{Purpose, producer_seed};
-use crate::model::{Arrivals, Load, LoadProfile, ProducerGroup};
+use crate::model::{Arrivals, Load, ProducerSpec};
 
 /// How many producers use one client; the group's last client may have fewer.
-pub(super) fn senders_per_client(group: &ProducerGroup) -> u32 {
+pub(super) fn senders_per_client(group: &ProducerSpec) -> u32 {
     group.share.map_or(1, |share| share.get().clamp(1, mark::MAX_SENDERS))
 }
 
-pub(super) fn clients(group: &ProducerGroup) -> u32 {
+pub(super) fn clients(group: &ProducerSpec) -> u32 {
     group.count.div_ceil(senders_per_client(group))
 }
 
 /// The senders of some of the group's producers, before they have sent anything.
-pub(super) fn senders(group: &ProducerGroup, producers: Range<u32>) -> Arc<[Arc<SenderProgress>]> {
+pub(super) fn senders(group: &ProducerSpec, producers: Range<u32>) -> Arc<[Arc<SenderProgress>]> {
     let per_client = senders_per_client(group);
     producers.map(|index| Arc::new(SenderProgress::new(ProducerIndex(index), (index / per_client) as usize, index % per_client))).collect()
 }
 
 /// This producer's start offset in the group's ramp, in microseconds.
-pub(super) fn start_us(group: &ProducerGroup, producer: ProducerIndex) -> u64 {
+pub(super) fn start_us(group: &ProducerSpec, producer: ProducerIndex) -> u64 {
     let start_us = group.ramp.as_micros() * u128::from(producer.0) / u128::from(group.count.max(1));
     u64::try_from(start_us).unwrap_or(u64::MAX)
 }
 
 /// A producer's due times, relative to when the group becomes active; `None`: the load has no schedule.
-pub(super) fn due_times(group: &ProducerGroup, profile: &LoadProfile, seed: u64, producer: ProducerIndex) -> Option<DueTimes> {
+pub(super) fn due_times(group: &ProducerSpec, seed: u64, producer: ProducerIndex) -> Option<DueTimes> {
     let Load::Open { rate_per_second, arrivals } = group.load else { return None };
     let times = match arrivals {
         Arrivals::Constant => DueTimes::constant(rate_per_second, producer, group.count),
         Arrivals::Poisson => DueTimes::poisson(rate_per_second, producer_seed(seed, &group.name, producer, Purpose::Arrivals)),
     };
-    Some(times.limited(&profile.schedule, profile.records_of(producer.0, group.count)).starting_at(start_us(group, producer)))
+    Some(times.limited(&group.profile.schedule, group.profile.records_of(producer.0, group.count)).starting_at(start_us(group, producer)))
 }
 
-pub(super) fn due_counts(group: &ProducerGroup, profile: &LoadProfile, seed: u64, senders: &[Arc<SenderProgress>]) -> Vec<DueCount> {
-    senders.iter().map(|sender| due_times(group, profile, seed, sender.producer).map_or(DueCount::AsSent, DueCount::Schedule)).collect()
+pub(super) fn due_counts(group: &ProducerSpec, seed: u64, senders: &[Arc<SenderProgress>]) -> Vec<DueCount> {
+    senders.iter().map(|sender| due_times(group, seed, sender.producer).map_or(DueCount::AsSent, DueCount::Schedule)).collect()
 }
 
 #[cfg(test)]
@@ -66,8 +66,8 @@ mod tests {
     #[test]
     fn only_an_open_load_has_a_schedule() {
         let senders = senders(&group(Load::Max), 0..2);
-        assert!(matches!(due_counts(&group(Load::Max), &LoadProfile::default(), 7, &senders)[..], [DueCount::AsSent, DueCount::AsSent]));
+        assert!(matches!(due_counts(&group(Load::Max), 7, &senders)[..], [DueCount::AsSent, DueCount::AsSent]));
         let open = group(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
-        assert!(matches!(due_counts(&open, &LoadProfile::default(), 7, &senders)[..], [DueCount::Schedule(_), DueCount::Schedule(_)]));
+        assert!(matches!(due_counts(&open, 7, &senders)[..], [DueCount::Schedule(_), DueCount::Schedule(_)]));
     }
 }

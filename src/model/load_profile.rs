@@ -1,4 +1,4 @@
-//! The keys of a producer group that the released [`ProducerGroup`](super::ProducerGroup) has no fields for.
+//! How a producer group's records vary in size, key and rate, and when they end.
 
 use std::num::NonZeroU32;
 use std::time::Duration;

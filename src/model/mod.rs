@@ -65,10 +65,9 @@ pub use window::Window;
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
-use std::ops::Deref;
 use std::time::Duration;
 
-use crate::ids::{BrokerId, HostPort, TopicName};
+use crate::ids::{BrokerId, TopicName};
 
 /// Where a plan came from.
 #[derive(Clone, Debug)]
@@ -114,13 +113,35 @@ impl Replication {
     }
 }
 
-/// A `[[producers]]` section.
+/// A `[[producers]]` section: a group of identical producers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProducerSpec {
-    /// The settings passed to engines. Its `bootstrap` is `None` until a run resolves the list below.
-    pub group: ProducerGroup,
+    /// The group's name; client ids are `NAME-0`, `NAME-1`, ...
+    pub name: String,
+    /// The number of producers. Each has its own client unless `share` is set.
+    pub count: u32,
+    /// The Kafka client that generates the load.
+    pub engine: EngineKind,
+    /// The number of producers that share one client. With `None`, each has its own.
+    pub share: Option<NonZeroU32>,
+    /// Each producer writes to these topics round-robin.
+    pub topics: Vec<TopicName>,
+    /// When records are due.
+    pub load: Load,
+    /// The size and keys of the records.
+    pub record: RecordSpec,
+    /// When the group sends.
+    pub active: Active,
+    /// The producers' starts are spread evenly over this time. With zero, all start at once.
+    pub ramp: Duration,
+    /// Producer properties, under the Java producer's names.
+    pub config: BTreeMap<String, String>,
     /// Replaces the cluster's bootstrap servers.
     pub bootstrap: Option<Vec<BootstrapServer>>,
+    pub profile: LoadProfile,
+    /// A template or a file. `None` for binary values.
+    pub content: Option<ContentSpec>,
+    pub transaction: Option<TransactionSpec>,
 }
 
 impl ProducerSpec {
@@ -144,41 +165,6 @@ impl ProducerSpec {
     pub fn compresses(&self) -> bool {
         ["compression.type", "compression.codec"].iter().any(|name| self.config.get(*name).is_some_and(|codec| codec != "none"))
     }
-}
-
-impl Deref for ProducerSpec {
-    type Target = ProducerGroup;
-
-    fn deref(&self) -> &ProducerGroup {
-        &self.group
-    }
-}
-
-/// A group of identical producers.
-#[derive(Clone, Debug, PartialEq)]
-pub struct ProducerGroup {
-    /// The group's name; client ids are `NAME-0`, `NAME-1`, ...
-    pub name: String,
-    /// The number of producers. Each has its own client unless `share` is set.
-    pub count: u32,
-    /// The Kafka client that generates the load.
-    pub engine: EngineKind,
-    /// The number of producers that share one client. With `None`, each has its own.
-    pub share: Option<NonZeroU32>,
-    /// Each producer writes to these topics round-robin.
-    pub topics: Vec<TopicName>,
-    /// When records are due.
-    pub load: Load,
-    /// The size and keys of the records.
-    pub record: RecordSpec,
-    /// When the group sends.
-    pub active: Active,
-    /// The producers' starts are spread evenly over this time. With zero, all start at once.
-    pub ramp: Duration,
-    /// Producer properties, under the Java producer's names.
-    pub config: BTreeMap<String, String>,
-    /// Replaces the cluster's bootstrap servers. An entry with port 0 is a placeholder for a broker, which a run resolves.
-    pub bootstrap: Option<Vec<HostPort>>,
 }
 
 /// How a producer paces its records.

@@ -251,7 +251,7 @@ pub fn total_rate(plan: &Scenario, rate: u64) -> Vec<String> {
     let (factor, rate) = divide(rate as f64 / f64::from(group.count));
     let mut assignments = vec![format!("rate={rate}")];
     if factor > 1 {
-        let (key, count) = plan.profile(&group.name).per_topic.map_or(("count", group.count), |count| ("per-topic", count.get()));
+        let (key, count) = group.profile.per_topic.map_or(("count", group.count), |count| ("per-topic", count.get()));
         assignments.extend([format!("{key}={}", count * factor), format!("share={}", group.share.map_or(1, u32::from) * factor)]);
     }
     assignments.iter().map(|assignment| format!("producers.0.{assignment}")).collect()

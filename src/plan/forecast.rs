@@ -6,7 +6,7 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use super::Scenario;
-use crate::model::{Active, EngineKind, Load, LoadProfile, ProducerGroup, RequesterGroup};
+use crate::model::{Active, EngineKind, Load, LoadProfile, ProducerSpec, RequesterGroup};
 
 /// `metadata.max.age.ms` where a group does not set it.
 const METADATA_MAX_AGE_MS: u64 = 300_000;
@@ -102,8 +102,8 @@ impl Forecast {
     }
 }
 
-fn producers(group: &ProducerGroup, plan: &Scenario, brokers: u64, end: Duration) -> GroupForecast {
-    let (profile, value_bytes) = (plan.profile(&group.name), plan.value_bytes(&group.name));
+fn producers(group: &ProducerSpec, plan: &Scenario, brokers: u64, end: Duration) -> GroupForecast {
+    let (profile, value_bytes) = (&group.profile, plan.value_bytes(&group.name));
     let clients = group.share.map_or(group.count, |share| group.count.div_ceil(share.get()));
     let count = f64::from(group.count);
     let sends_for = within(&group.active, end);
@@ -128,12 +128,12 @@ fn producers(group: &ProducerGroup, plan: &Scenario, brokers: u64, end: Duration
 }
 
 /// When a producer starts, relative to the group's first producer.
-fn start_of(group: &ProducerGroup, producer: u32) -> Duration {
+fn start_of(group: &ProducerSpec, producer: u32) -> Duration {
     group.ramp.mul_f64(f64::from(producer) / f64::from(group.count.max(1)))
 }
 
 /// Total sending time of the group's producers at their full rate, in seconds.
-fn producer_seconds(group: &ProducerGroup, profile: &LoadProfile, sends_for: Duration) -> f64 {
+fn producer_seconds(group: &ProducerSpec, profile: &LoadProfile, sends_for: Duration) -> f64 {
     if group.ramp.is_zero() {
         return f64::from(group.count) * profile.seconds_at_full_rate(sends_for);
     }
@@ -142,7 +142,7 @@ fn producer_seconds(group: &ProducerGroup, profile: &LoadProfile, sends_for: Dur
 
 /// In steady state, a client sends one request per new topic and another whenever its metadata expires, even if it is idle. It lives from
 /// the start of its first producer to the end of the run.
-fn metadata_requests(group: &ProducerGroup, topics: u64, clients: u32, end: Duration) -> Option<u64> {
+fn metadata_requests(group: &ProducerSpec, topics: u64, clients: u32, end: Duration) -> Option<u64> {
     if group.engine == EngineKind::Librdkafka {
         return None;
     }

@@ -192,7 +192,7 @@ mod tests {
         let (group, options) = (&plan.producers[0], plan.options_of("reader"));
         assert_eq!((plan.name.as_str(), plan.topics.len(), plan.topics[1].partitions), ("omb-4-writers-2-topics", 2, 8));
         assert!(matches!(group.load, Load::Open { rate_per_second: 1_000.0, .. }) && group.count == 8 && group.record.size_bytes == 512);
-        assert_eq!((options.count, options.fan_out, plan.profile("writer").compression_ratio), (4, 3, Some(0.25)));
+        assert_eq!((options.count, options.fan_out, group.profile.compression_ratio), (4, 3, Some(0.25)));
         assert_eq!([plan.phases.warmup.as_secs(), plan.phases.steady.as_secs(), plan.topics[0].replication.count() as u64], [60, 120, 2]);
         assert_eq!([&group.config["request.timeout.ms"], &options.config["max.partition.fetch.bytes"]], ["5000", "2048"]);
         for name in ["`colour`", "`RANDOM_NANO`", "`bootstrap.servers`", "`ssl.key.password`", "commit nothing"] {

@@ -8,7 +8,7 @@ use crate::fault::operation::Timed;
 use crate::ids::TopicName;
 use crate::model::{
     AppSpec, AuditSpec, ClientAccess, ClusterConfig, ConsumerGroup, ConsumerOptions, ContentSpec, ExistingSpec, Expectation, FlowSpec,
-    FlowsAndCommands, GroupSpec, LoadProfile, NodeMap, Phases, PlanSource, ProducerSpec, RequesterGroup, RuleSpec, TopicSpec,
+    FlowsAndCommands, GroupSpec, NodeMap, Phases, PlanSource, ProducerSpec, RequesterGroup, RuleSpec, TopicSpec,
     TransactionSpec, WatchSpec,
 };
 
@@ -24,8 +24,6 @@ pub struct Scenario {
     /// Topics of an existing cluster that clients use. The run neither creates, prefixes nor deletes them.
     pub existing_topics: BTreeSet<TopicName>,
     pub producers: Vec<ProducerSpec>,
-    /// By the name of the producer group.
-    pub profiles: BTreeMap<String, LoadProfile>,
     pub requesters: Vec<RequesterGroup>,
     pub consumers: Vec<ConsumerGroup>,
     /// By the name of the consumer.
@@ -35,15 +33,11 @@ pub struct Scenario {
     pub rules: Vec<RuleSpec>,
     /// The plan's `namespace`. On an existing cluster, programs are confined without it too.
     pub namespace: Option<String>,
-    /// Templates and files, by producer group name. Other groups send binary values.
-    pub contents: BTreeMap<String, ContentSpec>,
     pub effects: FlowsAndCommands,
     /// The producer and consumer groups with `observe = "wire"`.
     pub observed: Vec<String>,
     /// By the name of the application or the observed group.
     pub access: BTreeMap<String, ClientAccess>,
-    /// By the name of the producer group.
-    pub transactions: BTreeMap<String, TransactionSpec>,
     pub phases: Phases,
     /// In order of `at`.
     pub steps: Vec<Timed>,
@@ -71,13 +65,30 @@ impl Scenario {
 
     /// The size of a producer group's values. `None` if it varies, or if they come from a template or a file.
     pub fn value_bytes(&self, group: &str) -> Option<usize> {
-        let spec = self.producers.iter().find(|spec| spec.name == group)?;
-        let is_fixed = self.profiles.get(group).is_none_or(|profile| profile.max_size_bytes.is_none());
-        (is_fixed && !self.contents.contains_key(group)).then_some(spec.record.size_bytes)
+        let spec = self.producer(group)?;
+        (spec.profile.max_size_bytes.is_none() && spec.content.is_none()).then_some(spec.record.size_bytes)
     }
 
-    pub fn profile(&self, group: &str) -> LoadProfile {
-        self.profiles.get(group).cloned().unwrap_or_default()
+    pub fn producer(&self, group: &str) -> Option<&ProducerSpec> {
+        self.producers.iter().find(|spec| spec.name == group)
+    }
+
+    pub fn content_of(&self, group: &str) -> Option<&ContentSpec> {
+        self.producer(group)?.content.as_ref()
+    }
+
+    /// The producer groups that send a template or a file.
+    pub fn contents(&self) -> impl Iterator<Item = (&ProducerSpec, &ContentSpec)> {
+        self.producers.iter().filter_map(|group| Some((group, group.content.as_ref()?)))
+    }
+
+    /// The producer groups with transactions.
+    pub fn transactions(&self) -> impl Iterator<Item = (&ProducerSpec, TransactionSpec)> {
+        self.producers.iter().filter_map(|group| Some((group, group.transaction?)))
+    }
+
+    pub fn has_transactional_producers(&self) -> bool {
+        self.transactions().next().is_some()
     }
 
     pub fn options_of(&self, consumer: &str) -> ConsumerOptions {
@@ -116,8 +127,8 @@ impl Scenario {
 
     /// The first table that runs a program or changes a schema registry, other than the applications.
     pub fn other_program(&self) -> Option<&str> {
-        let registering = self.contents.iter().find(|(_, spec)| spec.registry().is_some_and(|registry| registry.may_register));
-        self.effects.programs().map(|(name, _)| name).next().or(registering.map(|(group, _)| group.as_str()))
+        let registering = self.contents().find(|(_, spec)| spec.registry().is_some_and(|registry| registry.may_register));
+        self.effects.programs().map(|(name, _)| name).next().or(registering.map(|(group, _)| group.name.as_str()))
     }
 
     /// The prefix of the run's topics, groups and transactional IDs. It is empty if the run has the cluster to itself.

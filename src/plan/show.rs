@@ -28,10 +28,10 @@ pub fn to_text(plan: &Scenario) -> String {
     lines.push(String::new());
     section(&mut lines, "cluster", cluster(plan));
     section(&mut lines, "topics", topics(&plan.topics));
-    let Scenario { groups, transactions, apps, .. } = plan;
+    let Scenario { groups, apps, .. } = plan;
     let producers = |spec: &ProducerSpec| {
-        let lines = [group(spec, plan.contents.get(&spec.name)), show_load::profile_text(&plan.profile(&spec.name))].concat();
-        lines.into_iter().chain(transactions.get(&spec.name).map(show_groups::transaction))
+        let lines = [group(spec, spec.content.as_ref()), show_load::profile_text(&spec.profile)].concat();
+        lines.into_iter().chain(spec.transaction.as_ref().map(show_groups::transaction))
     };
     section(&mut lines, "producers", plan.producers.iter().flat_map(producers));
     section(&mut lines, "requesters", plan.requesters.iter().flat_map(requesters));
@@ -226,7 +226,7 @@ fn rounds(step: &Timed, depth: usize) -> Vec<String> {
 pub fn to_json(plan: &Scenario) -> Value {
     let timeline = plan.timeline();
     let transactions: BTreeMap<_, _> =
-        plan.transactions.iter().map(|(name, spec)| (name, show_groups::transaction_json(spec))).collect_tree();
+        plan.transactions().map(|(group, spec)| (&group.name, show_groups::transaction_json(&spec))).collect_tree();
     let cluster = &plan.cluster;
     let nodes = |ids: Vec<crate::ids::BrokerId>| ids.into_iter().map(|id| id.0).collect::<Vec<_>>();
     let mut value = json!({

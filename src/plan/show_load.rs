@@ -41,9 +41,9 @@ pub(super) fn options_text(options: &ConsumerOptions) -> String {
 /// Adds to the entries of `producers` and `consumers` in the plan's JSON.
 pub(super) fn add_json(plan: &Scenario, value: &mut Value) {
     for (at, group) in plan.producers.iter().enumerate() {
-        let profile = plan.profile(&group.name);
+        let profile = &group.profile;
         let period = |period: &RatePeriod| json!({ "for_ms": millis(period.lasts), "level": period.from, "to": period.to });
-        if profile != LoadProfile::default() {
+        if *profile != LoadProfile::default() {
             value["producers"][at]["profile"] = json!({
                 "per_topic": profile.per_topic,
                 "max_size_bytes": profile.max_size_bytes,

@@ -149,7 +149,7 @@ pub fn why_without_isolation(options: Options<'_>) -> Option<&'static str> {
 fn probable_output(plan: &Scenario) -> &str {
     let topics = || plan.topics.iter().map(|topic| &topic.name);
     let is_flow_output = |topic: &&TopicName| plan.effects.flows.iter().any(|flow| flow.to.topic() == Some(*topic));
-    let is_fed = |topic: &TopicName| plan.producers.iter().any(|producers| producers.group.topics.contains(topic));
+    let is_fed = |topic: &TopicName| plan.producers.iter().any(|producers| producers.topics.contains(topic));
     let output = topics().find(is_flow_output).or_else(|| topics().find(|topic| !is_fed(topic))).or_else(|| topics().next());
     output.map_or(REFERENCE_TOPIC, TopicName::as_str)
 }

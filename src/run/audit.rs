@@ -51,7 +51,7 @@ pub(super) async fn audit(plan: &Scenario, cluster: &dyn Deployment, ledger: &Le
             }
         }
     };
-    let lacks_header = |group: &str| plan.contents.get(group).is_some_and(|content| !content.has_id_header);
+    let lacks_header = |group: &str| plan.content_of(group).is_some_and(|content| !content.has_id_header);
     let unidentified = plan.producers.iter().filter(|group| group.record.size_bytes < payload::IDENTITY || lacks_header(&group.name));
     let context = events::AuditContext {
         took: clock.now().since(began),

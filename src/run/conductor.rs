@@ -99,7 +99,7 @@ pub(super) async fn run_on(
     })?;
     workloads.iter().try_for_each(|workload| workload.check_ports())?;
     capabilities::check_machine(&options.plan).await?;
-    if !options.plan.contents.is_empty() {
+    if options.plan.contents().next().is_some() {
         screen.stage("checking the records");
     }
     let contents = contents::load(&options.plan)?;

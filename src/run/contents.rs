@@ -41,7 +41,7 @@ pub(super) fn load(plan: &Scenario) -> Result<Contents, RunError> {
 /// Returns whether a child process has validated the records of every group with a schema.
 fn try_schemas(plan: &Scenario) -> Result<bool, EngineError> {
     let mut are_valid = true;
-    for (group, schema) in plan.contents.iter().filter_map(|(group, content)| Some((group, content.schema.as_ref()?))) {
+    for (group, schema) in plan.contents().filter_map(|(group, content)| Some((&group.name, content.schema.as_ref()?))) {
         let directory = plan.directory().into_os_string().into_encoded_bytes();
         are_valid &=
             bounded::try_first(&Task::Records { plan: plan.source.text.clone(), directory, group: group.clone() }).map_err(|failure| {
@@ -57,7 +57,7 @@ fn try_schemas(plan: &Scenario) -> Result<bool, EngineError> {
 
 /// The work of that child.
 pub fn validate_records(plan: &Scenario, group: &str) -> Result<(), String> {
-    let found = plan.producers.iter().find(|spec| spec.name == group).zip(plan.contents.get(group));
+    let found = plan.contents().find(|(spec, _)| spec.name == group);
     let (producers, content) = found.ok_or("the plan's text has no such group")?;
     Content::load(producers, content, &contents::files(plan)).map(drop).map_err(|error| error.to_string())
 }
@@ -90,12 +90,12 @@ fn missing_id(source: &IdSource, group: &ProducerSpec, content: Option<&Content>
 pub(super) fn awaits_services(plan: &Scenario) -> bool {
     let has_helper = plan.effects.helpers.iter().any(|helper| matches!(helper.role, HelperRole::Service(_)));
     let has_service = plan.apps.iter().filter_map(|app| app.compose.as_ref()).any(|compose| !compose.with.is_empty());
-    (has_helper || has_service) && plan.contents.values().any(|content| content.registry().is_some())
+    (has_helper || has_service) && plan.contents().any(|(_, content)| content.registry().is_some())
 }
 
 pub(super) async fn resolve_schema_ids(plan: &Scenario, loaded: &Contents) -> Result<(), RunError> {
     for (group, content) in loaded {
-        if let Some((spec, schema)) = plan.contents[group].registry().zip(plan.contents[group].schema.as_ref()) {
+        if let Some((spec, schema)) = plan.content_of(group).and_then(|planned| planned.registry().zip(planned.schema.as_ref())) {
             let id = registry::schema_id(spec, &schema.format, content.schema_files()).await;
             content.set_schema_id(id.map_err(|reason| EngineError::Process { group: group.clone(), source: reason.into() })?);
         }
@@ -106,7 +106,7 @@ pub(super) async fn resolve_schema_ids(plan: &Scenario, loaded: &Contents) -> Re
 /// A line for each file whose format the plan does not state.
 pub(super) fn detected_formats(plan: &Scenario, loaded: &Contents) -> Vec<String> {
     let line = |(group, content): (&String, &Arc<Content>)| {
-        let ValueSpec::File(path, None) = &plan.contents[group].value else { return None };
+        let ValueSpec::File(path, None) = &plan.content_of(group)?.value else { return None };
         let remark = content.remark().map(|remark| format!(": {remark}")).unwrap_or_default();
         Some(format!("`{group}` reads {path:?} with format = {:?}{remark}", content.format()?.name()))
     };

@@ -88,7 +88,7 @@ fn uses(plan: &Scenario) -> Vec<ApiUse> {
     let of_clients = [
         (ApiUse::Topics, !scope::topics(plan).is_empty()),
         (ApiUse::Idempotence, plan.producers.iter().any(ProducerSpec::is_idempotent)),
-        (ApiUse::Transactions, !plan.transactions.is_empty()),
+        (ApiUse::Transactions, plan.has_transactional_producers()),
         (ApiUse::Groups, !plan.groups.is_empty()),
         (ApiUse::ConsumerProtocol, plan.groups.iter().any(GroupSpec::uses_consumer_protocol)),
         (ApiUse::Apps, !plan.apps.is_empty()),
@@ -178,7 +178,12 @@ impl Existing {
             is_watch: plan.watch.is_some(),
             keeps_topics: !plan.topics.is_empty() && !deletes_topic,
             groups: plan.groups.iter().map(|group| format!("{prefix}{}", group.name)).collect(),
-            transactional_ids: plan.transactions.keys().chain(transactional_groups).map(|name| format!("{prefix}{name}")).collect(),
+            transactional_ids: plan
+                .transactions()
+                .map(|(group, _)| &group.name)
+                .chain(transactional_groups)
+                .map(|name| format!("{prefix}{name}"))
+                .collect(),
             read_topics: existing_among(&plan, read),
             written_topics: existing_among(&plan, plan.producers.iter().flat_map(|group| &group.topics)),
             has_apps: !plan.apps.is_empty(),

@@ -113,7 +113,7 @@ impl Permissions {
         self.check_images(&plan.cluster)?;
         let first = plan.other_program().or(plan.apps.first().map(|app| app.name.as_str()));
         let Some(name) = first.filter(|_| !self.programs) else { return Ok(()) };
-        let what = if plan.contents.contains_key(name) { "registers a schema" } else { "runs a command or an image on this machine" };
+        let what = if plan.content_of(name).is_some() { "registers a schema" } else { "runs a command or an image on this machine" };
         let reason = format!("the plan {what}; review it with --dry-run, then add --allow-exec");
         Err(EngineError::App { app: name.to_owned(), reason, is_plan_fault: true }.into())
     }

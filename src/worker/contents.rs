@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::engine::contents;
 use crate::load::content::{Contents, PlanFiles};
-use crate::model::ContentSpec;
 use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 
@@ -28,7 +27,7 @@ impl Delivery {
         let mut copies = BTreeMap::new();
         if is_remote {
             let imported = loaded.values().flat_map(|content| content.schema_files()).map(|file| file.path.as_str());
-            for path in plan.contents.values().flat_map(ContentSpec::paths).chain(imported) {
+            for path in plan.contents().flat_map(|(_, content)| content.paths()).chain(imported) {
                 copies.insert(path.to_owned(), BASE64.encode(files.copy(path).map_err(|error| error.to_string())?).into());
             }
         }

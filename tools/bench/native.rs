@@ -65,13 +65,13 @@ async fn measure(load: LoadArgs) -> anyhow::Result<Measurement> {
 }
 
 /// The recorder's producer group. Only a plan can create one.
-fn group_of(load: &LoadArgs) -> anyhow::Result<kafka_chaos::model::ProducerGroup> {
+fn group_of(load: &LoadArgs) -> anyhow::Result<kafka_chaos::model::ProducerSpec> {
     let text = format!(
         "name = 'bench'\n[[topic]]\nname = '{topic}'\npartitions = 1\nreplication = 1\n[[producers]]\nname = 'native'\ntopics = ['{topic}']\nrate = 'max'\n",
         topic = load.topic
     );
     let checked = kafka_chaos::plan::read("bench", &text).map_err(|problems| anyhow::anyhow!("{}", problems.render(false)))?;
-    checked.plan.producers.into_iter().next().map(|spec| spec.group).context("a plan with one group has one")
+    checked.plan.producers.into_iter().next().context("a plan with one group has one")
 }
 
 pub(crate) fn bootstrap(text: &str) -> anyhow::Result<Vec<HostPort>> {

@@ -10,7 +10,7 @@ use super::results::{ComparisonFindings, DifferenceFinding, Judgement, MetricFin
 use super::runs::{MetricName, Unit, VariantRuns};
 use super::sample::{float, summary_statistics};
 use super::text;
-use crate::model::ProducerGroup;
+use crate::model::ProducerSpec;
 use crate::plan::Scenario;
 
 /// The calculated rate. A comparison has this metric only if its measured rates depend on the phase of their windows.
@@ -46,7 +46,7 @@ struct RefreshGroup {
 
 impl RefreshGroup {
     /// `None` if the group does not refresh periodically.
-    fn of(group: &ProducerGroup, warmup: f64) -> Option<Self> {
+    fn of(group: &ProducerSpec, warmup: f64) -> Option<Self> {
         let setting = |key: &str| group.config.get(key)?.trim().parse::<f64>().ok();
         let age_ms = setting("topic.metadata.refresh.interval.ms").or_else(|| setting("metadata.max.age.ms")).unwrap_or(300_000.0);
         // Kafka's producer never refreshes sooner than its retry backoff.

@@ -191,7 +191,8 @@ impl Analysis {
 
     /// `None` if the group has no `records`.
     fn has_sent_all(&self, plan: &Scenario, group: &str) -> Option<bool> {
-        let (records, counts) = (plan.profiles.get(group)?.records?, self.loads.get(group).map(|load| load.seconds).unwrap_or_default());
+        let (records, counts) =
+            (plan.producer(group)?.profile.records?, self.loads.get(group).map(|load| load.seconds).unwrap_or_default());
         Some(counts.ok + counts.failed + counts.indeterminate >= records)
     }
 

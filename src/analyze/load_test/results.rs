@@ -258,9 +258,7 @@ fn percentiles(times: Option<&LatencyHistogram>) -> Vec<(f64, f64)> {
 
 /// The mean size of a value, if all groups have the same.
 fn value_bytes(plan: &Scenario) -> Option<f64> {
-    let size = |group: &ProducerSpec| {
-        (!plan.contents.contains_key(&group.name)).then(|| plan.profile(&group.name).mean_size_bytes(group.record.size_bytes))
-    };
+    let size = |group: &ProducerSpec| group.content.is_none().then(|| group.profile.mean_size_bytes(group.record.size_bytes));
     plan.producers.iter().map(size).reduce(|first, other| if first == other { first } else { None })?
 }
 

@@ -103,7 +103,8 @@ impl WindowChoice {
         };
         // A load with a limited number of records must last for the next window.
         let due: u64 = fold.seconds.values().flat_map(|second| &second.queues).map(|(due, _)| due).sum();
-        let left = plan.profiles.values().find_map(|profile| profile.records).map_or(f64::INFINITY, |all| all.saturating_sub(due) as f64);
+        let left =
+            plan.producers.iter().find_map(|group| group.profile.records).map_or(f64::INFINITY, |all| all.saturating_sub(due) as f64);
         let next = next.filter(|next| (next.end + 1 - window.end) as f64 * fold.due_per_second() <= left);
         self.is_done = next.is_none();
         Some(next.map_or(Decision::Done, Decision::Measure))

@@ -97,7 +97,7 @@ impl Analysis {
     /// Every metric, known or not, for each of its groups and windows. `findings` must come from this analysis.
     pub fn metrics(&self, findings: &Findings) -> Vec<MetricValue> {
         let measured = MetricSource::of(self, findings);
-        let has_groups = self.settings.plan.as_ref().is_some_and(|plan| !plan.groups.is_empty() || !plan.transactions.is_empty())
+        let has_groups = self.settings.plan.as_ref().is_some_and(|plan| !plan.groups.is_empty() || plan.has_transactional_producers())
             || !self.consumer_groups().is_empty()
             || !self.groups.transactions.is_empty();
         let has_backlog = !self.load_test.backlogs().is_empty();

@@ -17,7 +17,7 @@ impl Evidence<'_> {
     pub(super) fn is_in_total(&self, metric: MetricId, client: &str) -> bool {
         let settings = &self.analysis.settings;
         let has_planned_groups = match metric {
-            MetricId::Group(GroupMetric::NotAtomic) => settings.plan.as_ref().is_some_and(|plan| !plan.transactions.is_empty()),
+            MetricId::Group(GroupMetric::NotAtomic) => settings.plan.as_ref().is_some_and(|plan| plan.has_transactional_producers()),
             MetricId::Group(_) => !settings.consumer_groups().is_empty(),
             _ => false,
         };
@@ -49,7 +49,8 @@ impl Evidence<'_> {
 
     fn is_idempotent(&self, client: &str) -> bool {
         let settings = &self.analysis.settings;
-        let is_transactional = settings.plan.as_ref().is_some_and(|plan| plan.transactions.contains_key(client));
+        let is_transactional =
+            settings.plan.as_ref().is_some_and(|plan| plan.producer(client).is_some_and(|group| group.transaction.is_some()));
         is_transactional || settings.group(client).is_some_and(ProducerSpec::is_idempotent)
     }
 }

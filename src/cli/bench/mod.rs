@@ -111,9 +111,9 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     // The printed plan does not depend on today's free space.
     let printed = plans.text()?;
     plans.sets.splice(..0, fitting.map(record_limit));
-    let in_force = plans.parsed(&Variation::PLAN, None)?.plan.profiles;
+    let in_force = plans.parsed(&Variation::PLAN, None)?.plan.producers;
     // `--set` can replace the limit.
-    let fitting = fitting.filter(|_| in_force.values().any(|profile| profile.records == fitting));
+    let fitting = fitting.filter(|_| in_force.iter().any(|group| group.profile.records == fitting));
     let goal = match workload.rate {
         None if is_max => Goal::SustainedRate,
         _ if is_max => Goal::Limit,

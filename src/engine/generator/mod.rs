@@ -3,7 +3,6 @@
 //! All groups of a process share one [`Generator`]. Senders record their lateness in it, and its watch emits an event once a second. The
 //! thresholds are in `analyze`.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use tokio_util::sync::CancellationToken;
@@ -11,14 +10,11 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::clock::{Clock, Moment};
 use crate::cluster::process_usage::ProcessUsage;
-use crate::engine::compressibility::calibrate;
 use crate::engine::recorder::lock;
 use crate::engine::recorder::metrics::{shard_count, thread_number};
 use crate::engine::share::Share;
 use crate::kafka::net::exhausted;
 use crate::load::content::Contents;
-use crate::model::{LoadProfile, ProducerSpec};
-use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 use crate::record::channel::EventSink;
 use crate::record::event::{Event, GeneratorSecond};
@@ -35,17 +31,8 @@ pub struct Generator {
     pub share: Share,
     /// The record sources of groups that do not send binary values.
     pub contents: Contents,
-    profiles: BTreeMap<String, GroupProfile>,
     /// The clients also report what the analysis of a load test needs.
     pub is_load_test: bool,
-}
-
-/// A group's planned profile, with what is derived from it.
-#[derive(Clone, Debug, Default)]
-pub struct GroupProfile {
-    pub planned: LoadProfile,
-    /// The share of each value's filler that is random. `None`: all of it.
-    pub random_share: Option<f64>,
 }
 
 impl Default for Generator {
@@ -70,28 +57,12 @@ impl Generator {
             refused_before: exhausted::refused(),
             share: Share::default(),
             contents: Contents::new(),
-            profiles: BTreeMap::new(),
             is_load_test: false,
         }
     }
 
     pub fn of(plan: &Scenario, share: Share, contents: Contents) -> Self {
-        let profile = |group: &ProducerSpec| {
-            let planned = plan.profile(&group.name);
-            let random_share = calibrate(group, &planned).map(|found| found.random_share);
-            (group.name.clone(), GroupProfile { planned, random_share })
-        };
-        Self {
-            share,
-            contents,
-            profiles: plan.producers.iter().map(profile).collect_tree(),
-            is_load_test: plan.is_load_test(),
-            ..Self::new()
-        }
-    }
-
-    pub fn profile(&self, group: &str) -> GroupProfile {
-        self.profiles.get(group).cloned().unwrap_or_default()
+        Self { share, contents, is_load_test: plan.is_load_test(), ..Self::new() }
     }
 
     /// Records how many microseconds after their due times records were sent. Exclude sends that waited behind a blocked one: that delay is

@@ -40,7 +40,7 @@ impl<M: ClientFactory> RunningGroup<M> {
         for progress in group.senders.iter() {
             senders.spawn(sender::run(Arc::clone(&group), Arc::clone(progress)));
         }
-        let due_counts = schedule::due_counts(&group.spec, &group.profile.planned, group.seed, &group.senders);
+        let due_counts = schedule::due_counts(&group.spec, group.seed, &group.senders);
         let reporter = SecondReporter::new(Arc::clone(&group.recorder), Arc::clone(&group.senders), due_counts, group.active_from);
         let reporter = reporter.for_load_test(group.generator.is_load_test);
         let stop_reporting = CancellationToken::new();

@@ -14,10 +14,10 @@ use crate::engine::EngineContext;
 use crate::engine::group::client::ClientFactory;
 use crate::engine::group::handle::RunningGroup;
 use crate::engine::group::state::Group;
-use crate::model::ProducerGroup;
+use crate::model::ProducerSpec;
 use crate::record::event::Event;
 
-pub fn start_group<M: ClientFactory>(spec: &ProducerGroup, context: &EngineContext, factory: M) -> RunningGroup<M> {
+pub fn start_group<M: ClientFactory>(spec: &ProducerSpec, context: &EngineContext, factory: M) -> RunningGroup<M> {
     context.facts.emit(context.clock.now(), Event::GroupStarted { group: spec.name.clone(), warnings: Vec::new() });
     RunningGroup::start(Group::new(spec, context, factory), context.load_start)
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use crate::clock::Moment;
-use crate::engine::generator::GroupProfile;
 use crate::engine::group::client::{Client, ClientFactory};
 use crate::engine::group::state::Group;
 use crate::engine::recorder::mark;
@@ -37,12 +36,12 @@ pub(super) struct Records {
 impl Records {
     pub(super) fn new<M: ClientFactory>(group: &Group<M>, producer: ProducerIndex, slot: u32) -> Self {
         let (name, record) = (&group.spec.name, group.spec.record);
-        let GroupProfile { planned, random_share } = &group.profile;
+        let (planned, random_share) = (&group.spec.profile, group.random_share);
         let source = if let Some(content) = group.generator.contents.get(name) {
             RecordSource::Content(Box::new(Writer::new(Arc::clone(content), group.seed, producer)), false)
         } else {
             let seed = producer_seed_u64(group.seed, name, producer, Purpose::Payload);
-            let payload = Payload::new(record.size_bytes, name, producer, seed).varied(planned.max_size_bytes, random_share.unwrap_or(1.0));
+            let payload = Payload::new(record.size_bytes, name, producer, seed).varied(planned.max_size_bytes, random_share);
             RecordSource::Binary(
                 payload,
                 record.keys.map(|count| Keys::new(count, seed).with_hot_key(planned.hot_key_ratio.unwrap_or(0.0))),

@@ -8,7 +8,8 @@ use futures_util::future::join_all;
 use tokio::sync::watch;
 
 use crate::clock::{Clock, Moment};
-use crate::engine::generator::{Generator, GroupProfile};
+use crate::engine::compressibility;
+use crate::engine::generator::Generator;
 use crate::engine::group::client::{Client, ClientFactory, ClientStatus};
 use crate::engine::recorder::client::{ClientRecorder, Unserved};
 use crate::engine::recorder::second::{ClientMetrics, ClientSnapshot};
@@ -17,7 +18,7 @@ use crate::engine::{EngineContext, schedule};
 use crate::ids::{ProducerIndex, TopicName};
 use crate::load::arrivals::DueTimes;
 use crate::load::seed::{Purpose, producer_seed_u64};
-use crate::model::ProducerGroup;
+use crate::model::ProducerSpec;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stop {
@@ -30,8 +31,9 @@ pub struct Stop {
 #[derive(derive_more::Debug)]
 #[debug("Group({spec:?})")]
 pub struct Group<M: ClientFactory> {
-    pub spec: ProducerGroup,
-    pub profile: GroupProfile,
+    pub spec: ProducerSpec,
+    /// The share of each value's filler that is random.
+    pub random_share: f64,
     pub clock: Clock,
     pub recorder: Arc<GroupRecorder>,
     pub generator: Arc<Generator>,
@@ -55,13 +57,13 @@ pub struct CreatedClient<C> {
 }
 
 impl<M: ClientFactory> Group<M> {
-    pub fn new(spec: &ProducerGroup, context: &EngineContext, factory: M) -> Self {
+    pub fn new(spec: &ProducerSpec, context: &EngineContext, factory: M) -> Self {
         let end = spec.active.until.map_or(Moment(u64::MAX), |until| context.load_start + until);
         let (stop, _) = watch::channel(Stop { end, give_up: false });
         let senders = schedule::senders(spec, context.generator.share.of(&spec.name, spec.count));
         Self {
             spec: spec.clone(),
-            profile: context.generator.profile(&spec.name),
+            random_share: compressibility::random_share(spec),
             clock: context.clock.clone(),
             recorder: Arc::new(GroupRecorder::new(spec, context.facts.clone(), Arc::clone(&context.ledger), M::SUPPORTED)),
             generator: Arc::clone(&context.generator),
@@ -77,7 +79,7 @@ impl<M: ClientFactory> Group<M> {
 
     /// Due times of a producer, from `active_from` on; `None`: the load has no schedule.
     pub fn due_times(&self, producer: ProducerIndex) -> Option<DueTimes> {
-        schedule::due_times(&self.spec, &self.profile.planned, self.seed, producer)
+        schedule::due_times(&self.spec, self.seed, producer)
     }
 
     /// When a producer may start.
@@ -125,7 +127,7 @@ impl<M: ClientFactory> Group<M> {
         ClientMetrics {
             metadata_age: view.metadata_age,
             // A client that needs only some of the group's topics does not lack the others.
-            cached: view.partition_counts.filter(|_| self.profile.planned.per_topic.is_none()).map(|counts| self.by_topic_index(&counts)),
+            cached: view.partition_counts.filter(|_| self.spec.profile.per_topic.is_none()).map(|counts| self.by_topic_index(&counts)),
             throttle_ms: view.throttle_ms,
             busy_us: view.busy_us,
             buffer_free_bytes: view.buffer_free_bytes,

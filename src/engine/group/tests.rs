@@ -172,20 +172,20 @@ struct Harness {
     start: Moment,
 }
 
-fn spec(load: Load) -> ProducerGroup {
-    ProducerGroup { count: 2, load, record: RecordSpec { size_bytes: 40, keys: NonZeroU32::new(10) }, ..fixtures::group() }
+fn spec(load: Load) -> ProducerSpec {
+    ProducerSpec { count: 2, load, record: RecordSpec { size_bytes: 40, keys: NonZeroU32::new(10) }, ..fixtures::group() }
 }
 
-fn open(rate_per_second: f64) -> ProducerGroup {
+fn open(rate_per_second: f64) -> ProducerSpec {
     spec(Load::Open { rate_per_second, arrivals: Arrivals::Constant })
 }
 
-fn closed_loop() -> ProducerGroup {
-    ProducerGroup { count: 1, ..spec(Load::Closed { wait: Duration::from_secs(4), every: Duration::from_millis(100) }) }
+fn closed_loop() -> ProducerSpec {
+    ProducerSpec { count: 1, ..spec(Load::Closed { wait: Duration::from_secs(4), every: Duration::from_millis(100) }) }
 }
 
 impl Harness {
-    fn start(spec: &ProducerGroup) -> Self {
+    fn start(spec: &ProducerSpec) -> Self {
         let clock = Clock::real();
         let start = clock.now();
         let (events, source) = channel::channel(start + Duration::from_secs(1), 0, 100_000);
@@ -329,7 +329,7 @@ async fn a_producer_blocked_at_the_end_hangs_and_leaves_due_records_unsent() {
 
 #[tokio::test(start_paused = true)]
 async fn a_producer_that_is_still_catching_up_at_the_end_of_the_drain_does_not_hang() {
-    let harness = Harness::start(&ProducerGroup { count: 1, ..open(100.0) });
+    let harness = Harness::start(&ProducerSpec { count: 1, ..open(100.0) });
     harness.behaviours[0].send_replace(Behaviour::Slow);
     let reported = harness.finish_at(1_000, Duration::from_secs(2)).await;
     // A send starts every 70 ms until 2.8 s, which is the end of the load and nine tenths of the drain.
@@ -427,7 +427,7 @@ async fn producers_start_one_after_the_other_over_the_ramp_whatever_their_load()
 
 #[tokio::test(start_paused = true)]
 async fn senders_of_a_shared_client_have_their_own_totals() {
-    let harness = Harness::start(&ProducerGroup { count: 3, share: NonZeroU32::new(2), ..open(10.0) });
+    let harness = Harness::start(&ProducerSpec { count: 3, share: NonZeroU32::new(2), ..open(10.0) });
     let reported = harness.finish_at(1_000, Duration::from_secs(1)).await;
     assert_eq!(reported.calls.created.keys().cloned().collect::<Vec<_>>(), ["g-0", "g-1"]);
     assert_eq!(reported.totals.iter().map(|totals| totals.ok).sum::<u64>(), reported.totals.iter().map(|totals| totals.due).sum::<u64>());

@@ -20,7 +20,7 @@ use crate::engine::{EngineContext, schedule};
 use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, UpdateVersion};
 use crate::kafka::event::{BatchDelivery, BlockedOn, ClientEvent, ClientObserver, Failure, MetadataOutcome, Outcome, RecordTag};
 use crate::kafka::wire::error::ErrorCode;
-use crate::model::ProducerGroup;
+use crate::model::ProducerSpec;
 use crate::ordering::CollectTree;
 use crate::record::event::{ClientProcess, Event};
 use crate::record::second::{second_end, second_of};
@@ -59,15 +59,14 @@ fn unknown(what: &str, number: impl std::fmt::Display) -> DriverError {
 }
 
 impl LineCollector {
-    pub(super) fn new(group: &ProducerGroup, supported: SupportedMetrics, context: &EngineContext) -> Self {
+    pub(super) fn new(group: &ProducerSpec, supported: SupportedMetrics, context: &EngineContext) -> Self {
         let recorder = Arc::new(GroupRecorder::new(group, context.facts.clone(), Arc::clone(&context.ledger), supported));
         let senders = schedule::senders(group, 0..group.count);
         let active_from = context.load_start + group.active.from;
-        let profile = context.generator.profile(&group.name);
-        let due_counts = schedule::due_counts(group, &profile.planned, context.seed, &senders);
+        let due_counts = schedule::due_counts(group, context.seed, &senders);
         let reporter = SecondReporter::new(Arc::clone(&recorder), Arc::clone(&senders), due_counts, active_from);
         Self {
-            uses_all_topics: profile.planned.per_topic.is_none(),
+            uses_all_topics: group.profile.per_topic.is_none(),
             throttle_ms: 0,
             recorder,
             senders,

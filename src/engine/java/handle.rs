@@ -9,6 +9,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::clock::Moment;
 use crate::cluster::guest::{GuestEnd, GuestRemover};
+use crate::engine::compressibility;
 use crate::engine::java::collector::LineCollector;
 use crate::engine::java::driver::{DriverError, DriverInput, DriverOutput, JavaDriver};
 use crate::engine::java::supply::Supply;
@@ -16,7 +17,7 @@ use crate::engine::java::{settings, supported_metrics};
 use crate::engine::workload::FirstFailure;
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::member::heartbeat;
-use crate::model::ProducerGroup;
+use crate::model::ProducerSpec;
 use crate::record::bulk;
 use crate::record::event::Event;
 
@@ -55,7 +56,7 @@ impl FailureReporter {
 
 impl JavaHandle {
     /// Starts the group in the driver, with tasks on the current tokio runtime.
-    pub(super) fn start(driver: JavaDriver, group: &ProducerGroup, context: &EngineContext) -> Self {
+    pub(super) fn start(driver: JavaDriver, group: &ProducerSpec, context: &EngineContext) -> Self {
         let JavaDriver { reader, writer, end, offset, version, java, heap_bytes, reports_waits } = driver;
         tracing::info!(group = group.name, client = version, jvm = java, heap_bytes, "the Java driver starts");
         let warnings = Vec::from_iter(offset.warning());
@@ -68,7 +69,7 @@ impl JavaHandle {
         let (commands, queued) = mpsc::channel(COMMANDS_MAX);
         let first = format!(
             "{}{}start {} {} {}\n{}",
-            settings::profile_command(&context.generator.profile(&group.name)),
+            settings::profile_command(&group.profile, compressibility::random_share(group)),
             if supply.is_some() { "supplied\n" } else { "" },
             offset.nanos_of(active_from),
             context.facts.time_us(active_from),

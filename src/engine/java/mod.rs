@@ -30,7 +30,7 @@ use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, Stage, schedule};
 use crate::kafka::net::resolver::cache_ttl;
 use crate::kafka::net::security::Secret;
-use crate::model::ProducerGroup;
+use crate::model::ProducerSpec;
 
 /// Maximum producers per group. Each has its own JVM thread, because `send` may block, and each client has another.
 pub const PRODUCERS_MAX: u32 = 2_000;
@@ -67,7 +67,7 @@ pub(super) async fn image(group: &str, host: &GuestHost, kafka: &str) -> Result<
 }
 
 impl Engine for JavaEngine {
-    fn check(&self, group: &ProducerGroup) -> Result<Vec<String>, EngineError> {
+    fn check(&self, group: &ProducerSpec) -> Result<Vec<String>, EngineError> {
         if group.count > PRODUCERS_MAX {
             let limit = format!("the java engine's limit of {PRODUCERS_MAX} per group (one thread each)");
             let source = format!("{} producers exceed {limit}; split them into several groups", group.count).into();
@@ -80,9 +80,9 @@ impl Engine for JavaEngine {
         self.version.get().cloned()
     }
 
-    fn prepare<'a>(&'a self, group: &'a ProducerGroup, stage: &'a Stage) -> BoxFuture<'a, Result<(), EngineError>> {
+    fn prepare<'a>(&'a self, group: &'a ProducerSpec, stage: &'a Stage) -> BoxFuture<'a, Result<(), EngineError>> {
         async move {
-            let bootstrap = group.bootstrap.as_ref().unwrap_or(&stage.bootstrap);
+            let bootstrap = &stage.bootstrap;
             let settings = settings::text(group, self.transactions.as_ref(), bootstrap, &stage.access, stage.seed);
             let driver = launch(&group.name, heap_bytes(group), cache_ttl(&group.config), &settings, stage).await?;
             // If it is already set, it is the same version.
@@ -93,7 +93,7 @@ impl Engine for JavaEngine {
         .boxed()
     }
 
-    fn start<'a>(&'a self, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
+    fn start<'a>(&'a self, group: &'a ProducerSpec, context: &'a EngineContext) -> Starting<'a> {
         let started = match lock(&self.prepared).take() {
             Some(driver) => Ok(Box::new(JavaHandle::start(driver, group, context)) as Box<dyn GroupHandle>),
             None => {
@@ -131,7 +131,7 @@ async fn launch(group: &str, heap_bytes: u64, cache_ttl: Option<i64>, settings: 
 
 /// The measurements available from the Java client's log and metrics. Wait times are per client, so with a shared client they cannot be
 /// attributed.
-fn supported_metrics(group: &ProducerGroup, (on_metadata, on_memory): (bool, bool)) -> SupportedMetrics {
+fn supported_metrics(group: &ProducerSpec, (on_metadata, on_memory): (bool, bool)) -> SupportedMetrics {
     let is_own = schedule::senders_per_client(group) == 1;
     SupportedMetrics {
         metadata_requests: true,
@@ -143,7 +143,7 @@ fn supported_metrics(group: &ProducerGroup, (on_metadata, on_memory): (bool, boo
 }
 
 /// The heap limit. Every client may fill its buffer while its brokers are unreachable.
-fn heap_bytes(group: &ProducerGroup) -> u64 {
+fn heap_bytes(group: &ProducerSpec) -> u64 {
     let buffer = group.config.get("buffer.memory").and_then(|bytes| bytes.parse().ok()).unwrap_or(BUFFER_BYTES_DEFAULT);
     let clients = u64::from(schedule::clients(group));
     (HEAP_BASE_BYTES + clients.saturating_mul(buffer.saturating_add(HEAP_PER_CLIENT_BYTES))).min(HEAP_BYTES_MAX)

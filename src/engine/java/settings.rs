@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 
 use crate::cluster::Access;
-use crate::engine::generator::GroupProfile;
 use crate::engine::producers::TransactionConfig;
 use crate::engine::schedule;
 use crate::ids::{HostPort, TopicName};
 use crate::kafka::net::security::Secret;
 use crate::kafka::properties::property_line;
 use crate::member::protocol::java_transaction;
-use crate::model::{Arrivals, Load, ProducerGroup};
+use crate::model::LoadProfile;
+use crate::model::{Arrivals, Load, ProducerSpec};
 
 /// The settings of a group. They may contain credentials.
 pub(super) fn text(
-    group: &ProducerGroup,
+    group: &ProducerSpec,
     transactions: Option<&TransactionConfig>,
     bootstrap: &[HostPort],
     access: &Access,
@@ -73,12 +73,12 @@ pub(super) fn with_client(
 }
 
 /// The command that gives the driver a group's profile. A count or size of 0 means that there is none.
-pub(super) fn profile_command(GroupProfile { planned, random_share }: &GroupProfile) -> String {
+pub(super) fn profile_command(planned: &LoadProfile, random_share: f64) -> String {
     let periods = planned.schedule.iter().map(|period| format!(" {} {:?} {:?}", period.lasts.as_micros(), period.from, period.to));
     format!(
         "profile {} {:?} {:?} {} {}{}\n",
         planned.max_size_bytes.unwrap_or(0),
-        random_share.unwrap_or(1.0),
+        random_share,
         planned.hot_key_ratio.unwrap_or(0.0),
         planned.records.unwrap_or(0),
         planned.per_topic.map_or(0, std::num::NonZeroU32::get),

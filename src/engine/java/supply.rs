@@ -15,7 +15,7 @@ use crate::engine::recorder::SenderProgress;
 use crate::engine::{EngineContext, schedule};
 use crate::load::arrivals::DueTimes;
 use crate::load::content::{Content, Writer, Written};
-use crate::model::{Load, ProducerGroup};
+use crate::model::{Load, ProducerSpec};
 
 /// The driver reports what it has sent five times a second.
 const AHEAD_SECONDS: f64 = 2.0;
@@ -47,11 +47,11 @@ pub(super) struct Supply {
 }
 
 impl Supply {
-    pub(super) fn new(content: &Arc<Content>, group: &ProducerGroup, senders: &[Arc<SenderProgress>], context: &EngineContext) -> Self {
+    pub(super) fn new(content: &Arc<Content>, group: &ProducerSpec, senders: &[Arc<SenderProgress>], context: &EngineContext) -> Self {
         let producer = |progress: &Arc<SenderProgress>| Producer {
             progress: Arc::clone(progress),
             writer: Writer::new(Arc::clone(content), context.seed, progress.producer),
-            due_times: schedule::due_times(group, &context.generator.profile(&group.name).planned, context.seed, progress.producer),
+            due_times: schedule::due_times(group, context.seed, progress.producer),
             supplied: 0,
             line_bytes: 1,
         };

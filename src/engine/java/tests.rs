@@ -10,8 +10,8 @@ use crate::model::{Arrivals, EngineKind, Load};
 use crate::record::channel::{self, EventSource};
 use crate::record::event::{Event, GroupSecond, TimedEvent, Totals};
 
-pub(in crate::engine) fn group(load: Load) -> ProducerGroup {
-    ProducerGroup { name: "steady".into(), count: 2, engine: EngineKind::Java, load, ..fixtures::group() }
+pub(in crate::engine) fn group(load: Load) -> ProducerSpec {
+    ProducerSpec { name: "steady".into(), count: 2, engine: EngineKind::Java, load, ..fixtures::group() }
 }
 
 /// When the group becomes active; second 0 begins then too. It is later than a manual clock's first reading.
@@ -198,7 +198,7 @@ fn an_outcome_dated_before_its_record_is_counted_as_early() {
 #[test]
 fn waits_are_unknown_if_the_client_is_shared_or_does_not_report_them() {
     let mut group = group(Load::Max);
-    let waits = |group: &ProducerGroup, reports_waits| {
+    let waits = |group: &ProducerSpec, reports_waits| {
         let supported = supported_metrics(group, reports_waits);
         (supported.waits_for_metadata, supported.waits_for_memory)
     };

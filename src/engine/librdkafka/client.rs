@@ -24,7 +24,7 @@ use crate::engine::recorder::supported::SupportedMetrics;
 use crate::kafka::event::{BlockedOn, ClientEvent, ClientObserver, Failure, RecordTag};
 use crate::kafka::net::producer::{Record, TrySendError};
 use crate::kafka::wire::headers::Extras;
-use crate::model::ProducerGroup;
+use crate::model::ProducerSpec;
 
 /// Java's default for `max.block.ms`. librdkafka never blocks: it reports a full queue, and the engine retries.
 const BLOCK_MAX_MS: u64 = 60_000;
@@ -42,7 +42,7 @@ const PURGE_MAX: Duration = Duration::from_secs(2);
 const STATISTICS_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// How long a record of the group waits for room in a full queue.
-pub(super) fn block_max(group: &ProducerGroup) -> Duration {
+pub(super) fn block_max(group: &ProducerSpec) -> Duration {
     let given = group.config.get("max.block.ms").and_then(|ms| ms.trim().parse().ok());
     Duration::from_millis(given.unwrap_or(BLOCK_MAX_MS))
 }

@@ -26,7 +26,7 @@ use crate::engine::producers::TransactionConfig;
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, schedule};
 use crate::ids::HostPort;
-use crate::model::ProducerGroup;
+use crate::model::ProducerSpec;
 use crate::properties::producer_config::librdkafka::{ALWAYS, translate};
 
 /// The librdkafka engine.
@@ -48,7 +48,7 @@ impl ConfiguredEngine {
     }
 
     /// All settings except the client ID.
-    fn settings(&self, group: &ProducerGroup, bootstrap: &[HostPort]) -> ClientConfig {
+    fn settings(&self, group: &ProducerSpec, bootstrap: &[HostPort]) -> ClientConfig {
         let mut config = ClientConfig::new();
         for (key, value) in translate(&group.config) {
             config.set(key, value);
@@ -73,7 +73,7 @@ impl ConfiguredEngine {
 }
 
 impl Engine for LibrdkafkaEngine {
-    fn check(&self, group: &ProducerGroup) -> Result<Vec<String>, EngineError> {
+    fn check(&self, group: &ProducerSpec) -> Result<Vec<String>, EngineError> {
         PLAIN.check(group)
     }
 
@@ -81,7 +81,7 @@ impl Engine for LibrdkafkaEngine {
         PLAIN.version()
     }
 
-    fn start<'a>(&'a self, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
+    fn start<'a>(&'a self, group: &'a ProducerSpec, context: &'a EngineContext) -> Starting<'a> {
         PLAIN.start(group, context)
     }
 }
@@ -92,7 +92,7 @@ impl Engine for ConfiguredEngine {
     }
 
     /// Creates a client without bootstrap servers, because only librdkafka knows which settings are compatible.
-    fn check(&self, group: &ProducerGroup) -> Result<Vec<String>, EngineError> {
+    fn check(&self, group: &ProducerSpec) -> Result<Vec<String>, EngineError> {
         let created: Result<BaseProducer, _> = self.settings(group, &[]).create();
         created.map(|_| Vec::new()).map_err(|source| EngineError::Config { group: group.name.clone(), source: Box::new(source) })
     }
@@ -101,8 +101,8 @@ impl Engine for ConfiguredEngine {
         Some(rdkafka::util::get_rdkafka_version().1)
     }
 
-    fn start<'a>(&'a self, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
-        let bootstrap = group.bootstrap.as_deref().unwrap_or(&context.bootstrap);
+    fn start<'a>(&'a self, group: &'a ProducerSpec, context: &'a EngineContext) -> Starting<'a> {
+        let bootstrap = &context.bootstrap;
         let clients = context.generator.share.of(&group.name, group.count).len().div_ceil(schedule::senders_per_client(group) as usize);
         let started = Pollers::start(&group.name, clients, &context.clock).map(|pollers| {
             let factory = LibrdkafkaFactory {

@@ -10,8 +10,8 @@ use crate::model::{Arrivals, EngineKind, Load};
 use crate::record::channel;
 use crate::record::event::{Event, GroupSecond, Totals};
 
-pub(super) fn group(config: &[(&str, &str)]) -> ProducerGroup {
-    ProducerGroup {
+pub(super) fn group(config: &[(&str, &str)]) -> ProducerSpec {
+    ProducerSpec {
         name: "c".to_owned(),
         count: 2,
         engine: EngineKind::Librdkafka,
@@ -54,7 +54,7 @@ fn librdkafka_accepts_every_property_in_the_table() {
 type Outcome = (Vec<GroupSecond>, Vec<Totals>, BTreeMap<String, u64>);
 
 /// Makes records due for `load`, and ends the group once its seconds satisfy `is_done`.
-async fn run(group: &ProducerGroup, load: Duration, mut is_done: impl FnMut(&[GroupSecond]) -> bool) -> Outcome {
+async fn run(group: &ProducerSpec, load: Duration, mut is_done: impl FnMut(&[GroupSecond]) -> bool) -> Outcome {
     let (_socket, closed) = crate::clock::loopback::closed_port();
     let clock = Clock::real();
     let start = clock.now();

@@ -66,7 +66,7 @@ pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
 /// Whether a transactional client of the plan writes to the topic.
 fn is_transactional(plan: &Scenario, topic: &TopicName) -> bool {
     plan.groups.iter().any(|spec| spec.transaction.is_some() && spec.output.as_ref() == Some(topic))
-        || plan.producers.iter().any(|group| plan.transactions.contains_key(&group.name) && group.topics.contains(topic))
+        || plan.producers.iter().any(|group| group.transaction.is_some() && group.topics.contains(topic))
 }
 
 fn failed(spec: &GroupSpec, reason: String) -> EngineError {

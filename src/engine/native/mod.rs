@@ -17,22 +17,22 @@ use crate::engine::{Engine, EngineContext, EngineError, GroupHandle};
 use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::metadata::ViewPool;
 use crate::kafka::net::resolver::{NameCache, cache_ttl};
-use crate::model::ProducerGroup;
+use crate::model::ProducerSpec;
 
 /// The engine of this project's own producer.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NativeEngine;
 
 impl NativeEngine {
-    fn config(group: &ProducerGroup) -> Result<ProducerConfig, EngineError> {
+    fn config(group: &ProducerSpec) -> Result<ProducerConfig, EngineError> {
         ProducerConfig::from_properties(&group.config)
             .map_err(|source| EngineError::Config { group: group.name.clone(), source: Box::new(source) })
     }
 
     /// `name_server` replaces the system's resolver.
-    pub(super) fn start_with<'a>(name_server: Option<SocketAddr>, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
+    pub(super) fn start_with<'a>(name_server: Option<SocketAddr>, group: &'a ProducerSpec, context: &'a EngineContext) -> Starting<'a> {
         let started = Self::config(group).map(|config| {
-            let bootstrap = group.bootstrap.clone().unwrap_or_else(|| context.bootstrap.clone());
+            let bootstrap = context.bootstrap.clone();
             let factory = ProducerFactory {
                 config,
                 bootstrap,
@@ -48,7 +48,7 @@ impl NativeEngine {
 }
 
 impl Engine for NativeEngine {
-    fn check(&self, group: &ProducerGroup) -> Result<Vec<String>, EngineError> {
+    fn check(&self, group: &ProducerSpec) -> Result<Vec<String>, EngineError> {
         // The plan's validation already warns about keys without effect.
         Self::config(group).map(|_| Vec::new())
     }
@@ -57,7 +57,7 @@ impl Engine for NativeEngine {
         None
     }
 
-    fn start<'a>(&'a self, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
+    fn start<'a>(&'a self, group: &'a ProducerSpec, context: &'a EngineContext) -> Starting<'a> {
         Self::start_with(None, group, context)
     }
 }

@@ -16,7 +16,7 @@ use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::net::producer::Producer;
 use crate::kafka::net::tests::client::config;
 use crate::kafka::net::tests::fake::{ConnectMode, FakeCluster, Reaction};
-use crate::model::{Arrivals, Load, ProducerGroup};
+use crate::model::{Arrivals, Load, ProducerSpec};
 use crate::record::channel;
 use crate::record::event::Event;
 use crate::record::evidence::{Observation, Signal, Stage};
@@ -54,7 +54,7 @@ async fn record(properties: &[(&str, &str)], fault: impl FnOnce(&FakeCluster)) -
     cluster.add_topic("orders", &[2]);
     let now = cluster.clock.now();
     let (sink, mut source) = channel::channel(now, 0, 4_096);
-    let group = ProducerGroup { load: Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant }, ..fixtures::group() };
+    let group = ProducerSpec { load: Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant }, ..fixtures::group() };
     let running = start_group(&group, &fixtures::context(&cluster.clock, now, sink), Factory(cluster.clone(), config(properties)));
     tokio::time::sleep(Duration::from_millis(550)).await;
     fault(&cluster);

@@ -32,7 +32,7 @@ use crate::engine::recorder::metrics::{GroupMetrics, Shards};
 use crate::engine::recorder::supported::SupportedMetrics;
 use crate::ids::{ProducerIndex, TopicName};
 use crate::kafka::event::BlockedOn;
-use crate::model::{Load, ProducerGroup};
+use crate::model::{Load, ProducerSpec};
 use crate::record::channel::EventSink;
 use crate::record::event::GroupSecond;
 use crate::record::evidence::Observation;
@@ -61,7 +61,7 @@ pub struct GroupRecorder {
 }
 
 impl GroupRecorder {
-    pub fn new(group: &ProducerGroup, events: EventSink, ledger: Arc<Ledger>, supported: SupportedMetrics) -> Self {
+    pub fn new(group: &ProducerSpec, events: EventSink, ledger: Arc<Ledger>, supported: SupportedMetrics) -> Self {
         Self {
             name: group.name.clone(),
             topics: group.topics.clone(),
@@ -82,7 +82,7 @@ impl GroupRecorder {
 
     /// A recorder for a group of native producers, which support every metric.
     #[must_use]
-    pub fn native(group: &ProducerGroup, events: EventSink, ledger: Arc<Ledger>) -> Self {
+    pub fn native(group: &ProducerSpec, events: EventSink, ledger: Arc<Ledger>) -> Self {
         Self::new(group, events, ledger, SupportedMetrics::ALL)
     }
 

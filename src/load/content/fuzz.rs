@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use super::{Content, PlanFiles, SAMPLE_UNIX_MS, Writer};
 use crate::ids::ProducerIndex;
-use crate::model::{Active, ContentSpec, EngineKind, FileFormat, Load, ProducerGroup, RecordSpec, SchemaId, SchemaSpec, ValueSpec};
+use crate::model::LoadProfile;
+use crate::model::{Active, ContentSpec, EngineKind, FileFormat, Load, ProducerSpec, RecordSpec, SchemaId, SchemaSpec, ValueSpec};
 
-pub(super) fn group(producers: u32) -> ProducerGroup {
-    ProducerGroup {
+pub(super) fn group(producers: u32) -> ProducerSpec {
+    ProducerSpec {
         name: "g".to_owned(),
         count: producers,
         engine: EngineKind::Native,
@@ -19,6 +20,9 @@ pub(super) fn group(producers: u32) -> ProducerGroup {
         ramp: Duration::ZERO,
         config: [].into(),
         bootstrap: None,
+        profile: LoadProfile::default(),
+        content: None,
+        transaction: None,
     }
 }
 

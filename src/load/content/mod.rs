@@ -40,7 +40,7 @@ pub use self::writer::{Writer, Written};
 use crate::bounded::{allow_record, limited};
 use crate::ids::ProducerIndex;
 use crate::model::template::Template;
-use crate::model::{ContentSpec, FileFormat, ProducerGroup, SchemaId, ValueSpec};
+use crate::model::{ContentSpec, FileFormat, ProducerSpec, SchemaId, ValueSpec};
 
 /// The number of template records that are validated before a run. It almost certainly covers a choice of up to 100 values.
 const SAMPLES: u64 = 1_000;
@@ -93,7 +93,7 @@ pub struct Content {
 }
 
 impl Content {
-    pub fn load(group: &ProducerGroup, spec: &ContentSpec, files: &PlanFiles) -> Result<Self, ContentError> {
+    pub fn load(group: &ProducerSpec, spec: &ContentSpec, files: &PlanFiles) -> Result<Self, ContentError> {
         let encoder = spec.schema.as_ref().map(|schema| limited(|| Encoder::load(schema, files))).transpose()?;
         let template = |location: &str, text: &str| {
             let template = Template::parse(text).map_err(|error| {

@@ -88,9 +88,8 @@ fn options(plan: &Scenario, consumer: &ConsumerGroup, fields: &Fields<'_>) -> Co
 fn backlog_records(plan: &Scenario, consumer: &ConsumerGroup, bytes: u64, fields: &Fields<'_>) -> Option<u64> {
     let topics = BTreeSet::of(&consumer.topics);
     let writers = plan.producers.iter().filter(|group| group.topics.iter().any(|topic| topics.contains(topic)));
-    let mean_size = |group: &crate::model::ProducerSpec| {
-        (!plan.contents.contains_key(&group.name)).then(|| plan.profile(&group.name).mean_size_bytes(group.record.size_bytes))
-    };
+    let mean_size =
+        |group: &crate::model::ProducerSpec| group.content.is_none().then(|| group.profile.mean_size_bytes(group.record.size_bytes));
     let mut sizes: Vec<Option<f64>> = writers.map(mean_size).collect();
     sizes.dedup();
     if let [Some(size)] = sizes[..] {

@@ -5,10 +5,10 @@ use std::ops::Range;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
 use crate::model::template::{Piece, Template};
-use crate::model::{ContentSpec, FileFormat, ProducerGroup, RegistrySpec, SchemaFormat, SchemaId, SchemaSpec, ValueSpec};
+use crate::model::{ContentSpec, FileFormat, ProducerSpec, RegistrySpec, SchemaFormat, SchemaId, SchemaSpec, ValueSpec};
 
 /// `None` for binary values. `prefix` begins the topics on an existing cluster.
-pub(super) fn read(group: &ProducerGroup, producers: &Fields<'_>, prefix: &str, text: &str) -> Option<ContentSpec> {
+pub(super) fn read(group: &ProducerSpec, producers: &Fields<'_>, prefix: &str, text: &str) -> Option<ContentSpec> {
     let fields = producers.table("record")?;
     let reject = |key: &str, message: String, hint: &str| fields.problems.push(Problem::error(fields.key_span(key), message).hint(hint));
     let template = |source: &str, span: Range<usize>| {

@@ -1,11 +1,9 @@
 //! `[[expect]]`.
 
-use std::collections::BTreeMap;
-
 use crate::fault::operation::Timed;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
-use crate::model::{AppSpec, AuditSpec, Expectation, GroupMetric, GroupSpec, Groups, MetricId, TransactionSpec, Unit, Window, units};
+use crate::model::{AppSpec, AuditSpec, Expectation, GroupMetric, GroupSpec, Groups, MetricId, Unit, Window, units};
 
 use super::expect_windows::PlanWindows;
 use crate::grammar::words;
@@ -18,7 +16,7 @@ pub(super) struct GroupLists<'a> {
     pub(super) consumers: &'a [String],
     pub(super) groups: &'a [GroupSpec],
     pub(super) apps: &'a [AppSpec],
-    pub(super) transactions: &'a BTreeMap<String, TransactionSpec>,
+    pub(super) transactional: &'a [String],
     /// Producers, requesters and consumers together.
     pub(super) all: Option<&'a [String]>,
 }
@@ -138,7 +136,7 @@ fn comparison(text: &At<&str>, metric: Option<MetricId>, scene: &Scene<'_>) -> O
 fn check_subject(fields: &Fields<'_>, metric: MetricId, lists: GroupLists<'_>, scene: &Scene<'_>) {
     let needs_output = matches!(metric, MetricId::Group(GroupMetric::OutputDuplicated | GroupMetric::OutputLost));
     let (noun, mut known): (_, Vec<&str>) = if metric.info().groups == Groups::Producers {
-        ("producer group with `transaction`", lists.transactions.keys().map(String::as_str).collect())
+        ("producer group with `transaction`", lists.transactional.iter().map(String::as_str).collect())
     } else {
         let groups = lists.groups.iter().filter(|group| !needs_output || group.output.is_some());
         (if needs_output { "consumer group with `output`" } else { "consumer group" }, groups.map(|group| group.name.as_str()).collect())

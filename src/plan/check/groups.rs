@@ -1,6 +1,5 @@
 //! `[[consumer-groups]]`, and the `transaction` tables of groups and producers.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use toml::de::DeTable;
@@ -10,7 +9,6 @@ use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
 use crate::ids::TopicName;
 use crate::model::{ClusterConfig, Commit, EngineKind, GroupSpec, ProducerSpec, TransactionSpec};
-use crate::ordering::CollectTree;
 use crate::plan::sections::TRANSACTION;
 use crate::properties::{self, Context, Scope, consumer_config};
 use crate::step::scene::Scene;
@@ -107,26 +105,22 @@ fn transaction(owner: &Fields<'_>, cluster: &ClusterConfig) -> TransactionSpec {
 }
 
 /// The transactional producer groups, by name.
-pub(super) fn of_producers(groups: &[ProducerSpec], sections: &[Fields<'_>], cluster: &ClusterConfig) -> BTreeMap<String, TransactionSpec> {
-    let read = |(group, fields): (&ProducerSpec, &Fields<'_>)| {
-        let is_not_idempotent = group.rules_out_idempotence();
-        let limit = format!("a transactional group has at most {TRANSACTIONAL_PRODUCERS_MAX} producers");
-        let rules = [
-            (group.engine == EngineKind::Native, "the native engine has no transactions", "set `engine` to \"librdkafka\" or \"java\""),
-            (group.share.is_some_and(|share| share.get() > 1), "transactional producers cannot share a client", "remove `share`"),
-            (group.count > TRANSACTIONAL_PRODUCERS_MAX, &limit, "lower `count`"),
-            (group.record.size_bytes < IDENTITY_BYTES, "transactions are audited by record identity", "use records of at least 20 B"),
-            (is_not_idempotent, "transactions require idempotence", "remove `acks`, `retries` and `enable.idempotence` from `config`"),
-            (
-                group.config.contains_key("transaction.timeout.ms"),
-                "`transaction.timeout.ms` cannot be set in `config`",
-                "use `timeout` here",
-            ),
-        ];
-        for (_, message, hint) in rules.into_iter().filter(|(is_broken, ..)| *is_broken) {
-            fields.reject_key("transaction", message, hint);
-        }
-        (group.name.clone(), transaction(fields, cluster))
-    };
-    groups.iter().zip(sections).filter(|(_, fields)| fields.has("transaction")).map(read).collect_tree()
+pub(super) fn producer_transaction(group: &ProducerSpec, fields: &Fields<'_>, cluster: &ClusterConfig) -> Option<TransactionSpec> {
+    if !fields.has("transaction") {
+        return None;
+    }
+    let is_not_idempotent = group.rules_out_idempotence();
+    let limit = format!("a transactional group has at most {TRANSACTIONAL_PRODUCERS_MAX} producers");
+    let rules = [
+        (group.engine == EngineKind::Native, "the native engine has no transactions", "set `engine` to \"librdkafka\" or \"java\""),
+        (group.share.is_some_and(|share| share.get() > 1), "transactional producers cannot share a client", "remove `share`"),
+        (group.count > TRANSACTIONAL_PRODUCERS_MAX, &limit, "lower `count`"),
+        (group.record.size_bytes < IDENTITY_BYTES, "transactions are audited by record identity", "use records of at least 20 B"),
+        (is_not_idempotent, "transactions require idempotence", "remove `acks`, `retries` and `enable.idempotence` from `config`"),
+        (group.config.contains_key("transaction.timeout.ms"), "`transaction.timeout.ms` cannot be set in `config`", "use `timeout` here"),
+    ];
+    for (_, message, hint) in rules.into_iter().filter(|(is_broken, ..)| *is_broken) {
+        fields.reject_key("transaction", message, hint);
+    }
+    Some(transaction(fields, cluster))
 }

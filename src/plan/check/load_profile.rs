@@ -4,13 +4,13 @@ use std::num::NonZeroU32;
 
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
-use crate::model::{Load, LoadProfile, ProducerGroup, RatePeriod};
+use crate::model::{Load, LoadProfile, ProducerSpec, RatePeriod};
 
 /// Each due time walks through the periods.
 const PERIODS_MAX: usize = 100;
 
 /// `record` is the group's table of that name.
-pub(super) fn read(group: &ProducerGroup, fields: &Fields<'_>, record: Option<&Fields<'_>>) -> LoadProfile {
+pub(super) fn read(group: &ProducerSpec, fields: &Fields<'_>, record: Option<&Fields<'_>>) -> LoadProfile {
     let of_record = record.map(|record| of_record(group, record)).unwrap_or_default();
     LoadProfile { schedule: schedule(group, fields), records: fields.integer("records"), ..of_record }
 }
@@ -19,7 +19,7 @@ pub(super) fn per_topic(fields: &Fields<'_>) -> Option<NonZeroU32> {
     NonZeroU32::new(fields.integer("per-topic")?.try_into().ok()?)
 }
 
-fn of_record(group: &ProducerGroup, record: &Fields<'_>) -> LoadProfile {
+fn of_record(group: &ProducerSpec, record: &Fields<'_>) -> LoadProfile {
     let reject = |key: &str, message: String, hint: &str| record.problems.push(Problem::error(record.key_span(key), message).hint(hint));
     if ["template", "template-file", "file"].iter().any(|key| record.has(key)) {
         for key in ["max-size", "compression-ratio", "hot-key-ratio"].into_iter().filter(|key| record.has(key)) {
@@ -40,7 +40,7 @@ fn of_record(group: &ProducerGroup, record: &Fields<'_>) -> LoadProfile {
     }
 }
 
-fn schedule(group: &ProducerGroup, fields: &Fields<'_>) -> Vec<RatePeriod> {
+fn schedule(group: &ProducerSpec, fields: &Fields<'_>) -> Vec<RatePeriod> {
     let reject = |span, message: &str, hint: &str| fields.problems.push(Problem::error(span, message.to_owned()).hint(hint));
     let period = |period: &Fields<'_>| {
         let (lasts, from, to) = (period.duration("for"), period.ratio("level"), period.ratio("to"));

@@ -36,8 +36,7 @@ use crate::grammar::NAME_BYTES_MAX;
 use crate::grammar::problem::{Collector, Problem};
 use crate::grammar::raw::Fields;
 use crate::model::secret::mask_text;
-use crate::model::{AuditSpec, ExistingSpec, Phases, PlanSource, ProducerSpec};
-use crate::ordering::CollectTree;
+use crate::model::{AuditSpec, ExistingSpec, Phases, PlanSource};
 use crate::properties;
 use crate::step::scene::{Scene, members, nodes, topics};
 use crate::step::{self, sequence};
@@ -91,15 +90,16 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     // An overflow has already been reported.
     cluster.spec.joining = u16::try_from(operation::joining(&steps)).unwrap_or(u16::MAX);
     let context = properties::Context { files: &files, kafka: &cluster.spec.kafka, security: cluster.spec.security.as_ref() };
-    let (producers, profiles, mut group_names) = producers::read(&producer_fields, context, &scene);
+    let (mut producers, mut group_names) = producers::read(&producer_fields, context, &scene);
     let apps: Vec<_> = app_fields.iter().map(|fields| apps::read(fields, &mut group_names, &scene)).collect();
     apps::check_ports(&apps, &app_fields);
     let rules = rules::read(&root.tables("rule"), &apps, &scene);
     // On an existing cluster, only the run's own prefix proves that its topics are its own.
     let namespace = rules::namespace(root).map(|own| existing.as_ref().map_or(own, |existing| existing.prefix.clone()));
     let prefix = existing.as_ref().map(|existing| existing.prefix.as_str()).or(namespace.as_deref()).unwrap_or_default();
-    let content = |(group, fields): (&ProducerSpec, _)| Some((group.name.clone(), content::read(group, fields, prefix, &source.text)?));
-    let contents = producers.iter().zip(&producer_fields).filter_map(content).collect_tree();
+    for (group, fields) in producers.iter_mut().zip(&producer_fields) {
+        group.content = content::read(group, fields, prefix, &source.text);
+    }
     let effects = effects::read(root, &phase_fields, &producers, &apps, prefix);
     let mut all_names = group_names.clone();
     let requester_fields = root.tables("requesters");
@@ -110,14 +110,17 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         observed.extend(existing::linked_groups([&producer_fields, &group_fields], [&consumer_fields, &requester_fields], is_affected));
     }
     let groups: Vec<_> = group_fields.iter().map(|fields| groups::read(fields, &mut all_names, &cluster.spec, context, &scene)).collect();
-    let transactions = groups::of_producers(&producers, &producer_fields, &cluster.spec);
+    for (group, fields) in producers.iter_mut().zip(&producer_fields) {
+        group.transaction = groups::producer_transaction(group, fields, &cluster.spec);
+    }
+    let transactional = Vec::from_iter(producers.iter().filter(|group| group.transaction.is_some()).map(|group| group.name.clone()));
     step::link::clients::check_groups(&mut scene, all_names.all());
     let consumer_names: Vec<String> =
         consumers.iter().map(|consumer| &consumer.name).chain(groups.iter().map(|group| &group.name)).cloned().collect();
     let lists = expect::GroupLists {
         groups: &groups,
         apps: &apps,
-        transactions: &transactions,
+        transactional: &transactional,
         producers: group_names.all(),
         consumers: &consumer_names,
         all: all_names.all(),
@@ -133,7 +136,6 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         topics,
         existing_topics: BTreeSet::new(),
         producers,
-        profiles,
         requesters,
         consumers,
         consumer_options: BTreeMap::new(),
@@ -141,11 +143,9 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         apps,
         rules,
         namespace,
-        contents,
         effects,
         observed,
         access: scene.access.clone(),
-        transactions,
         phases: phases(&phase_fields, &steps),
         steps,
         expectations,

@@ -8,7 +8,7 @@ use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields, Property};
 use crate::ids::TopicName;
 use crate::model::units::{self, Rate};
-use crate::model::{Active, Arrivals, EngineKind, Load, LoadProfile, ProducerGroup, ProducerSpec, RecordSpec};
+use crate::model::{Active, Arrivals, EngineKind, Load, LoadProfile, ProducerSpec, RecordSpec};
 use crate::properties::{self, Context, Scope, producer_config};
 
 use super::group_names::GroupNames;
@@ -17,18 +17,14 @@ use crate::grammar::words;
 use crate::plan::scaling::PRODUCERS_MAX;
 use crate::step::scene::Scene;
 
-/// Reads all groups, their profiles and their names.
-pub(super) fn read(
-    sections: &[Fields<'_>],
-    context: Context<'_>,
-    scene: &Scene<'_>,
-) -> (Vec<ProducerSpec>, BTreeMap<String, LoadProfile>, GroupNames) {
+/// Reads all groups and their names. Their contents and transactions depend on other sections, and are added later.
+pub(super) fn read(sections: &[Fields<'_>], context: Context<'_>, scene: &Scene<'_>) -> (Vec<ProducerSpec>, GroupNames) {
     let mut names = GroupNames::default();
-    let (groups, profiles) = sections.iter().map(|fields| group(&names.read(fields, scene), fields, context, scene)).unzip();
-    (groups, profiles, names)
+    let groups = sections.iter().map(|fields| group(&names.read(fields, scene), fields, context, scene)).collect();
+    (groups, names)
 }
 
-fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_>) -> (ProducerSpec, (String, LoadProfile)) {
+fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_>) -> ProducerSpec {
     let mut topics = topics(fields, scene);
     topics.extend(consumers::existing_topics(fields));
     let per_topic = load_profile::per_topic(fields);
@@ -41,7 +37,7 @@ fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_
     let record_fields = fields.table("record");
     let engine = fields.choice("engine").and_then(EngineKind::of_name).unwrap_or(EngineKind::Native);
     let active = active(fields, scene);
-    let group = ProducerGroup {
+    let mut group = ProducerSpec {
         name: name.to_owned(),
         count,
         engine,
@@ -52,10 +48,13 @@ fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_
         active,
         ramp: ramp(active, fields),
         config: config(&properties::merged(fields, Scope::Producer(engine), context), engine, scene),
-        bootstrap: None,
+        bootstrap: bootstrap::read(fields, true, scene),
+        profile: LoadProfile::default(),
+        content: None,
+        transaction: None,
     };
-    let profile = LoadProfile { per_topic, ..load_profile::read(&group, fields, record_fields.as_ref()) };
-    (ProducerSpec { group, bootstrap: bootstrap::read(fields, true, scene) }, (name.to_owned(), profile))
+    group.profile = LoadProfile { per_topic, ..load_profile::read(&group, fields, record_fields.as_ref()) };
+    group
 }
 
 fn share(count: u32, fields: &Fields<'_>) -> Option<NonZeroU32> {

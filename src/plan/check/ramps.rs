@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::grammar::problem::{Collector, Problem};
 use crate::grammar::raw::Fields;
-use crate::model::ProducerGroup;
+use crate::model::ProducerSpec;
 use crate::model::units::show_duration;
 use crate::plan::Scenario;
 
@@ -29,6 +29,6 @@ pub(super) fn check(plan: &Scenario, sections: &[Fields<'_>], problems: &Collect
 }
 
 /// When the last producer starts, measured from the start of the load.
-fn start_of_last(group: &ProducerGroup) -> Duration {
+fn start_of_last(group: &ProducerSpec) -> Duration {
     group.active.from + group.ramp.mul_f64(f64::from(group.count.saturating_sub(1)) / f64::from(group.count.max(1)))
 }

@@ -211,7 +211,7 @@ impl Estimate {
         content: Option<&Content>,
         loads: &mut BTreeMap<TopicName, TopicLoad>,
     ) {
-        let profile = plan.profile(&group.name);
+        let profile = &group.profile;
         let size = group.record.size_bytes;
         let generated = (profile.mean_size_bytes(size), profile.max_size_bytes.unwrap_or(size) as f64);
         let (uncompressed_bytes, record_bytes) = content.map_or(generated, sampled_sizes);

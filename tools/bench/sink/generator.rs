@@ -12,7 +12,7 @@ use kafka_chaos::engine::native::NativeEngine;
 use kafka_chaos::engine::{Engine, EngineContext, consumers};
 use kafka_chaos::ids::BrokerId;
 use kafka_chaos::kafka::net::security::Security;
-use kafka_chaos::model::{ConsumerGroup, ProducerGroup};
+use kafka_chaos::model::{ConsumerGroup, ProducerSpec};
 use kafka_chaos::record::channel::{self, EventSource};
 use kafka_chaos::record::event::{Event, Totals};
 use kafka_chaos::record::folder::RunFolder;
@@ -58,7 +58,7 @@ fn config_of(args: &CaseArgs) -> String {
     properties.iter().filter_map(|property| property.split_once('=')).map(|(name, value)| format!("'{name}' = '{value}'\n")).collect()
 }
 
-fn group_of(args: &CaseArgs) -> anyhow::Result<ProducerGroup> {
+fn group_of(args: &CaseArgs) -> anyhow::Result<ProducerSpec> {
     anyhow::ensure!(args.case.codec().is_none(), "only `bench sink` sends the JSON records");
     let load = match args.case {
         Case::Many => format!("count = {}\nrate = '1/s'\nramp = '{}s'", Case::MANY_PRODUCERS, RAMP.as_secs()),
@@ -72,7 +72,7 @@ fn group_of(args: &CaseArgs) -> anyhow::Result<ProducerGroup> {
          [producers.config]\n{config}"
     );
     let checked = kafka_chaos::plan::read("bench", &text).map_err(|problems| anyhow!("{}", problems.render(false)))?;
-    checked.plan.producers.into_iter().next().map(|spec| spec.group).context("the plan has no producers")
+    checked.plan.producers.into_iter().next().context("the plan has no producers")
 }
 
 /// Records in flight at the end are not counted, and neither is the drain's time.

@@ -80,10 +80,10 @@ impl Case<'_> {
         let (settings, topics) = (&self.analysis.settings, &self.members()?.topics);
         let copiers = settings.consumer_groups().iter().filter(|other| other.output.iter().any(|topic| topics.contains(topic)));
         let writes = |name| settings.group(name).is_some_and(|group| group.topics.iter().any(|topic| topics.contains(topic)));
-        let producers = settings.plan.iter().flat_map(|plan| &plan.transactions).filter(|(name, _)| writes(name));
+        let producers = settings.plan.iter().flat_map(|plan| plan.transactions()).filter(|(group, _)| writes(&group.name));
         let writers = copiers
             .filter_map(|other| Some((entry("consumer-groups", &other.name), other.transaction?)))
-            .chain(producers.map(|(name, spec)| (entry("producers", name), *spec)));
+            .chain(producers.map(|(group, spec)| (entry("producers", &group.name), spec)));
         let (owner, spec) = writers.max_by_key(|(_, spec)| (spec.duration, spec.timeout))?;
         // A pause can reach into the next incident, which then owns the blocked time.
         Some((owner, spec, 2 * spec.duration.as_millis() as i64 >= self.group?.0.longest_blocked_ms.max(self.cause_ms)))
