@@ -4,18 +4,12 @@ use std::collections::BTreeMap;
 
 use crate::ids::TopicName;
 
-/// A standalone consumer of whole topics. Despite the name, it is not a Kafka consumer group.
+/// A `[[consumers]]` section: clients that read whole topics without a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConsumerGroup {
-    /// Its name, and its client id.
+pub struct ConsumerSpec {
+    /// Also its client ID.
     pub name: String,
-    /// It reads all partitions of these.
     pub topics: Vec<TopicName>,
-}
-
-/// The keys of `[[consumers]]` that the released [`ConsumerGroup`] has no fields for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConsumerOptions {
     /// The number of clients among which the partitions are divided.
     pub count: u32,
     /// The number of independent sets of these clients. Each set reads every record.
@@ -27,13 +21,12 @@ pub struct ConsumerOptions {
     pub config: BTreeMap<String, String>,
 }
 
-impl Default for ConsumerOptions {
-    fn default() -> Self {
-        Self { count: 1, fan_out: 1, engine: ConsumerEngine::Native, backlog_records: None, config: BTreeMap::new() }
+impl ConsumerSpec {
+    /// One native client that reads from the start of the load.
+    pub fn new(name: String, topics: Vec<TopicName>) -> Self {
+        Self { name, topics, count: 1, fan_out: 1, engine: ConsumerEngine::Native, backlog_records: None, config: BTreeMap::new() }
     }
-}
 
-impl ConsumerOptions {
     pub fn clients(&self) -> u32 {
         self.count.saturating_mul(self.fan_out)
     }

@@ -296,7 +296,7 @@ mod tests {
         let plan = crate::plan::read("p.toml", &workload.text(3, TotalRate::Max, workload.phases(), false)).unwrap().plan;
         let names = |config: &BTreeMap<String, String>| Vec::from_iter(config.keys().cloned()).join(" ");
         assert_eq!(
-            [&plan.producers[0].config, &plan.options_of("reader").config, &plan.topics[0].config].map(names),
+            [&plan.producers[0].config, &plan.consumers[0].config, &plan.topics[0].config].map(names),
             ["linger.ms", "fetch.max.wait.ms fetch.min.bytes", "min.insync.replicas"]
         );
         for name in ["sasl.jaas.config", "consumer.ssl.key.password", "bootstrap.servers"] {

@@ -76,7 +76,7 @@ impl Forecast {
         let brokers = (plan.cluster.layout.brokers().len() + usize::from(plan.cluster.joining)) as u64;
         // A member with `output` has a second client.
         let members: u64 = plan.groups.iter().map(|group| u64::from(group.count) * (1 + u64::from(group.output.is_some()))).sum();
-        let consumers: u64 = plan.consumers.iter().map(|consumer| u64::from(plan.options_of(&consumer.name).clients())).sum();
+        let consumers: u64 = plan.consumers.iter().map(|consumer| u64::from(consumer.clients())).sum();
         Self {
             nodes,
             memory_bytes: plan.cluster.memory_bytes.saturating_mul(nodes as u64),

@@ -189,7 +189,7 @@ mod tests {
             [read_workload(WORKLOAD, &mut workload), read_driver(&driver(KAFKA_DRIVER), &mut workload)].map(Result::unwrap).concat();
         let text = workload.text(3, workload.rate.unwrap(), workload.phases(), false);
         let plan = crate::plan::read("p.toml", &text).unwrap_or_else(|problems| panic!("{problems}")).plan;
-        let (group, options) = (&plan.producers[0], plan.options_of("reader"));
+        let (group, options) = (&plan.producers[0], &plan.consumers[0]);
         assert_eq!((plan.name.as_str(), plan.topics.len(), plan.topics[1].partitions), ("omb-4-writers-2-topics", 2, 8));
         assert!(matches!(group.load, Load::Open { rate_per_second: 1_000.0, .. }) && group.count == 8 && group.record.size_bytes == 512);
         assert_eq!((options.count, options.fan_out, group.profile.compression_ratio), (4, 3, Some(0.25)));

@@ -7,9 +7,8 @@ use std::time::Duration;
 use crate::fault::operation::Timed;
 use crate::ids::TopicName;
 use crate::model::{
-    AppSpec, AuditSpec, ClientAccess, ClusterConfig, ConsumerGroup, ConsumerOptions, ContentSpec, ExistingSpec, Expectation, FlowSpec,
-    FlowsAndCommands, GroupSpec, NodeMap, Phases, PlanSource, ProducerSpec, RequesterGroup, RuleSpec, TopicSpec,
-    TransactionSpec, WatchSpec,
+    AppSpec, AuditSpec, ClientAccess, ClusterConfig, ConsumerSpec, ContentSpec, ExistingSpec, Expectation, FlowSpec, FlowsAndCommands,
+    GroupSpec, NodeMap, Phases, PlanSource, ProducerSpec, RequesterGroup, RuleSpec, TopicSpec, TransactionSpec, WatchSpec,
 };
 
 /// Defaults are applied, and names are resolved. Lists are in the order of the file.
@@ -25,9 +24,7 @@ pub struct Scenario {
     pub existing_topics: BTreeSet<TopicName>,
     pub producers: Vec<ProducerSpec>,
     pub requesters: Vec<RequesterGroup>,
-    pub consumers: Vec<ConsumerGroup>,
-    /// By the name of the consumer.
-    pub consumer_options: BTreeMap<String, ConsumerOptions>,
+    pub consumers: Vec<ConsumerSpec>,
     pub groups: Vec<GroupSpec>,
     pub apps: Vec<AppSpec>,
     pub rules: Vec<RuleSpec>,
@@ -89,10 +86,6 @@ impl Scenario {
 
     pub fn has_transactional_producers(&self) -> bool {
         self.transactions().next().is_some()
-    }
-
-    pub fn options_of(&self, consumer: &str) -> ConsumerOptions {
-        self.consumer_options.get(consumer).cloned().unwrap_or_default()
     }
 
     pub fn access_of(&self, client: &str) -> ClientAccess {

@@ -14,7 +14,7 @@ use crate::model::cluster::stored::shown_properties;
 use crate::model::secret::mask_properties;
 use crate::model::units::{show_duration, show_size};
 use crate::model::{
-    Active, Arrivals, BootstrapServer, ConsumerGroup, ContentSpec, Estimate, Load, NetworkMode, ProducerSpec, Replication, RequesterGroup,
+    Active, Arrivals, BootstrapServer, ConsumerSpec, ContentSpec, Estimate, Load, NetworkMode, ProducerSpec, Replication, RequesterGroup,
     SecuritySpec, TopicList, TopicSpec, ValueSpec,
 };
 use crate::ordering::CollectTree;
@@ -35,7 +35,7 @@ pub fn to_text(plan: &Scenario) -> String {
     };
     section(&mut lines, "producers", plan.producers.iter().flat_map(producers));
     section(&mut lines, "requesters", plan.requesters.iter().flat_map(requesters));
-    let consumers = plan.consumers.iter().map(|group| consumer(group) + &show_load::options_text(&plan.options_of(&group.name)));
+    let consumers = plan.consumers.iter().map(|group| consumer(group) + &show_load::options_text(group));
     section(&mut lines, "consumers", consumers);
     section(&mut lines, "groups", groups.iter().flat_map(show_groups::text));
     section(&mut lines, "apps", apps.iter().flat_map(show_groups::app_text));
@@ -155,7 +155,7 @@ fn requesters(group: &RequesterGroup) -> Vec<String> {
     lines
 }
 
-fn consumer(group: &ConsumerGroup) -> String {
+fn consumer(group: &ConsumerSpec) -> String {
     let names = group.topics.iter().map(TopicName::as_str).collect::<Vec<_>>();
     let topics = if names.len() > NAMES_SHOWN_MAX { format!("{} topics", names.len()) } else { names.join(", ") };
     format!("{}: reads {topics}", group.name)

@@ -8,7 +8,7 @@ use crate::clock::millis;
 use crate::digits::{counted, grouped};
 use crate::model::secret::mask_properties;
 use crate::model::units::{show_duration, show_size};
-use crate::model::{ConsumerEngine, ConsumerOptions, LoadProfile, RatePeriod};
+use crate::model::{ConsumerEngine, ConsumerSpec, LoadProfile, RatePeriod};
 
 pub(super) fn profile_text(profile: &LoadProfile) -> Vec<String> {
     let period = |RatePeriod { lasts, from, to }: &RatePeriod| {
@@ -27,13 +27,13 @@ pub(super) fn profile_text(profile: &LoadProfile) -> Vec<String> {
     lines.into_iter().flatten().map(|line| format!("  {line}")).collect()
 }
 
-pub(super) fn options_text(options: &ConsumerOptions) -> String {
+pub(super) fn options_text(consumer: &ConsumerSpec) -> String {
     let clauses = [
-        (options.engine != ConsumerEngine::Native).then(|| format!("engine {}", options.engine.name())),
-        (options.count > 1).then(|| format!("{} clients", options.count)),
-        (options.fan_out > 1).then(|| format!("every record {} times", options.fan_out)),
-        options.backlog_records.filter(|records| *records > 0).map(|records| format!("after a backlog of {} records", grouped(records))),
-        properties(&options.config),
+        (consumer.engine != ConsumerEngine::Native).then(|| format!("engine {}", consumer.engine.name())),
+        (consumer.count > 1).then(|| format!("{} clients", consumer.count)),
+        (consumer.fan_out > 1).then(|| format!("every record {} times", consumer.fan_out)),
+        consumer.backlog_records.filter(|records| *records > 0).map(|records| format!("after a backlog of {} records", grouped(records))),
+        properties(&consumer.config),
     ];
     clauses.into_iter().flatten().map(|clause| format!(", {clause}")).collect()
 }
@@ -55,14 +55,13 @@ pub(super) fn add_json(plan: &Scenario, value: &mut Value) {
         }
     }
     for (at, consumer) in plan.consumers.iter().enumerate() {
-        let options = plan.options_of(&consumer.name);
-        if options != ConsumerOptions::default() {
+        if *consumer != ConsumerSpec::new(consumer.name.clone(), consumer.topics.clone()) {
             value["consumers"][at]["options"] = json!({
-                "engine": options.engine.name(),
-                "count": options.count,
-                "fan_out": options.fan_out,
-                "backlog_records": options.backlog_records,
-                "config": mask_properties(&options.config),
+                "engine": consumer.engine.name(),
+                "count": consumer.count,
+                "fan_out": consumer.fan_out,
+                "backlog_records": consumer.backlog_records,
+                "config": mask_properties(&consumer.config),
             });
         }
     }

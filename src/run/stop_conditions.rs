@@ -67,7 +67,7 @@ impl Conditions {
 }
 
 fn ends_with_its_work(plan: &Scenario) -> bool {
-    let has_backlog = plan.consumer_options.values().any(|consumer| consumer.backlog_records.is_some());
+    let has_backlog = plan.consumers.iter().any(|consumer| consumer.backlog_records.is_some());
     let has_records = plan.producers.iter().all(|group| group.profile.records.is_some());
     plan.is_load_test() && plan.steps.is_empty() && (has_backlog || has_records)
 }

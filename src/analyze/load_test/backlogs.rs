@@ -35,7 +35,7 @@ struct Writes {
 
 impl Backlogs {
     pub(super) fn of(plan: &Scenario) -> Self {
-        let waiting = plan.consumers.iter().filter(|consumer| plan.options_of(&consumer.name).backlog_records.is_some());
+        let waiting = plan.consumers.iter().filter(|consumer| consumer.backlog_records.is_some());
         Self(waiting.map(|consumer| Course { consumer: consumer.name.clone(), ..Course::default() }).collect())
     }
 

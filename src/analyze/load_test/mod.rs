@@ -78,10 +78,9 @@ struct Second {
 impl LoadTestFold {
     pub(super) fn of(plan: &Scenario) -> Self {
         let written = std::collections::BTreeSet::from_iter(plan.producers.iter().flat_map(|group| &group.topics));
-        let follower = |consumer: &crate::model::ConsumerGroup| {
-            let options = plan.options_of(&consumer.name);
+        let follower = |consumer: &crate::model::ConsumerSpec| {
             let reads_all = std::collections::BTreeSet::from_iter(&consumer.topics).is_superset(&written);
-            (reads_all && options.backlog_records.is_none()).then(|| (consumer.name.clone(), options.fan_out))
+            (reads_all && consumer.backlog_records.is_none()).then(|| (consumer.name.clone(), consumer.fan_out))
         };
         let has_steps = !plan.steps.is_empty();
         Self {

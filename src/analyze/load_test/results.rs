@@ -283,9 +283,9 @@ fn settings(plan: &Scenario) -> BTreeMap<String, String> {
         // The last three are those of the Java client.
         add(&group.name, &defaults[..if group.engine == EngineKind::Librdkafka { 4 } else { 7 }], &group.config);
     }
-    for (name, options) in &plan.consumer_options {
+    for consumer in &plan.consumers {
         let defaults = [("fetch.min.bytes", "1"), ("fetch.max.wait.ms", "500"), ("max.partition.fetch.bytes", "1048576")];
-        add(name, if options.engine == ConsumerEngine::JavaShare { &[] } else { &defaults }, &options.config);
+        add(&consumer.name, if consumer.engine == ConsumerEngine::JavaShare { &[] } else { &defaults }, &consumer.config);
     }
     all
 }

@@ -90,7 +90,7 @@ impl Plans<'_> {
         let unchanged = before_sets(&[]).as_ref().and_then(table);
         let is_set = |kind| match kind {
             LimitKind::Batching => first.plan.producers.iter().any(|group| group.config.contains_key("batch.size")),
-            LimitKind::Consumers => first.plan.consumer_options.values().any(|of| of.config.contains_key("max.partition.fetch.bytes")),
+            LimitKind::Consumers => first.plan.consumers.iter().any(|consumer| consumer.config.contains_key("max.partition.fetch.bytes")),
             _ => false,
         };
         let is_open = |change: &String| {

@@ -60,7 +60,7 @@ pub(super) async fn follow(consumer: Arc<ConsumerState>, records: u64) {
     let began = clock.now();
     context.facts.emit(began, LoadEvent::BacklogStarted { consumer: name(), records: end - first }.into_event());
     consumer.begin.cancel();
-    while consumer.position() < end * u64::from(consumer.options.fan_out) {
+    while consumer.position() < end * u64::from(consumer.spec.fan_out) {
         if clock.now() >= next_poll {
             let (polled, next) = poll().await;
             // Without producers of the run, the backlog is what the topics held at the start.

@@ -131,7 +131,7 @@ mod tests {
     use crate::engine::{GroupHandle, fixtures};
     use crate::ids::HostPort;
     use crate::kafka::wire::fake_broker::{Call, Listener, Reply, messages};
-    use crate::model::{ConsumerGroup, ConsumerOptions};
+    use crate::model::ConsumerSpec;
     use crate::record::channel;
     use crate::record::evidence::Stage;
 
@@ -170,8 +170,8 @@ mod tests {
         let clock = Clock::real();
         let (sink, mut source) = channel::channel(clock.now(), 0, 256);
         let context = fixtures::context(&clock, clock.now(), sink);
-        let spec = ConsumerGroup { name: "c".to_owned(), topics: vec!["orders".into()] };
-        let state = ConsumerState::new(&spec, ConsumerOptions::default(), Offsets::new(), &brokers, &context);
+        let spec = ConsumerSpec::new("c".to_owned(), vec!["orders".into()]);
+        let state = ConsumerState::new(&spec, Offsets::new(), &brokers, &context);
         let (handle, running) = work(vec![Arc::new(state)]).split(context);
         tokio::spawn(running);
         tokio::time::sleep(Duration::from_secs(14)).await;

@@ -37,7 +37,7 @@ use crate::clock::Moment;
 use crate::engine::dedicated::Work;
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort, TopicPartition};
-use crate::model::{ConsumerEngine, ConsumerGroup, ConsumerOptions};
+use crate::model::{ConsumerEngine, ConsumerSpec};
 use crate::plan::Scenario;
 
 /// During the drain, a consumer that receives nothing for this long has caught up.
@@ -49,8 +49,7 @@ type Offsets = BTreeMap<TopicPartition, i64>;
 /// The state of one `[[consumers]]` table.
 #[derive(Debug)]
 pub(super) struct ConsumerState {
-    spec: ConsumerGroup,
-    options: ConsumerOptions,
+    spec: ConsumerSpec,
     brokers: Vec<(BrokerId, HostPort)>,
     pub(super) context: EngineContext,
     /// Where reading begins in existing topics. It begins at 0 in the others.
@@ -66,18 +65,11 @@ pub(super) struct ConsumerState {
 }
 
 impl ConsumerState {
-    fn new(
-        spec: &ConsumerGroup,
-        options: ConsumerOptions,
-        starts: Offsets,
-        brokers: &[(BrokerId, HostPort)],
-        context: &EngineContext,
-    ) -> Self {
+    fn new(spec: &ConsumerSpec, starts: Offsets, brokers: &[(BrokerId, HostPort)], context: &EngineContext) -> Self {
         let starts = Arc::new(starts);
-        let copies = if options.engine == ConsumerEngine::Native { options.fan_out } else { 0 };
+        let copies = if spec.engine == ConsumerEngine::Native { spec.fan_out } else { 0 };
         Self {
             spec: spec.clone(),
-            options,
             brokers: brokers.to_vec(),
             context: context.clone(),
             positions: (0..copies).map(|_| Positions::starting_at(Arc::clone(&starts))).collect(),
@@ -91,12 +83,12 @@ impl ConsumerState {
 
     pub(super) fn of(
         plan: &Scenario,
-        spec: &ConsumerGroup,
+        spec: &ConsumerSpec,
         starts: Offsets,
         brokers: &[(BrokerId, HostPort)],
         context: &EngineContext,
     ) -> Arc<Self> {
-        let state = Self::new(spec, plan.options_of(&spec.name), starts, brokers, context);
+        let state = Self::new(spec, starts, brokers, context);
         Arc::new(Self { has_producers: plan.has_writers(), ..state })
     }
 
@@ -111,11 +103,11 @@ impl ConsumerState {
 /// # Errors
 /// A thread could not be started.
 pub fn start(
-    groups: &[ConsumerGroup],
+    groups: &[ConsumerSpec],
     brokers: &[(BrokerId, HostPort)],
     context: &EngineContext,
 ) -> Result<Box<dyn GroupHandle>, EngineError> {
-    let state = |group| Arc::new(ConsumerState::new(group, ConsumerOptions::default(), Offsets::new(), brokers, context));
+    let state = |group| Arc::new(ConsumerState::new(group, Offsets::new(), brokers, context));
     work(groups.iter().map(state).collect()).start(THREAD, groups.first().map_or("", |group| &group.name), context)
 }
 
@@ -124,13 +116,13 @@ pub(super) fn work(consumers: Vec<Arc<ConsumerState>>) -> Work {
     for consumer in &consumers {
         for copy in 0..consumer.positions.len() {
             work.clients.push(Box::pin(read::refresh_metadata(Arc::clone(consumer), copy)));
-            for client in 0..consumer.options.count as usize {
+            for client in 0..consumer.spec.count as usize {
                 for (node, listener) in &consumer.brokers {
                     work.clients.push(Box::pin(read::read(Arc::clone(consumer), copy, client, *node, listener.clone())));
                 }
             }
         }
-        match consumer.options.backlog_records {
+        match consumer.spec.backlog_records {
             Some(records) => work.clients.push(Box::pin(backlog::follow(Arc::clone(consumer), records))),
             None => consumer.begin.cancel(),
         }

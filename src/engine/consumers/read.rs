@@ -15,7 +15,7 @@ use crate::ids::{BrokerId, HostPort, LeaderEpoch, TopicPartition};
 use crate::kafka::admin::{Caller, End, ErrorCode, FetchBounds, FetchPosition, Fetched, Traffic};
 use crate::kafka::wire::log::{LogError, next_unpacked};
 use crate::load::payload;
-use crate::model::ConsumerOptions;
+use crate::model::ConsumerSpec;
 
 /// Request timeout of a Fetch, which the leader may hold for half a second.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
@@ -58,9 +58,9 @@ pub(super) async fn refresh_metadata(consumer: Arc<ConsumerState>, copy: usize) 
 }
 
 /// The limits of a Fetch request, and the bytes that it waits for.
-fn bounds(options: &ConsumerOptions) -> (FetchBounds, i32) {
+fn bounds(spec: &ConsumerSpec) -> (FetchBounds, i32) {
     // The plan's checks have rejected other values.
-    let property = |name: &str| options.config.get(name).and_then(|value| value.parse::<i32>().ok());
+    let property = |name: &str| spec.config.get(name).and_then(|value| value.parse::<i32>().ok());
     let bounds = FetchBounds {
         partition_bytes: property("max.partition.fetch.bytes").unwrap_or(BOUNDS.partition_bytes),
         bytes: property("fetch.max.bytes").unwrap_or(BOUNDS.bytes),
@@ -71,10 +71,10 @@ fn bounds(options: &ConsumerOptions) -> (FetchBounds, i32) {
 
 /// Fetches one client's share of the partitions that a broker leads, until it is dropped.
 pub(super) async fn read(consumer: Arc<ConsumerState>, copy: usize, client: usize, node: BrokerId, listener: HostPort) {
-    let ConsumerState { spec, options, context, metrics, .. } = &*consumer;
-    let clients = options.count as usize;
-    let id = if options.clients() == 1 { spec.name.clone() } else { format!("{}-{}", spec.name, copy * clients + client) };
-    let (bounds, min_bytes) = bounds(options);
+    let ConsumerState { spec, context, metrics, .. } = &*consumer;
+    let clients = spec.count as usize;
+    let id = if spec.clients() == 1 { spec.name.clone() } else { format!("{}-{}", spec.name, copy * clients + client) };
+    let (bounds, min_bytes) = bounds(spec);
     let timeout = FETCH_TIMEOUT + bounds.wait.saturating_sub(BOUNDS.wait);
     let caller = Caller::new(listener, context.security.named(&id), timeout, context.clock.clone(), Traffic::default());
     let broker = consumer.evidence.of(node, &context.clock);

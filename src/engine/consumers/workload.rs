@@ -17,7 +17,7 @@ use crate::engine::workload::{FirstFailure, SetupContext, Starting, Workload, Wo
 use crate::engine::{EngineContext, EngineError, GroupHandle, Stage};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{Admin, End};
-use crate::model::{ConsumerEngine, ConsumerGroup};
+use crate::model::{ConsumerEngine, ConsumerSpec};
 use crate::plan::Scenario;
 use crate::record::event::{ConsumerInfo, RunStarted};
 
@@ -35,10 +35,10 @@ pub(in crate::engine) fn workloads(plan: &Scenario) -> Workloads<'_> {
 impl Consumers<'_> {
     async fn prepare_one(
         &self,
-        spec: &ConsumerGroup,
+        spec: &ConsumerSpec,
         SetupContext { cluster, clock, run, .. }: SetupContext<'_>,
     ) -> Result<(), EngineError> {
-        let (plan, options) = (self.plan, self.plan.options_of(&spec.name));
+        let plan = self.plan;
         let is_existing = spec.topics.iter().any(|topic| plan.existing_topics.contains(topic));
         // In a run that writes, the old records of an existing topic are not part of the load.
         let from = if is_existing && plan.has_writers() { End::HighWatermark } else { End::Start };
@@ -52,7 +52,7 @@ impl Consumers<'_> {
         }
         let mut java = None;
         // `needs` has rejected the Java engine if there is no host for containers.
-        if let Some(guests) = cluster.guests().filter(|_| options.engine != ConsumerEngine::Native) {
+        if let Some(guests) = cluster.guests().filter(|_| spec.engine != ConsumerEngine::Native) {
             let (bootstrap, kafka) = (load_bootstrap(cluster.nodes()), plan.cluster.kafka.clone());
             let guests = guests.within(plan.namespace.as_deref());
             let stage = Stage { clock: clock.clone(), bootstrap, access: cluster.access(), seed: plan.seed, kafka, guests };
@@ -65,7 +65,7 @@ impl Consumers<'_> {
 
 impl Workload for Consumers<'_> {
     fn needs(&self) -> &[Capability] {
-        let has_java = self.plan.consumer_options.values().any(|options| options.engine != ConsumerEngine::Native);
+        let has_java = self.plan.consumers.iter().any(|consumer| consumer.engine != ConsumerEngine::Native);
         if has_java { &[Capability::ClientContainers] } else { &[] }
     }
 
@@ -74,7 +74,7 @@ impl Workload for Consumers<'_> {
     }
 
     fn describe(&self, run: &mut RunStarted) {
-        let topics = |group: &ConsumerGroup| group.topics.iter().map(ToString::to_string).collect();
+        let topics = |group: &ConsumerSpec| group.topics.iter().map(ToString::to_string).collect();
         run.consumers.extend(self.plan.consumers.iter().map(|group| ConsumerInfo { name: group.name.clone(), topics: topics(group) }));
         let prepared = lock(&self.prepared);
         run.versions.extend(prepared.values().filter_map(|(_, java)| Some(("java".to_owned(), java.as_ref()?.version().to_owned()))));

@@ -12,7 +12,7 @@ use crate::engine::evidence::of_warnings;
 use crate::engine::{EngineError, Stage};
 use crate::kafka::admin::End;
 use crate::kafka::properties::property_line;
-use crate::model::{ConsumerEngine, ConsumerGroup};
+use crate::model::{ConsumerEngine, ConsumerSpec};
 use crate::plan::Scenario;
 
 /// A client holds a Fetch response of each broker, and the next one.
@@ -28,25 +28,24 @@ impl JavaConsumer {
     /// Returns once every client has its partitions, at this end of their logs.
     pub(in crate::engine) async fn launch(
         plan: &Scenario,
-        spec: &ConsumerGroup,
+        spec: &ConsumerSpec,
         from: End,
         run: &RunId,
         stage: &Stage,
     ) -> Result<Self, EngineError> {
-        let options = plan.options_of(&spec.name);
         // A cluster can outlive its run, and the members of a share group stay in it until their sessions expire.
-        let share_group = if options.engine == ConsumerEngine::JavaShare { format!("{}-{run}", spec.name) } else { String::new() };
+        let share_group = if spec.engine == ConsumerEngine::JavaShare { format!("{}-{run}", spec.name) } else { String::new() };
         let own = [
             ("consumer", spec.name.clone()),
-            ("count", options.count.to_string()),
-            ("fan-out", options.fan_out.to_string()),
+            ("count", spec.count.to_string()),
+            ("fan-out", spec.fan_out.to_string()),
             ("share-group", share_group),
             ("from-end", (from != End::Start).to_string()),
             ("dated", plan.has_writers().to_string()),
         ];
         let lines = own.map(|(name, value)| property_line(name, &value)).concat();
-        let settings = settings::with_client(lines, &spec.topics, &options.config, &stage.bootstrap, &stage.access);
-        let heap_bytes = (HEAP_BASE_BYTES + u64::from(options.clients()) * HEAP_PER_CLIENT_BYTES).min(HEAP_BYTES_MAX);
+        let settings = settings::with_client(lines, &spec.topics, &spec.config, &stage.bootstrap, &stage.access);
+        let heap_bytes = (HEAP_BASE_BYTES + u64::from(spec.clients()) * HEAP_PER_CLIENT_BYTES).min(HEAP_BYTES_MAX);
         match launch(&spec.name, heap_bytes, None, &settings, stage).await {
             Ok(driver) => Ok(Self { name: spec.name.clone(), driver }),
             Err(EngineError::Config { source, .. }) => Err(error(&spec.name, &source, true)),

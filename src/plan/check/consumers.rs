@@ -7,7 +7,7 @@ use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
 use crate::grammar::words;
 use crate::ids::TopicName;
-use crate::model::{ConsumerEngine, ConsumerGroup, ConsumerOptions, EngineKind};
+use crate::model::{ConsumerEngine, ConsumerSpec, EngineKind};
 use crate::ordering::{CollectTree, Tree};
 use crate::plan::Scenario;
 use crate::properties::{self, Scope, consumer_config};
@@ -18,11 +18,9 @@ const CLIENTS_MAX: u32 = 10_000;
 /// Each Java client has a thread and its own buffers.
 const JAVA_CLIENTS_MAX: u32 = 500;
 
-pub(super) fn read(sections: &[Fields<'_>], names: &mut GroupNames, scene: &Scene<'_>) -> Vec<ConsumerGroup> {
-    let group = |fields: &Fields<'_>| ConsumerGroup {
-        name: names.read(fields, scene),
-        topics: [topics(fields, scene), existing_topics(fields)].concat(),
-    };
+pub(super) fn read(sections: &[Fields<'_>], names: &mut GroupNames, scene: &Scene<'_>) -> Vec<ConsumerSpec> {
+    let group =
+        |fields: &Fields<'_>| ConsumerSpec::new(names.read(fields, scene), [topics(fields, scene), existing_topics(fields)].concat());
     sections.iter().map(group).collect()
 }
 
@@ -53,18 +51,17 @@ pub(super) fn complete(plan: &mut Scenario, producers: &[Fields<'_>], consumers:
     for fields in producers.iter().filter(|fields| fields.has("existing-topics") && plan.audit.is_on) {
         fields.reject_key("existing-topics", "records in existing topics cannot be audited", "add `read = \"none\"` to [audit]");
     }
-    let options = plan.consumers.iter().zip(consumers).map(|(consumer, fields)| (consumer.name.clone(), options(plan, consumer, fields)));
-    plan.consumer_options = options.collect_tree();
+    plan.consumers = plan.consumers.iter().zip(consumers).map(|(consumer, fields)| with_options(plan, consumer, fields)).collect();
 }
 
-fn options(plan: &Scenario, consumer: &ConsumerGroup, fields: &Fields<'_>) -> ConsumerOptions {
+fn with_options(plan: &Scenario, consumer: &ConsumerSpec, fields: &Fields<'_>) -> ConsumerSpec {
     let name = fields.choice("engine");
     let engine = ConsumerEngine::ALL.into_iter().find(|engine| Some(engine.name()) == name).unwrap_or(ConsumerEngine::Native);
     let [count, fan_out] = ["count", "fan-out"].map(|key| fields.integer(key).map_or(1, |count| count as u32));
     let backlog_records = fields.size("backlog").and_then(|bytes| backlog_records(plan, consumer, bytes, fields));
     // Without writers, everything in the topics is a backlog.
     let backlog_records = backlog_records.or((!plan.has_writers()).then_some(0));
-    let options = ConsumerOptions { count, fan_out, engine, backlog_records, config: config(engine, fields) };
+    let options = ConsumerSpec { count, fan_out, engine, backlog_records, config: config(engine, fields), ..consumer.clone() };
     let max = if engine == ConsumerEngine::Native { CLIENTS_MAX } else { JAVA_CLIENTS_MAX };
     if options.clients() > max {
         let message =
@@ -85,7 +82,7 @@ fn options(plan: &Scenario, consumer: &ConsumerGroup, fields: &Fields<'_>) -> Co
 }
 
 /// The number of records whose values have this size, on average.
-fn backlog_records(plan: &Scenario, consumer: &ConsumerGroup, bytes: u64, fields: &Fields<'_>) -> Option<u64> {
+fn backlog_records(plan: &Scenario, consumer: &ConsumerSpec, bytes: u64, fields: &Fields<'_>) -> Option<u64> {
     let topics = BTreeSet::of(&consumer.topics);
     let writers = plan.producers.iter().filter(|group| group.topics.iter().any(|topic| topics.contains(topic)));
     let mean_size =

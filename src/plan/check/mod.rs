@@ -23,7 +23,7 @@ mod rules;
 mod security;
 mod zookeeper;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use toml::de::DeTable;
@@ -138,7 +138,6 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         producers,
         requesters,
         consumers,
-        consumer_options: BTreeMap::new(),
         groups,
         apps,
         rules,

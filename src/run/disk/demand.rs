@@ -223,7 +223,7 @@ impl Estimate {
         };
         let record_bytes = record_bytes + RECORD_OVERHEAD_BYTES;
         // Such a run ends when its backlog is drained, however long its phases are.
-        let backlog = plan.consumer_options.values().filter_map(|consumer| consumer.backlog_records).max();
+        let backlog = plan.consumers.iter().filter_map(|consumer| consumer.backlog_records).max();
         let backlog = backlog.filter(|_| plan.is_load_test() && plan.steps.is_empty() && profile.records.is_none());
         let records = forecast.records.into_iter().chain(backlog.map(|all| all as f64 / plan.producers.len() as f64)).reduce(f64::min);
         let per_second = match (forecast.records_per_second, group.load) {

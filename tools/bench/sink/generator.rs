@@ -12,7 +12,7 @@ use kafka_chaos::engine::native::NativeEngine;
 use kafka_chaos::engine::{Engine, EngineContext, consumers};
 use kafka_chaos::ids::BrokerId;
 use kafka_chaos::kafka::net::security::Security;
-use kafka_chaos::model::{ConsumerGroup, ProducerSpec};
+use kafka_chaos::model::{ConsumerSpec, ProducerSpec};
 use kafka_chaos::record::channel::{self, EventSource};
 use kafka_chaos::record::event::{Event, Totals};
 use kafka_chaos::record::folder::RunFolder;
@@ -98,7 +98,7 @@ async fn measure(args: &CaseArgs) -> anyhow::Result<Measurement> {
     };
     let handle = if case.reads() {
         let brokers = Vec::from_iter((0..).map(BrokerId).zip(context.bootstrap.clone()));
-        consumers::start(&[ConsumerGroup { name: "chaos".to_owned(), topics: vec![TOPIC.into()] }], &brokers, &context)?
+        consumers::start(&[ConsumerSpec::new("chaos".to_owned(), vec![TOPIC.into()])], &brokers, &context)?
     } else {
         NativeEngine.start(&group_of(args)?, &context).await?
     };
