@@ -35,7 +35,21 @@ pub fn context(clock: &Clock, load_start: Moment, events: EventSink) -> EngineCo
     let security = Security::plaintext();
     let steady = events.origin();
     let (ledger, generator) = (Arc::new(Ledger::new(0)), Arc::new(Generator::new()));
-    EngineContext { clock, bootstrap: Vec::new(), security, load_start, steady, seed: 7, facts: events, ledger, worker: 0, generator }
+    EngineContext {
+        clock,
+        bootstrap: Vec::new(),
+        security,
+        load_start,
+        steady,
+        seed: 7,
+        facts: events,
+        ledger,
+        worker: 0,
+        generator,
+        share: Share::default(),
+        contents: Contents::new(),
+        is_load_test: false,
+    }
 }
 
 /// A plan's consumers and requesters, and its producers or each worker's share of them. All run on the caller's runtime, and so in its
@@ -71,8 +85,15 @@ impl Workload for Local<'_> {
                 }
                 Self::Requesters(plan) => requesters::work(&plan.requesters, brokers, context),
                 Self::Producers(plan, group, worker, share) => {
-                    let generator = Arc::new(Generator::of(plan, share.clone(), Default::default()));
-                    let context = EngineContext { facts: context.facts.of_worker(*worker), worker: *worker, generator, ..context.clone() };
+                    let generator = Arc::new(Generator::new());
+                    let context = EngineContext {
+                        facts: context.facts.of_worker(*worker),
+                        worker: *worker,
+                        generator,
+                        share: share.clone(),
+                        is_load_test: plan.is_load_test(),
+                        ..context.clone()
+                    };
                     return group.start(brokers, &context).await;
                 }
             };

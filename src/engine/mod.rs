@@ -42,8 +42,10 @@ use crate::audit::Ledger;
 use crate::clock::{Clock, Moment};
 use crate::cluster::{Access, ClusterError, GuestHost};
 use crate::engine::generator::Generator;
+use crate::engine::share::Share;
 use crate::ids::HostPort;
 use crate::kafka::net::security::Security;
+use crate::load::content::Contents;
 use crate::model::ProducerSpec;
 use crate::record::channel::EventSink;
 
@@ -76,6 +78,12 @@ pub struct EngineContext {
     pub worker: u32,
     /// Receives the senders' lateness; shared by all groups.
     pub generator: Arc<Generator>,
+    /// This process's part of the groups that are divided among workers.
+    pub share: Share,
+    /// The record sources of the groups that do not send binary values.
+    pub contents: Contents,
+    /// The clients also report what the analysis of a load test needs.
+    pub is_load_test: bool,
 }
 
 /// The settings available to an engine before the load's start time is known.

@@ -120,7 +120,7 @@ impl Workload for Producers<'_> {
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
         let group = self.group;
-        if context.generator.share.divided(&group.name).is_some_and(|range| range.is_empty()) {
+        if context.share.divided(&group.name).is_some_and(|range| range.is_empty()) {
             return Box::pin(async { Ok(Box::new(RemoteGroup) as _) });
         }
         Box::pin(async move {

@@ -206,7 +206,10 @@ impl Worker {
             facts: facts.clone(),
             ledger: Arc::clone(&ledger),
             worker,
-            generator: Arc::new(Generator::of(&plan, share, contents)),
+            generator: Arc::new(Generator::new()),
+            share,
+            contents,
+            is_load_test: plan.is_load_test(),
         };
         let watch = context.generator.watch(self.clock.clone(), facts);
         let handles = clients.start(&brokers, &context).await.map_err(|error| error.to_string())?;

@@ -119,7 +119,7 @@ pub(super) fn reporter(consumer: Arc<ConsumerState>) -> Reporter {
         }
         let events = &consumer.context.facts;
         let throttle_ms = std::mem::take(&mut lock(&consumer.metrics.0).throttle_ms);
-        if consumer.context.generator.is_load_test || throttle_ms > 0 {
+        if consumer.context.is_load_test || throttle_ms > 0 {
             let last_arrival_us = (counts.records > 0).then(|| events.time_us(consumer.metrics.last_arrival()));
             events.emit(at, LoadEvent::Fetch { consumer: counts.group.clone(), second, throttle_ms, last_arrival_us }.into_event());
         }

@@ -12,10 +12,7 @@ use crate::clock::{Clock, Moment};
 use crate::cluster::process_usage::ProcessUsage;
 use crate::engine::recorder::lock;
 use crate::engine::recorder::metrics::{shard_count, thread_number};
-use crate::engine::share::Share;
 use crate::kafka::net::exhausted;
-use crate::load::content::Contents;
-use crate::plan::Scenario;
 use crate::record::channel::EventSink;
 use crate::record::event::{Event, GeneratorSecond};
 use crate::record::histogram::LatencyHistogram;
@@ -28,11 +25,6 @@ pub struct Generator {
     lateness: Box<[Mutex<LatencyHistogram>]>,
     /// The count of connections that had failed for lack of resources before this generator was created.
     refused_before: u64,
-    pub share: Share,
-    /// The record sources of groups that do not send binary values.
-    pub contents: Contents,
-    /// The clients also report what the analysis of a load test needs.
-    pub is_load_test: bool,
 }
 
 impl Default for Generator {
@@ -52,17 +44,7 @@ impl Generator {
     /// A generator that has sent nothing yet.
     #[must_use]
     pub fn new() -> Self {
-        Self {
-            lateness: (0..shard_count()).map(|_| Mutex::default()).collect(),
-            refused_before: exhausted::refused(),
-            share: Share::default(),
-            contents: Contents::new(),
-            is_load_test: false,
-        }
-    }
-
-    pub fn of(plan: &Scenario, share: Share, contents: Contents) -> Self {
-        Self { share, contents, is_load_test: plan.is_load_test(), ..Self::new() }
+        Self { lateness: (0..shard_count()).map(|_| Mutex::default()).collect(), refused_before: exhausted::refused() }
     }
 
     /// Records how many microseconds after their due times records were sent. Exclude sends that waited behind a blocked one: that delay is

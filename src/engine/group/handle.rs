@@ -42,7 +42,7 @@ impl<M: ClientFactory> RunningGroup<M> {
         }
         let due_counts = schedule::due_counts(&group.spec, group.seed, &group.senders);
         let reporter = SecondReporter::new(Arc::clone(&group.recorder), Arc::clone(&group.senders), due_counts, group.active_from);
-        let reporter = reporter.for_load_test(group.generator.is_load_test);
+        let reporter = reporter.for_load_test(group.is_load_test);
         let stop_reporting = CancellationToken::new();
         let reporter = tokio::spawn(report_seconds(Arc::clone(&group), reporter, load_start, stop_reporting.clone()));
         Self { group, senders, reporter: AbortOnDropHandle::new(reporter), stop_reporting }

@@ -37,7 +37,7 @@ impl Records {
     pub(super) fn new<M: ClientFactory>(group: &Group<M>, producer: ProducerIndex, slot: u32) -> Self {
         let (name, record) = (&group.spec.name, group.spec.record);
         let (planned, random_share) = (&group.spec.profile, group.random_share);
-        let source = if let Some(content) = group.generator.contents.get(name) {
+        let source = if let Some(content) = &group.content {
             RecordSource::Content(Box::new(Writer::new(Arc::clone(content), group.seed, producer)), false)
         } else {
             let seed = producer_seed_u64(group.seed, name, producer, Purpose::Payload);

@@ -17,6 +17,7 @@ use crate::engine::recorder::{GroupRecorder, SenderProgress, lock, mark};
 use crate::engine::{EngineContext, schedule};
 use crate::ids::{ProducerIndex, TopicName};
 use crate::load::arrivals::DueTimes;
+use crate::load::content::Content;
 use crate::load::seed::{Purpose, producer_seed_u64};
 use crate::model::ProducerSpec;
 
@@ -37,6 +38,9 @@ pub struct Group<M: ClientFactory> {
     pub clock: Clock,
     pub recorder: Arc<GroupRecorder>,
     pub generator: Arc<Generator>,
+    /// `None` for binary values.
+    pub content: Option<Arc<Content>>,
+    pub is_load_test: bool,
     pub seed: u64,
     /// First moment at which a record may be due.
     pub active_from: Moment,
@@ -60,13 +64,15 @@ impl<M: ClientFactory> Group<M> {
     pub fn new(spec: &ProducerSpec, context: &EngineContext, factory: M) -> Self {
         let end = spec.active.until.map_or(Moment(u64::MAX), |until| context.load_start + until);
         let (stop, _) = watch::channel(Stop { end, give_up: false });
-        let senders = schedule::senders(spec, context.generator.share.of(&spec.name, spec.count));
+        let senders = schedule::senders(spec, context.share.of(&spec.name, spec.count));
         Self {
             spec: spec.clone(),
             random_share: compressibility::random_share(spec),
             clock: context.clock.clone(),
             recorder: Arc::new(GroupRecorder::new(spec, context.facts.clone(), Arc::clone(&context.ledger), M::SUPPORTED)),
             generator: Arc::clone(&context.generator),
+            content: context.contents.get(&spec.name).cloned(),
+            is_load_test: context.is_load_test,
             seed: context.seed,
             active_from: context.load_start + spec.active.from,
             stop,

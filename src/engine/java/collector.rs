@@ -76,7 +76,7 @@ impl LineCollector {
             next_second: second_of(context.clock.now().max(context.load_start), context.facts.origin()),
             clients: (0..schedule::clients(group)).map(|_| None).collect(),
             errors: HashMap::new(),
-            reporter: reporter.for_load_test(context.generator.is_load_test),
+            reporter: reporter.for_load_test(context.is_load_test),
             process: None,
         }
     }

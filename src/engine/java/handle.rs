@@ -63,7 +63,7 @@ impl JavaHandle {
         context.facts.emit(context.clock.now(), Event::GroupStarted { group: group.name.clone(), warnings });
         let collector = LineCollector::new(group, supported_metrics(group, reports_waits), context);
         let active_from = collector.active_from;
-        let supply = context.generator.contents.get(&group.name).map(|content| Supply::new(content, group, &collector.senders, context));
+        let supply = context.contents.get(&group.name).map(|content| Supply::new(content, group, &collector.senders, context));
         let (sender, failed) = FirstFailure::channel();
         let failure = FailureReporter { group: group.name.clone(), sender };
         let (commands, queued) = mpsc::channel(COMMANDS_MAX);

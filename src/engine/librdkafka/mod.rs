@@ -103,7 +103,7 @@ impl Engine for ConfiguredEngine {
 
     fn start<'a>(&'a self, group: &'a ProducerSpec, context: &'a EngineContext) -> Starting<'a> {
         let bootstrap = &context.bootstrap;
-        let clients = context.generator.share.of(&group.name, group.count).len().div_ceil(schedule::senders_per_client(group) as usize);
+        let clients = context.share.of(&group.name, group.count).len().div_ceil(schedule::senders_per_client(group) as usize);
         let started = Pollers::start(&group.name, clients, &context.clock).map(|pollers| {
             let factory = LibrdkafkaFactory {
                 settings: self.settings(group, bootstrap),

@@ -50,7 +50,7 @@ struct GroupState {
 
 impl GroupState {
     fn indexes(&self) -> Range<u32> {
-        self.context.generator.share.of(&self.spec.name, self.spec.count)
+        self.context.share.of(&self.spec.name, self.spec.count)
     }
 
     fn due_times(&self, index: u32) -> DueTimes {

@@ -56,7 +56,10 @@ impl Run<'_> {
             facts: events.clone(),
             ledger: Arc::clone(ledger),
             worker: 0,
-            generator: Arc::new(Generator::of(plan, self.fleet.as_ref().map(Fleet::share).unwrap_or_default(), self.contents.clone())),
+            generator: Arc::new(Generator::new()),
+            share: self.fleet.as_ref().map(Fleet::share).unwrap_or_default(),
+            contents: self.contents.clone(),
+            is_load_test: plan.is_load_test(),
         };
         let prober = layers::start_prober(&**cluster, plan, self.clock, events.clone())?;
         let step_events = Arc::new(StepRecorder::new(events.clone(), Some(prober.nudge())));

@@ -140,6 +140,9 @@ async fn requesters_are_counted_as_the_brokers_count_them(cluster: &DockerCluste
         ledger: Arc::new(Ledger::new(0)),
         worker: 0,
         generator: Arc::new(Generator::new()),
+        share: Default::default(),
+        contents: Default::default(),
+        is_load_test: false,
     };
     let group = RequesterGroup {
         name: "storm".to_owned(),

@@ -95,6 +95,9 @@ async fn measure(args: &CaseArgs) -> anyhow::Result<Measurement> {
         ledger: Arc::new(Ledger::new(RECORDS_MAX)),
         worker: 0,
         generator: Arc::new(Generator::new()),
+        share: Default::default(),
+        contents: Default::default(),
+        is_load_test: false,
     };
     let handle = if case.reads() {
         let brokers = Vec::from_iter((0..).map(BrokerId).zip(context.bootstrap.clone()));

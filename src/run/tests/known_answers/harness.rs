@@ -66,7 +66,10 @@ impl Experiment {
         let context = EngineContext {
             bootstrap: vec![broker.address.clone()],
             ledger: Arc::new(Ledger::new(RECORDS_MAX)),
-            generator: Arc::new(Generator::of(plan, Share::default(), Default::default())),
+            generator: Arc::new(Generator::new()),
+            share: Share::default(),
+            contents: Default::default(),
+            is_load_test: plan.is_load_test(),
             ..fixtures::context(&clock, load_start, sink.clone())
         };
         let workloads = fixtures::on_this_runtime(plan, &shares);
