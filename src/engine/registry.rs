@@ -21,7 +21,7 @@ pub(super) fn with_transactions(kind: EngineKind, transactions: Option<Transacti
     match kind {
         EngineKind::Native => Ok(Arc::new(NativeEngine)),
         #[cfg(feature = "librdkafka")]
-        EngineKind::Librdkafka => Ok(Arc::new(crate::engine::librdkafka::ConfiguredEngine::new(transactions))),
+        EngineKind::Librdkafka => Ok(Arc::new(crate::engine::librdkafka::LibrdkafkaEngine::new(transactions))),
         #[cfg_attr(feature = "librdkafka", expect(unreachable_patterns, reason = "compiled in every build, so that clippy sees it"))]
         EngineKind::Librdkafka => Err(EngineError::NotAvailable {
             engine: kind.name(),

@@ -29,20 +29,14 @@ use crate::ids::HostPort;
 use crate::model::ProducerSpec;
 use crate::properties::producer_config::librdkafka::{ALWAYS, translate};
 
-/// The librdkafka engine.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct LibrdkafkaEngine;
-
-/// The engine with a group's transactions and its cluster's credentials, for which the public unit struct has no room.
-#[derive(Debug)]
-pub(super) struct ConfiguredEngine {
+/// The librdkafka engine of one group.
+#[derive(Debug, Default)]
+pub struct LibrdkafkaEngine {
     transactions: Option<TransactionConfig>,
     access: OnceLock<Access>,
 }
 
-static PLAIN: ConfiguredEngine = ConfiguredEngine::new(None);
-
-impl ConfiguredEngine {
+impl LibrdkafkaEngine {
     pub(super) const fn new(transactions: Option<TransactionConfig>) -> Self {
         Self { transactions, access: OnceLock::new() }
     }
@@ -73,20 +67,6 @@ impl ConfiguredEngine {
 }
 
 impl Engine for LibrdkafkaEngine {
-    fn check(&self, group: &ProducerSpec) -> Result<Vec<String>, EngineError> {
-        PLAIN.check(group)
-    }
-
-    fn version(&self) -> Option<String> {
-        PLAIN.version()
-    }
-
-    fn start<'a>(&'a self, group: &'a ProducerSpec, context: &'a EngineContext) -> Starting<'a> {
-        PLAIN.start(group, context)
-    }
-}
-
-impl Engine for ConfiguredEngine {
     fn set_access(&self, access: &Access) {
         self.access.get_or_init(|| access.clone());
     }

@@ -23,8 +23,8 @@ pub(super) fn group(config: &[(&str, &str)]) -> ProducerSpec {
 
 #[test]
 fn a_configuration_that_librdkafka_rejects_is_a_plan_error() {
-    assert!(LibrdkafkaEngine.check(&group(&[("linger.ms", "20"), ("acks", "all")])).is_ok());
-    let error = LibrdkafkaEngine.check(&group(&[("enable.idempotence", "true"), ("acks", "1")])).unwrap_err();
+    assert!(LibrdkafkaEngine::default().check(&group(&[("linger.ms", "20"), ("acks", "all")])).is_ok());
+    let error = LibrdkafkaEngine::default().check(&group(&[("enable.idempotence", "true"), ("acks", "1")])).unwrap_err();
     assert!(error.to_string().contains("producers `c`") && error.to_string().contains("acks"), "{error}");
 }
 
@@ -60,7 +60,7 @@ async fn run(group: &ProducerSpec, load: Duration, mut is_done: impl FnMut(&[Gro
     let start = clock.now();
     let (events, mut source) = channel::channel(start, 0, 100_000);
     let context = EngineContext { bootstrap: vec![closed], ..fixtures::context(&clock, start, events) };
-    let handle = LibrdkafkaEngine.start(group, &context).await.unwrap();
+    let handle = LibrdkafkaEngine::default().start(group, &context).await.unwrap();
     handle.stop_sending(start + load);
     let mut seconds = Vec::new();
     let mut totals = Vec::new();
