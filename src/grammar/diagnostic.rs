@@ -55,10 +55,10 @@ impl Problems {
         self.list.is_empty()
     }
 
-    /// The number of problems with this severity, excluding notes.
+    /// The number of problems with this severity.
     #[must_use]
     pub fn count(&self, severity: Severity) -> usize {
-        self.list.iter().filter(|problem| problem.severity == severity && !problem.is_note).count()
+        self.list.iter().filter(|problem| problem.severity == severity).count()
     }
 
     /// The message of the first error.
@@ -71,18 +71,19 @@ impl Problems {
     pub fn render(&self, colour: bool) -> String {
         let renderer = if colour { Renderer::styled() } else { Renderer::plain() };
         let notes = Some(self.notes().iter().map(|note| format!("note: {note}")).collect::<Vec<_>>().join("\n"));
-        let others = self.list.iter().filter(|problem| !problem.is_note).map(|problem| renderer.render(&[self.group(problem)]));
+        let others =
+            self.list.iter().filter(|problem| problem.severity != Severity::Note).map(|problem| renderer.render(&[self.group(problem)]));
         notes.filter(|notes| !notes.is_empty()).into_iter().chain(others).collect::<Vec<_>>().join("\n\n")
     }
 
     /// Each error and warning on one line, without a source excerpt.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        self.list.iter().filter(|problem| !problem.is_note).map(|problem| self.line(problem)).collect()
+        self.list.iter().filter(|problem| problem.severity != Severity::Note).map(|problem| self.line(problem)).collect()
     }
 
     pub fn notes(&self) -> Vec<String> {
-        self.list.iter().filter(|problem| problem.is_note).map(|problem| self.line(problem)).collect()
+        self.list.iter().filter(|problem| problem.severity == Severity::Note).map(|problem| self.line(problem)).collect()
     }
 
     fn line(&self, problem: &Problem) -> String {
@@ -97,6 +98,7 @@ impl Problems {
         let level = match problem.severity {
             Severity::Error => Level::ERROR,
             Severity::Warning => Level::WARNING,
+            Severity::Note => Level::NOTE,
         };
         let help = problem.hints.iter().map(|hint| Level::HELP.message(hint.as_str()));
         let (snippet, span) = match &problem.origin {

@@ -15,12 +15,13 @@ pub enum Severity {
     Error,
     /// The plan can run, but may not do what its author intends.
     Warning,
+    /// It only informs.
+    Note,
 }
 
 /// An error or warning at one location in a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// Whether it is an error or a warning.
     pub severity: Severity,
     /// The byte range in the plan's text.
     pub span: Range<usize>,
@@ -32,8 +33,6 @@ pub struct Problem {
     pub hints: Vec<String>,
     /// Whether it reports a missing item. After a syntax error, the item may only have failed to parse.
     pub absent: bool,
-    /// Whether it only informs. A note has the severity of a warning, because the public `Severity` cannot gain a variant.
-    pub is_note: bool,
     /// Set if `span` lies in the plan's copy of another file.
     pub origin: Option<Origin>,
 }
@@ -52,7 +51,7 @@ impl Problem {
     pub fn error(span: Range<usize>, message: impl Into<String>) -> Self {
         let message = message.into();
         let label = String::new();
-        Self { severity: Severity::Error, span, message, label, hints: Vec::new(), absent: false, is_note: false, origin: None }
+        Self { severity: Severity::Error, span, message, label, hints: Vec::new(), absent: false, origin: None }
     }
 
     /// A likely mistake that does not prevent a run.
@@ -61,7 +60,7 @@ impl Problem {
     }
 
     pub fn note(span: Range<usize>, message: impl Into<String>) -> Self {
-        Self { is_note: true, ..Self::warning(span, message) }
+        Self { severity: Severity::Note, ..Self::error(span, message) }
     }
 
     pub fn label(self, label: impl Into<String>) -> Self {
