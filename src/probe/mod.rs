@@ -38,4 +38,3 @@ pub use prober::{ProbeConfig, ProbedNode, Prober, StepNudge};
 
 /// The client ID of all probes. It distinguishes them from producers and admin clients in the brokers' request logs.
 pub const CLIENT_ID: &str = "chaos-probe";
-pub use prober::ProbeExtras;

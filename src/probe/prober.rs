@@ -51,10 +51,6 @@ pub struct ProbeConfig {
     pub controllers: Security,
     /// Receives the probes' events.
     pub facts: EventSink,
-}
-
-#[derive(Clone, Debug, Default)]
-pub struct ProbeExtras {
     /// If there are servers, the controller's layers are read from them, and controller listeners are ignored.
     pub zookeeper: Vec<HostPort>,
     /// Topics in the metadata log whose names begin with this are probed too.
@@ -93,25 +89,21 @@ impl Prober {
     /// # Errors
     /// If the thread or its runtime cannot be created.
     pub fn start(config: ProbeConfig, clock: &Clock) -> io::Result<Self> {
-        Self::start_with(config, ProbeExtras::default(), clock)
-    }
-
-    pub fn start_with(config: ProbeConfig, extras: ProbeExtras, clock: &Clock) -> io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let (prober, work) = Self::split(config, extras, clock);
+        let (prober, work) = Self::split(config, clock);
         thread::Builder::new().name("chaos-probes".to_owned()).spawn(move || runtime.block_on(work))?;
         Ok(prober)
     }
 
     /// The handle, and the future that runs the probes.
-    pub(super) fn split(config: ProbeConfig, extras: ProbeExtras, clock: &Clock) -> (Self, impl Future<Output = ()> + use<>) {
+    pub(super) fn split(config: ProbeConfig, clock: &Clock) -> (Self, impl Future<Output = ()> + use<>) {
         let mut shared = ProbeState::new(config.topics.clone(), clock.clone(), config.facts.clone());
-        shared.adopted_prefix = extras.adopted_prefix;
+        shared.adopted_prefix.clone_from(&config.adopted_prefix);
         let shared = Arc::new(shared);
         let stop = CancellationToken::new();
         let (tx, ended) = oneshot::channel();
         let traffic = Traffic::default();
-        let probes = run(Arc::clone(&shared), config, extras.zookeeper, traffic.clone(), stop.clone());
+        let probes = run(Arc::clone(&shared), config, traffic.clone(), stop.clone());
         let work = async move {
             probes.await;
             // The receiver may have been dropped.
@@ -139,7 +131,8 @@ impl Prober {
     }
 }
 
-async fn run(shared: Arc<ProbeState>, config: ProbeConfig, zookeeper: Vec<HostPort>, traffic: Traffic, until: CancellationToken) {
+async fn run(shared: Arc<ProbeState>, config: ProbeConfig, traffic: Traffic, until: CancellationToken) {
+    let zookeeper = config.zookeeper.clone();
     let (broker_identity, controller_identity) = (config.clients.named(CLIENT_ID), config.controllers.named(CLIENT_ID));
     let mut tasks = JoinSet::new();
     for node in &config.nodes {

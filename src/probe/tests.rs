@@ -14,7 +14,15 @@ use crate::record::layer_events::{BrokerReport, ProbeSecond};
 
 /// Watches `orders` over plaintext listeners.
 fn config(nodes: Vec<ProbedNode>, events: EventSink) -> ProbeConfig {
-    ProbeConfig { nodes, topics: vec!["orders".into()], clients: Security::plaintext(), controllers: Security::plaintext(), facts: events }
+    ProbeConfig {
+        nodes,
+        topics: vec!["orders".into()],
+        clients: Security::plaintext(),
+        controllers: Security::plaintext(),
+        facts: events,
+        zookeeper: Vec::new(),
+        adopted_prefix: None,
+    }
 }
 
 /// Two brokers; broker 1 leads `orders/0` in epoch 3.
@@ -88,7 +96,7 @@ async fn each_broker_is_polled_for_its_own_metadata() {
     let two = FakeBroker::start(2, 0, &state).await;
     let (events, mut source) = sink(&clock);
     let nodes = vec![node(1, Some(one.host_port())), node(2, Some(two.host_port())), node(3, None)];
-    let (prober, work) = Prober::split(config(nodes, events), super::ProbeExtras::default(), &clock);
+    let (prober, work) = Prober::split(config(nodes, events), &clock);
     tokio::spawn(work);
     let all = |id: i32| ["2 brokers", "orders with 1", "orders/0 led by 1 in 3"].map(|what| format!("{id} shows {what}"));
     let (first, second) = (all(1), all(2));
@@ -132,7 +140,7 @@ async fn a_probe_without_a_token_does_not_report_the_broker_as_down() {
         let clients = Security::of_client_properties(&properties, &|path: &str| std::fs::read(path)).unwrap();
         let (events, mut source) = sink(&clock);
         let config = ProbeConfig { clients, ..config(vec![node(1, Some(broker.host_port()))], events) };
-        let (prober, work) = Prober::split(config, Default::default(), &clock);
+        let (prober, work) = Prober::split(config, &clock);
         tokio::spawn(work);
         tokio::time::sleep(Duration::from_secs(6)).await;
         prober.finish().await;
@@ -148,7 +156,7 @@ async fn an_unresponsive_broker_has_only_one_request_in_flight() {
     let one = FakeBroker::start(1, 0, &state).await;
     let (events, mut source) = sink(&clock);
     let nodes = vec![node(1, Some(one.host_port()))];
-    let (prober, work) = Prober::split(config(nodes, events), Default::default(), &clock);
+    let (prober, work) = Prober::split(config(nodes, events), &clock);
     tokio::spawn(work);
     let all = ["1 serves orders/0 in 3: up to 40", "1 shows 1 brokers", "1 shows orders with 1", "1 shows orders/0 led by 1 in 3"];
     assert_events(&mut source, &all).await;

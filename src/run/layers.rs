@@ -6,7 +6,7 @@ use crate::cluster::runtime::Deployment;
 use crate::cluster::{Access, Node};
 use crate::ids::{BrokerId, HostPort};
 use crate::plan::Scenario;
-use crate::probe::{ProbeConfig, ProbeExtras, ProbedNode, Prober};
+use crate::probe::{ProbeConfig, ProbedNode, Prober};
 use crate::record::channel::EventSink;
 
 /// Starts probing all metadata layers of a cluster.
@@ -23,7 +23,14 @@ pub(super) fn start_prober(cluster: &dyn Deployment, plan: &Scenario, clock: &Cl
         controller_listener: Some(listener.clone()),
     };
     let nodes = cluster.nodes().iter().map(probed).chain(cluster.other_controllers().iter().zip(1..).map(unknown)).collect();
-    let config = ProbeConfig { nodes, topics: super::scope::traced(plan).0, clients, controllers, facts: events };
-    let extras = ProbeExtras { zookeeper: cluster.zookeeper(), adopted_prefix: (!plan.apps.is_empty()).then(|| plan.prefix()) };
-    Prober::start_with(config, extras, clock).map_err(RunError::Thread)
+    let config = ProbeConfig {
+        nodes,
+        topics: super::scope::traced(plan).0,
+        clients,
+        controllers,
+        facts: events,
+        zookeeper: cluster.zookeeper(),
+        adopted_prefix: (!plan.apps.is_empty()).then(|| plan.prefix()),
+    };
+    Prober::start(config, clock).map_err(RunError::Thread)
 }
