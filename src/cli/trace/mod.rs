@@ -21,7 +21,8 @@ use crate::clock::{Clock, millis};
 use crate::ids::{HostPort, PartitionIndex, TopicName};
 use crate::kafka::zookeeper::Ensemble;
 use crate::model::units;
-use crate::probe::trace::{Change, Diagnosis, Outcome, Scope, Subject, TraceReport, TraceRound, Tracer};
+use crate::probe::trace::{Change, ClusterSnapshot, Diagnosis, Outcome, Scope, Subject, TraceRound, Tracer};
+use crate::probe::trace::{changes, diagnose};
 use crate::ui::colour::{Painter, Tone};
 
 /// Maximum concurrent DNS lookups. Each occupies a thread, even while the name server does not respond.
@@ -114,7 +115,7 @@ pub(super) async fn run(args: TraceArgs, out: &mut Output, colour: bool) -> anyh
         };
     }
     let (observation, diagnosis) = poll(&mut tracer, &clock, args.timeout * QUERY_PERCENT / 100).await;
-    let report = observation.report(&diagnosis);
+    let report = ClusterSnapshot::of(&observation, &diagnosis);
     match args.json {
         true => writeln!(out, "{}", serde_json::to_string_pretty(&report)?)?,
         false => write!(out, "{}", page::render(&report, colour))?,
@@ -136,14 +137,14 @@ async fn poll(tracer: &mut Tracer, clock: &Clock, within: Duration) -> (TraceRou
     tracer.prefetch_token().await;
     let started = clock.now();
     let first = tracer.observe(within).await;
-    let diagnosis = first.diagnose();
-    if !diagnosis.may_pass() || first.observation.took > FIRST_POLL_MAX || within < 2 * SECOND_POLL_AT {
+    let diagnosis = diagnose(&first);
+    if !diagnosis.may_pass() || first.took > FIRST_POLL_MAX || within < 2 * SECOND_POLL_AT {
         return (first, diagnosis);
     }
     clock.sleep_until(Some(started + SECOND_POLL_AT)).await;
     let left = within.saturating_sub(clock.now().since(started));
     let second = tracer.observe(left).await;
-    let diagnosis = second.diagnose();
+    let diagnosis = diagnose(&second);
     (second, diagnosis)
 }
 
@@ -157,7 +158,7 @@ struct Printer {
 #[derive(Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 enum WatchLine<'a> {
-    Picture(&'a TraceReport),
+    Picture(&'a ClusterSnapshot),
     Change {
         time_ms: u64,
         #[serde(flatten)]
@@ -174,12 +175,12 @@ async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, printer: Pr
         let started = clock.now();
         tracer.prefetch_token().await;
         let observation = tracer.observe(within).await;
-        let diagnosis = observation.diagnose();
+        let diagnosis = diagnose(&observation);
         let mut text = Vec::new();
         match &before {
-            None => printer.first(&observation.report(&diagnosis), &mut text)?,
+            None => printer.first(&ClusterSnapshot::of(&observation, &diagnosis), &mut text)?,
             Some((previous, previous_diagnosis)) => {
-                let changed = observation.changes(&diagnosis, (previous, previous_diagnosis));
+                let changed = changes((previous, previous_diagnosis), (&observation, &diagnosis));
                 printer.changed(&changed, &observation, &diagnosis, &mut text)?;
             }
         }
@@ -213,7 +214,7 @@ async fn pipe_closed(reader: Option<&pipe::Sender>) {
 }
 
 impl Printer {
-    fn first(self, report: &TraceReport, out: &mut impl Write) -> anyhow::Result<()> {
+    fn first(self, report: &ClusterSnapshot, out: &mut impl Write) -> anyhow::Result<()> {
         match self.as_json {
             true => writeln!(out, "{}", serde_json::to_string(&WatchLine::Picture(report))?)?,
             false => writeln!(out, "{}\nWatching for changes; press Ctrl-C to stop.", page::render(report, self.painter.enabled))?,
@@ -223,12 +224,11 @@ impl Printer {
 
     /// Prints one line per change. With JSON, also prints a full snapshot if the diagnosis changed.
     fn changed(self, changed: &[Change], observation: &TraceRound, diagnosis: &Diagnosis, out: &mut impl Write) -> anyhow::Result<()> {
-        let observed = &observation.observation;
-        let wall_time = jiff::Timestamp::try_from(std::time::UNIX_EPOCH + observed.ended_at).unwrap_or_default();
+        let wall_time = jiff::Timestamp::try_from(std::time::UNIX_EPOCH + observation.ended_at).unwrap_or_default();
         let stamp = self.painter.paint(Tone::Faint, &wall_time.strftime("%H:%M:%S%.3f").to_string());
         for change in changed {
             if self.as_json {
-                writeln!(out, "{}", serde_json::to_string(&WatchLine::Change { time_ms: millis(observed.ended_at), change })?)?;
+                writeln!(out, "{}", serde_json::to_string(&WatchLine::Change { time_ms: millis(observation.ended_at), change })?)?;
             } else {
                 let tone = match (change.about, diagnosis.outcome) {
                     (Subject::Diagnosis, Outcome::Healthy) => Tone::Good,
@@ -239,7 +239,7 @@ impl Printer {
             }
         }
         if self.as_json && changed.iter().any(|change| change.about == Subject::Diagnosis) {
-            writeln!(out, "{}", serde_json::to_string(&WatchLine::Picture(&observation.report(diagnosis)))?)?;
+            writeln!(out, "{}", serde_json::to_string(&WatchLine::Picture(&ClusterSnapshot::of(observation, diagnosis)))?)?;
         }
         Ok(())
     }

@@ -8,8 +8,7 @@ use crate::analyze::layers::text::leader;
 use crate::digits::{grouped, joined, span_ms};
 use crate::ids::{BrokerId, TopicId};
 use crate::probe::trace::{
-    AddressRow, ClusterSnapshot, ControllerRow, LoggedRow, NodeRow, Outcome, PartitionRow, Responder, Role, TraceReport, VersionRow,
-    ZooKeeperRow,
+    AddressRow, ClusterSnapshot, ControllerRow, LoggedRow, NodeRow, Outcome, PartitionRow, Responder, Role, VersionRow, ZooKeeperRow,
 };
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
@@ -19,7 +18,8 @@ use crate::ui::colour::{Painter, Tone};
 /// Maximum partitions shown without `--topic`.
 const PARTITIONS_MAX: usize = 30;
 
-pub(super) fn render(TraceReport { picture: snapshot, zookeeper }: &TraceReport, colour: bool) -> String {
+pub(super) fn render(snapshot: &ClusterSnapshot, colour: bool) -> String {
+    let zookeeper = &snapshot.zookeeper;
     let mut page = TracePage { style: Style { colour }, painter: Painter { enabled: colour }, lines: Vec::new() };
     page.head(snapshot);
     if let Some(zookeeper) = zookeeper {
@@ -311,20 +311,20 @@ mod tests {
     use crate::ids::LeaderEpoch;
     use crate::kafka::zookeeper::Metadata;
     use crate::probe::trace::tests::{fixture, zookeeper};
-    use crate::probe::trace::{FailureKind, Observation, diagnose};
+    use crate::probe::trace::{FailureKind, TraceRound, diagnose};
 
-    fn page(observation: &Observation) -> String {
+    fn page(observation: &TraceRound) -> String {
         render(&report(observation), false)
     }
 
-    fn report(observation: &Observation) -> TraceReport {
-        TraceReport { picture: ClusterSnapshot::of(observation, &diagnose(observation)), zookeeper: None }
+    fn report(observation: &TraceRound) -> ClusterSnapshot {
+        ClusterSnapshot::of(observation, &diagnose(observation))
     }
 
     #[test]
     fn zookeeper_mode_shows_registrations_instead_of_the_quorum() {
         let observation = zookeeper::observed(Ok(Metadata::sample().delete("/brokers/ids/3").state(30, 2, (1, 5), &[1, 2])), |_| {});
-        let text = render(&observation.report(&observation.diagnose()), false);
+        let text = render(&ClusterSnapshot::of(&observation, &diagnose(&observation)), false);
         let has_row = |words: &str| text.lines().any(|line| line.split_whitespace().collect::<Vec<_>>().join(" ").starts_with(words));
         for row in [
             "Cluster prod: active controller 1 in epoch 7, ZooKeeper zk:2181/kafka",
@@ -404,7 +404,7 @@ mod tests {
         assert!(missing.is_empty(), "docs/reference/trace.md does not mention {missing:?}");
     }
 
-    fn with_every_row_kind() -> Observation {
+    fn with_every_row_kind() -> TraceRound {
         let mut observation = fixture::healthy();
         fixture::logged(&mut observation, |_| {});
         fixture::reject(&mut observation, 1, 0, 6);

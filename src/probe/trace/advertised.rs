@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::observation::Observation;
+use super::observation::TraceRound;
 use crate::ids::{BrokerId, HostPort};
 
 /// An address, without the differences in spelling that lead to the same socket.
@@ -25,7 +25,7 @@ pub(super) struct Advertised {
 }
 
 impl Advertised {
-    pub(super) fn of(observation: &Observation) -> Self {
+    pub(super) fn of(observation: &TraceRound) -> Self {
         let mut this = Self::default();
         for (_, view) in observation.views() {
             let mut listed: BTreeMap<Endpoint, BTreeSet<BrokerId>> = BTreeMap::new();

@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::comparison::PartitionVersion;
 use super::diagnosis::Diagnosis;
 use super::membership::{ClusterMembers, FetchState, Responder, TracedNode};
-use super::observation::{Observation, View};
+use super::observation::{TraceRound, View};
 use super::text;
 use crate::digits::counted;
 use crate::ids::{BrokerId, HostPort, TopicPartition};
@@ -65,12 +65,19 @@ impl Change {
 
 /// The changes from one observation to the next.
 #[must_use]
-pub fn changes(before: (&Observation, &Diagnosis), after: (&Observation, &Diagnosis)) -> Vec<Change> {
+pub fn changes(before: (&TraceRound, &Diagnosis), after: (&TraceRound, &Diagnosis)) -> Vec<Change> {
     let (diagnosed_before, diagnosed) = (before.1, after.1);
     let (before, after) = (before.0, after.0);
     let (members_before, members) = (ClusterMembers::of(before), ClusterMembers::of(after));
     let of_all = |about, text| Change { about, shown_by: vec![], text };
-    let mut found: Vec<Change> = quorum(before, after).map(|text| of_all(Subject::Quorum, text)).into_iter().collect();
+    let mut found = Vec::new();
+    if let (Some(was), Some(is)) = (before.zookeeper_row(), after.zookeeper_row()) {
+        let (was, is) = (was.controller_state(), is.controller_state());
+        if was != is {
+            found.push(of_all(Subject::Quorum, format!("active controller {was} -> {is}")));
+        }
+    }
+    found.extend(quorum(before, after).map(|text| of_all(Subject::Quorum, text)));
     found.extend(nodes(&members_before, &members, before, after).into_iter().map(|text| of_all(Subject::Node, text)));
     found.extend(metadata_changes(before, after, &members));
     found.extend(availability_changes(before, after).into_iter().map(|text| of_all(Subject::Served, text)));
@@ -84,10 +91,10 @@ fn arrow(what: &str, before: &str, after: &str) -> Option<String> {
     (before != after).then(|| format!("{what} {before} -> {after}"))
 }
 
-fn quorum(before: &Observation, after: &Observation) -> Option<String> {
-    let active = |observation: &Observation| observation.quorum().map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader.to_string());
+fn quorum(before: &TraceRound, after: &TraceRound) -> Option<String> {
+    let active = |observation: &TraceRound| observation.quorum().map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader.to_string());
     let epoch =
-        |observation: &Observation| observation.quorum().map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader_epoch.0.to_string());
+        |observation: &TraceRound| observation.quorum().map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader_epoch.0.to_string());
     let parts = [arrow("active controller", &active(before), &active(after)), arrow("epoch", &epoch(before), &epoch(after))];
     joined(&parts)
 }
@@ -98,7 +105,7 @@ fn joined(parts: &[Option<String>]) -> Option<String> {
     (!parts.is_empty()).then(|| parts.join(", "))
 }
 
-fn nodes(members_before: &ClusterMembers<'_>, members: &ClusterMembers<'_>, before: &Observation, after: &Observation) -> Vec<String> {
+fn nodes(members_before: &ClusterMembers<'_>, members: &ClusterMembers<'_>, before: &TraceRound, after: &TraceRound) -> Vec<String> {
     let yes_no = |state: Option<bool>| state.map_or("unknown", |state| if state { "yes" } else { "no" });
     let responds = |node: &TracedNode<'_>| match node.responses.map(|responses| &responses.view) {
         Some(Ok(_)) => "yes".to_owned(),
@@ -128,7 +135,7 @@ fn fetch_state_text(state: Option<FetchState>) -> &'static str {
 }
 
 /// Changes in the brokers' metadata, grouped by the brokers that report the same change.
-fn metadata_changes(before: &Observation, after: &Observation, members: &ClusterMembers<'_>) -> Vec<Change> {
+fn metadata_changes(before: &TraceRound, after: &TraceRound, members: &ClusterMembers<'_>) -> Vec<Change> {
     let views_before: BTreeMap<&HostPort, &View> = before.views().collect_tree();
     let mut by_text: BTreeMap<(Subject, String), BTreeSet<Responder>> = BTreeMap::new();
     for (address, view) in after.views() {
@@ -187,7 +194,7 @@ fn topic_changes(before: &TopicView, after: &TopicView) -> Vec<(Subject, String)
 }
 
 /// Partitions that their leaders have started to reject, or serve again.
-fn availability_changes(before: &Observation, after: &Observation) -> Vec<String> {
+fn availability_changes(before: &TraceRound, after: &TraceRound) -> Vec<String> {
     let (was, is) = (rejected(before), rejected(after));
     let newly = is.iter().filter(|(partition, error)| was.get(*partition) != Some(*error));
     let mut found: Vec<String> = newly.map(|(partition, (leader, code))| format!("{partition}: broker {leader} returns {code}")).collect();
@@ -202,7 +209,7 @@ fn availability_changes(before: &Observation, after: &Observation) -> Vec<String
     found
 }
 
-fn rejected(observation: &Observation) -> BTreeMap<TopicPartition, (BrokerId, ErrorCode)> {
+fn rejected(observation: &TraceRound) -> BTreeMap<TopicPartition, (BrokerId, ErrorCode)> {
     let mut rejected = BTreeMap::new();
     for (leader, served) in &observation.served {
         let codes = served.iter().flatten().filter_map(|(partition, result)| Some((partition.clone(), (*leader, result.err()?))));

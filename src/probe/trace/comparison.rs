@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::membership::{ClusterMembers, Responder};
-use super::observation::Observation;
+use super::observation::TraceRound;
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::admin::{ErrorCode, PartitionView, TopicView};
 use crate::ordering::{CollectTree, Order};
@@ -41,7 +41,7 @@ impl<'a> ComparedPartition<'a> {
     }
 
     /// Whether the metadata log has a newer state than any broker, committed before they were queried and unchanged since.
-    pub(super) fn is_behind_log(&self, observation: &Observation) -> bool {
+    pub(super) fn is_behind_log(&self, observation: &TraceRound) -> bool {
         let (Some(reported), Some((id, logged))) = (self.versions.first(), observation.logged_throughout(&self.partition)) else {
             return false;
         };
@@ -57,7 +57,7 @@ impl<'a> ComparedPartition<'a> {
     }
 
     /// Whether it is inconsistent or unavailable.
-    pub(super) fn is_urgent(&self, observation: &Observation) -> bool {
+    pub(super) fn is_urgent(&self, observation: &TraceRound) -> bool {
         let Some(view) = self.newest() else { return true };
         let is_rejected = |leader| observation.served(leader, &self.partition).is_some_and(|served| served.is_err());
         self.differs() || view.error.is_some() || view.leader.is_none_or(is_rejected) || self.is_behind_log(observation)
@@ -65,7 +65,7 @@ impl<'a> ComparedPartition<'a> {
 
     /// Replicas that should be in the ISR but are not. Online replicas that a reassignment adds, in either reading of the metadata log, are
     /// still catching up and do not count.
-    pub(super) fn missing(&self, observation: &Observation) -> Vec<BrokerId> {
+    pub(super) fn missing(&self, observation: &TraceRound) -> Vec<BrokerId> {
         let Some(view) = self.newest().filter(|view| !view.is_full()) else { return vec![] };
         let readings = [observation.logged(&self.partition), observation.logged_before(&self.partition)];
         let is_added = |replica: &BrokerId| readings.iter().flatten().any(|(_, logged)| logged.adding.contains(replica));
@@ -73,12 +73,12 @@ impl<'a> ComparedPartition<'a> {
         view.replicas.iter().copied().filter(|replica| !view.isr.contains(replica) && is_expected(replica)).collect()
     }
 
-    pub(super) fn is_reassigned(&self, observation: &Observation) -> bool {
+    pub(super) fn is_reassigned(&self, observation: &TraceRound) -> bool {
         observation.logged(&self.partition).is_some_and(|(_, logged)| !(logged.adding.is_empty() && logged.removing.is_empty()))
     }
 
     /// Whether it is inconsistent, unavailable or under-replicated.
-    pub(super) fn is_notable(&self, observation: &Observation) -> bool {
+    pub(super) fn is_notable(&self, observation: &TraceRound) -> bool {
         self.is_urgent(observation) || !self.missing(observation).is_empty()
     }
 }
@@ -90,13 +90,13 @@ struct TopicVersion<'a> {
 }
 
 /// Every partition in scope that a broker or the metadata log knows, by topic and index.
-pub(super) fn partitions<'a>(observation: &'a Observation, members: &ClusterMembers<'_>) -> impl Iterator<Item = ComparedPartition<'a>> {
+pub(super) fn partitions<'a>(observation: &'a TraceRound, members: &ClusterMembers<'_>) -> impl Iterator<Item = ComparedPartition<'a>> {
     let (responders, topics) = by_topic(observation, members);
     topics.into_iter().flat_map(move |(name, reported)| of_topic(observation, name, &grouped(&responders, &reported)))
 }
 
 /// The topics in scope that the metadata log has. Those that a broker denies or rejects are excluded, because their absence proves nothing.
-fn logged_topics(observation: &Observation) -> impl Iterator<Item = &TopicName> {
+fn logged_topics(observation: &TraceRound) -> impl Iterator<Item = &TopicName> {
     let rejected: HashSet<&TopicName> = observation
         .views()
         .flat_map(|(_, view)| &view.topics)
@@ -111,7 +111,7 @@ fn logged_topics(observation: &Observation) -> impl Iterator<Item = &TopicName> 
 /// Each source's view of a topic, with the source's index.
 type TopicViews<'a> = Vec<(usize, &'a Arc<TopicView>)>;
 
-fn by_topic<'a>(observation: &'a Observation, members: &ClusterMembers<'_>) -> (Vec<Responder>, BTreeMap<&'a TopicName, TopicViews<'a>>) {
+fn by_topic<'a>(observation: &'a TraceRound, members: &ClusterMembers<'_>) -> (Vec<Responder>, BTreeMap<&'a TopicName, TopicViews<'a>>) {
     let mut responders = Vec::new();
     let mut topics: BTreeMap<&TopicName, TopicViews<'a>> = BTreeMap::new();
     for (index, (address, view)) in observation.views().enumerate() {
@@ -145,7 +145,7 @@ fn grouped<'a>(responders: &[Responder], reported: &TopicViews<'a>) -> Vec<Topic
     groups.into_iter().map(|(topic, indexes)| TopicVersion { topic: topic.map(Arc::as_ref), responders: named(indexes) }).collect()
 }
 
-fn of_topic<'a>(observation: &Observation, name: &TopicName, groups: &[TopicVersion<'a>]) -> Vec<ComparedPartition<'a>> {
+fn of_topic<'a>(observation: &TraceRound, name: &TopicName, groups: &[TopicVersion<'a>]) -> Vec<ComparedPartition<'a>> {
     let reported = groups.iter().filter_map(|group| group.topic).flat_map(|topic| &topic.partitions).map(|view| view.partition);
     let mut indexes: BTreeSet<PartitionIndex> = reported.collect_tree();
     indexes.extend(only_logged(observation, name, &indexes));
@@ -158,7 +158,7 @@ fn of_topic<'a>(observation: &Observation, name: &TopicName, groups: &[TopicVers
 }
 
 /// Partitions that no broker reports, although they were in the metadata log throughout the round.
-fn only_logged(observation: &Observation, name: &TopicName, reported: &BTreeSet<PartitionIndex>) -> Vec<PartitionIndex> {
+fn only_logged(observation: &TraceRound, name: &TopicName, reported: &BTreeSet<PartitionIndex>) -> Vec<PartitionIndex> {
     let logged = observation.log.as_ref().ok().and_then(|log| log.image.topic(name));
     let missing = logged.into_iter().flat_map(|(_, topic)| topic.partitions.keys().copied()).filter(|index| !reported.contains(index));
     let stayed = |index: &PartitionIndex| {
@@ -193,14 +193,14 @@ fn newest_first(mut versions: Vec<PartitionVersion<'_>>) -> Vec<PartitionVersion
 }
 
 /// How many topics brokers deny to this user, when all topics were requested.
-pub(super) fn hidden_topics(observation: &Observation) -> usize {
+pub(super) fn hidden_topics(observation: &TraceRound) -> usize {
     let is_denied = |topic: &&Arc<TopicView>| topic.error == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     let counts = observation.views().map(|(_, view)| view.topics.iter().filter(is_denied).count());
     counts.max().filter(|_| observation.scope.topic.is_none()).unwrap_or(0)
 }
 
 /// The error code for the requested topic, if every source returns one. `None` if no topic was requested.
-pub(super) fn topic_error(observation: &Observation) -> Option<ErrorCode> {
+pub(super) fn topic_error(observation: &TraceRound) -> Option<ErrorCode> {
     let name = observation.scope.topic.as_ref()?;
     let mut codes = observation.views().map(|(_, view)| view.topics.iter().find(|topic| topic.name == *name).and_then(|topic| topic.error));
     let first = codes.next()??;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::advertised::Advertised;
-use super::observation::{AddressResponses, FailureKind, Observation};
+use super::observation::{AddressResponses, FailureKind, TraceRound};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{BrokerView, ErrorCode, QuorumView, ReplicaView};
 use crate::kafka::raft::image::Broker;
@@ -151,7 +151,7 @@ pub(super) struct ClusterMembers<'a> {
 }
 
 impl<'a> ClusterMembers<'a> {
-    pub(super) fn of(observation: &'a Observation) -> Self {
+    pub(super) fn of(observation: &'a TraceRound) -> Self {
         let addresses = addresses(observation);
         let owners: HashMap<&HostPort, BrokerId> =
             addresses.iter().flat_map(|(id, of_node)| of_node.iter().map(|address| (*address, *id))).collect();
@@ -196,7 +196,7 @@ impl<'a> ClusterMembers<'a> {
     }
 }
 
-fn addresses(observation: &Observation) -> BTreeMap<BrokerId, Vec<&HostPort>> {
+fn addresses(observation: &TraceRound) -> BTreeMap<BrokerId, Vec<&HostPort>> {
     let mut addresses: BTreeMap<BrokerId, Vec<&HostPort>> = BTreeMap::new();
     for responses in &observation.voices {
         let listed = responses.view.iter().flat_map(|view| &view.brokers);
@@ -211,14 +211,14 @@ fn addresses(observation: &Observation) -> BTreeMap<BrokerId, Vec<&HostPort>> {
     addresses
 }
 
-fn replicas(observation: &Observation) -> HashSet<BrokerId> {
+fn replicas(observation: &TraceRound) -> HashSet<BrokerId> {
     let mut seen = HashSet::new();
     let topics = observation.views().flat_map(|(_, view)| &view.topics).filter(|topic| seen.insert(Arc::as_ptr(topic)));
     topics.flat_map(|topic| &topic.partitions).flat_map(|partition| partition.replicas.iter().copied()).collect()
 }
 
 fn traced_node<'a>(
-    observation: &'a Observation,
+    observation: &'a TraceRound,
     (responders, advertised): (&HashMap<&HostPort, Responder>, &Advertised),
     id: BrokerId,
     addresses: &[&'a HostPort],
@@ -259,7 +259,7 @@ fn traced_node<'a>(
 }
 
 /// The majority view of the other brokers, or the node's own if no other reports it.
-fn is_fenced(observation: &Observation, id: BrokerId, addresses: &[&HostPort]) -> Option<bool> {
+fn is_fenced(observation: &TraceRound, id: BrokerId, addresses: &[&HostPort]) -> Option<bool> {
     let reports = observation.voices.iter().filter_map(|responses| {
         let cluster = responses.cluster.as_ref().ok().filter(|cluster| cluster.includes_fenced)?;
         let broker = cluster.brokers.iter().find(|broker| broker.id == id)?;

@@ -1,4 +1,4 @@
-//! Finds where a live cluster is stuck. [`Tracer`] queries every layer in one round, an `Observation` holds the responses, and
+//! Finds where a live cluster is stuck. [`Tracer`] queries every layer in one round, an `TraceRound` holds the responses, and
 //! [`diagnose`] interprets it.
 //!
 //! Only the queries use the network. Everything else is a pure function of the observation.
@@ -28,12 +28,12 @@ pub use diagnose::diagnose;
 pub use diagnosis::{Cause, Diagnosis, Finding, NoLeader, Outcome};
 pub use membership::{Responder, Role};
 pub use observation::{
-    AddressResponses as Voice, ControllerLog, FailureKind as Silence, HighWatermarks as Served, Observation as Sighting,
-    ProbeFailure as Unheard, ProbeResult as Heard, Scope, View,
+    AddressResponses as Voice, ControllerLog, FailureKind as Silence, HighWatermarks as Served, ProbeFailure as Unheard,
+    ProbeResult as Heard, Scope, TraceRound as Sighting, View,
 };
 #[cfg(test)]
-pub use observation::{FailureKind, Observation};
+pub use observation::{FailureKind, TraceRound};
 pub use rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
 pub use snapshot::ClusterSnapshot;
 pub use tracer::Tracer;
-pub use zookeeper::{TraceReport, TraceRound, ZooKeeperRow};
+pub use zookeeper::ZooKeeperRow;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::zookeeper::Znodes;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::admin::{AdminError, BrokerView, ClusterDescription, EligibleReplicas, ErrorCode, QuorumView, RpcError, TopicView};
 use crate::kafka::raft::image::{Image, Partition};
@@ -24,9 +25,9 @@ pub struct Scope {
     pub partition: Option<PartitionIndex>,
 }
 
-/// An observation: the results of one round of concurrent requests.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Observation {
+/// The results of one round of concurrent requests.
+#[derive(Clone, Debug)]
+pub struct TraceRound {
     /// The requested topic and partition.
     pub scope: Scope,
     /// When the round ended, since 1970.
@@ -53,6 +54,8 @@ pub struct Observation {
     pub brokers_left_out: usize,
     /// The number of partitions whose leader was not queried because of the limit.
     pub partitions_left_out: usize,
+    /// `None` unless ZooKeeper was read.
+    pub znodes: Option<Znodes>,
 }
 
 /// The committed state of the KRaft metadata log.
@@ -191,7 +194,7 @@ impl From<AdminError> for ProbeFailure {
     }
 }
 
-impl Observation {
+impl TraceRound {
     /// The successful Metadata responses, with their addresses.
     pub fn views(&self) -> impl Iterator<Item = (&HostPort, &View)> {
         self.voices.iter().filter_map(|responses| Some((&responses.address, responses.view.as_ref().ok()?)))

@@ -11,7 +11,7 @@ use tokio::time::timeout_at;
 use super::hidden;
 use super::log::MetadataLogReader;
 use super::membership::ClusterMembers;
-use super::observation::{ControllerLog, HighWatermarks, Observation, ProbeFailure, ProbeResult, Scope};
+use super::observation::{ControllerLog, HighWatermarks, ProbeFailure, ProbeResult, Scope, TraceRound};
 use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, HostPort, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, AdminError, ClusterDescription, ClusterView, EligibleReplicas, InEpoch, QuorumView, Security};
@@ -124,7 +124,7 @@ impl TraceClient {
     /// Checks which partitions each leader serves. Leaders that did not respond to Metadata are skipped.
     pub(super) async fn served(
         &self,
-        observation: &Observation,
+        observation: &TraceRound,
         by_leader: BTreeMap<BrokerId, Vec<InEpoch>>,
         deadlines: Deadlines,
     ) -> BTreeMap<BrokerId, ProbeResult<HighWatermarks>> {
@@ -156,7 +156,7 @@ impl TraceClient {
 
     pub(super) async fn eligible(
         &self,
-        observation: &Observation,
+        observation: &TraceRound,
         topics: &[TopicName],
         deadlines: Deadlines,
     ) -> ProbeResult<BTreeMap<TopicPartition, EligibleReplicas>> {
@@ -168,7 +168,7 @@ impl TraceClient {
 }
 
 /// The address of the responding broker that most others list. An isolated broker would return stale metadata.
-pub(super) fn most_listed_address(observation: &Observation) -> Option<&HostPort> {
+pub(super) fn most_listed_address(observation: &TraceRound) -> Option<&HostPort> {
     let members = ClusterMembers::of(observation);
     let most_listed = members.nodes().iter().filter(|node| node.responds()).max_by_key(|node| node.listed_by.len());
     most_listed.and_then(|node| node.address).or_else(|| observation.views().next().map(|(address, _)| address))

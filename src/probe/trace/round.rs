@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, FutureExt};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 
-use super::observation::{AddressResponses, FailureKind, Observation, ProbeFailure, ProbeResult, View};
+use super::observation::{AddressResponses, FailureKind, ProbeFailure, ProbeResult, TraceRound, View};
 use super::requests::{Deadlines, QuorumResponse, TraceClient, ViewResponse, most_listed_address};
 use super::shared_topics::SharedTopics;
 use crate::ids::HostPort;
@@ -74,7 +74,7 @@ impl<'a> Round<'a> {
 
     /// Repeats DescribeQuorum if a node timed out. Whether it has fetched since then distinguishes a dead node from one that only this host
     /// cannot reach.
-    pub(super) fn repeat_quorum_query(&mut self, observation: &Observation) {
+    pub(super) fn repeat_quorum_query(&mut self, observation: &TraceRound) {
         let is_silent = |responses: &AddressResponses| matches!(&responses.view, Err(failure) if failure.why == FailureKind::Silent);
         if observation.voices.iter().any(is_silent)
             && let Some(address) = most_listed_address(observation)
@@ -96,11 +96,11 @@ impl<'a> Round<'a> {
         }
     }
 
-    pub(super) fn observation(&mut self, bootstrap: &[HostPort]) -> Observation {
+    pub(super) fn observation(&mut self, bootstrap: &[HostPort]) -> TraceRound {
         let not_yet = || ProbeFailure::not_asked("not queried yet");
         let view_results = mem::take(&mut self.view_results).into_iter();
         let addresses = view_results.map(|(address, (view, cluster))| AddressResponses { address, view, cluster, quorum: Err(not_yet()) });
-        Observation {
+        TraceRound {
             scope: self.client.scope.clone(),
             ended_at: Duration::ZERO,
             took: Duration::ZERO,
@@ -114,11 +114,12 @@ impl<'a> Round<'a> {
             topics_left_out: 0,
             brokers_left_out: self.skipped.len(),
             partitions_left_out: 0,
+            znodes: None,
         }
     }
 
     /// Adds the DescribeQuorum responses, once all have arrived.
-    pub(super) fn add_quorums(&mut self, observation: &mut Observation) {
+    pub(super) fn add_quorums(&mut self, observation: &mut TraceRound) {
         for responses in &mut observation.voices {
             if let Some(result) = self.quorum_results.remove(&responses.address) {
                 responses.quorum = result;

@@ -9,9 +9,10 @@ use serde::Serialize;
 use super::comparison::{self, ComparedPartition, PartitionVersion};
 use super::diagnosis::{Diagnosis, Finding, Outcome};
 use super::membership::{ClusterMembers, TracedNode};
-use super::observation::{AddressResponses, FailureKind, Observation, ProbeFailure, ProbeResult};
+use super::observation::{AddressResponses, FailureKind, ProbeFailure, ProbeResult, TraceRound};
 use super::rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
 use super::text::brokers;
+use super::zookeeper::ZooKeeperRow;
 use crate::clock::millis;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{ErrorCode, PartitionView, QuorumView};
@@ -62,16 +63,30 @@ pub struct ClusterSnapshot {
     pub partitions: Vec<PartitionRow>,
     /// The number of partitions omitted because of the limit.
     pub partitions_left_out: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub zookeeper: Option<ZooKeeperRow>,
 }
 
 impl ClusterSnapshot {
     /// Builds the rows for an observation.
     #[must_use]
-    pub fn of(observation: &Observation, diagnosis: &Diagnosis) -> Self {
+    pub fn of(observation: &TraceRound, diagnosis: &Diagnosis) -> Self {
         let members = ClusterMembers::of(observation);
         let table = PartitionTable::of(observation, &members);
         let node = |node: &TracedNode<'_>| node_row(node, observation, table.leads.get(&node.id).copied().unwrap_or(0), diagnosis);
-        let nodes = members.nodes().iter().map(node).collect();
+        let mut nodes: Vec<NodeRow> = members.nodes().iter().map(node).collect();
+        let mut controller_log_offset = observation.log.as_ref().ok().map(|log| log.offset);
+        let zookeeper = observation.zookeeper_row();
+        if zookeeper.is_some() {
+            // ZooKeeper has no log offset, no record of a controlled shutdown, and no epoch for a broker without a session.
+            controller_log_offset = None;
+            for node in &mut nodes {
+                node.stopping = None;
+                if node.fenced != Some(false) {
+                    node.broker_epoch = None;
+                }
+            }
+        }
         let (topics, partitions_seen, partitions_notable) = (table.topics, table.seen, table.notable);
         let (partitions, partitions_left_out) = table.rows();
         Self {
@@ -85,7 +100,7 @@ impl ClusterSnapshot {
             unknown: diagnosis.unknown.clone(),
             cluster_id: observation.views().find_map(|(_, view)| view.cluster_id.clone()),
             quorum: observation.quorum().map(quorum_row),
-            controller_log_offset: observation.log.as_ref().ok().map(|log| log.offset),
+            controller_log_offset,
             nodes,
             addresses: observation.voices.iter().filter(|responses| members.is_unadvertised(&responses.address)).map(address_row).collect(),
             controllers: observation.controllers.iter().map(|(address, result)| controller_row(address, result)).collect(),
@@ -95,6 +110,7 @@ impl ClusterSnapshot {
             partitions_notable,
             partitions,
             partitions_left_out,
+            zookeeper,
         }
     }
 }
@@ -111,7 +127,7 @@ struct PartitionTable {
 }
 
 impl PartitionTable {
-    fn of(observation: &Observation, members: &ClusterMembers<'_>) -> Self {
+    fn of(observation: &TraceRound, members: &ClusterMembers<'_>) -> Self {
         let mut table = Self::default();
         let mut last: Option<TopicName> = None;
         for compared in comparison::partitions(observation, members) {
@@ -167,7 +183,7 @@ fn quorum_row(quorum: &QuorumView) -> QuorumRow {
     }
 }
 
-fn node_row(node: &TracedNode<'_>, observation: &Observation, leads: usize, diagnosis: &Diagnosis) -> NodeRow {
+fn node_row(node: &TracedNode<'_>, observation: &TraceRound, leads: usize, diagnosis: &Diagnosis) -> NodeRow {
     let is_own = |responses: &&AddressResponses| node.sharing.is_empty() || responses.view.is_err();
     let responses = node.responses.filter(is_own);
     let view = responses.and_then(|responses| responses.view.as_ref().ok());
@@ -223,7 +239,7 @@ fn controller_row(address: &HostPort, result: &ProbeResult<QuorumView>) -> Contr
     ControllerRow { address: address.to_string(), active, why }
 }
 
-fn partition_row(compared: &ComparedPartition<'_>, observation: &Observation, is_marked: bool) -> PartitionRow {
+fn partition_row(compared: &ComparedPartition<'_>, observation: &TraceRound, is_marked: bool) -> PartitionRow {
     let eligible = observation.eligible(&compared.partition);
     let served = compared.newest().and_then(|view| observation.served(view.leader?, &compared.partition));
     let refused = served.and_then(Result::err);
@@ -241,7 +257,7 @@ fn partition_row(compared: &ComparedPartition<'_>, observation: &Observation, is
     }
 }
 
-fn logged_row(compared: &ComparedPartition<'_>, observation: &Observation) -> Option<LoggedRow> {
+fn logged_row(compared: &ComparedPartition<'_>, observation: &TraceRound) -> Option<LoggedRow> {
     let (topic_id, logged) = observation.logged(&compared.partition)?;
     Some(LoggedRow {
         topic_id,

@@ -11,11 +11,11 @@ use futures_util::future::join_all;
 use super::comparison;
 use super::log::MetadataLogReader;
 use super::membership::ClusterMembers;
-use super::observation::{Observation, Scope};
+use super::observation::{Scope, TraceRound};
 use super::requests::{Deadlines, TraceClient};
 use super::round::{ADDRESSES_MAX, Round};
 use super::shared_topics::SharedTopics;
-use super::zookeeper::{TraceRound, ZnodeReader, Znodes};
+use super::zookeeper::{ZnodeReader, Znodes};
 use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{InEpoch, PartitionView, Security};
@@ -68,11 +68,6 @@ impl Tracer {
     }
 
     /// Runs one round, which ends in time even if nodes do not respond.
-    pub async fn look(&mut self, within: Duration) -> Observation {
-        self.observe(within).await.observation
-    }
-
-    /// Runs one round, including the znodes.
     pub async fn observe(&mut self, within: Duration) -> TraceRound {
         let Self { client, bootstrap, controllers, security, known, topics, log, zookeeper } = self;
         let read_znodes = async |until| Some(zookeeper.as_ref()?.current(&client.clock, until).await);
@@ -110,7 +105,7 @@ impl Tracer {
         let room = ADDRESSES_MAX.saturating_sub(known.len());
         known.extend(round.queried.into_iter().take(room));
         let ended = client.clock.now();
-        let observation = Observation {
+        let mut observation = TraceRound {
             ended_at: client.clock.unix_time_of(ended),
             took: ended.since(began),
             controllers: controller_results,
@@ -122,12 +117,13 @@ impl Tracer {
             partitions_left_out,
             ..observation
         };
-        TraceRound::new(observation, znodes)
+        observation.add_znodes(znodes);
+        observation
     }
 }
 
 /// The partitions to query on each leader according to the newest versions, and the number skipped because of the limit.
-fn partitions_to_query(observation: &Observation) -> (BTreeMap<BrokerId, Vec<InEpoch>>, usize) {
+fn partitions_to_query(observation: &TraceRound) -> (BTreeMap<BrokerId, Vec<InEpoch>>, usize) {
     let mut by_leader: BTreeMap<BrokerId, Vec<InEpoch>> = BTreeMap::new();
     let mut skipped = 0;
     for compared in comparison::partitions(observation, &ClusterMembers::of(observation)) {
@@ -142,7 +138,7 @@ fn partitions_to_query(observation: &Observation) -> (BTreeMap<BrokerId, Vec<InE
 
 /// The topics whose eligible leader replicas are needed: the requested one, or those with a notable partition. Also returns the number
 /// skipped because of the limit.
-fn topics_needing_elr(observation: &Observation) -> (Vec<TopicName>, usize) {
+fn topics_needing_elr(observation: &TraceRound) -> (Vec<TopicName>, usize) {
     let members = ClusterMembers::of(observation);
     let notable = comparison::partitions(observation, &members)
         .filter(|compared| observation.scope.topic.is_some() || compared.is_notable(observation));

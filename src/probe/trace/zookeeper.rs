@@ -1,6 +1,4 @@
 //! A trace of a cluster in ZooKeeper mode: the znodes take the place of the metadata log.
-//!
-//! The public [`Observation`] and [`ClusterSnapshot`] cannot gain fields, so [`TraceRound`] and [`TraceReport`] wrap them with the ZooKeeper data.
 
 use std::sync::Arc;
 
@@ -9,11 +7,7 @@ use tokio::sync::watch;
 use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::changes::{Change, Subject, changes};
-use super::diagnose::diagnose_with;
-use super::diagnosis::Diagnosis;
-use super::observation::{ControllerLog, Observation, Scope};
-use super::snapshot::ClusterSnapshot;
+use super::observation::{ControllerLog, Scope, TraceRound};
 use crate::clock::{Clock, Moment};
 use crate::ids::BrokerId;
 use crate::kafka::zookeeper::{self, Ensemble, Metadata, ReadError};
@@ -21,7 +15,7 @@ use crate::kafka::zookeeper::{self, Ensemble, Metadata, ReadError};
 pub(super) type ZnodeResult = Result<Arc<Metadata>, ZnodeError>;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum ZnodeError {
+pub enum ZnodeError {
     #[error(transparent)]
     Read(#[from] ReadError),
     #[error("not fully read within the time limit")]
@@ -61,7 +55,7 @@ impl ZnodeReader {
 
 /// The znodes before and after the brokers were queried.
 #[derive(Clone, Debug)]
-pub(super) struct Znodes {
+pub struct Znodes {
     pub(super) ensemble: Ensemble,
     pub(super) before: Option<Arc<Metadata>>,
     pub(super) after: ZnodeResult,
@@ -71,20 +65,6 @@ impl Znodes {
     pub(super) fn controller(&self) -> Option<BrokerId> {
         self.after.as_ref().ok()?.controller()
     }
-}
-
-#[derive(Clone, Debug)]
-pub struct TraceRound {
-    pub observation: Observation,
-    znodes: Option<Znodes>,
-}
-
-#[derive(Clone, Debug, Serialize)]
-pub struct TraceReport {
-    #[serde(flatten)]
-    pub picture: ClusterSnapshot,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub zookeeper: Option<ZooKeeperRow>,
 }
 
 /// The field names are an interface (docs/reference/trace.md).
@@ -99,38 +79,30 @@ pub struct ZooKeeperRow {
 
 impl TraceRound {
     /// Uses the znodes as the metadata log, unless they describe another cluster or a former state of this one.
-    pub(super) fn new(mut observation: Observation, mut znodes: Option<Znodes>) -> Self {
+    pub(super) fn add_znodes(&mut self, mut znodes: Option<Znodes>) {
         if let Some(Znodes { before, after, .. }) = &mut znodes {
             let id = after.as_ref().ok().and_then(|metadata| metadata.cluster_id.clone());
-            let ids: Vec<&String> = observation.views().filter_map(|(_, view)| view.cluster_id.as_ref()).collect();
+            let ids: Vec<&String> = self.views().filter_map(|(_, view)| view.cluster_id.as_ref()).collect();
             if let Some(id) = id.filter(|id| !ids.is_empty() && !ids.contains(&id)) {
                 *after = Err(ZnodeError::OtherCluster(id));
-            } else if observation.quorum().is_some() {
+            } else if self.quorum().is_some() {
                 *after = Err(ZnodeError::KRaft);
             }
-            observation.log_before = before.as_ref().filter(|_| after.is_ok()).map(|metadata| Arc::new(metadata.image()));
+            self.log_before = before.as_ref().filter(|_| after.is_ok()).map(|metadata| Arc::new(metadata.image()));
             if let Ok(metadata) = after {
                 let controller = metadata.controller().unwrap_or(BrokerId(-1));
-                observation.log = Ok(ControllerLog { image: Arc::new(metadata.image()), offset: -1, controller, pending: 0 });
+                self.log = Ok(ControllerLog { image: Arc::new(metadata.image()), offset: -1, controller, pending: 0 });
             }
         }
-        Self { observation, znodes }
+        self.znodes = znodes;
     }
 
     /// The znodes, unless the brokers turned out to run in KRaft mode.
-    fn znodes(&self) -> Option<&Znodes> {
+    pub(super) fn znodes(&self) -> Option<&Znodes> {
         self.znodes.as_ref().filter(|znodes| !matches!(znodes.after, Err(ZnodeError::KRaft)))
     }
 
-    pub fn diagnose(&self) -> Diagnosis {
-        let mut diagnosis = diagnose_with(&self.observation, self.znodes());
-        if self.znodes.is_some() && self.znodes().is_none() {
-            diagnosis.unknown.push(format!("ZooKeeper ({})", ZnodeError::KRaft));
-        }
-        diagnosis
-    }
-
-    fn row(&self) -> Option<ZooKeeperRow> {
+    pub(super) fn zookeeper_row(&self) -> Option<ZooKeeperRow> {
         let znodes = self.znodes()?;
         Some(ZooKeeperRow {
             address: znodes.ensemble.to_string(),
@@ -138,26 +110,6 @@ impl TraceRound {
             controller_epoch: znodes.after.as_ref().ok().and_then(|metadata| metadata.controller_epoch).map(|epoch| epoch.0),
             why: znodes.after.as_ref().err().map(ToString::to_string),
         })
-    }
-
-    pub fn report(&self, diagnosis: &Diagnosis) -> TraceReport {
-        let mut snapshot = ClusterSnapshot::of(&self.observation, diagnosis);
-        let zookeeper = self.row();
-        if zookeeper.is_some() {
-            // ZooKeeper has no log offset, no record of a controlled shutdown, and no epoch for a broker without a session.
-            snapshot.controller_log_offset = None;
-            for node in &mut snapshot.nodes {
-                (node.stopping, node.broker_epoch) = (None, node.broker_epoch.filter(|_| node.fenced == Some(false)));
-            }
-        }
-        TraceReport { picture: snapshot, zookeeper }
-    }
-
-    pub fn changes(&self, diagnosis: &Diagnosis, (before, diagnosed): (&Self, &Diagnosis)) -> Vec<Change> {
-        let [was, is] = [before, self].map(|observation| observation.row().map(|row| row.controller_state()));
-        let text = was.zip(is).filter(|(was, is)| was != is).map(|(was, is)| format!("active controller {was} -> {is}"));
-        let controller = text.map(|text| Change { about: Subject::Quorum, shown_by: Vec::new(), text });
-        controller.into_iter().chain(changes((&before.observation, diagnosed), (&self.observation, diagnosis))).collect()
     }
 }
 

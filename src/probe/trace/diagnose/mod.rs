@@ -14,15 +14,16 @@ mod zookeeper;
 use super::comparison::{hidden_topics, topic_error};
 use super::diagnosis::{Cause, Diagnosis, Finding, Outcome};
 use super::membership::{ClusterMembers, TracedNode};
-use super::observation::{FailureKind, Observation};
+use super::observation::{FailureKind, TraceRound};
 use super::text::brokers;
+use super::zookeeper::ZnodeError;
 use super::zookeeper::Znodes;
 use crate::digits::counted;
 use crate::kafka::admin::{ErrorCode, QuorumView};
 use crate::ordering::Order;
 
 struct Case<'a> {
-    observation: &'a Observation,
+    observation: &'a TraceRound,
     members: ClusterMembers<'a>,
     quorum: Option<&'a QuorumView>,
     /// `None`: the cluster is taken to run in KRaft mode.
@@ -47,11 +48,8 @@ struct PartitionCounts {
 
 /// Diagnoses an observation.
 #[must_use]
-pub fn diagnose(observation: &Observation) -> Diagnosis {
-    diagnose_with(observation, None)
-}
-
-pub(super) fn diagnose_with(observation: &Observation, znodes: Option<&Znodes>) -> Diagnosis {
+pub fn diagnose(observation: &TraceRound) -> Diagnosis {
+    let znodes = observation.znodes();
     let case = Case { observation, members: ClusterMembers::of(observation), quorum: observation.quorum(), znodes };
     let mut findings = reachability::findings(&case);
     findings.extend(znodes.map_or_else(|| controller::findings(&case), |znodes| zookeeper::findings(&case, znodes)));
@@ -63,7 +61,11 @@ pub(super) fn diagnose_with(observation: &Observation, znodes: Option<&Znodes>) 
         findings.iter_mut().for_each(|finding| zookeeper::adapt(finding, znodes));
     }
     findings.order_by_key(|finding| finding.cause);
-    conclude(&case, findings, &counts)
+    let mut diagnosis = conclude(&case, findings, &counts);
+    if observation.znodes.is_some() && znodes.is_none() {
+        diagnosis.unknown.push(format!("ZooKeeper ({})", ZnodeError::KRaft));
+    }
+    diagnosis
 }
 
 fn conclude(case: &Case<'_>, findings: Vec<Finding>, counts: &PartitionCounts) -> Diagnosis {

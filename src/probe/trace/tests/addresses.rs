@@ -5,10 +5,10 @@ use super::{check, diagnosed};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::BrokerView;
 use crate::probe::trace::diagnosis::{Cause, Outcome};
-use crate::probe::trace::observation::Observation;
+use crate::probe::trace::observation::TraceRound;
 use crate::probe::trace::{ClusterSnapshot, Responder, diagnose};
 
-fn advertise(observation: &mut Observation, node: i32, listener: &HostPort) {
+fn advertise(observation: &mut TraceRound, node: i32, listener: &HostPort) {
     for responses in &mut observation.voices {
         let brokers = responses.view.as_mut().unwrap().brokers.iter_mut().chain(&mut responses.cluster.as_mut().unwrap().brokers);
         brokers.filter(|broker| broker.id == BrokerId(node)).for_each(|broker| broker.listener = listener.clone());
@@ -16,13 +16,13 @@ fn advertise(observation: &mut Observation, node: i32, listener: &HostPort) {
 }
 
 /// Broker 3 advertises the address of broker 1.
-fn share(observation: &mut Observation) {
+fn share(observation: &mut TraceRound) {
     observation.voices.pop();
     advertise(observation, 3, &address(1));
 }
 
 /// Broker 1 takes over the partition of broker 3.
-fn lead_nothing(observation: &mut Observation) {
+fn lead_nothing(observation: &mut TraceRound) {
     edit(observation, &[1, 2], 2, |p| p.leader = Some(BrokerId(1)));
     observation.served.remove(&BrokerId(3));
     observation.served.insert(BrokerId(1), Ok([0, 2].map(|index| (orders(index), Ok(90))).into()));

@@ -6,7 +6,7 @@ use crate::ids::BrokerId;
 use crate::kafka::admin::ErrorCode;
 use crate::probe::trace::diagnose;
 use crate::probe::trace::diagnosis::{Cause, NoLeader, Outcome};
-use crate::probe::trace::observation::{FailureKind, Observation, ProbeFailure, View};
+use crate::probe::trace::observation::{FailureKind, ProbeFailure, TraceRound, View};
 use crate::record::layer_events::Layer;
 
 #[test]
@@ -139,7 +139,7 @@ fn unreachable_and_foreign_addresses_are_diagnosed() {
 
 #[test]
 fn a_failed_query_makes_the_outcome_unknown() {
-    type Unknown = (&'static str, fn(&mut Observation), &'static str);
+    type Unknown = (&'static str, fn(&mut TraceRound), &'static str);
     let rows: [Unknown; 5] = [
         ("is not authorized", |s| no_quorum(s, &[1, 2, 3], FailureKind::Denied), "the metadata quorum (Denied)"),
         (

@@ -5,7 +5,7 @@ use super::{check, diagnosed};
 use crate::ids::HostPort;
 use crate::kafka::admin::ErrorCode;
 use crate::probe::trace::diagnosis::{Cause, Diagnosis};
-use crate::probe::trace::observation::{FailureKind, Observation};
+use crate::probe::trace::observation::{FailureKind, TraceRound};
 
 #[test]
 fn controllers_that_cannot_commit_are_diagnosed() {
@@ -101,7 +101,7 @@ fn one_broker_without_a_controller_does_not_prove_that_none_is_active() {
 
 #[test]
 fn several_inactive_controllers_are_conclusive_without_a_broker() {
-    let diagnosed = |not_active: u16, silent: u16, brokers: fn(&mut Observation)| {
+    let diagnosed = |not_active: u16, silent: u16, brokers: fn(&mut TraceRound)| {
         diagnosed(|s| {
             brokers(s);
             let why = |port| if port <= not_active { FailureKind::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER) } else { FailureKind::Silent };
@@ -109,7 +109,7 @@ fn several_inactive_controllers_are_conclusive_without_a_broker() {
         })
     };
     let causes = |diagnosis: Diagnosis| diagnosis.findings.into_iter().map(|finding| finding.cause).collect::<Vec<_>>();
-    let all_silent: fn(&mut Observation) = |s| time_out(s, &[1, 2, 3]);
+    let all_silent: fn(&mut TraceRound) = |s| time_out(s, &[1, 2, 3]);
     assert_eq!(causes(diagnosed(3, 0, all_silent)), [Cause::NobodyAnswers, Cause::NoActiveController]);
     assert_eq!(causes(diagnosed(1, 0, all_silent)), [Cause::NobodyAnswers], "another may be active");
     assert_eq!(causes(diagnosed(2, 1, all_silent)), [Cause::NobodyAnswers], "the silent one may be active");

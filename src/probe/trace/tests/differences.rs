@@ -2,17 +2,17 @@
 
 use super::fixture::*;
 use crate::ids::{BrokerId, LeaderEpoch};
-use crate::probe::trace::observation::{FailureKind, Observation};
+use crate::probe::trace::observation::{FailureKind, TraceRound};
 use crate::probe::trace::{Change, changes, diagnose};
 
 /// The change lines from a healthy cluster to this one, without the overall diagnosis.
-fn lines(inject: impl Fn(&mut Observation)) -> Vec<String> {
+fn lines(inject: impl Fn(&mut TraceRound)) -> Vec<String> {
     let (before, mut after) = (healthy(), healthy());
     inject(&mut after);
     between(&before, &after)
 }
 
-fn between(before: &Observation, after: &Observation) -> Vec<String> {
+fn between(before: &TraceRound, after: &TraceRound) -> Vec<String> {
     let found = changes((before, &diagnose(before)), (after, &diagnose(after)));
     let lines = found.iter().map(Change::line);
     lines.filter(|line| !line.starts_with("now: ")).collect()
@@ -20,7 +20,7 @@ fn between(before: &Observation, after: &Observation) -> Vec<String> {
 
 #[test]
 fn every_kind_of_change_has_its_line() {
-    type Row = (fn(&mut Observation), &'static [&'static str]);
+    type Row = (fn(&mut TraceRound), &'static [&'static str]);
     let rows: [Row; 9] = [
         (|_| {}, &[]),
         (

@@ -14,7 +14,7 @@ use crate::kafka::raft::image::Image;
 use crate::kafka::raft::record::{BrokerRegistration, MetadataRecord, PartitionRecord};
 use crate::kafka::raft::sample;
 use crate::probe::trace::observation::{
-    AddressResponses, ControllerLog, FailureKind, HighWatermarks, Observation, ProbeFailure, ProbeResult, View,
+    AddressResponses, ControllerLog, FailureKind, HighWatermarks, ProbeFailure, ProbeResult, TraceRound, View,
 };
 pub use crate::record::sample::layers::nodes as ids;
 
@@ -56,7 +56,7 @@ fn quorum() -> QuorumView {
     }
 }
 
-pub fn healthy() -> Observation {
+pub fn healthy() -> TraceRound {
     let orders_topic = Arc::new(topic("orders", [0, 1, 2].map(partition).to_vec()));
     let responses = |id| AddressResponses {
         address: address(id),
@@ -74,7 +74,7 @@ pub fn healthy() -> Observation {
         quorum: Ok(quorum()),
     };
     let served = |id| (BrokerId(id), Ok(HighWatermarks::from([(orders(id - 1), Ok(90))])));
-    Observation {
+    TraceRound {
         scope: super::super::Scope::default(),
         ended_at: Duration::from_secs(1_800_000_000),
         took: Duration::from_millis(80),
@@ -88,14 +88,15 @@ pub fn healthy() -> Observation {
         topics_left_out: 0,
         brokers_left_out: 0,
         partitions_left_out: 0,
+        znodes: None,
     }
 }
 
-fn responses(observation: &mut Observation, id: i32) -> &mut AddressResponses {
+fn responses(observation: &mut TraceRound, id: i32) -> &mut AddressResponses {
     observation.voices.iter_mut().find(|responses| responses.address == address(id)).unwrap()
 }
 
-pub fn time_out(observation: &mut Observation, nodes: &[i32]) {
+pub fn time_out(observation: &mut TraceRound, nodes: &[i32]) {
     for id in nodes {
         let responses = responses(observation, *id);
         responses.view = Err(failure(FailureKind::Silent));
@@ -107,19 +108,19 @@ pub fn time_out(observation: &mut Observation, nodes: &[i32]) {
     }
 }
 
-pub fn view_of(observation: &mut Observation, id: i32) -> &mut View {
+pub fn view_of(observation: &mut TraceRound, id: i32) -> &mut View {
     responses(observation, id).view.as_mut().unwrap()
 }
 
 /// Changes a partition of `orders` in these brokers' Metadata.
-pub fn edit(observation: &mut Observation, reported_by: &[i32], index: usize, change: impl Fn(&mut PartitionView)) {
+pub fn edit(observation: &mut TraceRound, reported_by: &[i32], index: usize, change: impl Fn(&mut PartitionView)) {
     for id in reported_by {
         change(&mut Arc::make_mut(&mut view_of(observation, *id).topics[0]).partitions[index]);
     }
 }
 
 /// These brokers report an earlier topic `orders`, with another ID and higher epochs.
-pub fn report_old_topic(observation: &mut Observation, reported_by: &[i32]) {
+pub fn report_old_topic(observation: &mut TraceRound, reported_by: &[i32]) {
     for id in reported_by {
         let old = Arc::make_mut(&mut view_of(observation, *id).topics[0]);
         old.id = Some(sample::topic_id(6));
@@ -128,7 +129,7 @@ pub fn report_old_topic(observation: &mut Observation, reported_by: &[i32]) {
 }
 
 /// Fences a node: these brokers no longer list it, and report it as fenced.
-pub fn fence(observation: &mut Observation, by: &[i32], node: i32) {
+pub fn fence(observation: &mut TraceRound, by: &[i32], node: i32) {
     for id in by {
         let responses = responses(observation, *id);
         responses.view.as_mut().unwrap().brokers.retain(|broker| broker.id != BrokerId(node));
@@ -138,14 +139,14 @@ pub fn fence(observation: &mut Observation, by: &[i32], node: i32) {
 }
 
 /// Node 3 is silent, has been fenced, and last fetched this long ago.
-pub fn lose_third(observation: &mut Observation, fetched_ms_ago: i64) {
+pub fn lose_third(observation: &mut TraceRound, fetched_ms_ago: i64) {
     time_out(observation, &[3]);
     fence(observation, &[1, 2], 3);
     last_fetch(observation, 3, fetched_ms_ago);
 }
 
 /// Fences a node as before Kafka 4.0, where brokers do not report fenced ones.
-pub fn unlist(observation: &mut Observation, by: &[i32], node: i32) {
+pub fn unlist(observation: &mut TraceRound, by: &[i32], node: i32) {
     for id in by {
         let responses = responses(observation, *id);
         responses.view.as_mut().unwrap().brokers.retain(|broker| broker.id != BrokerId(node));
@@ -156,11 +157,11 @@ pub fn unlist(observation: &mut Observation, by: &[i32], node: i32) {
     }
 }
 
-pub fn edit_quorum(observation: &mut Observation, change: impl Fn(&mut QuorumView)) {
+pub fn edit_quorum(observation: &mut TraceRound, change: impl Fn(&mut QuorumView)) {
     observation.voices.iter_mut().filter_map(|responses| responses.quorum.as_mut().ok()).for_each(change);
 }
 
-pub fn last_fetch(observation: &mut Observation, node: i32, ms_ago: i64) {
+pub fn last_fetch(observation: &mut TraceRound, node: i32, ms_ago: i64) {
     edit_quorum(observation, |quorum| {
         for voter in quorum.voters.iter_mut().filter(|voter| voter.id == BrokerId(node)) {
             (voter.last_fetch_ms, voter.last_caught_up_ms) = (Some(NOW_MS - ms_ago), Some(NOW_MS - ms_ago));
@@ -169,24 +170,24 @@ pub fn last_fetch(observation: &mut Observation, node: i32, ms_ago: i64) {
     });
 }
 
-pub fn no_quorum(observation: &mut Observation, nodes: &[i32], why: FailureKind) {
+pub fn no_quorum(observation: &mut TraceRound, nodes: &[i32], why: FailureKind) {
     for id in nodes {
         responses(observation, *id).quorum = Err(failure(why));
     }
 }
 
-pub fn reject(observation: &mut Observation, leader: i32, index: i32, code: i16) {
+pub fn reject(observation: &mut TraceRound, leader: i32, index: i32, code: i16) {
     let served: &mut ProbeResult<HighWatermarks> = observation.served.get_mut(&BrokerId(leader)).unwrap();
     served.as_mut().unwrap().insert(orders(index), Err(ErrorCode(code)));
 }
 
-pub fn eligible(observation: &mut Observation, index: i32, elr: &[i32]) {
+pub fn eligible(observation: &mut TraceRound, index: i32, elr: &[i32]) {
     let replicas = EligibleReplicas { elr: ids(elr), last_known: vec![] };
     observation.eligible = Ok(BTreeMap::from([(orders(index), replicas)]));
 }
 
 /// Limits the scope to one topic, for which brokers return `error` if it is given.
-pub fn scope_to(observation: &mut Observation, name: &str, error: Option<ErrorCode>) {
+pub fn scope_to(observation: &mut TraceRound, name: &str, error: Option<ErrorCode>) {
     observation.scope.topic = Some(name.into());
     let Some(code) = error else { return };
     for id in [1, 2, 3] {
@@ -194,7 +195,7 @@ pub fn scope_to(observation: &mut Observation, name: &str, error: Option<ErrorCo
     }
 }
 
-pub fn extra_bootstrap(observation: &mut Observation, view: ProbeResult<View>) {
+pub fn extra_bootstrap(observation: &mut TraceRound, view: ProbeResult<View>) {
     let address = HostPort::new("lb", 9092);
     let skipped = || failure(FailureKind::NotAsked);
     observation.bootstrap.push(address.clone());
@@ -203,18 +204,18 @@ pub fn extra_bootstrap(observation: &mut Observation, view: ProbeResult<View>) {
 
 /// Sets both readings of the metadata log to match the healthy cluster, with `change` applied to `orders/0`. Node 3 is fenced if no broker
 /// lists it.
-pub fn logged(observation: &mut Observation, change: impl Fn(&mut PartitionRecord)) {
+pub fn logged(observation: &mut TraceRound, change: impl Fn(&mut PartitionRecord)) {
     let image = image(observation, change);
     observation.log_before = Some(Arc::clone(&image));
     observation.log = Ok(ControllerLog { image, offset: 499, controller: BrokerId(1), pending: 0 });
 }
 
 /// Sets the metadata log as it was before the brokers were queried.
-pub fn logged_before(observation: &mut Observation, change: impl Fn(&mut PartitionRecord)) {
+pub fn logged_before(observation: &mut TraceRound, change: impl Fn(&mut PartitionRecord)) {
     observation.log_before = Some(image(observation, change));
 }
 
-fn image(observation: &Observation, change: impl Fn(&mut PartitionRecord)) -> Arc<Image> {
+fn image(observation: &TraceRound, change: impl Fn(&mut PartitionRecord)) -> Arc<Image> {
     let topic_id = TopicId(uuid::Uuid::from_u128(7));
     let is_listed = observation.views().any(|(_, view)| view.brokers.iter().any(|broker| broker.id == BrokerId(3)));
     let mut records = vec![MetadataRecord::Topic { name: "orders".into(), id: topic_id }];
@@ -234,7 +235,7 @@ fn image(observation: &Observation, change: impl Fn(&mut PartitionRecord)) -> Ar
     Arc::new(image)
 }
 
-pub fn logged_broker(observation: &mut Observation, id: i32, is_fenced: bool) {
+pub fn logged_broker(observation: &mut TraceRound, id: i32, is_fenced: bool) {
     let log = observation.log.as_mut().unwrap();
     Arc::make_mut(&mut log.image).replay(&MetadataRecord::RegisterBroker(registration(id, is_fenced))).unwrap();
 }

@@ -8,10 +8,10 @@ use crate::ids::BrokerId;
 use crate::kafka::admin::{BrokerView, ClusterView, ErrorCode, ReplicaView, TopicView};
 use crate::probe::trace::diagnosis::{Cause, Outcome};
 use crate::probe::trace::hidden;
-use crate::probe::trace::observation::{AddressResponses, FailureKind, Observation, ProbeFailure};
+use crate::probe::trace::observation::{AddressResponses, FailureKind, ProbeFailure, TraceRound};
 
 /// Broker 4 is registered, fenced and unreachable.
-pub(super) fn retire(observation: &mut Observation) {
+pub(super) fn retire(observation: &mut TraceRound) {
     for cluster in observation.voices.iter_mut().filter_map(|responses| responses.cluster.as_mut().ok()) {
         cluster.brokers.push(BrokerView { id: BrokerId(4), listener: address(4), rack: None, is_fenced: true });
     }
@@ -24,7 +24,7 @@ fn a_retired_broker_is_a_remark_unless_something_may_depend_on_it() {
     let diagnosis = diagnosed(retire);
     assert_eq!(diagnosis.outcome, Outcome::Healthy, "{diagnosis:#?}");
     assert!(diagnosis.sentence.ends_with("no replicas in the topics that this user may describe: broker 4."), "{diagnosis:#?}");
-    let dependencies: [fn(&mut Observation); 4] = [
+    let dependencies: [fn(&mut TraceRound); 4] = [
         |s| edit(s, &[1, 2, 3], 0, |p| p.replicas.push(BrokerId(4))),
         |s| edit_quorum(s, |quorum| quorum.voters.push(ReplicaView { last_fetch_ms: None, ..replica(4) })),
         |s| scope_to(s, "orders", None),
@@ -51,7 +51,7 @@ fn after_a_disk_replacement_the_latest_fetch_counts() {
         });
         assert_eq!(diagnosis.outcome, Outcome::Healthy, "{diagnosis:#?}");
     }
-    let lost_vote = |s: &mut Observation| {
+    let lost_vote = |s: &mut TraceRound| {
         last_fetch(s, 3, 60_000);
         edit_quorum(s, |quorum| quorum.observers.push(replica(3)));
     };
@@ -78,7 +78,7 @@ fn the_advice_depends_on_why_the_quorum_is_unknown() {
 }
 
 /// Brokers list no topics, and return `code` for those requested by name.
-pub(super) fn omit_topics(observation: &mut Observation, code: ErrorCode) {
+pub(super) fn omit_topics(observation: &mut TraceRound, code: ErrorCode) {
     let cluster = |topics| ClusterView { cluster_id: None, controller: None, brokers: vec![], topics };
     let mut view = cluster(vec![]);
     let suspects = hidden::suspects(&view, observation.log_before.as_deref());

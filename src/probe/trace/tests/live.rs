@@ -12,7 +12,7 @@ use crate::kafka::admin::Security;
 use crate::kafka::admin::fake::{FakeBroker, Shared, shared};
 use crate::kafka::raft::fake::{FakeController, FakeQuorum};
 use crate::probe::trace::diagnosis::Cause;
-use crate::probe::trace::observation::{FailureKind, Observation, Scope};
+use crate::probe::trace::observation::{FailureKind, Scope, TraceRound};
 use crate::probe::trace::{Outcome, Tracer, diagnose};
 
 const TIMEOUT: Duration = Duration::from_millis(900);
@@ -27,8 +27,8 @@ async fn cluster() -> (Shared, [FakeBroker; 3]) {
     (state, brokers)
 }
 
-async fn observe(bootstrap: Vec<HostPort>) -> Observation {
-    Tracer::new(bootstrap, vec![], Scope::default(), Security::plaintext(), Clock::real()).look(TIMEOUT).await
+async fn observe(bootstrap: Vec<HostPort>) -> TraceRound {
+    Tracer::new(bootstrap, vec![], Scope::default(), Security::plaintext(), Clock::real()).observe(TIMEOUT).await
 }
 
 #[tokio::test(start_paused = true)]
@@ -100,11 +100,11 @@ async fn a_missing_active_controller_is_reported() {
 async fn later_rounds_query_the_brokers_that_earlier_ones_discovered() {
     let (_state, [one, two, _three]) = cluster().await;
     let mut tracer = Tracer::new(vec![one.host_port()], vec![], Scope::default(), Security::plaintext(), Clock::real());
-    let first = tracer.look(TIMEOUT).await;
+    let first = tracer.observe(TIMEOUT).await;
     one.stop().await;
-    let second = tracer.look(TIMEOUT).await;
+    let second = tracer.observe(TIMEOUT).await;
     assert_eq!(second.views().count(), 2);
-    let topic_ptr = |observation: &Observation| {
+    let topic_ptr = |observation: &TraceRound| {
         let (_, view) = observation.views().find(|(address, _)| **address == two.host_port()).unwrap();
         std::sync::Arc::as_ptr(&view.topics[0])
     };
@@ -128,7 +128,7 @@ async fn a_commit_during_the_round_is_absent_from_the_earlier_image() {
     });
     let mut tracer =
         Tracer::new(vec![one.host_port()], vec![controller.address.clone()], Scope::default(), Security::plaintext(), Clock::real());
-    let observation = tracer.look(3 * TIMEOUT).await;
+    let observation = tracer.observe(3 * TIMEOUT).await;
     committing.await.unwrap();
     assert_eq!(observation.log_before.unwrap().topics().len(), 1);
     assert_eq!(observation.log.unwrap().image.topics().len(), 2);
@@ -139,5 +139,5 @@ async fn a_longer_time_limit_waits_for_a_slow_broker() {
     let (_state, [one, _two, _three]) = cluster().await;
     one.freeze_for(Duration::from_secs(6));
     let mut tracer = Tracer::new(vec![one.host_port()], vec![], Scope::default(), Security::plaintext(), Clock::real());
-    assert_eq!(tracer.look(Duration::from_secs(20)).await.views().count(), 3);
+    assert_eq!(tracer.observe(Duration::from_secs(20)).await.views().count(), 3);
 }

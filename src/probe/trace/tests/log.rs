@@ -5,11 +5,11 @@ use super::{check_first, diagnosed};
 use crate::ids::{BrokerId, PartitionIndex};
 use crate::kafka::admin::ErrorCode;
 use crate::probe::trace::diagnosis::{Cause, Outcome};
-use crate::probe::trace::observation::Observation;
+use crate::probe::trace::observation::TraceRound;
 
 #[test]
 fn replicas_that_a_reassignment_adds_are_not_missing() {
-    let adds_3 = |s: &mut Observation, offline: &[i32]| {
+    let adds_3 = |s: &mut TraceRound, offline: &[i32]| {
         edit(s, &[1, 2, 3], 0, |p| (p.isr, p.offline) = (ids(&[1, 2]), ids(offline)));
         logged(s, |p| (p.isr, p.adding) = (ids(&[1, 2]), ids(&[3])));
     };
@@ -31,7 +31,7 @@ fn replicas_that_a_reassignment_adds_are_not_missing() {
 
 #[test]
 fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
-    type Row = (&'static str, fn(&mut Observation), &'static str);
+    type Row = (&'static str, fn(&mut TraceRound), &'static str);
     let rows: [Row; 6] = [
         (
             "another leader",
@@ -81,8 +81,8 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
     }
     // Neither a different ISR order nor a log that is older than the brokers' view is a problem.
     for inject in [
-        |s: &mut Observation| logged(s, |p| p.isr = ids(&[3, 1, 2])),
-        |s: &mut Observation| logged(s, |p| (p.leader, p.leader_epoch) = (BrokerId(2), 3)),
+        |s: &mut TraceRound| logged(s, |p| p.isr = ids(&[3, 1, 2])),
+        |s: &mut TraceRound| logged(s, |p| (p.leader, p.leader_epoch) = (BrokerId(2), 3)),
     ] {
         assert_eq!(diagnosed(inject).outcome, Outcome::Healthy);
     }
@@ -91,9 +91,9 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
 #[test]
 fn brokers_are_not_behind_while_records_are_pending() {
     // Brokers may learn of a commit first, such as a new ISR in the same epoch or a deleted topic.
-    let shrunk = |s: &mut Observation| edit(s, &[1, 2, 3], 0, |p| p.isr = ids(&[1, 2]));
-    let gone = |s: &mut Observation| [1, 2, 3].into_iter().for_each(|id| view_of(s, id).topics.clear());
-    for change in [&shrunk as &dyn Fn(&mut Observation), &gone] {
+    let shrunk = |s: &mut TraceRound| edit(s, &[1, 2, 3], 0, |p| p.isr = ids(&[1, 2]));
+    let gone = |s: &mut TraceRound| [1, 2, 3].into_iter().for_each(|id| view_of(s, id).topics.clear());
+    for change in [&shrunk as &dyn Fn(&mut TraceRound), &gone] {
         let is_behind = |pending: usize| {
             let diagnosis = diagnosed(|s| {
                 logged(s, |_| {});
@@ -110,8 +110,8 @@ fn brokers_are_not_behind_while_records_are_pending() {
 fn brokers_are_not_behind_a_change_during_the_round() {
     // An election, and an ISR change within one epoch, whose order cannot be determined.
     for inject in [
-        |s: &mut Observation| logged(s, |p| (p.leader, p.leader_epoch, p.isr) = (BrokerId(2), 5, ids(&[2, 3]))),
-        |s: &mut Observation| logged(s, |p| p.isr = ids(&[1, 2])),
+        |s: &mut TraceRound| logged(s, |p| (p.leader, p.leader_epoch, p.isr) = (BrokerId(2), 5, ids(&[2, 3]))),
+        |s: &mut TraceRound| logged(s, |p| p.isr = ids(&[1, 2])),
     ] {
         let diagnosis = diagnosed(|s| {
             inject(s);
@@ -131,7 +131,7 @@ fn brokers_are_not_behind_a_change_during_the_round() {
 #[test]
 fn a_fenced_broker_without_replicas_is_known_from_the_metadata_log() {
     // Before Kafka 4.0, no broker reports it.
-    let spare = |s: &mut Observation| {
+    let spare = |s: &mut TraceRound| {
         unlist(s, &[1, 2, 3], 3);
         s.voices.pop();
         edit_quorum(s, |quorum| quorum.voters.retain(|voter| voter.id != BrokerId(3)));

@@ -13,14 +13,14 @@ mod remedies;
 pub mod zookeeper;
 
 use super::diagnosis::{Cause, Outcome};
-use super::observation::Observation;
+use super::observation::TraceRound;
 use super::{Diagnosis, diagnose};
 use fixture::{healthy, ids};
 
 /// A case: its name, the fault, and the expected cause, nodes and substring of the first finding.
-type Row = (&'static str, fn(&mut Observation), Cause, &'static [i32], &'static str);
+type Row = (&'static str, fn(&mut TraceRound), Cause, &'static [i32], &'static str);
 
-fn diagnosed(inject: impl Fn(&mut Observation)) -> Diagnosis {
+fn diagnosed(inject: impl Fn(&mut TraceRound)) -> Diagnosis {
     let mut observation = healthy();
     inject(&mut observation);
     diagnose(&observation)

@@ -5,7 +5,7 @@ use super::{check, check_first, diagnosed};
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 use crate::kafka::admin::ErrorCode;
 use crate::probe::trace::diagnosis::{Cause, NoLeader, Outcome};
-use crate::probe::trace::observation::Observation;
+use crate::probe::trace::observation::TraceRound;
 
 #[test]
 fn leaderless_partitions_are_diagnosed() {
@@ -78,7 +78,7 @@ fn leader_errors_are_diagnosed() {
 
 #[test]
 fn under_replicated_partitions_are_diagnosed() {
-    let out = |s: &mut Observation| (0..3).for_each(|index| edit(s, &[1, 2, 3], index, |p| p.isr = ids(&[1, 2])));
+    let out = |s: &mut TraceRound| (0..3).for_each(|index| edit(s, &[1, 2, 3], index, |p| p.isr = ids(&[1, 2])));
     let diagnosis = diagnosed(out);
     let finding = &diagnosis.findings[0];
     assert_eq!((finding.cause, &finding.nodes, finding.partition_count), (Cause::OutOfSync, &ids(&[3]), 3));
@@ -88,7 +88,7 @@ fn under_replicated_partitions_are_diagnosed() {
 
 #[test]
 fn brokers_that_disagree_are_diagnosed() {
-    type Row = (&'static str, fn(&mut Observation), &'static [i32], &'static str);
+    type Row = (&'static str, fn(&mut TraceRound), &'static [i32], &'static str);
     let rows: [Row; 6] = [
         (
             "one shows the leader before",

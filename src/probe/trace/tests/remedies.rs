@@ -6,9 +6,9 @@ use super::foreign::{omit_topics, retire};
 use crate::ids::BrokerId;
 use crate::kafka::admin::ErrorCode;
 use crate::probe::trace::diagnosis::{Cause, NoLeader};
-use crate::probe::trace::observation::{FailureKind, Observation};
+use crate::probe::trace::observation::{FailureKind, TraceRound};
 
-type Limit = (&'static str, fn(&mut Observation));
+type Limit = (&'static str, fn(&mut TraceRound));
 
 const PARTIAL_VIEWS: [Limit; 6] = [
     ("a topic filter", |s| scope_to(s, "orders", None)),
@@ -19,13 +19,13 @@ const PARTIAL_VIEWS: [Limit; 6] = [
     ("a silent broker", |s| time_out(s, &[2])),
 ];
 
-fn mentions(word: &str, inject: impl Fn(&mut Observation)) -> bool {
+fn mentions(word: &str, inject: impl Fn(&mut TraceRound)) -> bool {
     format!("{:?}", diagnosed(inject)).contains(word)
 }
 
 #[test]
 fn unregistering_needs_the_metadata_log_and_a_complete_view() {
-    let suggested = |limit: fn(&mut Observation)| {
+    let suggested = |limit: fn(&mut TraceRound)| {
         mentions("unregister", |s| {
             retire(s);
             logged(s, |_| {});
@@ -46,7 +46,7 @@ fn unregistering_needs_the_metadata_log_and_a_complete_view() {
 
 #[test]
 fn an_unclean_election_needs_the_elr_and_a_complete_view() {
-    let suggested = |limit: fn(&mut Observation)| {
+    let suggested = |limit: fn(&mut TraceRound)| {
         mentions("unclean", |s| {
             edit(s, &[1, 2, 3], 0, |p| (p.leader, p.isr, p.offline) = (None, ids(&[1]), ids(&[1])));
             eligible(s, 0, &[]);

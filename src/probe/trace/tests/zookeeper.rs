@@ -6,16 +6,18 @@ use super::fixture::{edit, healthy, ids, no_quorum, time_out, unlist};
 use crate::ids::{BrokerId, HostPort, LeaderEpoch};
 use crate::kafka::zookeeper::{Ensemble, Metadata, ReadError};
 use crate::probe::trace::diagnosis::{Cause, Outcome};
-use crate::probe::trace::observation::{FailureKind, Observation};
-use crate::probe::trace::zookeeper::{TraceRound, ZnodeError, Znodes};
+use crate::probe::trace::observation::{FailureKind, TraceRound};
+use crate::probe::trace::zookeeper::{ZnodeError, Znodes};
+use crate::probe::trace::{ClusterSnapshot, changes, diagnose};
 
-fn with_znodes(observation: Observation, reading: Result<Metadata, ReadError>) -> TraceRound {
+fn with_znodes(mut observation: TraceRound, reading: Result<Metadata, ReadError>) -> TraceRound {
     let after = reading.map(Arc::new).map_err(ZnodeError::Read);
     let ensemble = Ensemble { servers: vec![HostPort::new("zk", 2181)], chroot: "/kafka".to_owned() };
-    TraceRound::new(observation, Some(Znodes { ensemble, before: after.clone().ok(), after }))
+    observation.add_znodes(Some(Znodes { ensemble, before: after.clone().ok(), after }));
+    observation
 }
 
-pub fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut Observation)) -> TraceRound {
+pub fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut TraceRound)) -> TraceRound {
     let mut observation = healthy();
     no_quorum(&mut observation, &[1, 2, 3], FailureKind::Unsupported);
     for cluster in observation.voices.iter_mut().flat_map(|responses| &mut responses.cluster) {
@@ -28,20 +30,20 @@ pub fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut Observatio
 #[test]
 fn a_healthy_cluster_names_its_controller() {
     let observation = observed(Ok(Metadata::sample()), |_| {});
-    let diagnosis = observation.diagnose();
+    let diagnosis = diagnose(&observation);
     assert_eq!((diagnosis.outcome, &diagnosis.unknown[..]), (Outcome::Healthy, &[][..]), "{}", diagnosis.sentence);
     assert!(diagnosis.sentence.contains("controller 1 is active"), "{}", diagnosis.sentence);
-    let json = serde_json::to_value(observation.report(&diagnosis)).unwrap();
+    let json = serde_json::to_value(ClusterSnapshot::of(&observation, &diagnosis)).unwrap();
     assert_eq!(json["zookeeper"], serde_json::json!({ "address": "zk:2181/kafka", "controller": 1, "controller_epoch": 7, "why": null }));
     assert!(json["controller_log_offset"].is_null() && json["quorum"].is_null() && json["nodes"][1]["broker_epoch"] == 12, "{json}");
 }
 
 #[test]
 fn faults_are_named_without_kraft_advice() {
-    type Row = (Result<Metadata, ReadError>, fn(&mut Observation), Cause, &'static [i32], &'static str);
+    type Row = (Result<Metadata, ReadError>, fn(&mut TraceRound), Cause, &'static [i32], &'static str);
     let sample = Metadata::sample;
     let without_3 = || Ok(sample().delete("/brokers/ids/3").state(30, 2, (1, 5), &[1, 2, 3]));
-    let moved: fn(&mut Observation) = |observation| {
+    let moved: fn(&mut TraceRound) = |observation| {
         unlist(observation, &[1, 2], 3);
         edit(observation, &[1, 2], 2, |view| (view.leader, view.leader_epoch) = (Some(BrokerId(1)), Some(LeaderEpoch(5))));
     };
@@ -55,7 +57,7 @@ fn faults_are_named_without_kraft_advice() {
         (without_3(), moved, Cause::Fenced, &[3], "Broker 3 is running but not registered in ZooKeeper"),
     ];
     for (reading, inject, cause, nodes, expected) in rows {
-        let diagnosis = observed(reading, inject).diagnose();
+        let diagnosis = diagnose(&observed(reading, inject));
         let finding = diagnosis.findings.iter().find(|finding| finding.cause == cause).unwrap_or_else(|| panic!("{diagnosis:#?}"));
         assert!(finding.nodes == ids(nodes) && finding.sentence.contains(expected), "{finding:#?}");
         let text = format!("{diagnosis:#?}");
@@ -66,7 +68,7 @@ fn faults_are_named_without_kraft_advice() {
 #[test]
 fn unread_znodes_are_unknown() {
     for (error, advice) in [(ReadError::NoKafka, "chroot"), (ReadError::Unreachable("refused".to_owned()), "plaintext client port")] {
-        let diagnosis = observed(Err(error.clone()), |_| {}).diagnose();
+        let diagnosis = diagnose(&observed(Err(error.clone()), |_| {}));
         assert_eq!((diagnosis.outcome, diagnosis.unknown), (Outcome::Unknown, vec![format!("ZooKeeper at zk:2181/kafka ({error})")]));
         assert!(diagnosis.next.contains(advice), "{}", diagnosis.next);
     }
@@ -75,15 +77,15 @@ fn unread_znodes_are_unknown() {
 #[test]
 fn the_znodes_of_a_migrated_cluster_are_ignored() {
     let observation = with_znodes(healthy(), Ok(Metadata::sample().delete("/brokers/ids/1")));
-    let diagnosis = observation.diagnose();
+    let diagnosis = diagnose(&observation);
     assert_eq!(diagnosis.outcome, Outcome::Healthy);
     assert_eq!(diagnosis.unknown, ["ZooKeeper (not used, because the brokers run in KRaft mode)"]);
-    assert_eq!(observation.report(&diagnosis).zookeeper, None);
+    assert_eq!(ClusterSnapshot::of(&observation, &diagnosis).zookeeper, None);
 }
 
 #[test]
 fn a_watch_reports_a_new_controller() {
     let [before, after] = [Metadata::sample(), Metadata::sample().elect(30, 2, 8)].map(|metadata| observed(Ok(metadata), |_| {}));
-    let changes = after.changes(&after.diagnose(), (&before, &before.diagnose()));
+    let changes = changes((&before, &diagnose(&before)), (&after, &diagnose(&after)));
     assert_eq!(changes[0].line(), "active controller 1 in epoch 7 -> 2 in epoch 8");
 }
