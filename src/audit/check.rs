@@ -61,6 +61,8 @@ pub struct PartitionFindings {
     pub lost: Vec<LostRecords>,
     /// Number of lost records outside those ranges.
     pub lost_untold: u64,
+    /// `None` unless a consumer group or a transaction is audited against the partition.
+    pub(super) shape: Option<LogShape>,
 }
 
 impl PartitionCheck {
@@ -186,11 +188,11 @@ impl PartitionCheck {
     pub fn finish(mut self, end_offset: i64, index: &Index, lost_max: usize) -> PartitionFindings {
         self.count_gap(end_offset);
         self.summary.end_offset = self.next_offset;
-        if let Some(shape) = self.shape.take() {
+        let shape = self.shape.take().map(|shape| {
             let offsets = self.summary.log_start_offset.unsigned_abs()..self.next_offset.unsigned_abs();
             let epochs = self.summary.epochs.iter().map(|epoch| epoch.start_offset.unsigned_abs()).collect();
-            index.shapes().insert(self.partition.clone(), shape.finish(offsets, epochs));
-        }
+            shape.finish(offsets, epochs)
+        });
         let mut pairs = Vec::new();
         let mut lost = Vec::new();
         let mut lost_unlisted = 0;
@@ -222,7 +224,7 @@ impl PartitionCheck {
         }
         pairs.shrink_to_fit();
         pairs.order_by(|left, right| (&left.group, left.producer).cmp(&(&right.group, right.producer)));
-        PartitionFindings { partition: self.summary, pairs, lost, lost_untold: lost_unlisted }
+        PartitionFindings { partition: self.summary, pairs, lost, lost_untold: lost_unlisted, shape }
     }
 
     /// Finishes the audit of a partition that no longer exists.

@@ -1,5 +1,7 @@
 //! Converts audit results to events. No I/O.
 
+use std::collections::BTreeMap;
+
 use std::time::Duration;
 
 use super::consumed::Logs;
@@ -20,13 +22,15 @@ pub struct AuditContext {
 }
 
 /// Returns the events of an audit: each partition with its producers and lost records, then records without a partition, then the totals.
-pub fn of(reading: Reading, index: &Index, context: AuditContext) -> Vec<Event> {
-    events(reading, index, context).collect()
-}
-
-/// The same, created one at a time: there is an event for every producer and partition.
-pub fn events(reading: Reading, index: &Index, context: AuditContext) -> impl Iterator<Item = Event> + Send {
-    let mut claims = index.claims.events(&Logs { shapes: &index.shapes(), unread: &reading.unread });
+/// They are created one at a time, because there is one for every producer and partition.
+pub fn events(mut reading: Reading, index: &Index, context: AuditContext) -> impl Iterator<Item = Event> + Send {
+    let mut shapes = BTreeMap::new();
+    for (partition, findings) in &mut reading.read {
+        if let Some(shape) = findings.shape.take() {
+            shapes.insert(partition.clone(), shape);
+        }
+    }
+    let mut claims = index.claims.events(&Logs { shapes: &shapes, unread: &reading.unread });
     claims.extend(index.claims.apps.events(&reading.unread));
     let pairs = || index.producers().flat_map(|producer| producer.pairs.iter().map(move |pair| (producer, pair)));
     let ended = AuditEnded {

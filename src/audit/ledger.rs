@@ -9,7 +9,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::consumed::Claims;
-use super::consumed::shape::LogShape;
 use super::sequences::Sequences;
 use super::service::ServiceReports;
 use crate::ids::{PartitionIndex, ProducerIndex, TopicId, TopicName, TopicPartition};
@@ -204,15 +203,9 @@ pub struct Index {
     /// The offset before which the plan deleted each partition's records. By topic id, because a recreated topic reuses offsets.
     pub(super) deleted: BTreeMap<(TopicId, PartitionIndex), i64>,
     pub(super) claims: Claims,
-    /// Shapes of the partitions read so far. They are collected here because the public `PartitionFindings` cannot gain fields.
-    shapes: Mutex<BTreeMap<TopicPartition, LogShape>>,
 }
 
 impl Index {
-    pub(super) fn shapes(&self) -> MutexGuard<'_, BTreeMap<TopicPartition, LogShape>> {
-        self.shapes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn new(entries: impl Iterator<Item = ProducerEntry>) -> Self {
         let mut index = Self::default();
         for entry in entries {
