@@ -60,7 +60,10 @@ mod tests {
             interrupted.as_ref().is_some_and(|reason| reason.contains("outage.max > 5") && reason.contains("it was 5")),
             "{interrupted:?}"
         );
-        for event in [RunEvent::Stopped { cause: EndCause::AbortIf }.into_event(), Event::RunEnded { interrupted: Some("x".to_owned()) }] {
+        for event in [
+            RunEvent::Stopped { cause: EndCause::AbortIf }.into_event(),
+            Event::RunEnded { interrupted: Some("x".to_owned()), cause: EndCause::AbortIf },
+        ] {
             analysis.fold(&TimedEvent { time_us: 0, worker: 0, fact: event });
         }
         assert_eq!((analysis.finish().verdict, analysis.findings().reason_codes[0].name), (Verdict::Fail, "aborted"));

@@ -42,7 +42,7 @@ impl Growth {
     pub fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
         match &timed.fact {
             Event::StepRequested { step, .. } => {
-                self.begun |= steps.find(*step).is_some_and(|step| TopicGrowth::of(&step.subject).is_some());
+                self.begun |= steps.get(*step).is_some_and(|step| TopicGrowth::of(&step.subject).is_some());
             }
             Event::PartitionCount { group, producer, topic, to, reason, .. } if *to > 0 => {
                 let producers = self.views.entry((group.clone(), topic.to_string())).or_default();
@@ -69,7 +69,7 @@ impl Growth {
     /// Findings for each step that added partitions, by step and group (in the given order).
     pub fn findings(&self, steps: &StepLedger, groups: &[String]) -> Vec<GrowthFinding> {
         let mut findings = Vec::new();
-        for (step, change) in steps.declared().filter_map(|step| Some((step, TopicGrowth::of(&step.subject)?))) {
+        for (step, change) in steps.steps().filter_map(|step| Some((step, TopicGrowth::of(&step.subject)?))) {
             for group in groups {
                 if let Some(producers) = self.views.get(&(group.clone(), change.topic.clone())) {
                     findings.extend(finding(step, &change, group, producers));

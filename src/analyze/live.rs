@@ -8,14 +8,13 @@ use crate::analyze::outage::ABOVE_BASELINE_US;
 use crate::ids::{StepNumber, TopicName};
 pub use crate::record::apps::Progress;
 use crate::record::apps::{APP_ENGINE, AppEvent, owner_of};
-use crate::record::course::{Declarations, Effect};
+use crate::record::course::Effect;
 use crate::record::event::{Event, GroupSecond, TimedEvent, Totals};
 use crate::record::workers::WorkerEvent;
 
 /// Live metrics of all groups.
 #[derive(Clone, Debug, Default)]
 pub struct Live {
-    declarations: Declarations,
     groups: Vec<LiveGroup>,
     step: Option<LiveStep>,
 }
@@ -94,7 +93,6 @@ pub struct Recovered {
 impl Live {
     /// Applies an event, and returns a recovery if the event shows one.
     pub fn fold(&mut self, timed: &TimedEvent) -> Option<Recovered> {
-        let effect = self.declarations.effect(&timed.fact);
         match &timed.fact {
             Event::RunStarted(run) => {
                 let (apps, producers): (Vec<_>, Vec<_>) = run.groups.iter().partition(|group| group.engine == APP_ENGINE);
@@ -107,7 +105,7 @@ impl Live {
                 _ => {}
             },
             Event::PartitionFirstUsed { group, topic, .. } if self.is_beside_apps(owner_of(group)) => self.uses(group, topic),
-            Event::StepRequested { step, action, target, .. } if matches!(effect, Some(Effect::Fault(_) | Effect::AdminChange)) => {
+            Event::StepRequested { step, action, target, effect: Effect::Fault(_) | Effect::AdminChange, .. } => {
                 self.step = Some(LiveStep { step: *step, label: format!("{action} {target}"), requested_us: timed.time_us });
             }
             Event::Gap { group, first_due_us, first_ok_us: Some(ok_us), .. } if ok_us - first_due_us > ABOVE_BASELINE_US => {

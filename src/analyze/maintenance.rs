@@ -48,8 +48,6 @@ pub struct Detector {
     steps: u32,
     /// Steps must be in order of time, and after the baseline.
     last_us: i64,
-    /// The brokers whose next silence is a timeout.
-    timed_out: BTreeSet<BrokerId>,
     silent: BTreeMap<BrokerId, PendingSilence>,
     leaders: BTreeMap<(TopicName, PartitionIndex), (LeaderEpoch, Option<BrokerId>)>,
     /// Moves that may yet turn out to be the start of a shutdown, in order.
@@ -60,9 +58,6 @@ pub struct Detector {
 impl Detector {
     /// Applies an event, and returns the events of any steps that it confirms.
     pub fn fold(&mut self, TimedEvent { time_us, fact: event, .. }: &TimedEvent) -> Vec<TimedEvent> {
-        if let Some(RunEvent::BrokerTimedOut { node }) = RunEvent::of(event) {
-            self.timed_out.insert(*node);
-        }
         match event {
             Event::PhaseStarted { phase: Phase::Steps } => {
                 (self.is_watching, self.last_us) = (true, *time_us);
@@ -84,9 +79,9 @@ impl Detector {
     }
 
     fn observe(&mut self, node: BrokerId, not_before_us: Option<i64>, time_us: i64, shows: &BrokerReport) {
-        if let BrokerReport::Nothing { why } = shows {
+        if let BrokerReport::Nothing { why, is_timeout } = shows {
             let since_us = not_before_us.unwrap_or(time_us).max(time_us - REPORTED_WITHIN_US);
-            let (kind, due_us) = match self.timed_out.remove(&node) {
+            let (kind, due_us) = match is_timeout {
                 true => (Detected::Unresponsive, since_us + UNRESPONSIVE_AFTER_US),
                 false => (Detected::Down, time_us + DOWN_AFTER_US),
             };
@@ -145,7 +140,17 @@ impl Detector {
         let action = kind.name().to_owned();
         let events = [
             RunEvent::Step { step, effect: kind.effect(), subject: Subject::Cluster }.into_event(),
-            Event::StepRequested { step, parent: None, round: None, action, target, nodes, was_controller: None },
+            Event::StepRequested {
+                step,
+                parent: None,
+                round: None,
+                action,
+                target,
+                nodes,
+                was_controller: None,
+                effect: kind.effect(),
+                subject: Subject::Cluster,
+            },
             Event::StepObserved { step, detail: String::new() },
             Event::StepFinished { step, outcome: StepOutcome::Done, detail },
         ];
@@ -173,7 +178,9 @@ mod tests {
     fn detected(seen: &[(i64, Seen)]) -> Vec<String> {
         let shows = |node, shows| Event::BrokerShows { node: BrokerId(node), not_before_us: None, shows };
         let event = |seen| match seen {
-            RefusesConnection(node) | TimesOut(node) => shows(node, BrokerReport::Nothing { why: String::new() }),
+            RefusesConnection(node) | TimesOut(node) => {
+                shows(node, BrokerReport::Nothing { why: String::new(), is_timeout: matches!(seen, TimesOut(_)) })
+            }
             Responds(node) => shows(node, BrokerReport::Brokers { brokers: Vec::new() }),
             Leader(epoch, leader) => {
                 Sample { events: Vec::new() }.shows_partition(9, PartitionSpec(0, leader, epoch, &[]), 0).events.remove(0).fact
@@ -183,9 +190,6 @@ mod tests {
         events.extend([(10_000, Phase::Steps), (100_000, Phase::Drain)].map(|(ms, phase)| (ms, Event::PhaseStarted { phase })));
         events.extend((0..100).map(|second| (second * 1_000, Event::FactsLost { count: 0 })));
         for &(ms, seen) in seen {
-            if let TimesOut(node) = seen {
-                events.push((ms, RunEvent::BrokerTimedOut { node: BrokerId(node) }.into_event()));
-            }
             events.push((ms, event(seen)));
         }
         events.sort_by_key(|(ms, _)| *ms);

@@ -390,7 +390,7 @@ impl Analysis {
 
     fn deleted_topics(&self) -> BTreeMap<TopicName, u32> {
         let mut deleted = BTreeMap::new();
-        for topic in self.steps.declared().filter(|step| step.acknowledged_us.is_some()).filter_map(|step| step.subject.deleted_topic()) {
+        for topic in self.steps.steps().filter(|step| step.acknowledged_us.is_some()).filter_map(|step| step.subject.deleted_topic()) {
             *deleted.entry(topic.clone()).or_insert(0) += 1;
         }
         deleted

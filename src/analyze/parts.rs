@@ -66,7 +66,7 @@ impl RunParts {
             Event::PhaseStarted { phase: Phase::Drain | Phase::End } => _ = self.load_ended_us.get_or_insert(timed.time_us),
             Event::StepRequested { step, parent, .. } => {
                 self.steps.retain(|(_, known)| Some(*known) != *parent);
-                if steps.find(*step).is_none_or(|step| step.effect != Effect::Wait) {
+                if steps.get(*step).is_none_or(|step| step.effect != Effect::Wait) {
                     self.steps.push((timed.time_us, *step));
                 }
             }

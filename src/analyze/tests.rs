@@ -44,7 +44,7 @@ fn verdicts_and_their_first_reasons() {
     let refused = |stream: Sample| stream.at(15_000, Event::RelayRefused { connections: 2 });
     let hang = |stream: Sample| stream.gap(Pair("steady", 0, 0), 12_000, None);
     let unmet = |stream: Sample| stream.expect("records.ok", ">=", 1e9);
-    let stopped = |stream: Sample| stream.at(16_000, Event::RunEnded { interrupted: Some("SIGINT".to_owned()) });
+    let stopped = |stream: Sample| stream.at(16_000, Event::RunEnded { interrupted: Some("SIGINT".to_owned()), cause: Default::default() });
     let ended = |seen: &mut BrokerSecond| seen.state = Some("exited".to_owned());
     let out_of_files = |second, count, stream: Sample| stream.generator_second(second, |reported| reported.refused_connections = count);
     let damaged = |second: &mut ConsumerSecond| second.end_to_end = Some("none".to_owned());
@@ -126,7 +126,9 @@ fn verdicts_and_their_first_reasons() {
 fn an_open_outage_ends_with_the_load_however_long_the_audit_takes() {
     let longest_ms = |run_ended_ms: i64| {
         let stream = killed().gap(Pair("steady", 0, 0), 12_000, None).at(20_000, Event::PhaseStarted { phase: Phase::End });
-        findings(&stream.at(run_ended_ms, Event::RunEnded { interrupted: None })).steps[0].outages[0].outage_ms.map(|spread| spread.max)
+        findings(&stream.at(run_ended_ms, Event::RunEnded { interrupted: None, cause: Default::default() })).steps[0].outages[0]
+            .outage_ms
+            .map(|spread| spread.max)
     };
     assert_eq!([longest_ms(20_000), longest_ms(80_000)], [Some(8_000); 2]);
 }

@@ -39,7 +39,7 @@ impl Unplanned {
     pub fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
         match &timed.fact {
             Event::StepRequested { step, nodes, .. } => {
-                let effect = steps.find(*step).map(|step| step.effect.on_nodes());
+                let effect = steps.get(*step).map(|step| step.effect.on_nodes());
                 let Some(state @ (NodeEffect::Exited | NodeEffect::Paused | NodeEffect::Running)) = effect else { return };
                 for node in nodes {
                     let planned = self.planned.entry(*node).or_default();

@@ -6,7 +6,7 @@ use crate::clock::SECOND_US;
 use crate::ids::StepNumber;
 use crate::ordering::CollectTree;
 use crate::record::course::Effect;
-use crate::record::step::{DeclaredStep, StepLedger};
+use crate::record::step::{StepLedger, StepRecord};
 
 /// Every group has reported a second once this many later seconds have been seen. Its details can then be discarded, which keeps memory
 /// independent of the run's length.
@@ -51,9 +51,9 @@ impl StepWindow {
 }
 
 pub fn step_windows(steps: &StepLedger) -> Vec<StepWindow> {
-    let parents: BTreeSet<StepNumber> = steps.declared().filter_map(|step| step.parent).collect_tree();
+    let parents: BTreeSet<StepNumber> = steps.steps().filter_map(|step| step.parent).collect_tree();
     steps
-        .declared()
+        .steps()
         .filter(|step| disturbs(step) && !parents.contains(&step.step))
         .map(|step| StepWindow {
             step: step.step,
@@ -65,13 +65,13 @@ pub fn step_windows(steps: &StepLedger) -> Vec<StepWindow> {
         .collect()
 }
 
-fn disturbs(step: &DeclaredStep) -> bool {
+fn disturbs(step: &StepRecord) -> bool {
     step.effect != Effect::Wait
 }
 
-fn until(steps: &StepLedger, step: &DeclaredStep) -> i64 {
-    let next = steps.declared().find(|other| other.step > step.step && other.parent == step.parent && disturbs(other));
-    match (next, step.parent.and_then(|parent| steps.find(parent))) {
+fn until(steps: &StepLedger, step: &StepRecord) -> i64 {
+    let next = steps.steps().find(|other| other.step > step.step && other.parent == step.parent && disturbs(other));
+    match (next, step.parent.and_then(|parent| steps.get(parent))) {
         (Some(next), _) => next.requested_us,
         (None, Some(parent)) => until(steps, parent),
         (None, None) => i64::MAX,

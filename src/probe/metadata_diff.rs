@@ -79,7 +79,7 @@ mod tests {
             BrokerReport::Partition { topic, partition, leader, leader_epoch, .. } => {
                 format!("{topic}/{partition} {:?} in {:?}", leader.map(|leader| leader.0), leader_epoch.map(|epoch| epoch.0))
             }
-            BrokerReport::Nothing { why } => why,
+            BrokerReport::Nothing { why, .. } => why,
         };
         changes(before, now).into_iter().map(short).collect()
     }

@@ -173,7 +173,7 @@ impl ProbeState {
         if is_pending {
             self.events.emit(now, RunEvent::BrokerTimedOut { node }.into_event());
         }
-        self.emit_metadata(now, node, last_sent, BrokerReport::Nothing { why });
+        self.emit_metadata(now, node, last_sent, BrokerReport::Nothing { why, is_timeout: is_pending });
         state.snapshot.set_metadata(node, None);
         state.compare(now);
     }

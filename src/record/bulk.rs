@@ -59,7 +59,8 @@ mod tests {
     const ALL: usize = 5 * CAPACITY;
 
     async fn emit_many(events: EventSink) {
-        emit_all(&events, Moment(1), std::iter::repeat_with(|| Event::RunEnded { interrupted: None }).take(ALL)).await;
+        emit_all(&events, Moment(1), std::iter::repeat_with(|| Event::RunEnded { interrupted: None, cause: Default::default() }).take(ALL))
+            .await;
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,7 +1,6 @@
 //! The course of a run as typed values: what each step does and to what, and why the run ended early.
 //!
-//! The released events describe these in words and cannot gain fields, so each [`RunEvent`] precedes the event that it completes.
-//! Conclusions come from these values. `migrate` derives them for runs that were recorded without them.
+//! The stored format has some of them in a [`RunEvent`] before the event that they belong to. `join` puts them together when it is read.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +10,6 @@ use super::evidence::Evidence;
 use super::load_test::LoadEvent;
 use crate::ids::{BrokerId, StepNumber, TopicName, TopicPartition};
 use crate::masking::Masked;
-use crate::record::migrate;
 
 /// Typed details of the run, mostly of a later event. Read it through its serialised form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -150,7 +148,7 @@ pub struct Criteria {
     pub is_built_in_code: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EndCause {
     Signal,
@@ -158,14 +156,16 @@ pub enum EndCause {
     /// An application crashed before the end of the warm-up.
     AppStart,
     /// A workload or chaos itself failed, or the results could not be written.
+    #[default]
     Error,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Effect {
     Fault(NodeEffect),
     Repair(NodeEffect),
+    #[default]
     AdminChange,
     Wait,
     /// Only its parts have effects.
@@ -194,10 +194,11 @@ impl Effect {
 }
 
 /// What a step acts on. Where `group` is optional, `None` means all clients.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum Subject {
     /// The step's nodes, or else the cluster as a whole.
+    #[default]
     Cluster,
     /// The links from the step's first node to the others.
     NodeLinks,
@@ -295,26 +296,5 @@ impl Subject {
 
     pub fn deleted_topic(&self) -> Option<&TopicName> {
         if let Self::Topic { name, change: TopicChange::Delete | TopicChange::Recreate } = self { Some(name) } else { None }
-    }
-}
-
-/// Pairs each step's request with the event that declared it.
-#[derive(Clone, Debug, Default)]
-pub struct Declarations(Option<(StepNumber, Effect, Subject)>);
-
-impl Declarations {
-    /// Takes every event. For the request of a step, returns its effect and subject.
-    pub fn fold(&mut self, event: &Event) -> Option<(Effect, Subject)> {
-        if let Some(RunEvent::Step { step, effect, subject }) = RunEvent::of(event) {
-            self.0 = Some((*step, *effect, subject.clone()));
-        }
-        let Event::StepRequested { step, action, target, .. } = event else { return None };
-        let declared = self.0.take_if(|(declared, ..)| declared == step);
-        Some(declared.map_or_else(|| migrate::step(action, target), |(_, effect, subject)| (effect, subject)))
-    }
-
-    /// The same, for the effect alone.
-    pub fn effect(&mut self, event: &Event) -> Option<Effect> {
-        self.fold(event).map(|(effect, _)| effect)
     }
 }

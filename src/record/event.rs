@@ -13,6 +13,7 @@ pub use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartitio
 use crate::record::broker_second::BrokerSecond;
 pub use crate::record::consumers::{ConsumerInfo, ConsumerSecond};
 pub use crate::record::course::RunEnvelope;
+use crate::record::course::{Effect, EndCause, Subject};
 pub use crate::record::groups::GroupEnvelope;
 use crate::record::layer_events::{BrokerReport, ControllerImage, ControllerRecord, ProbeSecond};
 pub use crate::record::phase::Phase;
@@ -79,6 +80,11 @@ pub enum Event {
         nodes: Vec<BrokerId>,
         /// Whether the node was the active controller. `None` if unknown or not applicable.
         was_controller: Option<bool>,
+        /// Stored with the subject in the preceding `RunEvent::Step`.
+        #[serde(skip)]
+        effect: Effect,
+        #[serde(skip)]
+        subject: Subject,
     },
     /// The call to the container engine or the admin client returned.
     StepAcknowledged {
@@ -473,8 +479,11 @@ pub enum Event {
     },
     /// The load has ended, and every record has an outcome or has been abandoned.
     RunEnded {
-        /// The cause, if the run was interrupted.
+        /// Why the run ended early, if it did.
         interrupted: Option<String>,
+        /// The kind of that reason. Stored in the preceding `RunEvent::Stopped`.
+        #[serde(skip)]
+        cause: EndCause,
     },
     /// An observation of a worker process.
     Worker(Box<WorkerEnvelope>),

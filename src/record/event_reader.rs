@@ -9,6 +9,7 @@ use flate2::read::MultiGzDecoder;
 use crate::record::error::{RecordError, Result};
 use crate::record::event::TimedEvent;
 use crate::record::files::{EVENTS_GZIP, FACTS};
+use crate::record::join::PendingDetails;
 
 /// The decompressed text of a run's events.
 #[derive(Debug)]
@@ -41,6 +42,7 @@ pub struct EventReader {
     lines: BufReader<EventText>,
     line: usize,
     cut: bool,
+    details: PendingDetails,
 }
 
 impl EventReader {
@@ -51,7 +53,7 @@ impl EventReader {
     pub fn open(folder: &Path) -> Result<Self> {
         super::format::check_run(folder)?;
         let (path, lines) = open_events(folder)?;
-        Ok(Self { path, lines, line: 0, cut: false })
+        Ok(Self { path, lines, line: 0, cut: false, details: PendingDetails::default() })
     }
 
     /// Whether the last line was incomplete. Valid once all events have been read.
@@ -73,8 +75,11 @@ impl EventReader {
             Err(error) => return Err(RecordError::io("read", &self.path)(error)),
         }
         self.line += 1;
-        match serde_json::from_slice(&text) {
-            Ok(event) => Ok(Some(event)),
+        match serde_json::from_slice::<TimedEvent>(&text) {
+            Ok(mut timed) => {
+                self.details.complete(&mut timed.fact);
+                Ok(Some(timed))
+            }
             Err(_) if text.last() != Some(&b'\n') => {
                 self.cut = true;
                 Ok(None)

@@ -187,6 +187,9 @@ pub enum BrokerReport {
     Nothing {
         /// A description of the failure.
         why: String,
+        /// It neither responded nor closed the connection. Stored as a preceding `RunEvent::BrokerTimedOut`.
+        #[serde(skip)]
+        is_timeout: bool,
     },
     /// The brokers that it lists to clients, which excludes fenced ones.
     Brokers {

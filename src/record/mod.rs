@@ -27,6 +27,7 @@ pub mod folder;
 pub mod format;
 pub mod groups;
 pub mod histogram;
+mod join;
 pub mod layer_events;
 pub mod load_test;
 pub mod migrate;

@@ -1,12 +1,11 @@
 //! Reconstructs steps from their events: one row per executed step.
 
 use std::collections::BTreeMap;
-use std::ops::Deref;
 
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{BrokerId, StepNumber};
-use crate::record::course::{Declarations, Effect, Subject};
+use crate::record::course::{Effect, Subject};
 use crate::record::event::{Event, TimedEvent};
 
 /// How a step ended.
@@ -38,6 +37,8 @@ pub struct StepRecord {
     pub action: String,
     /// The target as written in the plan.
     pub target: String,
+    pub effect: Effect,
+    pub subject: Subject,
     /// The nodes that the target resolved to.
     pub nodes: Vec<BrokerId>,
     /// Whether the node was the active controller, if that could be queried.
@@ -54,40 +55,24 @@ pub struct StepRecord {
     pub detail: String,
 }
 
-#[derive(Clone, Debug)]
-pub struct DeclaredStep {
-    pub record: StepRecord,
-    pub effect: Effect,
-    pub subject: Subject,
-}
-
-impl Deref for DeclaredStep {
-    type Target = StepRecord;
-
-    fn deref(&self) -> &StepRecord {
-        &self.record
-    }
-}
-
 /// All steps of a run, by number.
 #[derive(Clone, Debug, Default)]
 pub struct StepLedger {
-    steps: BTreeMap<StepNumber, DeclaredStep>,
-    declarations: Declarations,
+    steps: BTreeMap<StepNumber, StepRecord>,
 }
 
 impl StepLedger {
     /// Applies an event and returns whether it concerned a step.
     pub fn fold(&mut self, timed: &TimedEvent) -> bool {
-        if let Some((effect, subject)) = self.declarations.fold(&timed.fact)
-            && let Event::StepRequested { step, parent, round, action, target, nodes, was_controller } = &timed.fact
-        {
+        if let Event::StepRequested { step, parent, round, action, target, nodes, was_controller, effect, subject } = &timed.fact {
             let record = StepRecord {
                 step: *step,
                 parent: *parent,
                 round: *round,
                 action: action.clone(),
                 target: target.clone(),
+                effect: *effect,
+                subject: subject.clone(),
                 nodes: nodes.clone(),
                 was_controller: *was_controller,
                 requested_us: timed.time_us,
@@ -96,7 +81,7 @@ impl StepLedger {
                 outcome: None,
                 detail: String::new(),
             };
-            self.steps.insert(*step, DeclaredStep { record, effect, subject });
+            self.steps.insert(*step, record);
             return true;
         }
         match &timed.fact {
@@ -116,21 +101,13 @@ impl StepLedger {
 
     /// All steps in the order in which they started.
     pub fn steps(&self) -> impl Iterator<Item = &StepRecord> + Clone {
-        self.declared().map(|step| &step.record)
-    }
-
-    pub fn declared(&self) -> impl Iterator<Item = &DeclaredStep> + Clone {
         self.steps.values()
-    }
-
-    pub fn find(&self, step: StepNumber) -> Option<&DeclaredStep> {
-        self.steps.get(&step)
     }
 
     /// The step with this number.
     #[must_use]
     pub fn get(&self, step: StepNumber) -> Option<&StepRecord> {
-        self.find(step).map(|step| &step.record)
+        self.steps.get(&step)
     }
 
     /// Whether there was no step at all.
@@ -142,7 +119,7 @@ impl StepLedger {
     /// Ignores the event if the step's `StepRequested` event was lost.
     fn change(&mut self, step: StepNumber, change: impl FnOnce(&mut StepRecord)) {
         if let Some(row) = self.steps.get_mut(&step) {
-            change(&mut row.record);
+            change(row);
         }
     }
 }

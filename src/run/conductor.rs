@@ -460,7 +460,7 @@ impl Run<'_> {
         if let Some(cause) = cause {
             events.emit(now, RunEvent::Stopped { cause }.into_event());
         }
-        events.emit(now, Event::RunEnded { interrupted });
+        events.emit(now, Event::RunEnded { interrupted, cause: cause.unwrap_or_default() });
     }
 
     /// The end of a run that was stopped before its load began.

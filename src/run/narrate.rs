@@ -143,7 +143,18 @@ mod tests {
 
     fn request(step: u32, action: &str, target: &str, node: i32, was_controller: Option<bool>) -> Event {
         let (step, nodes) = (StepNumber(step), vec![BrokerId(node)]);
-        Event::StepRequested { step, parent: None, round: None, action: action.into(), target: target.into(), nodes, was_controller }
+        let (effect, subject) = crate::record::migrate::step(action, target);
+        Event::StepRequested {
+            step,
+            parent: None,
+            round: None,
+            action: action.into(),
+            target: target.into(),
+            nodes,
+            was_controller,
+            effect,
+            subject,
+        }
     }
 
     fn kill(step: u32, target: &str, node: i32, was_controller: bool) -> Event {

@@ -54,6 +54,8 @@ impl StepObserver for StepRecorder {
             target: format!("{} {}", operation.target, operation.details).trim().to_owned(),
             nodes: nodes.into_iter().map(|node| node.id).collect(),
             was_controller,
+            effect,
+            subject: operation.subject.clone(),
         };
         // The lock keeps another step's declaration from coming between the two events.
         let mut open = self.open();

@@ -140,7 +140,7 @@ impl Elections {
 
 /// The last step, other than a wait, requested by `at_us`.
 fn last_step(steps: &StepLedger, at_us: i64) -> Option<u32> {
-    let before = steps.declared().filter(|step| step.requested_us <= at_us && step.effect != Effect::Wait);
+    let before = steps.steps().filter(|step| step.requested_us <= at_us && step.effect != Effect::Wait);
     before.last().map(|step| step.step).map(|StepNumber(number)| number)
 }
 

@@ -35,7 +35,7 @@ use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
 use crate::record::groups::{Anomaly, GroupEvent, Pause, ProcessState, TransactionCounts};
 use crate::record::layer_events::Layer;
-use crate::record::step::DeclaredStep;
+use crate::record::step::StepRecord;
 
 /// With a fast baseline, the record or transaction that a fault delays can be this much older than the fault.
 const IN_FLIGHT_US: i64 = 500_000;
@@ -80,7 +80,7 @@ impl Analysis {
         let of_spec = |spec: &GroupSpec, app: Option<&App>| {
             let timeline = self.groups.timelines.get(&spec.name)?;
             let windows = step_windows(&self.steps);
-            let steps = windows.iter().filter_map(|window| self.steps.find(window.step));
+            let steps = windows.iter().filter_map(|window| self.steps.get(window.step));
             let steps = steps.filter(|step| self.concerns(step, spec)).collect();
             let builder = GroupBuilder {
                 analysis: self,
@@ -107,7 +107,7 @@ impl Analysis {
     }
 
     /// A step on a topic concerns the groups that use it, and a step on other clients the groups whose input they write.
-    fn concerns(&self, step: &DeclaredStep, spec: &GroupSpec) -> bool {
+    fn concerns(&self, step: &StepRecord, spec: &GroupSpec) -> bool {
         if let Some(name) = step.subject.topic().map(TopicName::as_str).or(step.subject.guarded_topic()) {
             return spec.topics.iter().chain(&spec.output).any(|topic| topic.as_str() == name);
         }
@@ -130,7 +130,7 @@ struct GroupBuilder<'a> {
     timeline: &'a Timeline,
     windows: &'a [StepWindow],
     /// The steps that concern the group, in order.
-    steps: Vec<&'a DeclaredStep>,
+    steps: Vec<&'a StepRecord>,
     baseline_us: i64,
     evidence: ClientEvidence,
 }
@@ -222,7 +222,7 @@ impl GroupBuilder<'_> {
     }
 
     fn source(&self, CauseOrigin { at_us, member }: CauseOrigin) -> Source {
-        let names = |step: &DeclaredStep, member: u32| {
+        let names = |step: &StepRecord, member: u32| {
             step.subject.members().is_some_and(|(group, named)| group == self.spec.name && named.is_none_or(|named| named == member))
         };
         let earlier = &self.steps[..self.steps.partition_point(|step| step.requested_us <= at_us)];
@@ -236,7 +236,7 @@ impl GroupBuilder<'_> {
 
     /// A transaction that outlasts its planned duration was abandoned by the writer that was killed or paused while it was open.
     fn abandonment(&self, during: &Range<i64>) -> Option<CauseOrigin> {
-        let interrupts = |step: &DeclaredStep| {
+        let interrupts = |step: &StepRecord| {
             let (writer, _) =
                 step.subject.members().filter(|(name, _)| *name != self.spec.name && matches!(step.effect, Effect::Fault(_)))?;
             let due_us = during.start + self.analysis.settings.consumer_group(writer)?.transaction?.duration.as_micros() as i64 + SECOND_US;

@@ -20,7 +20,7 @@ use crate::ordering::Order;
 use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::course::Subject;
 use crate::record::files::millis;
-use crate::record::step::DeclaredStep;
+use crate::record::step::StepRecord;
 
 /// A step, or a broker's return to the cluster, can cause stalls for this long.
 const SETTLES_US: i64 = 20 * SECOND_US;
@@ -221,7 +221,7 @@ impl Attribution {
     }
 
     /// The latest matching episode that can still have effects at the segment's start.
-    fn latest(&self, segment: &OutageSegment, predicate: impl Fn(&DeclaredStep) -> bool) -> Option<usize> {
+    fn latest(&self, segment: &OutageSegment, predicate: impl Fn(&StepRecord) -> bool) -> Option<usize> {
         let is_recent =
             |at: usize| segment.from_us <= self.unsettled_until_us[at] && self.episodes[at].start_us() <= segment.from_us + IN_FLIGHT_US;
         (0..self.episodes.len()).rfind(|at| is_recent(*at) && predicate(&self.episodes[*at].first))

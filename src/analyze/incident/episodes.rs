@@ -7,20 +7,20 @@ use crate::ids::BrokerId;
 use crate::record::course::{Effect, NodeEffect, Subject};
 use crate::record::detected::Detected;
 use crate::record::event::RunStarted;
-use crate::record::step::{DeclaredStep, StepLedger, StepRecord};
+use crate::record::step::{StepLedger, StepRecord};
 
 /// Node faults of one kind that follow each other within this time are one fault.
 const SIMULTANEOUS_US: i64 = SECOND_US;
 
 #[derive(Clone, Debug)]
 pub struct Episode {
-    pub(super) first: DeclaredStep,
+    pub(super) first: StepRecord,
     /// Positions among the step windows, in order.
     pub(super) windows: Vec<usize>,
     pub(super) nodes: Vec<BrokerId>,
     /// When the last repair, or the change itself, was complete. `None`: never.
     pub(super) end_us: Option<i64>,
-    unrepaired: Vec<DeclaredStep>,
+    unrepaired: Vec<StepRecord>,
 }
 
 impl Episode {
@@ -40,7 +40,7 @@ impl Episode {
 
     /// `kill broker 1`, `link 2 -> 1 black-hole`, `broker 2 restart at 10:02:17 UTC`.
     pub(super) fn name(&self, layers: &Layers, run: Option<&RunStarted>) -> String {
-        let StepRecord { action, target, .. } = &self.first.record;
+        let StepRecord { action, target, .. } = &self.first;
         let nodes: Vec<String> = self.nodes.iter().map(ToString::to_string).collect();
         let plural = if nodes.len() > 1 { "s" } else { "" };
         let nodes = nodes.join(", ");
@@ -63,17 +63,16 @@ impl Episode {
     }
 
     /// Whether a step is a further part of the same fault or change.
-    fn continues_with(&self, step: &DeclaredStep, steps: &StepLedger) -> bool {
-        let parent = step.parent.filter(|_| step.parent == self.first.parent).and_then(|parent| steps.find(parent));
-        let is_simultaneous =
-            |fault: &DeclaredStep| fault.action == step.action && step.requested_us - fault.requested_us <= SIMULTANEOUS_US;
+    fn continues_with(&self, step: &StepRecord, steps: &StepLedger) -> bool {
+        let parent = step.parent.filter(|_| step.parent == self.first.parent).and_then(|parent| steps.get(parent));
+        let is_simultaneous = |fault: &StepRecord| fault.action == step.action && step.requested_us - fault.requested_us <= SIMULTANEOUS_US;
         parent.is_some_and(|parent| parent.effect != Effect::Group)
             || (!self.is_degradation()
                 && step.subject.members() == self.first.subject.members()
                 && self.unrepaired.first().is_some_and(is_simultaneous))
     }
 
-    fn add(&mut self, window: usize, step: &DeclaredStep) {
+    fn add(&mut self, window: usize, step: &StepRecord) {
         self.windows.push(window);
         if matches!(step.effect, Effect::Fault(_)) {
             self.unrepaired.push(step.clone());
@@ -85,7 +84,7 @@ impl Episode {
 /// The episodes of a run, in order. A repair without a fault is an episode of its own.
 pub(super) fn of(steps: &StepLedger, windows: &[StepWindow]) -> Vec<Episode> {
     let mut episodes: Vec<Episode> = Vec::new();
-    for (at, step) in windows.iter().enumerate().filter_map(|(at, window)| Some((at, steps.find(window.step)?))) {
+    for (at, step) in windows.iter().enumerate().filter_map(|(at, window)| Some((at, steps.get(window.step)?))) {
         let mut has_repaired = false;
         for episode in episodes.iter_mut().filter(|episode| episode.unrepaired.iter().any(|fault| repairs(step, fault))) {
             episode.unrepaired.retain(|fault| !repairs(step, fault));
@@ -104,9 +103,9 @@ pub(super) fn of(steps: &StepLedger, windows: &[StepWindow]) -> Vec<Episode> {
     episodes
 }
 
-fn repairs(step: &DeclaredStep, fault: &DeclaredStep) -> bool {
+fn repairs(step: &StepRecord, fault: &StepRecord) -> bool {
     let (Effect::Repair(restored), Effect::Fault(broken)) = (step.effect, fault.effect) else { return false };
-    let covers = |one: &DeclaredStep, other: &DeclaredStep| other.nodes.iter().all(|node| one.nodes.contains(node));
+    let covers = |one: &StepRecord, other: &StepRecord| other.nodes.iter().all(|node| one.nodes.contains(node));
     let fits = match (restored, broken) {
         (NodeEffect::Running, NodeEffect::Exited | NodeEffect::Paused) | (NodeEffect::Connected, NodeEffect::Disconnected) => true,
         (NodeEffect::Unchanged, NodeEffect::Unchanged) => step.action == fault.action,

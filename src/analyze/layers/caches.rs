@@ -157,7 +157,7 @@ impl BrokerCaches {
 
     fn record_silence(&mut self, broker: BrokerId, time_us: i64, shows: &BrokerReport) {
         let why = match shows {
-            BrokerReport::Nothing { why } => Some(why.clone()),
+            BrokerReport::Nothing { why, .. } => Some(why.clone()),
             _ => None,
         };
         let silence = self.silence.entry(broker).or_default();
@@ -278,7 +278,7 @@ mod tests {
 
     #[test]
     fn a_broker_is_silent_until_it_responds_again() {
-        let silent = |stream: Sample| stream.shows(2, BrokerReport::Nothing { why: "timed out".to_owned() }, 9_100);
+        let silent = |stream: Sample| stream.shows(2, BrokerReport::Nothing { why: "timed out".to_owned(), is_timeout: false }, 9_100);
         let (caches, _) = folded(&silent(moved()));
         assert_eq!(caches.silent(BrokerId(2), i64::MAX), Some((9_100_000, "timed out")));
         let (caches, _) = folded(&silent(moved()).shows_partition(2, Partition(0, 3, 5, &[1, 3]), 9_900));

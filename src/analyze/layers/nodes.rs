@@ -32,7 +32,7 @@ impl NodeStates {
     pub fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
         match &timed.fact {
             Event::StepRequested { step, nodes, .. } => {
-                let is_up = match steps.find(*step).map_or(NodeEffect::Unchanged, |step| step.effect.on_nodes()) {
+                let is_up = match steps.get(*step).map_or(NodeEffect::Unchanged, |step| step.effect.on_nodes()) {
                     NodeEffect::Exited | NodeEffect::Paused | NodeEffect::Disconnected => false,
                     NodeEffect::Running | NodeEffect::Connected => true,
                     NodeEffect::Unchanged => return,

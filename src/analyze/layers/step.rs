@@ -60,7 +60,7 @@ pub fn steps<'a>(analysis: &'a Analysis, explainer: &'a OutageExplainer<'a>) -> 
         let mut waits_of: BTreeMap<PartitionKey, Vec<Wait>> = BTreeMap::new();
         waits.iter().for_each(|wait| waits_of.entry(wait.partition).or_default().push(*wait));
         Some(LayerStep {
-            record: analysis.steps.find(window.step).filter(|step| step.subject.members().is_none())?,
+            record: analysis.steps.get(window.step).filter(|step| step.subject.members().is_none())?,
             began_us: window.requested_us,
             until_us: window.until_us,
             end_us: analysis.end_us(),

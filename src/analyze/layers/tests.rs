@@ -2,6 +2,7 @@
 
 use super::results::{Bottleneck, LayerFinding};
 use crate::analyze::tests::findings;
+use crate::record::course::{Effect, NodeEffect};
 use crate::record::event::Event;
 use crate::record::layer_events::{BrokerReport, ControllerChange, Layer};
 use crate::record::sample::layers::{PartitionSpec, fenced, registered, stopping, succeeded, unfenced};
@@ -250,7 +251,8 @@ fn a_client_that_waited_for_its_only_bootstrap_address_is_not_said_to_lack_a_ref
 fn a_client_that_waits_for_a_paused_leader_has_stale_metadata() {
     let mut stream = propagated(detected_kill(), &[1, 3], 19_012);
     for timed in &mut stream.events {
-        if let Event::StepRequested { action, .. } = &mut timed.fact {
+        if let Event::StepRequested { action, effect, .. } = &mut timed.fact {
+            *effect = Effect::Fault(NodeEffect::Paused);
             *action = "pause".to_owned();
         }
     }

@@ -7,7 +7,6 @@ use serde::Serialize;
 use crate::clock::SECOND_US;
 use crate::digits::seconds;
 use crate::ids::BrokerId;
-use crate::record::course::RunEvent;
 use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
 use crate::record::layer_events::BrokerReport;
@@ -34,8 +33,6 @@ impl LostBroker {
 pub(super) struct LostBrokers {
     /// What each broker has listed last.
     listed: BTreeMap<BrokerId, Vec<BrokerId>>,
-    /// A busy broker can be slow to respond, so a timeout alone is no failure.
-    timed_out: BTreeSet<BrokerId>,
     refusing_since_us: BTreeMap<BrokerId, i64>,
     found: BTreeMap<BrokerId, LostBroker>,
     /// The nodes of the plan's steps.
@@ -47,14 +44,15 @@ impl LostBrokers {
         for (broker, since_us) in self.refusing_since_us.iter().filter(|(_, since_us)| time_us - **since_us >= DOWN_AFTER_US) {
             self.found.entry(*broker).or_insert(LostBroker { broker: *broker, at_ms: millis(*since_us), has_left: false });
         }
-        match (event, RunEvent::of(event)) {
-            (_, Some(RunEvent::BrokerTimedOut { node })) => _ = self.timed_out.insert(*node),
-            (Event::StepRequested { nodes, .. }, _) => self.planned.extend(nodes),
-            (Event::BrokerShows { node, shows: BrokerReport::Nothing { .. }, .. }, _) => {
-                let is_refusing = !self.timed_out.remove(node) && self.listed.contains_key(node);
-                self.refusing_since_us.extend(is_refusing.then_some((*node, *time_us)));
+        match event {
+            Event::StepRequested { nodes, .. } => self.planned.extend(nodes),
+            Event::BrokerShows { node, shows: BrokerReport::Nothing { is_timeout, .. }, .. } => {
+                // A busy broker can be slow to respond, so a timeout alone is no failure.
+                if !is_timeout && self.listed.contains_key(node) {
+                    self.refusing_since_us.insert(*node, *time_us);
+                }
             }
-            (Event::BrokerShows { node, shows, .. }, _) => {
+            Event::BrokerShows { node, shows, .. } => {
                 self.refusing_since_us.remove(node);
                 let BrokerReport::Brokers { brokers } = shows else { return };
                 for broker in self.listed.insert(*node, brokers.clone()).into_iter().flatten().filter(|broker| !brokers.contains(broker)) {
@@ -79,7 +77,7 @@ mod tests {
         Event::BrokerShows {
             node: BrokerId(node),
             not_before_us: None,
-            shows: brokers.unwrap_or(BrokerReport::Nothing { why: String::new() }),
+            shows: brokers.unwrap_or(BrokerReport::Nothing { why: String::new(), is_timeout: false }),
         }
     }
 
@@ -96,6 +94,7 @@ mod tests {
         assert_eq!(lost([(8_000, shows(3, None))]), ["broker 3 stopped accepting connections at 8.0 s"]);
         assert_eq!(lost([(8_000, shows(3, None)), (17_000, shows(1, Some(&[1])))]), ["broker 3 went down or was fenced at 8.0 s"]);
         assert_eq!(lost([(8_000, shows(3, None)), (8_500, shows(3, Some(&[1, 3])))]), [""; 0]);
-        assert_eq!(lost([(8_000, RunEvent::BrokerTimedOut { node: BrokerId(3) }.into_event()), (8_000, shows(3, None))]), [""; 0]);
+        let timeout = BrokerReport::Nothing { why: String::new(), is_timeout: true };
+        assert_eq!(lost([(8_000, Event::BrokerShows { node: BrokerId(3), not_before_us: None, shows: timeout })]), [""; 0]);
     }
 }

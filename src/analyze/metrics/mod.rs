@@ -145,10 +145,10 @@ impl Analysis {
 
     fn windows(&self) -> Vec<Window> {
         let mut windows = vec![Window::WarmUp, Window::Baseline, Window::After, Window::Run, Window::Steps];
-        let numbered = self.steps.declared().filter(|step| step.parent.is_none()).zip(1..);
+        let numbered = self.steps.steps().filter(|step| step.parent.is_none()).zip(1..);
         windows.extend(numbered.filter(|(step, _)| step.effect != Effect::Wait).take(STEPS_MAX).map(|(_, number)| Window::Step(number)));
         let actions: BTreeSet<&str> =
-            self.steps.declared().filter(|step| step.effect != Effect::Wait).map(|step| step.action.as_str()).collect_tree();
+            self.steps.steps().filter(|step| step.effect != Effect::Wait).map(|step| step.action.as_str()).collect_tree();
         windows.extend(actions.into_iter().map(|action| Window::Action(action.to_owned())));
         windows
     }

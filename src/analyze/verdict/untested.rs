@@ -15,7 +15,7 @@ const APIS_WITH_RECORDS: [&str; 3] = ["Produce", "Fetch", "ShareFetch"];
 /// Applications have the next check. Requesters work until the end, and a run without producers observes only the cluster.
 pub(super) fn step_without_work(run: &Evidence<'_>, step: &StepRecord) -> Vec<String> {
     let analysis = run.analysis;
-    let is_fault = analysis.steps.find(step.step).is_some_and(|step| matches!(step.effect, Effect::Fault(_) | Effect::AdminChange));
+    let is_fault = analysis.steps.get(step.step).is_some_and(|step| matches!(step.effect, Effect::Fault(_) | Effect::AdminChange));
     let has_only_own_load = !run.findings.groups.is_empty() && run.findings.requesters.is_empty() && !run.apps.iter().any(App::is_process);
     let is_untested =
         is_fault && step.outcome == Some(StepOutcome::Done) && has_only_own_load && !has_work_after(analysis, step.requested_us);

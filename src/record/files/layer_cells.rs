@@ -86,7 +86,7 @@ impl<'a> Row<'a> {
     fn put_metadata(&mut self, shows: &'a BrokerReport) {
         let error_text = |error: &Option<i16>| error.map_or_else(String::new, |code| format!(": error {code}"));
         match shows {
-            BrokerReport::Nothing { why } => self.what = format!("no answer: {why}"),
+            BrokerReport::Nothing { why, .. } => self.what = format!("no answer: {why}"),
             BrokerReport::Brokers { brokers } => self.what = format!("brokers {}", joined(brokers, " ")),
             BrokerReport::Topic { topic, topic_id, partition_count, error } => {
                 (self.topic, self.topic_id, self.partition_count) = (Some(topic), *topic_id, Some(*partition_count));

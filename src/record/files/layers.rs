@@ -3,7 +3,7 @@
 use super::layer_cells::{Row, rows_of};
 use super::metadata::RowBudget;
 use crate::ids::StepNumber;
-use crate::record::course::{Declarations, Effect};
+use crate::record::course::Effect;
 use crate::record::event::{Event, TimedEvent};
 
 pub(super) const COLUMNS: &str = "step,time_ms,not_before_ms,controller_time_ms,layer,source,node,group,producer,topic,topic_id,partition,\
@@ -14,15 +14,14 @@ partition_count,offset,leader,leader_epoch,partition_epoch,isr,elr,what";
 pub struct LayerRows {
     /// Steps without parts that change something, with the time of their request.
     steps: Vec<(i64, StepNumber)>,
-    declarations: Declarations,
     budget: RowBudget,
 }
 
 impl LayerRows {
     /// The rows for an event.
     pub fn of(&mut self, timed: &TimedEvent) -> Vec<[String; 20]> {
-        if let (Some(effect), Event::StepRequested { step, parent, .. }) = (self.declarations.effect(&timed.fact), &timed.fact) {
-            self.requested(timed.time_us, *step, *parent, effect);
+        if let Event::StepRequested { step, parent, effect, .. } = &timed.fact {
+            self.requested(timed.time_us, *step, *parent, *effect);
         }
         let mut cells = Vec::new();
         rows_of(timed, |row: &Row<'_>| {

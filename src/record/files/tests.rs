@@ -7,6 +7,7 @@ use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
 use super::*;
 use crate::ids::{BrokerId, LeaderEpoch, StepNumber};
 use crate::record::broker_second::{BrokerSecond, LedPartitions, LogEnd, Usage};
+use crate::record::course::{Effect, NodeEffect, Subject};
 use crate::record::event::{GroupSecond, StepOutcome, UNKNOWN_REASON};
 use crate::record::event_reader::EventReader;
 use crate::record::histogram::LatencyHistogram;
@@ -61,6 +62,8 @@ fn kill() -> Event {
         target: "leader-of(orders/0)".into(),
         nodes: vec![BrokerId(2)],
         was_controller: Some(true),
+        effect: Effect::Fault(NodeEffect::Exited),
+        subject: Subject::Cluster,
     }
 }
 

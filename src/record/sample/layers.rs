@@ -124,7 +124,7 @@ impl Sample {
 
     /// A broker stops responding to the probes.
     pub fn silent(self, node: i32, at_ms: i64) -> Self {
-        self.shows(node, BrokerReport::Nothing { why: "timed out".to_owned() }, at_ms)
+        self.shows(node, BrokerReport::Nothing { why: "timed out".to_owned(), is_timeout: false }, at_ms)
     }
 
     pub fn shows_partition(self, node: i32, spec: PartitionSpec, at_ms: i64) -> Self {

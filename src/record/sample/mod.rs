@@ -114,7 +114,10 @@ impl Sample {
 
     /// The request of a step; a container stays open until [`Self::done`].
     pub fn child(self, step: u32, parent: Option<u32>, round: Option<u32>, action: &str, target: &str, at_ms: i64) -> Self {
+        let (effect, subject) = super::migrate::step(action, target);
         let event = Event::StepRequested {
+            effect,
+            subject,
             step: StepNumber(step),
             parent: parent.map(StepNumber),
             round,
@@ -333,6 +336,7 @@ impl Sample {
     }
 
     pub fn end(self, at_ms: i64) -> Self {
-        self.at(at_ms, Event::PhaseStarted { phase: Phase::End }).at(at_ms, Event::RunEnded { interrupted: None })
+        self.at(at_ms, Event::PhaseStarted { phase: Phase::End })
+            .at(at_ms, Event::RunEnded { interrupted: None, cause: Default::default() })
     }
 }

@@ -121,7 +121,7 @@ fn hostile_names_stay_text() {
         .requesters(HOSTILE, 0, 2, |second| _ = second.errors.insert(HOSTILE.to_owned(), 1))
         .at(11_000, lost(HOSTILE, HOSTILE))
         .at(0, Event::GroupStarted { group: HOSTILE.to_owned(), warnings: vec![HOSTILE.to_owned()] })
-        .at(30_000, Event::RunEnded { interrupted: Some(HOSTILE.to_owned()) });
+        .at(30_000, Event::RunEnded { interrupted: Some(HOSTILE.to_owned()), cause: Default::default() });
     let stream = stream.started(|run| {
         for text in [&mut run.plan, &mut run.plan_text, &mut run.plan_path, &mut run.steady_at, &mut run.run_id, &mut run.plan_sha256] {
             HOSTILE.clone_into(text);
@@ -241,7 +241,7 @@ fn an_aborted_or_unstarted_run_has_a_page() {
         cut.contains("<p class=\"verdict verdict-interrupted\">INTERRUPTED</p>")
             && cut.contains("<dd>not recorded: the run was aborted</dd>")
     );
-    let stopped = Event::RunEnded { interrupted: Some("SIGINT".to_owned()) };
+    let stopped = Event::RunEnded { interrupted: Some("SIGINT".to_owned()), cause: Default::default() };
     let nothing = page_of(&Sample::new(&[("steady", 1)]).at(-2_000, stopped));
     assert!(nothing.contains("INTERRUPTED") && !nothing.contains("<figure"), "there is nothing to draw");
 }

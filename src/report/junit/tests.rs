@@ -115,7 +115,7 @@ proptest! {
             run.plan.clone_from(&plan);
             run.versions.insert(why.clone(), target.clone());
         });
-        let text = xml_of(&stream.at(20_000, Event::RunEnded { interrupted: Some(why.clone()) }));
+        let text = xml_of(&stream.at(20_000, Event::RunEnded { interrupted: Some(why.clone()), cause: Default::default() }));
         let document = Document::parse(&text).unwrap();
         let allowed: String = plan.chars().filter(|character| !character.is_control() || matches!(character, '\t' | '\n' | '\r')).collect();
         if allowed == plan && !plan.contains(['\u{fffe}', '\u{ffff}']) {

@@ -215,7 +215,8 @@ fn records_for_a_deleted_partition_wait_in_the_client() {
 
 #[test]
 fn a_running_broker_that_does_not_respond_is_named() {
-    let stream = elected(&[1, 3]).fetched(2, 503, 10_040).shows(2, BrokerReport::Nothing { why: "timed out".into() }, 11_000);
+    let stream =
+        elected(&[1, 3]).fetched(2, 503, 10_040).shows(2, BrokerReport::Nothing { why: "timed out".into(), is_timeout: false }, 11_000);
     let text = "broker 2 did not respond to Metadata requests (timed out)";
     assert_eq!(outline(&bottleneck(&stream.end(40_000), 1)), (Layer::BrokerCache, Some(2), None, true, text));
 }

@@ -15,6 +15,7 @@ use crate::engine::{EngineContext, fixtures};
 use crate::ids::{BrokerId, StepNumber};
 use crate::plan::Scenario;
 use crate::record::channel::{self, EventSink};
+use crate::record::course::{Effect, NodeEffect, Subject};
 use crate::record::event::{Event, StepOutcome};
 use crate::record::load_test::LoadEvent;
 use crate::record::workers::{WorkerEnvelope, WorkerEvent};
@@ -89,7 +90,10 @@ impl Experiment {
         if self.interrupted_after.is_none() {
             audit(&context).await;
         }
-        sink.emit(clock.now(), Event::RunEnded { interrupted: self.interrupted_after.map(|_| "SIGINT".to_owned()) });
+        sink.emit(
+            clock.now(),
+            Event::RunEnded { interrupted: self.interrupted_after.map(|_| "SIGINT".to_owned()), cause: Default::default() },
+        );
         Recording { events: std::iter::from_fn(|| source.try_next()).collect(), served: broker.served() }
     }
 
@@ -98,7 +102,20 @@ impl Experiment {
         let (step, action, target) = (StepNumber(1), "pause".to_owned(), "1".to_owned());
         clock.sleep_until(at(self.broker.stall_ms.start)).await;
         let nodes = vec![BrokerId(1)];
-        sink.emit(clock.now(), Event::StepRequested { step, parent: None, round: None, action, target, nodes, was_controller: None });
+        sink.emit(
+            clock.now(),
+            Event::StepRequested {
+                step,
+                parent: None,
+                round: None,
+                action,
+                target,
+                nodes,
+                was_controller: None,
+                effect: Effect::Fault(NodeEffect::Paused),
+                subject: Subject::Cluster,
+            },
+        );
         sink.emit(clock.now(), Event::StepAcknowledged { step });
         sink.emit(clock.now(), Event::StepFinished { step, outcome: StepOutcome::Done, detail: String::new() });
         clock.sleep_until(at(self.broker.stall_ms.end)).await;
