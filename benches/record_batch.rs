@@ -7,6 +7,7 @@ use std::hint::black_box;
 use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_main};
 use kafka_chaos::kafka::wire::batch::{BatchBuilder, Packing};
 use kafka_chaos::kafka::wire::compression::Codec;
+use kafka_chaos::kafka::wire::headers::Headers;
 
 const VALUE: [u8; 100] = [7; 100];
 
@@ -16,7 +17,10 @@ const SIZES: [(&str, usize, u64); 2] = [("16_KiB", 16_384, 145), ("1_MB", 1_000_
 fn filled(limit_bytes: usize, records: u64) -> BatchBuilder {
     let mut batch = BatchBuilder::new(limit_bytes, limit_bytes);
     for index in 0..records {
-        assert!(batch.try_append(index.cast_signed(), None, black_box(&VALUE)), "{records} records fit into {limit_bytes} bytes");
+        assert!(
+            batch.try_append(index.cast_signed(), None, Some(black_box(&VALUE)), Headers::default()),
+            "{records} records fit into {limit_bytes} bytes"
+        );
     }
     batch
 }
@@ -49,7 +53,10 @@ fn orders(codec: Codec) -> BatchBuilder {
         let random = index.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         format!(r#"{{"order":{index:08},"customer":"{random:016x}","amount":{:05},"currency":"EUR","state":"new"}}"#, random % 100_000)
     };
-    assert!((0..100).all(|index| batch.try_append(index as i64, None, order(index).as_bytes())), "100 orders fit into 16 KiB");
+    assert!(
+        (0..100).all(|index| batch.try_append(index as i64, None, Some(order(index).as_bytes()), Headers::default())),
+        "100 orders fit into 16 KiB"
+    );
     batch
 }
 

@@ -20,6 +20,7 @@ use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::core::partitioner::partition_of_key;
 use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, RecordTag};
 use kafka_chaos::kafka::net::producer::{Producer, Record, TrySendError};
+use kafka_chaos::kafka::wire::headers::Headers;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
@@ -50,7 +51,15 @@ fn append(criterion: &mut Criterion) {
             bench.iter(|| {
                 for sequence in 0..RECORDS {
                     let tag = RecordTag { mark: sequence, number: sequence, sent_at: Moment(1) };
-                    let record = Append { topic: &topic, partition: None, key: None, value: black_box(&VALUE), timestamp_ms: 1, tag };
+                    let record = Append {
+                        topic: &topic,
+                        partition: None,
+                        key: None,
+                        value: Some(black_box(&VALUE)),
+                        headers: Headers::default(),
+                        timestamp_ms: 1,
+                        tag,
+                    };
                     let appended = accumulator.append(&record, &view, None, Moment(1), &mut random);
                     assert!(matches!(appended, Appended::Done { .. }), "there is memory for one iteration");
                 }
@@ -71,21 +80,34 @@ impl ClientObserver for NoopObserver {
     fn delivered(&self, _at: Moment, _delivery: &BatchDelivery<'_>) {}
 }
 
+/// As the engine's senders do: records fill the open batch, and the next one starts a new batch.
 async fn send(producer: &Producer, clock: &Clock) {
     let topic = support::broker::topic();
-    let mut now = clock.now();
-    for sequence in 0..RECORDS {
-        if sequence % RECORDS_PER_LOOK as u64 == 0 {
-            now = clock.now();
+    let mut sequence = 0;
+    let mut bursts = 0_usize;
+    while sequence < RECORDS {
+        let now = clock.now();
+        let end = RECORDS.min(sequence + RECORDS_PER_LOOK as u64);
+        producer.fill_open_batch(now, &topic, VALUE.len(), |mut batch| {
+            while sequence < end && batch.has_room() {
+                batch.append(1, &VALUE, RecordTag { mark: sequence, number: sequence, sent_at: now });
+                sequence += 1;
+            }
+        });
+        if sequence < end {
+            let (value, headers) = (Some(&VALUE[..]), Headers::default());
+            let record =
+                Record { topic: &topic, partition: None, key: None, value, headers, timestamp_ms: 1, mark: sequence, number: sequence };
+            let sent = producer.burst()(now, &record);
+            match sent {
+                Ok(()) => {}
+                Err(TrySendError::WouldBlock(_)) => producer.send(&record).await.unwrap(),
+                Err(TrySendError::Failed(failure)) => panic!("{failure:?}"),
+            }
+            sequence += 1;
         }
-        let record = Record { topic: &topic, partition: None, key: None, value: &VALUE, timestamp_ms: 1, mark: sequence, number: sequence };
-        match producer.try_send(now, &record) {
-            Ok(()) => {}
-            Err(TrySendError::WouldBlock(_)) => producer.send(&record).await.unwrap(),
-            Err(TrySendError::Failed(failure)) => panic!("{failure:?}"),
-        }
-        // Yield as often as the engine's senders do.
-        if (sequence + 1) % (RECORDS_PER_LOOK * BURSTS_PER_TURN) as u64 == 0 {
+        bursts += 1;
+        if bursts.is_multiple_of(BURSTS_PER_TURN) {
             tokio::task::yield_now().await;
         }
     }

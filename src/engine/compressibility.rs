@@ -8,6 +8,7 @@ use crate::ids::ProducerIndex;
 use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::wire::batch::{BatchBuilder, Packing};
 use crate::kafka::wire::compression::Codec;
+use crate::kafka::wire::headers::Headers;
 use crate::load::keys::Keys;
 use crate::load::payload::Payload;
 use crate::load::seed::{Purpose, producer_seed_u64};
@@ -78,7 +79,12 @@ fn sample_ratio(group: &ProducerSpec, random_share: f64, codec: Codec, plain_byt
     let mut sequence = 0;
     while sequence == 0 || batch.plain_bytes() < plain_bytes {
         // Records of one batch are due at nearly the same time.
-        batch.try_append(0, keys.as_mut().map(|keys| keys.key(sequence)), payload.write(sequence, (sequence * 10).cast_signed()));
+        batch.try_append(
+            0,
+            keys.as_mut().map(|keys| keys.key(sequence)),
+            Some(payload.write(sequence, (sequence * 10).cast_signed())),
+            Headers::default(),
+        );
         sequence += 1;
     }
     let before = batch.plain_bytes();

@@ -159,8 +159,8 @@ fn first(content: &Content, seed: u64) -> Vec<Sample> {
         let value = printable(plain.text(sequence, SAMPLE_UNIX_MS).ok()?);
         encoded.write(sequence, SAMPLE_UNIX_MS, None).ok()?;
         let written = encoded.written();
-        let headers = written.extras.headers.iter().map(|(name, value)| (printable(name), value.map(printable))).collect();
-        Some(Sample { key: written.key.map(printable), headers, value: Some(value).filter(|_| !written.extras.is_tombstone) })
+        let headers = written.headers.iter().map(|(name, value)| (printable(name), value.map(printable))).collect();
+        Some(Sample { key: written.key.map(printable), headers, value: written.value.map(|_| value) })
     };
     (0..SAMPLES).filter_map(sample).collect()
 }

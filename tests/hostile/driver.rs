@@ -11,6 +11,7 @@ use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
 use kafka_chaos::kafka::net::connector::Connector;
 use kafka_chaos::kafka::net::producer::{Producer, Record};
+use kafka_chaos::kafka::wire::headers::Headers;
 use kafka_protocol::messages::{ApiKey, InitProducerIdResponse, ProducerId};
 use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt, SeedableRng};
@@ -136,7 +137,16 @@ async fn run_against_hostile_brokers(seed: u64, valid_ratio: f64) -> (usize, usi
     let mut accepted = Vec::new();
     for mark in 0..60 {
         let partition = (mark % 3 == 0).then_some(PartitionIndex(1));
-        let record = Record { topic: &topic, partition, key: None, value: b"value", timestamp_ms: 0, mark, number: mark };
+        let record = Record {
+            topic: &topic,
+            partition,
+            key: None,
+            value: Some(b"value"),
+            headers: Headers::default(),
+            timestamp_ms: 0,
+            mark,
+            number: mark,
+        };
         if producer.send(&record).await.is_ok() {
             accepted.push(mark);
         }

@@ -11,6 +11,7 @@ use kafka_chaos::kafka::admin::{Admin, NewTopic, Placement};
 use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
 use kafka_chaos::kafka::net::producer::{Producer, Record};
+use kafka_chaos::kafka::wire::headers::Headers;
 use kafka_chaos::model::Layout;
 
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
@@ -47,8 +48,16 @@ async fn produce(bootstrap: Vec<HostPort>, topic: &TopicName, properties: &[(&st
     let producer = Producer::start(config, bootstrap, "codecs", clock, 1, Arc::<Outcomes>::clone(&outcomes));
     for mark in 0..RECORDS {
         let value = value_of(mark);
-        let record =
-            Record { topic, partition: None, key: None, value: value.as_bytes(), timestamp_ms: 1_700_000_000_000, mark, number: mark };
+        let record = Record {
+            topic,
+            partition: None,
+            key: None,
+            value: Some(value.as_bytes()),
+            headers: Headers::default(),
+            timestamp_ms: 1_700_000_000_000,
+            mark,
+            number: mark,
+        };
         producer.send(&record).await.unwrap();
     }
     producer.close(Duration::from_secs(30)).await;

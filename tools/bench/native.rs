@@ -11,7 +11,9 @@ use kafka_chaos::engine::BURSTS_PER_TURN;
 use kafka_chaos::engine::recorder::{ClientRecorder, GroupRecorder, mark};
 use kafka_chaos::ids::{HostPort, ProducerIndex, TopicName};
 use kafka_chaos::kafka::core::config::ProducerConfig;
+use kafka_chaos::kafka::event::RecordTag;
 use kafka_chaos::kafka::net::producer::{Producer, Record, TrySendError};
+use kafka_chaos::kafka::wire::headers::Headers;
 use kafka_chaos::record::channel;
 
 use crate::load::{LoadArgs, RECORDS_PER_BURST, write_sequence};
@@ -133,20 +135,35 @@ impl Sender<'_> {
         Ok(())
     }
 
+    /// As the engine's senders do: records fill the open batch, and the next one starts a new batch.
     async fn send_some(&mut self, first: u64, count: u64, now: Moment) -> anyhow::Result<()> {
         let timestamp_ms = self.wall_ms + now.micros_from(self.origin) / 1_000;
-        for sequence in first..first + count {
-            write_sequence(&mut self.value, sequence);
-            let mark = mark::pack(0, now);
-            let record = Record { topic: self.topic, partition: None, key: None, value: &self.value, timestamp_ms, mark, number: sequence };
-            match self.producer.try_send(now, &record) {
+        let mark = mark::pack(0, now);
+        let end = first + count;
+        let mut number = first;
+        loop {
+            self.producer.fill_open_batch(now, self.topic, self.value.len(), |mut batch| {
+                while number < end && batch.has_room() {
+                    write_sequence(&mut self.value, number);
+                    batch.append(timestamp_ms, &self.value, RecordTag { mark, number, sent_at: now });
+                    number += 1;
+                }
+            });
+            if number == end {
+                return Ok(());
+            }
+            write_sequence(&mut self.value, number);
+            let (value, headers) = (Some(&self.value[..]), Headers::default());
+            let record = Record { topic: self.topic, partition: None, key: None, value, headers, timestamp_ms, mark, number };
+            let sent = self.producer.burst()(now, &record);
+            match sent {
                 Ok(()) => {}
                 Err(TrySendError::WouldBlock(_)) => {
                     self.producer.send(&record).await.map_err(|failure| anyhow::anyhow!("{}", failure.text))?;
                 }
                 Err(TrySendError::Failed(failure)) => anyhow::bail!("{}", failure.text),
             }
+            number += 1;
         }
-        Ok(())
     }
 }

@@ -78,16 +78,17 @@ pub(super) fn named<'a>(source: &IdSource, partition: &TopicPartition, entry: &R
 
 /// Whether [`of_input`] would find an ID in a record that has not been sent yet.
 pub fn has_id(source: &IdSource, record: &Written<'_>) -> bool {
-    let headers = record.extras.headers;
+    let headers = record.headers;
+    let value = record.value.unwrap_or_default();
     match source {
         IdSource::Generated => {
-            let mut parts = headers.iter().filter_map(|(_, value)| value).chain(record.key).chain([record.value]);
-            parts.any(|part| RecordId::all_in(part).next().is_some()) || payload::parse(record.value).is_some()
+            let mut parts = headers.iter().filter_map(|(_, value)| value).chain(record.key).chain([value]);
+            parts.any(|part| RecordId::all_in(part).next().is_some()) || payload::parse(value).is_some()
         }
         IdSource::Key => record.key.is_some(),
         IdSource::Value | IdSource::Offset => true,
         IdSource::Header(name) => headers.get(name).is_some(),
-        IdSource::Pointer(pointer) => pointed(pointer, record.value).is_some(),
+        IdSource::Pointer(pointer) => pointed(pointer, value).is_some(),
     }
 }
 

@@ -13,16 +13,15 @@ use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::kafka::core::open_batch::OpenBatch;
 use crate::kafka::event::Failure;
 use crate::kafka::net::producer::{Record, TrySendError};
-use crate::kafka::wire::headers::Extras;
 use crate::record::evidence::Observation;
 
 pub trait Client: Clone + Send + Sync + 'static {
     /// Returns a function that accepts a few consecutive records without blocking. It may lock the client until it is dropped.
-    fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError>;
+    fn burst(&self) -> impl FnMut(Moment, &Record<'_>) -> Result<(), TrySendError>;
     /// A faster way to send records that have only a value. If `fill` is not called, or finds no room, the next record needs `burst`.
     fn fill_open_batch(&self, _now: Moment, _topic: &TopicName, _value_bytes: usize, _fill: impl FnOnce(OpenBatch<'_>)) {}
     /// Accepts a record once metadata and buffer memory are available.
-    fn send(&self, record: &Record<'_>, extras: Extras<'_>) -> impl Future<Output = Result<(), Failure>> + Send;
+    fn send(&self, record: &Record<'_>) -> impl Future<Output = Result<(), Failure>> + Send;
     /// Completes or fails all records, so that every accepted record has an outcome.
     fn close(&self, timeout: Duration) -> impl Future<Output = ()> + Send;
     fn view(&self) -> ClientStatus;

@@ -9,7 +9,7 @@ use crate::engine::recorder::mark;
 use crate::ids::{ProducerIndex, TopicName};
 use crate::kafka::event::{Failure, RecordTag};
 use crate::kafka::net::producer::Record;
-use crate::kafka::wire::headers::Extras;
+use crate::kafka::wire::headers::Headers;
 use crate::load::content::{Writer, Written};
 use crate::load::keys::Keys;
 use crate::load::payload::Payload;
@@ -61,31 +61,26 @@ impl Records {
     }
 
     #[inline(always)]
-    pub(super) fn current<'a>(
-        &'a mut self,
-        topics: &'a [TopicName],
-        timestamp_ms: i64,
-        due: Moment,
-    ) -> Result<(Record<'a>, Extras<'a>), Failure> {
+    pub(super) fn current<'a>(&'a mut self, topics: &'a [TopicName], timestamp_ms: i64, due: Moment) -> Result<Record<'a>, Failure> {
         let topic = &topics[self.topic_index(topics)];
         let due_us = due.micros_from(self.steady);
-        let (key, value, extras) = match &mut self.source {
+        let (key, value, headers) = match &mut self.source {
             RecordSource::Binary(payload, keys) => {
                 // Most producers have one topic, and a division is slow.
                 let round = if self.own_topic.is_some() || topics.len() <= 1 { self.sequence } else { self.sequence / topics.len() as u64 };
                 let key = keys.as_mut().map(|keys| keys.key(round));
-                (key, payload.write(self.sequence, due_us), Extras::default())
+                (key, Some(payload.write(self.sequence, due_us)), Headers::default())
             }
             RecordSource::Content(writer, is_written) => {
                 if !std::mem::replace(is_written, true) {
                     let written = writer.write(self.sequence, (self.steady_wall_us + due_us) / 1_000, Some(due_us));
                     written.map_err(|text| Failure { kind: "SerializationException".to_owned(), code: None, text })?;
                 }
-                let Written { key, value, extras, .. } = writer.written();
-                (key, value, extras)
+                let Written { key, value, headers, .. } = writer.written();
+                (key, value, headers)
             }
         };
-        Ok((Record { topic, partition: None, key, value, timestamp_ms, mark: mark::pack(self.slot, due), number: self.sequence }, extras))
+        Ok(Record { topic, partition: None, key, value, headers, timestamp_ms, mark: mark::pack(self.slot, due), number: self.sequence })
     }
 
     /// Appends records to the client's open batch while `next_due` returns due times.

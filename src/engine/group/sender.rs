@@ -192,7 +192,7 @@ impl<M: ClientFactory> Sender<M> {
             let due = next_due(&mut self.lateness)?;
             self.progress.count_send();
             let sent = match self.records.current(topics, timestamp_ms, due) {
-                Ok((record, extras)) => send(now, &record, extras),
+                Ok(record) => send(now, &record),
                 Err(failure) => Err(TrySendError::Failed(failure)),
             };
             match sent {
@@ -215,7 +215,7 @@ impl<M: ClientFactory> Sender<M> {
         let topics = &self.group.spec.topics;
         self.progress.block(Blocked { due, sent_at, topic: self.records.topic_index(topics), on });
         let result = match self.records.current(topics, self.records.timestamp_ms(sent_at), due) {
-            Ok((record, extras)) => self.created.client.send(&record, extras).await,
+            Ok(record) => self.created.client.send(&record).await,
             Err(failure) => Err(failure),
         };
         self.progress.unblock();

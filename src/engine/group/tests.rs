@@ -18,7 +18,6 @@ use crate::engine::{GroupHandle, fixtures};
 use crate::ids::{PartitionIndex, TopicName};
 use crate::kafka::event::{BatchDelivery, BlockedOn, ClientEvent, ClientObserver, Failure, Outcome, RecordTag, UpdateReason};
 use crate::kafka::net::producer::{Record, TrySendError};
-use crate::kafka::wire::headers::Extras;
 use crate::load::payload;
 use crate::model::{Active, Arrivals, Load, RecordSpec};
 use crate::record::channel::{self, EventSource};
@@ -82,7 +81,7 @@ impl ClientFactory for Fakes {
 
 impl Fake {
     fn append(&self, sent_at: Moment, record: &Record<'_>) {
-        self.calls.lock().unwrap().values.push(record.value.to_vec());
+        self.calls.lock().unwrap().values.push(record.value.unwrap().to_vec());
         let tag = RecordTag { mark: record.mark, number: record.number, sent_at };
         self.in_flight.lock().unwrap().push((record.topic.clone(), tag));
         let (this, mut behaviour) = (self.clone(), self.behaviour.clone());
@@ -110,8 +109,8 @@ fn failure(kind: &str) -> Failure {
 }
 
 impl Client for Fake {
-    fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError> {
-        |now, record, _| {
+    fn burst(&self) -> impl FnMut(Moment, &Record<'_>) -> Result<(), TrySendError> {
+        |now, record| {
             if matches!(*self.behaviour.borrow(), Behaviour::Slow | Behaviour::Blocks | Behaviour::Hangs) {
                 return Err(TrySendError::WouldBlock(BlockedOn::Metadata));
             }
@@ -120,7 +119,7 @@ impl Client for Fake {
         }
     }
 
-    async fn send(&self, record: &Record<'_>, _: Extras<'_>) -> Result<(), Failure> {
+    async fn send(&self, record: &Record<'_>) -> Result<(), Failure> {
         let (sent_at, mut behaviour, mut closed) = (self.clock.now(), self.behaviour.clone(), self.closed.subscribe());
         if *behaviour.borrow() == Behaviour::Hangs {
             std::future::pending::<()>().await;

@@ -95,9 +95,9 @@ impl Producer {
         // Writing to a string cannot fail.
         let _ = write!(text, "record {}", self.progress.producer.0);
         if self.writer.write(self.supplied, unix_ms, None).is_ok() {
-            let Written { key, value, extras, id } = self.writer.written();
-            let headers = extras.headers.iter().flat_map(|(name, value)| [Some(name), value]);
-            for field in [id.map(|id| &id[..]), key, Some(value).filter(|_| !extras.is_tombstone)].into_iter().chain(headers) {
+            let Written { key, value, headers, id } = self.writer.written();
+            let headers = headers.iter().flat_map(|(name, value)| [Some(name), value]);
+            for field in [id.map(|id| &id[..]), key, value].into_iter().chain(headers) {
                 text.push(' ');
                 match field {
                     Some(bytes) => BASE64.encode_string(bytes, text),

@@ -23,7 +23,6 @@ use crate::engine::recorder::client::ClientRecorder;
 use crate::engine::recorder::supported::SupportedMetrics;
 use crate::kafka::event::{BlockedOn, ClientEvent, ClientObserver, Failure, RecordTag};
 use crate::kafka::net::producer::{Record, TrySendError};
-use crate::kafka::wire::headers::Extras;
 use crate::model::ProducerSpec;
 
 /// Java's default for `max.block.ms`. librdkafka never blocks: it reports a full queue, and the engine retries.
@@ -105,24 +104,24 @@ impl ClientFactory for LibrdkafkaFactory {
 }
 
 impl Client for LibrdkafkaClient {
-    fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError> {
-        |now, record, extras| self.shared.try_send(now, record, extras)
+    fn burst(&self) -> impl FnMut(Moment, &Record<'_>) -> Result<(), TrySendError> {
+        |now, record| self.shared.try_send(now, record)
     }
 
-    async fn send(&self, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
+    async fn send(&self, record: &Record<'_>) -> Result<(), Failure> {
         let called = self.shared.clock.now();
         let mut on = BlockedOn::Memory;
         if !self.shared.is_created() || self.shared.transactions.is_some() {
             self.shared.wait_until_created(called).await?;
             self.shared.wait_while(called + self.shared.block_max, Transactions::is_busy).await;
-            match self.shared.try_send(called, record, extras) {
+            match self.shared.try_send(called, record) {
                 Ok(()) => return Ok(()),
                 Err(TrySendError::Failed(failure)) => return Err(failure),
                 Err(TrySendError::WouldBlock(blocked)) => on = blocked,
             }
         }
         let begun = self.shared.clock.now();
-        let sent = self.shared.send(called, record, extras).await;
+        let sent = self.shared.send(called, record).await;
         let now = self.shared.clock.now();
         let event = ClientEvent::Blocked { on, took: now.since(begun), satisfied: sent.is_ok() };
         self.shared.recorder.event(now, &event);
@@ -204,14 +203,14 @@ impl SharedClient {
         Ok(())
     }
 
-    fn try_send(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError> {
+    fn try_send(&self, now: Moment, record: &Record<'_>) -> Result<(), TrySendError> {
         match &self.transactions {
-            Some(transactions) => transactions.send(self.clock.now(), record.number, || self.produce(now, record, extras)),
-            None => self.produce(now, record, extras),
+            Some(transactions) => transactions.send(self.clock.now(), record.number, || self.produce(now, record)),
+            None => self.produce(now, record),
         }
     }
 
-    fn produce(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError> {
+    fn produce(&self, now: Moment, record: &Record<'_>) -> Result<(), TrySendError> {
         // This is not a wait for memory, and this engine does not report waits for metadata.
         let Some(created) = self.producer.get() else { return Err(TrySendError::WouldBlock(BlockedOn::Metadata)) };
         let producer = created.as_ref().map_err(|failure| TrySendError::Failed(failure.clone()))?;
@@ -223,8 +222,8 @@ impl SharedClient {
         outstanding.fetch_add(1, Ordering::AcqRel);
         let tag = Box::new(RecordTag { mark: record.mark, number: record.number, sent_at: now });
         let mut base = BaseRecord::with_opaque_to(record.topic.as_str(), tag).timestamp(record.timestamp_ms);
-        base.payload = Some(record.value).filter(|_| !extras.is_tombstone);
-        for (name, value) in extras.headers.iter() {
+        base.payload = record.value;
+        for (name, value) in record.headers.iter() {
             base.headers = Some(base.headers.unwrap_or_default().insert(Header { key: &String::from_utf8_lossy(name), value }));
         }
         base.key = record.key;
@@ -239,10 +238,10 @@ impl SharedClient {
     }
 
     /// Retries until the queue has space, within the group's `max.block.ms`.
-    async fn send(&self, sent_at: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
+    async fn send(&self, sent_at: Moment, record: &Record<'_>) -> Result<(), Failure> {
         let deadline = sent_at + self.block_max;
         loop {
-            match self.try_send(sent_at, record, extras) {
+            match self.try_send(sent_at, record) {
                 Ok(()) => return Ok(()),
                 Err(TrySendError::Failed(failure)) => return Err(failure),
                 Err(TrySendError::WouldBlock(_)) if self.clock.now() >= deadline => {

@@ -16,11 +16,10 @@ use crate::kafka::metadata::ViewPool;
 use crate::kafka::net::producer::{Producer, Record, TrySendError};
 use crate::kafka::net::resolver::NameCache;
 use crate::kafka::net::security::Security;
-use crate::kafka::wire::headers::Extras;
 use crate::record::evidence::WAITING_AFTER;
 
 impl Client for Producer {
-    fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError> {
+    fn burst(&self) -> impl FnMut(Moment, &Record<'_>) -> Result<(), TrySendError> {
         Self::burst(self)
     }
 
@@ -28,8 +27,8 @@ impl Client for Producer {
         Self::fill_open_batch(self, now, topic, value_bytes, fill);
     }
 
-    async fn send(&self, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
-        self.send_with(record, extras).await
+    async fn send(&self, record: &Record<'_>) -> Result<(), Failure> {
+        Self::send(self, record).await
     }
 
     async fn close(&self, timeout: Duration) {

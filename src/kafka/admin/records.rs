@@ -10,7 +10,7 @@ use super::describe::wire_name;
 use super::{Admin, AdminError, Caller, End, ErrorCode, FetchBounds, FetchFrom, FetchPosition};
 use crate::ids::{HostPort, TopicId, TopicPartition};
 use crate::kafka::wire::batch::BatchBuilder;
-use crate::kafka::wire::headers::{Extras, HeaderBuffer};
+use crate::kafka::wire::headers::{HeaderBuffer, Headers};
 use crate::kafka::wire::log::next_unpacked;
 use crate::kafka::wire::produce_request::FIRST_PRODUCE_VERSION_WITH_TOPIC_IDS;
 use crate::kafka::wire::step_marker::{STEP_HEADER, StepMarker};
@@ -36,12 +36,12 @@ pub struct MarkedBatches {
 }
 
 impl MarkedBatches {
-    fn push(&mut self, mark: StepMarker, unix_ms: i64, key: Option<&[u8]>, value: &[u8], extras: Extras<'_>) {
+    fn push(&mut self, mark: StepMarker, unix_ms: i64, key: Option<&[u8]>, value: Option<&[u8]>, original: Headers<'_>) {
         let mut headers = HeaderBuffer::default();
-        headers.begin(extras.headers.iter().count() + 1);
-        extras.headers.iter().for_each(|(name, value)| headers.push(name, value));
+        headers.begin(original.iter().count() + 1);
+        original.iter().for_each(|(name, value)| headers.push(name, value));
         headers.push(STEP_HEADER.as_bytes(), Some(mark.value()));
-        let append = |batch: &mut BatchBuilder| batch.try_append_with(unix_ms, key, value, Extras { headers: headers.headers(), ..extras });
+        let append = |batch: &mut BatchBuilder| batch.try_append(unix_ms, key, value, headers.headers());
         if !self.builders.last_mut().is_some_and(append) {
             let mut batch = BatchBuilder::new(BATCH_BYTES, 0);
             append(&mut batch);
@@ -63,8 +63,7 @@ impl Admin {
     /// `None` is a tombstone.
     pub fn poison(&self, value: Option<&[u8]>) -> MarkedBatches {
         let mut batches = MarkedBatches::default();
-        let extras = Extras { is_tombstone: value.is_none(), ..Extras::default() };
-        batches.push(StepMarker::Poison, self.unix_ms(), None, value.unwrap_or_default(), extras);
+        batches.push(StepMarker::Poison, self.unix_ms(), None, value, Headers::default());
         batches
     }
 
@@ -87,7 +86,7 @@ impl Admin {
                 for entry in batch.entries().filter(|_| batch.txn_producer_id.is_none()) {
                     let entry = entry.map_err(|_| unreadable())?;
                     if (offset..end).contains(&entry.record.offset) && StepMarker::of(entry.headers).is_none() {
-                        copies.push(StepMarker::Resent, self.unix_ms(), entry.record.key, entry.value(), entry.extras());
+                        copies.push(StepMarker::Resent, self.unix_ms(), entry.record.key, entry.record.value, entry.headers);
                     }
                 }
                 offset = offset.max(batch.next_offset);

@@ -23,9 +23,9 @@ use crate::kafka::core::sequences::Ticket;
 use crate::kafka::core::topic_queues::{PartitionQueue, TopicQueues};
 use crate::kafka::event::RecordTag;
 use crate::kafka::metadata::{Snapshot, TopicView};
-use crate::kafka::wire::batch::{Packing, single_record_bytes_max_with};
+use crate::kafka::wire::batch::{Packing, single_record_bytes_max};
 use crate::kafka::wire::compression::Codec;
-use crate::kafka::wire::headers::Extras;
+use crate::kafka::wire::headers::Headers;
 use crate::sorted_map::push_compact;
 
 /// Position of a partition's queue: topic slot, partition.
@@ -62,8 +62,9 @@ pub struct Append<'a> {
     pub partition: Option<PartitionIndex>,
     /// Its key.
     pub key: Option<&'a [u8]>,
-    /// Its value.
-    pub value: &'a [u8],
+    /// `None` for a tombstone.
+    pub value: Option<&'a [u8]>,
+    pub headers: Headers<'a>,
     /// Its timestamp.
     pub timestamp_ms: i64,
     /// The tag that is returned with its outcome.
@@ -152,23 +153,12 @@ impl Accumulator {
     }
 
     /// Appends a record. `granted_bytes` is memory that the caller has already reserved for it; it is released if not needed.
+    ///
+    /// The common case, a record that joins a batch, is inlined into the sender's loop.
+    #[inline(always)]
     pub fn append(
         &mut self,
         record: &Append<'_>,
-        view: &TopicView,
-        granted_bytes: Option<usize>,
-        now: Moment,
-        random: &mut impl Rng,
-    ) -> Appended {
-        self.append_with(record, Extras::default(), view, granted_bytes, now, random)
-    }
-
-    /// The common case, a record that joins a batch, is inlined into the sender's loop.
-    #[inline(always)]
-    pub fn append_with(
-        &mut self,
-        record: &Append<'_>,
-        extras: Extras<'_>,
         view: &TopicView,
         granted_bytes: Option<usize>,
         now: Moment,
@@ -178,13 +168,13 @@ impl Accumulator {
         let batch_bytes = self.batch_bytes;
         let topic = &mut self.topics[slot];
         let mut partition = record.partition.unwrap_or_else(|| topic.sticky_partition(view, batch_bytes, random));
-        let mut joined = topic.try_append(partition, record, extras);
+        let mut joined = topic.try_append(partition, record);
         if joined.is_none() && record.partition.is_none() {
             // The batch that rejected this record is now full, so switch partitions if this one has received enough bytes.
             let other = topic.sticky_partition(view, batch_bytes, random);
             if other != partition {
                 partition = other;
-                joined = topic.try_append(partition, record, extras);
+                joined = topic.try_append(partition, record);
             }
         }
         let (appended_bytes, wake) = match joined {
@@ -194,7 +184,7 @@ impl Accumulator {
                 }
                 joined
             }
-            None => match self.start_batch((slot, partition), *record, extras, granted_bytes, now) {
+            None => match self.start_batch((slot, partition), *record, granted_bytes, now) {
                 Ok(bytes) => (bytes, true),
                 Err(bytes) => return Appended::NeedsMemory { bytes },
             },
@@ -210,11 +200,10 @@ impl Accumulator {
         &mut self,
         (slot, partition): QueueSlot,
         record: Append<'_>,
-        extras: Extras<'_>,
         granted_bytes: Option<usize>,
         now: Moment,
     ) -> Result<usize, usize> {
-        let bytes = self.batch_bytes.max(single_record_bytes_max_with(record.key, record.value, extras));
+        let bytes = self.batch_bytes.max(single_record_bytes_max(record.key, record.value, record.headers));
         let reserved_bytes = match granted_bytes {
             Some(granted) => granted,
             None if self.memory.try_take(bytes) => bytes,
@@ -226,7 +215,7 @@ impl Accumulator {
         if let (Some(codec), Some((builder, _))) = (self.codec, batch.open_parts()) {
             builder.pack_expecting(Packing { codec, expected_ratio: topic.ratio.estimate() }, expected.bytes);
         }
-        batch.try_append_with(record.timestamp_ms, record.key, record.value, extras, record.tag);
+        batch.try_append(record.timestamp_ms, record.key, record.value, record.headers, record.tag);
         Ok(topic.push_batch(batch))
     }
 

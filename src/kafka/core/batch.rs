@@ -13,7 +13,7 @@ use crate::kafka::core::backoff::ExponentialBackoff;
 use crate::kafka::core::sequences::Ticket;
 use crate::kafka::event::RecordTag;
 use crate::kafka::wire::batch::{BatchBuilder, Packing, Stamp, restamped};
-use crate::kafka::wire::headers::Extras;
+use crate::kafka::wire::headers::Headers;
 
 /// A record batch with its retry state.
 #[derive(Debug)]
@@ -90,15 +90,17 @@ impl Batch {
     }
 
     /// Appends a record unless the batch is closed or has no room.
-    #[inline]
-    pub fn try_append(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: &[u8], tag: RecordTag) -> bool {
-        self.try_append_with(timestamp_ms, key, value, Extras::default(), tag)
-    }
-
     #[inline(always)]
-    pub fn try_append_with(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: &[u8], extras: Extras<'_>, tag: RecordTag) -> bool {
+    pub fn try_append(
+        &mut self,
+        timestamp_ms: i64,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        headers: Headers<'_>,
+        tag: RecordTag,
+    ) -> bool {
         let BatchContent::Open(builder) = &mut self.content else { return false };
-        let appended = builder.try_append_with(timestamp_ms, key, value, extras);
+        let appended = builder.try_append(timestamp_ms, key, value, headers);
         if appended {
             self.tags.push(tag);
         }

@@ -29,7 +29,6 @@ use crate::kafka::event::{ClientEvent, DisconnectCause, Failure, RecordTag, Upda
 use crate::kafka::metadata::{Snapshot, TopicView, ViewPool};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::correlation_id_of;
-use crate::kafka::wire::headers::Extras;
 use crate::kafka::wire::outgoing::OutgoingFrame;
 use crate::kafka::wire::producer_messages::{API_VERSIONS_VERSION_MAX, DecodedApiVersions, decode_api_versions, encode_api_versions};
 
@@ -118,22 +117,10 @@ impl ProducerCore {
     }
 
     /// Appends a record to a topic that the caller found in a snapshot.
-    #[inline]
-    pub fn append(&mut self, record: &Append<'_>, view: &TopicView, granted_bytes: Option<usize>, now: Moment) -> Appended {
-        self.append_with(record, Extras::default(), view, granted_bytes, now)
-    }
-
     #[inline(always)]
-    pub fn append_with(
-        &mut self,
-        record: &Append<'_>,
-        extras: Extras<'_>,
-        view: &TopicView,
-        granted_bytes: Option<usize>,
-        now: Moment,
-    ) -> Appended {
+    pub fn append(&mut self, record: &Append<'_>, view: &TopicView, granted_bytes: Option<usize>, now: Moment) -> Appended {
         self.use_topic(record.topic, now);
-        let appended = self.accumulator.append_with(record, extras, view, granted_bytes, now, &mut self.random);
+        let appended = self.accumulator.append(record, view, granted_bytes, now, &mut self.random);
         if self.expiry_check_at.is_none() {
             self.expiry_check_at = Some(now + self.config.delivery_timeout);
         }

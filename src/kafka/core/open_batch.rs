@@ -7,7 +7,7 @@ use crate::kafka::core::client::ProducerCore;
 use crate::kafka::core::topic_queues::TopicQueues;
 use crate::kafka::event::RecordTag;
 use crate::kafka::wire::batch::{BatchBuilder, value_record_bytes_max};
-use crate::kafka::wire::headers::Extras;
+use crate::kafka::wire::headers::Headers;
 
 /// It takes only records that neither fill the batch nor change the partition, so the result is that of appending them one by one.
 pub struct OpenBatch<'a> {
@@ -28,7 +28,7 @@ impl OpenBatch<'_> {
     #[inline(always)]
     pub fn append(&mut self, timestamp_ms: i64, value: &[u8], tag: RecordTag) {
         let before = self.builder.plain_bytes();
-        let is_appended = self.builder.try_append_with(timestamp_ms, None, value, Extras::default());
+        let is_appended = self.builder.try_append(timestamp_ms, None, Some(value), Headers::default());
         assert!(is_appended, "an open batch has room for the longest value");
         self.tags.push(tag);
         *self.sticky_bytes += self.builder.plain_bytes() - before;

@@ -6,7 +6,7 @@
 
 use crate::kafka::core::batch::{Batch, BatchSize};
 use crate::kafka::core::client::ProducerCore;
-use crate::kafka::wire::batch::{Packing, single_record_bytes_max_with};
+use crate::kafka::wire::batch::{Packing, single_record_bytes_max};
 use crate::kafka::wire::log::{RecordEntry, next_unpacked};
 
 impl ProducerCore {
@@ -46,7 +46,7 @@ fn divide(batch: &Batch, records: &[RecordEntry<'_>], target_bytes: usize, recor
     let mut parts: Vec<Batch> = Vec::new();
     for (record, tag) in records.iter().zip(&batch.tags) {
         let append =
-            |part: &mut Batch| part.try_append_with(record.record.timestamp_ms, record.record.key, record.value(), record.extras(), *tag);
+            |part: &mut Batch| part.try_append(record.record.timestamp_ms, record.record.key, record.record.value, record.headers, *tag);
         if !parts.last_mut().filter(|part| part.tags.len() < records_max).is_some_and(append) {
             let mut part = part_of(batch, target_bytes.max(record_bytes_max(record)));
             if let Some(packing) = packing {
@@ -63,7 +63,7 @@ fn divide(batch: &Batch, records: &[RecordEntry<'_>], target_bytes: usize, recor
 
 /// The maximum size of a batch that holds only this record.
 fn record_bytes_max(entry: &RecordEntry<'_>) -> usize {
-    single_record_bytes_max_with(entry.record.key, entry.value(), entry.extras())
+    single_record_bytes_max(entry.record.key, entry.record.value, entry.headers)
 }
 
 fn part_of(batch: &Batch, limit_bytes: usize) -> Batch {
@@ -82,13 +82,20 @@ mod tests {
     use crate::kafka::event::RecordTag;
     use crate::kafka::wire::batch::single_record_bytes_max;
     use crate::kafka::wire::compression::Codec;
+    use crate::kafka::wire::headers::Headers;
     use crate::kafka::wire::records::records_of;
     use proptest::prelude::*;
 
     fn batch_of(sizes: &[usize]) -> Batch {
         let mut batch = Batch::new(TopicName::from("orders"), PartitionIndex(3), usize::MAX, BatchSize::default(), 0, Moment(40));
         for (mark, size) in (0..).zip(sizes) {
-            assert!(batch.try_append(1_000, Some(b"key"), &vec![7; *size], RecordTag { mark, number: mark, sent_at: Moment(mark) }));
+            assert!(batch.try_append(
+                1_000,
+                Some(b"key"),
+                Some(&vec![7; *size]),
+                Headers::default(),
+                RecordTag { mark, number: mark, sent_at: Moment(mark) }
+            ));
         }
         batch.close(None);
         batch
@@ -104,7 +111,7 @@ mod tests {
             let all = |parts: &[Batch]| parts.iter().flat_map(|part| records_of(part.content()).unwrap()).collect::<Vec<_>>();
             prop_assert_eq!(all(&parts), all(std::slice::from_ref(&batch)));
             for part in &parts {
-                prop_assert!(part.tags.len() == 1 || part.bytes() <= batch_bytes.max(single_record_bytes_max(Some(b"key"), &[7; 400])));
+                prop_assert!(part.tags.len() == 1 || part.bytes() <= batch_bytes.max(single_record_bytes_max(Some(b"key"), Some(&[7; 400]), Headers::default())));
                 prop_assert!(part.is_full() && part.is_part && part.created_at == batch.created_at);
             }
         }
@@ -116,7 +123,7 @@ mod tests {
             batch.pack_with(packing);
             for (mark, size) in (0..).zip(&sizes) {
                 let tag = RecordTag { mark, number: mark, sent_at: Moment(mark) };
-                prop_assert!(batch.try_append(1_000, None, &vec![7; *size], tag));
+                prop_assert!(batch.try_append(1_000, None, Some(&vec![7; *size]), Headers::default(), tag));
             }
             batch.close(None);
             let parts = parts_of(&batch, batch_bytes, Some(packing)).unwrap();

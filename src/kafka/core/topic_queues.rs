@@ -14,7 +14,6 @@ use crate::kafka::core::compression_ratio::CompressionRatio;
 use crate::kafka::core::partitioner::Sticky;
 use crate::kafka::core::sequences::Sequences;
 use crate::kafka::metadata::TopicView;
-use crate::kafka::wire::headers::Extras;
 use crate::sorted_map::SortedMap;
 
 #[derive(Debug)]
@@ -73,10 +72,10 @@ impl TopicQueues {
     /// Appends to the last batch of a partition. Returns the bytes added and whether the batch is now full. `None` if there is no batch, or
     /// if it had no room and is now closed.
     #[inline(always)]
-    pub(super) fn try_append(&mut self, partition: PartitionIndex, record: &Append<'_>, extras: Extras<'_>) -> Option<(usize, bool)> {
+    pub(super) fn try_append(&mut self, partition: PartitionIndex, record: &Append<'_>) -> Option<(usize, bool)> {
         let last = self.waiting.get_mut(&partition)?.back_mut()?;
         let before = last.bytes();
-        if last.try_append_with(record.timestamp_ms, record.key, record.value, extras, record.tag) {
+        if last.try_append(record.timestamp_ms, record.key, record.value, record.headers, record.tag) {
             return Some((last.bytes() - before, last.is_full()));
         }
         last.close_for_appends();

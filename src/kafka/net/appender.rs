@@ -11,8 +11,7 @@ use crate::kafka::event::{Failure, RecordTag};
 use crate::kafka::metadata::TopicView;
 use crate::kafka::net::producer::Record;
 use crate::kafka::net::shared::ProducerShared;
-use crate::kafka::wire::batch::single_record_bytes_max_with;
-use crate::kafka::wire::headers::Extras;
+use crate::kafka::wire::batch::single_record_bytes_max;
 
 /// Keeps the core locked from one record to the next, until the driver has work to do or a record is not appended.
 pub(super) struct Appender<'a> {
@@ -33,11 +32,10 @@ impl<'a> Appender<'a> {
         sent_at: Moment,
         now: Moment,
         record: &Record<'_>,
-        extras: Extras<'_>,
         view: &TopicView,
         granted_bytes: Option<usize>,
     ) -> Result<Option<usize>, Failure> {
-        let bytes_max = single_record_bytes_max_with(record.key, record.value, extras);
+        let bytes_max = single_record_bytes_max(record.key, record.value, record.headers);
         let keyed = record.key.filter(|_| record.partition.is_none());
         // Hash before taking the lock, so that other senders need not wait.
         let by_key = keyed.map(|key| partition_of_key(key, view.partition_count()));
@@ -57,10 +55,11 @@ impl<'a> Appender<'a> {
             partition: record.partition.or(by_key.filter(|_| !core.config().ignore_keys)),
             key: record.key,
             value: record.value,
+            headers: record.headers,
             timestamp_ms: record.timestamp_ms,
             tag: RecordTag { mark: record.mark, number: record.number, sent_at },
         };
-        match core.append_with(&append, extras, view, granted_bytes, now) {
+        match core.append(&append, view, granted_bytes, now) {
             Appended::Done { wake: false } => self.core = Some(core),
             Appended::Done { wake: true } => {
                 drop(core);

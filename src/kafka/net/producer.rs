@@ -27,7 +27,7 @@ use crate::kafka::net::driver::{Connect, Driver};
 use crate::kafka::net::resolver::{NameCache, Resolver};
 use crate::kafka::net::security::Identity;
 use crate::kafka::net::shared::ProducerShared;
-use crate::kafka::wire::headers::Extras;
+use crate::kafka::wire::headers::Headers;
 
 /// A record to send.
 #[derive(Clone, Copy, Debug)]
@@ -38,8 +38,9 @@ pub struct Record<'a> {
     pub partition: Option<PartitionIndex>,
     /// Its key.
     pub key: Option<&'a [u8]>,
-    /// Its value.
-    pub value: &'a [u8],
+    /// `None` for a tombstone.
+    pub value: Option<&'a [u8]>,
+    pub headers: Headers<'a>,
     /// Its timestamp, in ms since 1970.
     pub timestamp_ms: i64,
     /// An opaque value that is returned with the outcome.
@@ -48,7 +49,7 @@ pub struct Record<'a> {
     pub number: u64,
 }
 
-/// Why `try_send` did not take a record.
+/// Why a burst did not take a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TrySendError {
     /// `send` would wait.
@@ -166,24 +167,18 @@ impl Producer {
         self
     }
 
-    /// Appends a record if that needs no waiting.
+    /// Returns a function that appends a few consecutive records, if that needs no waiting. It loads the metadata once, and keeps the client
+    /// locked while records join a batch that is not full. Drop it before any other call to the producer.
     ///
-    /// # Errors
-    /// [`TrySendError::WouldBlock`]: use [`Producer::send`]; [`TrySendError::Failed`]: it can never be sent.
-    pub fn try_send(&self, now: Moment, record: &Record<'_>) -> Result<(), TrySendError> {
-        self.burst()(now, record, Extras::default())
-    }
-
-    /// A `try_send` for a few consecutive records. It loads the metadata once, and keeps the client locked while records join a batch
-    /// that is not full. Drop it before any other call to the producer.
-    pub fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError> {
+    /// After [`TrySendError::WouldBlock`], use [`Producer::send`].
+    pub fn burst(&self) -> impl FnMut(Moment, &Record<'_>) -> Result<(), TrySendError> {
         let snapshot = self.shared.cell.load();
         let mut appender = Appender::new(&self.shared);
         #[inline(always)]
-        move |now, record, extras| {
+        move |now, record| {
             self.validate(record).map_err(TrySendError::Failed)?;
             let Some(view) = known_topic(&snapshot, record) else { return Err(TrySendError::WouldBlock(BlockedOn::Metadata)) };
-            match appender.append(now, now, record, extras, view, None).map_err(TrySendError::Failed)? {
+            match appender.append(now, now, record, view, None).map_err(TrySendError::Failed)? {
                 None => Ok(()),
                 Some(_) => Err(TrySendError::WouldBlock(BlockedOn::Memory)),
             }
@@ -204,10 +199,6 @@ impl Producer {
     /// # Errors
     /// The record was not appended. The failure uses the Java producer's exception and message.
     pub async fn send(&self, record: &Record<'_>) -> Result<(), Failure> {
-        self.send_with(record, Extras::default()).await
-    }
-
-    pub async fn send_with(&self, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
         self.validate(record)?;
         let called_at = self.shared.clock.now();
         let deadline = called_at + self.shared.core().config().block_max;
@@ -215,7 +206,7 @@ impl Producer {
             Some(view) => view,
             None => self.report_wait(BlockedOn::Metadata, called_at, self.wait_for_topic(record, deadline).await)?,
         };
-        let append = |granted| Appender::new(&self.shared).append(called_at, self.shared.clock.now(), record, extras, &view, granted);
+        let append = |granted| Appender::new(&self.shared).append(called_at, self.shared.clock.now(), record, &view, granted);
         let Some(bytes) = append(None)? else { return Ok(()) };
         let waiting_since = self.shared.clock.now();
         let granted = self.report_wait(BlockedOn::Memory, waiting_since, self.wait_for_memory(bytes, deadline).await)?;

@@ -11,6 +11,7 @@ use super::record::{
 };
 use crate::ids::{BrokerId, PartitionIndex, TopicId};
 use crate::kafka::wire::batch::BatchBuilder;
+use crate::kafka::wire::headers::Headers;
 
 /// The tagged fields that `version` lacks must have their defaults.
 pub fn value_of(record: &MetadataRecord, version: i16) -> Vec<u8> {
@@ -252,7 +253,7 @@ pub const TIMESTAMP_MS: i64 = 1_700_000_000_000;
 /// A producer's batch, with the header fields that only a controller sets.
 fn batch_of(base_offset: i64, epoch: i32, is_control: bool, records: &[(Option<Vec<u8>>, Vec<u8>)]) -> Bytes {
     let mut builder = BatchBuilder::new(usize::MAX, 0);
-    assert!(records.iter().all(|(key, value)| builder.try_append(TIMESTAMP_MS, key.as_deref(), value)));
+    assert!(records.iter().all(|(key, value)| builder.try_append(TIMESTAMP_MS, key.as_deref(), Some(value), Headers::default())));
     let mut batch = builder.finish(None).to_vec();
     batch[..8].copy_from_slice(&base_offset.to_be_bytes());
     batch[12..16].copy_from_slice(&epoch.to_be_bytes());

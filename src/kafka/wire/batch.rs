@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 
 use crate::ids::ProducerIdAndEpoch;
 use crate::kafka::wire::compression::{BlockCodec, Codec, decompress};
-use crate::kafka::wire::headers::Extras;
+use crate::kafka::wire::headers::Headers;
 
 /// Bytes before the first record.
 pub const HEADER_BYTES: usize = 61;
@@ -70,20 +70,16 @@ fn write_crc(batch: &mut [u8]) {
 /// An upper bound on the size of a batch with only this record. It is compared with `buffer.memory` and `max.request.size`.
 #[must_use]
 #[inline]
-pub fn single_record_bytes_max(key: Option<&[u8]>, value: &[u8]) -> usize {
-    single_record_bytes_max_with(key, value, Extras::default())
-}
-
-#[inline]
-pub fn single_record_bytes_max_with(key: Option<&[u8]>, value: &[u8], extras: Extras<'_>) -> usize {
+pub fn single_record_bytes_max(key: Option<&[u8]>, value: Option<&[u8]>, headers: Headers<'_>) -> usize {
+    let value = value.unwrap_or_default();
     let key_bytes = key.map_or(1, |key| varint_bytes(key.len()) + key.len());
-    HEADER_BYTES + RECORD_OVERHEAD_BYTES_MAX + key_bytes + varint_bytes(value.len()) + value.len() + extras.headers.encoded().len()
+    HEADER_BYTES + RECORD_OVERHEAD_BYTES_MAX + key_bytes + varint_bytes(value.len()) + value.len() + headers.encoded().len()
 }
 
 /// The same for a record that has only a value.
 #[inline]
 pub fn value_record_bytes_max(value_bytes: usize) -> usize {
-    single_record_bytes_max_with(None, &[], Extras::default()) - varint_bytes(0) + varint_bytes(value_bytes) + value_bytes
+    single_record_bytes_max(None, None, Headers::default()) - varint_bytes(0) + varint_bytes(value_bytes) + value_bytes
 }
 
 /// How a batch is compressed when it closes.
@@ -206,13 +202,11 @@ impl BatchBuilder {
     }
 
     /// Appends a record unless it would exceed the limit, and returns whether it did. The first record always fits.
-    pub fn try_append(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: &[u8]) -> bool {
-        self.try_append_with(timestamp_ms, key, value, Extras::default())
-    }
-
     #[inline(always)]
-    pub fn try_append_with(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: &[u8], extras: Extras<'_>) -> bool {
-        let headers = extras.headers.encoded();
+    pub fn try_append(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: Option<&[u8]>, headers: Headers<'_>) -> bool {
+        let is_tombstone = value.is_none();
+        let value = value.unwrap_or_default();
+        let headers = headers.encoded();
         if self.count == 0 {
             self.base_timestamp_ms = timestamp_ms;
             self.max_timestamp_ms = timestamp_ms;
@@ -233,7 +227,7 @@ impl BatchBuilder {
         let length = (body_bytes as u64) << 1;
         // The record's attributes are unused.
         let attributes = 0;
-        let value_length = if extras.is_tombstone { zigzag(-1) } else { (value.len() as u64) << 1 };
+        let value_length = if is_tombstone { zigzag(-1) } else { (value.len() as u64) << 1 };
         match key {
             Some(key) => {
                 push_varints(&mut self.buffer, [length, attributes, timestamp_delta, offset_delta, (key.len() as u64) << 1]);
@@ -364,7 +358,8 @@ mod tests {
 
     fn batch_of(records: &[Written], limit_bytes: usize) -> (Bytes, usize) {
         let mut builder = BatchBuilder::new(limit_bytes, 0);
-        let taken = records.iter().take_while(|(at, key, value)| builder.try_append(*at, key.as_deref(), value)).count();
+        let taken =
+            records.iter().take_while(|(at, key, value)| builder.try_append(*at, key.as_deref(), Some(value), Headers::default())).count();
         (builder.finish(None), taken)
     }
 
@@ -381,7 +376,9 @@ mod tests {
     fn a_stamp_is_written_and_replaced_and_the_crc_follows() {
         let stamp = |id, epoch, base_sequence| Stamp { producer: ProducerIdAndEpoch { id, epoch }, base_sequence };
         let mut builder = BatchBuilder::new(usize::MAX, 0);
-        assert!(builder.try_append(5, None, b"one") && builder.try_append(6, None, b"two"));
+        assert!(
+            builder.try_append(5, None, Some(b"one"), Headers::default()) && builder.try_append(6, None, Some(b"two"), Headers::default())
+        );
         let first = builder.finish(Some(stamp(7_000, 0, 40)));
         let kept = first.clone();
         let second = restamped(first, stamp(7_000, 1, 0));
@@ -398,7 +395,7 @@ mod tests {
         let records = |expected_ratio: f32| {
             let mut builder = BatchBuilder::new(1_061, 0);
             builder.pack_with(Packing { codec: Codec::Snappy, expected_ratio });
-            (0..1_000).take_while(|_| builder.try_append(0, None, &[7; 93])).count()
+            (0..1_000).take_while(|_| builder.try_append(0, None, Some(&[7; 93]), Headers::default())).count()
         };
         // Each record takes 102 bytes, plus a 5% margin. The record being appended counts uncompressed.
         assert_eq!((records(1.0), records(0.5), records(0.1)), (9, 17, 84));
@@ -411,7 +408,8 @@ mod tests {
                 let mut builder = BatchBuilder::new(400_000, expected_bytes);
                 builder.pack_expecting(Packing { codec, expected_ratio: 0.5 }, expected_bytes);
                 let value = |index: usize| index.to_string().repeat(if index == 7 { 200_000 } else { 300 });
-                let count = (0..).take_while(|index| builder.try_append(0, None, value(*index).as_bytes())).count();
+                let count =
+                    (0..).take_while(|index| builder.try_append(0, None, Some(value(*index).as_bytes()), Headers::default())).count();
                 (builder.buffer.len(), (count, builder.plain_bytes(), builder.finish(None)))
             });
             assert!(early.0 < HEADER_BYTES + 65_536 && late.0 > 700_000, "{codec:?}");
@@ -448,7 +446,7 @@ mod tests {
             for codec in codecs {
                 let mut builder = BatchBuilder::new(usize::MAX, 0);
                 builder.pack_with(Packing { codec, expected_ratio: 1.0 });
-                words.iter().for_each(|word| assert!(builder.try_append(5, None, word.as_bytes())));
+                words.iter().for_each(|word| assert!(builder.try_append(5, None, Some(word.as_bytes()), Headers::default())));
                 let plain_bytes = builder.plain_bytes();
                 prop_assert!(builder.bytes() >= plain_bytes);
                 let mut bytes = builder.finish(None);
@@ -466,7 +464,7 @@ mod tests {
             prop_assert!(taken >= 1);
             prop_assert!(taken == 1 || bytes.len() <= limit_bytes);
             let (alone, _) = batch_of(&records[..1], usize::MAX);
-            prop_assert!(alone.len() <= single_record_bytes_max(None, &records[0].2));
+            prop_assert!(alone.len() <= single_record_bytes_max(None, Some(&records[0].2), Headers::default()));
         }
     }
 }

@@ -4,14 +4,6 @@
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Headers<'a>(pub(super) &'a [u8]);
 
-/// Record attributes that the public record types lack.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Extras<'a> {
-    pub headers: Headers<'a>,
-    /// The value is null, and must be given as empty.
-    pub is_tombstone: bool,
-}
-
 impl<'a> Headers<'a> {
     /// Each name with its value, which may be null.
     #[inline]
@@ -112,16 +104,17 @@ mod tests {
         buffer.begin(2);
         buffer.push(b"long", Some(&long));
         buffer.push(b"null", None);
-        let extras = Extras { headers: buffer.headers(), is_tombstone: true };
         let mut builder = BatchBuilder::new(1_000, 0);
-        assert!(builder.try_append_with(5, Some(b"key"), &[], extras) && builder.try_append(6, None, b"plain"));
+        assert!(
+            builder.try_append(5, Some(b"key"), None, buffer.headers()) && builder.try_append(6, None, Some(b"plain"), Headers::default())
+        );
         let batch = builder.finish(None);
         let theirs = RecordBatchDecoder::decode(&mut batch.clone()).unwrap().records;
         let headers = Vec::from_iter(theirs[0].headers.iter().map(|(name, value)| (name.as_str(), value.as_deref())));
         assert_eq!((headers, &theirs[0].value), (vec![("long", Some(&long[..])), ("null", None)], &None));
         let ours = next_unpacked(&mut batch.clone()).unwrap().unwrap();
         let entries = Vec::from_iter(ours.entries().map(Result::unwrap));
-        assert_eq!(entries[0].extras(), extras);
+        assert_eq!((entries[0].record.value, entries[0].headers), (None, buffer.headers()));
         assert_eq!([entries[0].headers.get("long"), entries[1].headers.get("long")], [Some(&long[..]), None]);
     }
 

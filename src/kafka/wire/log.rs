@@ -11,7 +11,7 @@ use crate::kafka::wire::batch_header::{
 };
 use crate::kafka::wire::compression::decompress;
 use crate::kafka::wire::frame::FRAME_BYTES_MAX;
-use crate::kafka::wire::headers::{Extras, Headers, varint};
+use crate::kafka::wire::headers::{Headers, varint};
 
 /// The limit on a decompressed batch: hundreds of times the default `message.max.bytes`.
 const DECOMPRESSED_BYTES_MAX: usize = 256 << 20;
@@ -127,11 +127,6 @@ pub struct RecordEntry<'a> {
 }
 
 impl<'a> RecordEntry<'a> {
-    /// The attributes needed, besides key and value, to write the record again.
-    pub fn extras(&self) -> Extras<'a> {
-        Extras { headers: self.headers, is_tombstone: self.record.value.is_none() }
-    }
-
     /// Empty for a tombstone.
     #[inline]
     pub fn value(&self) -> &'a [u8] {

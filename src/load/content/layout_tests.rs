@@ -9,11 +9,11 @@ fn read_as(name: &str, text: &str, format: Option<FileFormat>) -> Result<(FileFo
     let mut writer = Writer::new(&content, 1, ProducerIndex(0));
     let record = |sequence| {
         writer.write(sequence, 0, None).unwrap();
-        let Written { key, value, extras, .. } = writer.written();
+        let Written { key, value, headers, .. } = writer.written();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        let headers = extras.headers.iter().map(|(name, value)| format!("{}={} ", text(name), value.map_or("none".to_owned(), text)));
+        let headers = headers.iter().map(|(name, value)| format!("{}={} ", text(name), value.map_or("none".to_owned(), text)));
         let key = key.map(|key| format!("{} -> ", text(key)));
-        String::from_iter(headers.chain(key).chain([if extras.is_tombstone { "tombstone".to_owned() } else { text(value) }]))
+        String::from_iter(headers.chain(key).chain([value.map_or("tombstone".to_owned(), text)]))
     };
     Ok((content.format().unwrap(), (0..content.records().unwrap()).map(record).collect()))
 }

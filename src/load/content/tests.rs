@@ -22,7 +22,7 @@ fn values(content: &Content, seed: u64, producer: u32, count: u64) -> Vec<String
     let mut writer = Writer::new(content, seed, ProducerIndex(producer));
     let mut value = |sequence| {
         writer.write(sequence, SAMPLE_UNIX_MS, Some(0)).unwrap();
-        String::from_utf8_lossy(writer.written().value).into_owned()
+        String::from_utf8_lossy(writer.written().value.unwrap()).into_owned()
     };
     (0..count).map(&mut value).collect()
 }
@@ -97,9 +97,15 @@ fn a_kcat_dump_keeps_binary_values_keys_headers_and_tombstones() {
     let mut writer = Writer::new(&content, 1, ProducerIndex(0));
     let mut next = |sequence| {
         writer.write(sequence, 0, None).unwrap();
-        let Written { key, value, extras, .. } = writer.written();
+        let Written { key, value, headers, .. } = writer.written();
         let names = |headers: Headers<'_>| headers.iter().map(|(name, _)| name.escape_ascii().to_string()).collect::<String>();
-        format!("{:?} {} {} {}", key.map(String::from_utf8_lossy), value.escape_ascii(), extras.is_tombstone, names(extras.headers))
+        format!(
+            "{:?} {} {} {}",
+            key.map(String::from_utf8_lossy),
+            value.unwrap_or_default().escape_ascii(),
+            value.is_none(),
+            names(headers)
+        )
     };
     assert_eq!([0, 1, 2].map(&mut next), [r#"Some("k") \x00\xff false h"#, "None  true ", r#"Some("7") {\"a\":1} false "#]);
 }
@@ -135,7 +141,7 @@ fn avro_has_confluents_framing_and_a_mismatch_names_its_field() {
     let mut writer = Writer::new(&content, 1, ProducerIndex(0));
     writer.write(0, 0, None).unwrap();
     let Written { value, id, .. } = writer.written();
-    assert_eq!(value, [&[0, 0, 0, 1, 2, 72], &id.unwrap()[..], &[2, 0x80, 2, 2, 2, 0, 2, 3, 0, 0]].concat());
+    assert_eq!(value.unwrap(), [&[0, 0, 0, 1, 2, 72], &id.unwrap()[..], &[2, 0x80, 2, 2, 2, 0, 2, 3, 0, 0]].concat());
     for (from, to, expected) in [
         ("-2", "\"2\"", "/items/0/count does not match the Avro schema: expected int"),
         ("\"at\"", "\"when\"", "/when does not match the Avro schema: the schema has no such field"),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::replay::{FileRecord, ReplayCursor};
 use super::{Content, ValueSource, render};
 use crate::ids::ProducerIndex;
-use crate::kafka::wire::headers::{Extras, HeaderBuffer};
+use crate::kafka::wire::headers::{HeaderBuffer, Headers};
 use crate::load::id::{self, ID_BYTES, ID_HEADER, ProducerKey, RecordId};
 use crate::load::keys::Keys;
 use crate::load::payload::mix;
@@ -15,8 +15,9 @@ use crate::load::seed::{Purpose, group_hash, producer_seed_u64};
 #[derive(Clone, Copy, Debug)]
 pub struct Written<'a> {
     pub key: Option<&'a [u8]>,
-    pub value: &'a [u8],
-    pub extras: Extras<'a>,
+    /// `None` for a tombstone.
+    pub value: Option<&'a [u8]>,
+    pub headers: Headers<'a>,
     /// `None` if the plan turns the ID header off.
     pub id: Option<&'a [u8; ID_BYTES]>,
 }
@@ -123,8 +124,8 @@ impl<C: Deref<Target = Content>> Writer<C> {
         let shared = decoded(&self.content, self.cursor.as_ref());
         let FileRecord { key, value, is_tombstone, .. } = shared.map_or(&self.own_record, |(record, _)| record);
         let value = if self.content.encoder.is_some() && !is_tombstone { &self.encoded } else { value };
-        let extras = Extras { headers: self.headers.headers(), is_tombstone: *is_tombstone };
+        let value = if *is_tombstone { None } else { Some(value.as_slice()) };
         let key = self.own_key.as_deref().or(key.as_deref());
-        Written { key, value, extras, id: Some(&self.id).filter(|_| self.content.spec.has_id_header) }
+        Written { key, value, headers: self.headers.headers(), id: Some(&self.id).filter(|_| self.content.spec.has_id_header) }
     }
 }

@@ -289,9 +289,9 @@ fn sampled_sizes(content: &Content) -> (f64, f64) {
     for sequence in 0..SIZE_SAMPLES {
         if writer.write(sequence, SAMPLE_UNIX_MS, Some(0)).is_ok() {
             let record = writer.written();
-            let headers: usize = record.extras.headers.iter().map(|(name, value)| name.len() + value.map_or(0, <[u8]>::len)).sum();
-            value_bytes += record.value.len();
-            record_bytes = record_bytes.max(record.value.len() + record.key.map_or(0, <[u8]>::len) + headers);
+            let headers: usize = record.headers.iter().map(|(name, value)| name.len() + value.map_or(0, <[u8]>::len)).sum();
+            value_bytes += record.value.map_or(0, <[u8]>::len);
+            record_bytes = record_bytes.max(record.value.map_or(0, <[u8]>::len) + record.key.map_or(0, <[u8]>::len) + headers);
         }
     }
     (value_bytes as f64 / SIZE_SAMPLES as f64, record_bytes as f64)

@@ -15,6 +15,7 @@ use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
 use kafka_chaos::kafka::net::producer::{Producer, Record};
 use kafka_chaos::kafka::net::security::Security;
+use kafka_chaos::kafka::wire::headers::Headers;
 use kafka_chaos::model::{Active, ClientFault, ClusterConfig, Layout, LinkNeeds, Pace, RequesterGroup, TopicList};
 use kafka_chaos::record::channel;
 use kafka_chaos::record::event::Event;
@@ -90,7 +91,16 @@ impl Client {
         let before = self.acks.0.load(Ordering::Relaxed);
         let sent_at = clock.now();
         let timestamp_ms = i64::try_from(clock.unix_time_of(sent_at).as_millis()).unwrap();
-        let record = Record { topic: &topic, partition: None, key: None, value: b"x", timestamp_ms, mark: 0, number: 0 };
+        let record = Record {
+            topic: &topic,
+            partition: None,
+            key: None,
+            value: Some(b"x"),
+            headers: Headers::default(),
+            timestamp_ms,
+            mark: 0,
+            number: 0,
+        };
         self.producer.send(&record).await.unwrap();
         let acknowledged = async {
             while self.acks.0.load(Ordering::Relaxed) == before {

@@ -12,6 +12,7 @@ use kafka_chaos::kafka::admin::{Admin, NewTopic, Placement};
 use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
 use kafka_chaos::kafka::net::producer::{Producer, Record};
+use kafka_chaos::kafka::wire::headers::Headers;
 
 use crate::cluster::{THREE_NODES, down, wait_for_exit};
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
@@ -93,7 +94,16 @@ async fn send_until_closed(producer: Producer, topic: TopicName) {
         let value = number.to_be_bytes();
         // Brokers forget producers whose last record is older than a day.
         let timestamp_ms = i64::try_from(clock.unix_time_of(clock.now()).as_millis()).unwrap();
-        let record = Record { topic: &topic, partition: None, key: Some(&value), value: &value, timestamp_ms, mark: number, number };
+        let record = Record {
+            topic: &topic,
+            partition: None,
+            key: Some(&value),
+            value: Some(&value),
+            headers: Headers::default(),
+            timestamp_ms,
+            mark: number,
+            number,
+        };
         producer.send(&record).await.unwrap();
         if number.is_multiple_of(10) {
             tokio::time::sleep(Duration::from_millis(10)).await;

@@ -11,6 +11,7 @@ use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver};
 use kafka_chaos::kafka::net::producer::{Producer, Record};
 use kafka_chaos::kafka::net::security::{ClientCertificate, Credentials, Mechanism, Secret, Security, TlsSettings};
+use kafka_chaos::kafka::wire::headers::Headers;
 use kafka_protocol::protocol::StrBytes;
 use tokio::net::TcpStream;
 
@@ -104,7 +105,16 @@ async fn assert_send_fails(security: &Security, broker: &HostPort, expected: &st
     let config = ProducerConfig::from_properties(&BTreeMap::new()).unwrap();
     let producer = Producer::start(config, vec![broker.clone()], security.named("stranger"), clock.clone(), 1, Arc::new(NoopObserver));
     let topic = TopicName::from("orders");
-    let record = Record { topic: &topic, partition: None, key: None, value: b"x", timestamp_ms: 0, mark: 0, number: 0 };
+    let record = Record {
+        topic: &topic,
+        partition: None,
+        key: None,
+        value: Some(b"x"),
+        headers: Headers::default(),
+        timestamp_ms: 0,
+        mark: 0,
+        number: 0,
+    };
     let began = clock.now();
     let failure = producer.send(&record).await.unwrap_err();
     assert_eq!((failure.kind.as_str(), failure.text.as_str()), ("SaslAuthenticationException", expected));

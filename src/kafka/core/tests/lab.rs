@@ -18,6 +18,7 @@ use crate::kafka::core::output::Action;
 use crate::kafka::event::{ClientEvent, Outcome, RecordTag};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::fake_broker::{Call, messages};
+use crate::kafka::wire::headers::Headers;
 use crate::kafka::wire::producer_messages::{DecodedMetadata, DecodedPartition, DecodedTopic};
 
 pub(super) const START: Moment = Moment(86_400_000_000);
@@ -131,7 +132,8 @@ impl Lab {
             topic: &name,
             partition: Some(PartitionIndex(index)),
             key: None,
-            value,
+            value: Some(value),
+            headers: Headers::default(),
             timestamp_ms: 0,
             tag: RecordTag { mark, number: 0, sent_at: self.now },
         };

@@ -6,6 +6,7 @@ use proptest::prelude::*;
 use super::lab::{Lab, ms, topic};
 use crate::kafka::core::accumulator::Append;
 use crate::kafka::event::RecordTag;
+use crate::kafka::wire::headers::Headers;
 
 const VALUE_BYTES_MAX: usize = 70;
 
@@ -25,7 +26,15 @@ fn send(sizes: &[usize], batch_bytes: usize, uses_open_batch: bool) -> (Vec<(i32
             } else {
                 let view = lab.core.snapshot().topic(&name).cloned().unwrap();
                 lab.core.append(
-                    &Append { topic: &name, partition: None, key: None, value: &value, timestamp_ms: 0, tag },
+                    &Append {
+                        topic: &name,
+                        partition: None,
+                        key: None,
+                        value: Some(&value),
+                        headers: Headers::default(),
+                        timestamp_ms: 0,
+                        tag,
+                    },
                     &view,
                     None,
                     lab.now,

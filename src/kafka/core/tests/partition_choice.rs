@@ -12,6 +12,7 @@ use crate::kafka::core::accumulator::{Accumulator, Append, Appended};
 use crate::kafka::core::metadata::MetadataMachine;
 use crate::kafka::event::{ClientEvent, RecordTag};
 use crate::kafka::metadata::Snapshot;
+use crate::kafka::wire::headers::Headers;
 
 struct Queues {
     accumulator: Accumulator,
@@ -37,7 +38,15 @@ impl Queues {
     fn append(&mut self, partition: Option<i32>, value: &[u8]) {
         let view = std::sync::Arc::clone(self.snapshot.topic(&self.name).unwrap());
         let tag = RecordTag { mark: 0, number: 0, sent_at: self.now };
-        let record = Append { topic: &self.name, partition: partition.map(PartitionIndex), key: None, value, timestamp_ms: 0, tag };
+        let record = Append {
+            topic: &self.name,
+            partition: partition.map(PartitionIndex),
+            key: None,
+            value: Some(value),
+            headers: Headers::default(),
+            timestamp_ms: 0,
+            tag,
+        };
         let appended = self.accumulator.append(&record, &view, None, self.now, &mut self.random);
         assert!(matches!(appended, Appended::Done { .. }), "{appended:?}");
     }
@@ -76,7 +85,15 @@ fn a_batch_is_closed_once_a_record_does_not_fit() {
     let view = std::sync::Arc::clone(queues.snapshot.topic(&queues.name).unwrap());
     let tag = RecordTag { mark: 0, number: 0, sent_at: START };
     for value in [&[7; 400][..], &[7; 10][..]] {
-        let record = Append { topic: &queues.name, partition: Some(PartitionIndex(0)), key: None, value, timestamp_ms: 0, tag };
+        let record = Append {
+            topic: &queues.name,
+            partition: Some(PartitionIndex(0)),
+            key: None,
+            value: Some(value),
+            headers: Headers::default(),
+            timestamp_ms: 0,
+            tag,
+        };
         let appended = queues.accumulator.append(&record, &view, None, START, &mut queues.random);
         assert_eq!(appended, Appended::NeedsMemory { bytes: 1024 }, "{}", value.len());
     }

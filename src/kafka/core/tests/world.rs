@@ -19,6 +19,7 @@ use crate::kafka::core::memory::MemoryTicket;
 use crate::kafka::core::output::{Action, Publication};
 use crate::kafka::event::{Outcome, RecordTag};
 use crate::kafka::metadata::Snapshot;
+use crate::kafka::wire::headers::Headers;
 use crate::kafka::wire::producer_messages::DecodedMetadata;
 
 pub(super) const BROKERS: i32 = 3;
@@ -108,7 +109,8 @@ impl World {
             topic: &name,
             partition: index.map(|index| PartitionIndex(index % i32::try_from(view.partition_count()).unwrap())),
             key: None,
-            value: &vec![b'v'; bytes],
+            value: Some(&vec![b'v'; bytes]),
+            headers: Headers::default(),
             timestamp_ms: 0,
             tag: RecordTag { mark, number: 0, sent_at: self.now },
         };

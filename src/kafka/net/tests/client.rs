@@ -9,6 +9,7 @@ use crate::ids::{HostPort, PartitionIndex, TopicName};
 use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Failure, Outcome};
 use crate::kafka::net::producer::{Producer, Record};
+use crate::kafka::wire::headers::Headers;
 
 #[derive(Debug, Default)]
 pub struct Recorder {
@@ -71,7 +72,16 @@ impl Client {
         let value = mark.to_string();
         let topic = TopicName::from(topic);
         let partition = partition.map(PartitionIndex);
-        let record = Record { topic: &topic, partition, key: None, value: value.as_bytes(), timestamp_ms: 0, mark, number: mark };
+        let record = Record {
+            topic: &topic,
+            partition,
+            key: None,
+            value: Some(value.as_bytes()),
+            headers: Headers::default(),
+            timestamp_ms: 0,
+            mark,
+            number: mark,
+        };
         self.producer.send(&record).await
     }
 

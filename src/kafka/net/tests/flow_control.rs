@@ -9,7 +9,7 @@ use super::fake::{FakeCluster, Reaction};
 use crate::ids::TopicName;
 use crate::kafka::event::{BlockedOn, ClientEvent, Outcome};
 use crate::kafka::net::producer::{Record, TrySendError};
-use crate::kafka::wire::headers::Extras;
+use crate::kafka::wire::headers::Headers;
 
 async fn warmed_up(leaders: &[i32], properties: &[(&str, &str)]) -> Client {
     Client::warmed_up(&FakeCluster::with_orders(2, leaders), 1, properties).await
@@ -176,8 +176,17 @@ async fn a_burst_fills_several_batches_in_order_and_stops_at_the_memory_limit() 
     let mut send = client.producer.burst();
     let error = (0..10_000_u64).find_map(|mark| {
         let value = mark.to_string().into_bytes();
-        let record = Record { topic: &topic, partition: None, key: None, value: &value, timestamp_ms: 0, mark, number: mark };
-        send(now, &record, Extras::default()).inspect(|()| accepted.push(value.clone())).err()
+        let record = Record {
+            topic: &topic,
+            partition: None,
+            key: None,
+            value: Some(&value),
+            headers: Headers::default(),
+            timestamp_ms: 0,
+            mark,
+            number: mark,
+        };
+        send(now, &record).inspect(|()| accepted.push(value.clone())).err()
     });
     assert_eq!(error, Some(TrySendError::WouldBlock(BlockedOn::Memory)));
     assert!(client.producer.view().buffer_free_bytes < 1_024, "the client is unlocked after a rejected record");

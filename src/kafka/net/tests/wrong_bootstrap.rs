@@ -12,6 +12,7 @@ use crate::clock::{Clock, Moment};
 use crate::ids::{HostPort, TopicName};
 use crate::kafka::event::DisconnectCause;
 use crate::kafka::net::producer::{Producer, Record};
+use crate::kafka::wire::headers::Headers;
 
 /// Starts a client with unreachable bootstrap servers and waits for its first `send` to fail.
 async fn fails(cluster: &FakeCluster, nodes: &[i32], properties: &[(&str, &str)]) -> Client {
@@ -104,7 +105,16 @@ async fn over_real_sockets_the_first_send_fails_in_time_too() {
     let producer = Producer::start(config(&[("max.block.ms", "300")]), bootstrap.into(), "lab", clock.clone(), 5, observer);
     let topic = TopicName::from("orders");
     let before = clock.now();
-    let record = Record { topic: &topic, partition: None, key: None, value: b"1", timestamp_ms: 0, mark: 1, number: 1 };
+    let record = Record {
+        topic: &topic,
+        partition: None,
+        key: None,
+        value: Some(b"1"),
+        headers: Headers::default(),
+        timestamp_ms: 0,
+        mark: 1,
+        number: 1,
+    };
     let failure = producer.send(&record).await.unwrap_err();
     assert_eq!(failure.text, "Topic orders not present in metadata after 300 ms.");
     assert!(clock.now().since(before) >= Duration::from_millis(300));

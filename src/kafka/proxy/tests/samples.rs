@@ -8,6 +8,7 @@ use uuid::Uuid;
 use super::versions;
 use crate::kafka::wire::batch::BatchBuilder;
 use crate::kafka::wire::frame::{encode_request, with_length};
+use crate::kafka::wire::headers::Headers;
 
 pub(super) const HOST: &str = "broker.invalid";
 /// Broker N advertises `PORT + N`.
@@ -51,7 +52,7 @@ pub(super) fn response_frame<R: Encodable + HeaderVersion>(id: i32, version: i16
 /// Three records from offset 0.
 pub(super) fn batch() -> Bytes {
     let mut builder = BatchBuilder::new(1_000, 0);
-    assert!((0..3).all(|_| builder.try_append(1_700, None, b"value")));
+    assert!((0..3).all(|_| builder.try_append(1_700, None, Some(b"value"), Headers::default())));
     builder.finish(None)
 }
 

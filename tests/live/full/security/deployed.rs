@@ -12,6 +12,7 @@ use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
 use kafka_chaos::kafka::net::producer::{Producer, Record};
 use kafka_chaos::kafka::net::rpc::Rpc;
+use kafka_chaos::kafka::wire::headers::Headers;
 use kafka_protocol::messages::CreateAclsRequest;
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use serde_json::Value;
@@ -164,7 +165,19 @@ async fn producer_outlives_sessions(broker: &Broker, properties: String) {
     let topic = TopicName::from("orders");
     for (number, idle_ms) in [(0, 0), (1, SESSION_MS + 100), (2, SESSION_MS + 100)] {
         tokio::time::sleep(Duration::from_millis(idle_ms)).await;
-        producer.send(&Record { topic: &topic, partition: None, key: None, value: b"x", timestamp_ms: 0, mark: 0, number }).await.unwrap();
+        producer
+            .send(&Record {
+                topic: &topic,
+                partition: None,
+                key: None,
+                value: Some(b"x"),
+                headers: Headers::default(),
+                timestamp_ms: 0,
+                mark: 0,
+                number,
+            })
+            .await
+            .unwrap();
         until("the record has an outcome", || observer.outcomes.lock().unwrap().len() as u64 > number).await;
     }
     let is_acknowledged = observer.outcomes.lock().unwrap().iter().all(|outcome| matches!(outcome, Outcome::Ok { .. }));
