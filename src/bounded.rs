@@ -7,9 +7,10 @@ use std::io::Write;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::OnceLock;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use rustix::process::{Resource, Rlimit, Signal, setrlimit};
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
@@ -159,7 +160,7 @@ pub fn allow(time: Duration) {
 }
 
 fn limits() -> Option<MutexGuard<'static, Option<Limits>>> {
-    LIMITS.get().map(|limits| limits.lock().unwrap_or_else(PoisonError::into_inner))
+    LIMITS.get().map(|limits| limits.lock())
 }
 
 fn cpu_time() -> Duration {

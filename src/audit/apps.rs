@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::BuildHasher;
 use std::ops::Range;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use roaring::RoaringTreemap;
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
@@ -242,7 +242,7 @@ impl AppLogCheck<'_> {
             (seen.first_copies, seen.is_trimmed) = (FxHashSet::default(), self.start > 0 || is_compacted);
             seen.pending.clear();
         }
-        self.apps.seen.lock().unwrap_or_else(PoisonError::into_inner).insert(self.partition.clone(), self.seen);
+        self.apps.seen.lock().insert(self.partition.clone(), self.seen);
     }
 }
 
@@ -272,7 +272,7 @@ impl AppAuditor {
     /// `unread` has the reason for each partition that could not be read. A partition that is neither read nor in `unread` no longer
     /// exists.
     pub(super) fn events(&self, unread: &BTreeMap<TopicPartition, String>) -> Vec<Event> {
-        let logs = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let logs = self.seen.lock();
         let audit = |(at, (name, claims)): (usize, (&String, &AppClaims))| {
             let not_audited = match claims.partitions.keys().find_map(|partition| unread.get_key_value(partition)) {
                 Some((partition, why)) => Some(format!("{partition} could not be read: {why}")),

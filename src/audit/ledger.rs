@@ -6,7 +6,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::consumed::Claims;
 use super::sequences::Sequences;
@@ -158,35 +159,35 @@ impl Ledger {
     pub fn enter(&self, entry: ProducerEntry) {
         if self.is_kept() {
             let key = (entry.group.clone(), entry.producer);
-            self.producers.lock().unwrap_or_else(PoisonError::into_inner).insert(key, entry);
+            self.producers.lock().insert(key, entry);
         }
     }
 
     /// Adds a producer whose outcomes were lost with its worker, so that the audit still recognises its records.
     pub fn add_unknown(&self, group: &str, producer: ProducerIndex) {
         let unknown = || ProducerEntry { group: group.to_owned(), producer, sent: 0, pairs: Vec::new() };
-        self.producers.lock().unwrap_or_else(PoisonError::into_inner).entry((group.to_owned(), producer)).or_insert_with(unknown);
+        self.producers.lock().entry((group.to_owned(), producer)).or_insert_with(unknown);
     }
 
     pub fn take_producers(&self) -> impl Iterator<Item = ProducerEntry> + use<> {
-        std::mem::take(&mut *self.producers.lock().unwrap_or_else(PoisonError::into_inner)).into_values()
+        std::mem::take(&mut *self.producers.lock()).into_values()
     }
 
     /// Moves all entries into a queryable index and leaves the ledger empty.
     #[must_use]
     pub fn take(&self) -> Index {
-        let deleted = self.deleted.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let deleted = self.deleted.lock().clone();
         Index { deleted, claims: std::mem::take(&mut self.claims()), ..Index::new(self.take_producers()) }
     }
 
     /// The audit inputs from consumer groups and transactional producers.
     pub fn claims(&self) -> MutexGuard<'_, Claims> {
-        self.claims.lock().unwrap_or_else(PoisonError::into_inner)
+        self.claims.lock()
     }
 
     /// The plan deletes the records before this offset, so the audit does not count them as lost.
     pub fn record_deletion(&self, topic: TopicId, partition: PartitionIndex, before: i64) {
-        self.deleted.lock().unwrap_or_else(PoisonError::into_inner).insert((topic, partition), before);
+        self.deleted.lock().insert((topic, partition), before);
     }
 }
 

@@ -2,7 +2,8 @@
 //! reports.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::clock::Moment;
 
@@ -26,7 +27,7 @@ pub struct GroupService {
 
 impl ServiceReports {
     fn reports(&self) -> MutexGuard<'_, Reports> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub fn report(&self, group: &str, report: GroupService) {

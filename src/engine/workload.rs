@@ -5,14 +5,14 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
-use super::recorder::lock;
 use super::{EngineContext, EngineError, GroupHandle, apps, consumers, members, producers, requesters};
 use crate::clock::{Clock, Moment};
 use crate::cluster::RunId;
@@ -61,13 +61,13 @@ impl Warnings {
     const MAX: usize = 200;
 
     pub fn add(&self, warning: String) {
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         let is_kept = all.len() < Self::MAX || all.contains(&warning);
         all.insert(if is_kept { warning } else { format!("only the first {} warnings about programs are listed", Self::MAX) });
     }
 
     pub fn take(&self) -> BTreeSet<String> {
-        std::mem::take(&mut lock(&self.0))
+        std::mem::take(&mut self.0.lock())
     }
 }
 
@@ -83,7 +83,7 @@ impl FirstFailure {
 
     /// Never resolves if the tasks end without a failure.
     pub(super) fn wait(&self) -> BoxFuture<'static, EngineError> {
-        let failures = lock(&self.0).take();
+        let failures = self.0.lock().take();
         Box::pin(async move {
             if let Some(mut failures) = failures
                 && let Some(error) = failures.recv().await

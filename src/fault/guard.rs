@@ -4,9 +4,10 @@
 //! exit path. Containers that are kept are fully restored. Those about to be removed are only unpaused, because a paused process does not
 //! react to `stop`.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::clock::Clock;
 use crate::cluster::{Cluster, ClusterError};
@@ -122,6 +123,6 @@ impl Guards {
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<Undo>> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+        self.held.lock()
     }
 }

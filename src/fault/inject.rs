@@ -1,10 +1,11 @@
 //! The means by which steps change a cluster: runtime calls with a timeout, the admin client, and the freshest view of a topic.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::timeout_at;
 
 use super::poll::running_brokers;
@@ -46,7 +47,7 @@ pub struct HungApps(Mutex<BTreeSet<String>>);
 
 impl HungApps {
     fn lock(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub fn add(&self, apps: impl Iterator<Item = String>) {
@@ -114,12 +115,12 @@ impl Injector {
     }
 
     fn deleted_ids(&self, name: &TopicName) -> Vec<TopicId> {
-        self.deleted_ids.lock().unwrap_or_else(PoisonError::into_inner).get(name).cloned().unwrap_or_default()
+        self.deleted_ids.lock().get(name).cloned().unwrap_or_default()
     }
 
     /// Remembers the id of a deleted topic. Returns all deleted ids for this name, the latest last.
     pub fn record_deleted(&self, name: &TopicName, id: Option<TopicId>) -> Vec<TopicId> {
-        let mut deleted_ids = self.deleted_ids.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut deleted_ids = self.deleted_ids.lock();
         let ids = deleted_ids.entry(name.clone()).or_default();
         ids.extend(id);
         ids.clone()

@@ -6,7 +6,9 @@
 mod tests;
 
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::conductor::{LOGS, up_options};
 use super::existing::run_with;
@@ -131,6 +133,6 @@ impl Series<'_> {
     }
 
     fn resources(&self) -> MutexGuard<'_, Resources> {
-        self.resources.lock().unwrap_or_else(PoisonError::into_inner)
+        self.resources.lock()
     }
 }

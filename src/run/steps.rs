@@ -1,8 +1,8 @@
 //! Records the progress of steps as events.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use procfs_core::{CpuPressure, FromRead};
 
 use crate::clock::Moment;
@@ -36,7 +36,7 @@ impl StepRecorder {
     }
 
     fn open(&self) -> MutexGuard<'_, BTreeSet<StepNumber>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+        self.open.lock()
     }
 }
 

@@ -4,8 +4,9 @@
 
 use std::io::{self, IsTerminal};
 use std::panic::PanicHookInfo;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use procfs_core::FromRead;
 use procfs_core::process::Status;
 use tokio::signal::unix::{SignalKind, signal};
@@ -111,12 +112,12 @@ impl Stop {
     /// Resolves with the next signal, which then does not stop the run. Dropping the future restores the normal handling.
     pub(super) async fn next_signal(&self) -> Option<&'static str> {
         let (waiter, signalled) = oneshot::channel();
-        *self.0.waiter.lock().unwrap_or_else(PoisonError::into_inner) = Some(waiter);
+        *self.0.waiter.lock() = Some(waiter);
         signalled.await.ok()
     }
 
     fn signal(&self, name: &'static str) {
-        let waiter = self.0.waiter.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let waiter = self.0.waiter.lock().take();
         if waiter.is_none_or(|waiter| waiter.send(name).is_err()) {
             self.request(StopCause::Signal(name));
         }

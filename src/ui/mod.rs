@@ -11,12 +11,13 @@ pub mod printer;
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::analyze::live::LiveGroup;
 use crate::clock::Clock;
 use colour::{Painter, Tone};
+use parking_lot::{Mutex, MutexGuard};
 use printer::Kind;
 
 /// How progress is shown.
@@ -136,8 +137,7 @@ impl Screen {
     }
 
     fn draw(&self) -> MutexGuard<'_, Box<dyn Draw>> {
-        // A panic while drawing must not propagate to the run's other threads.
-        self.drawn.lock().unwrap_or_else(PoisonError::into_inner)
+        self.drawn.lock()
     }
 
     /// A part shows progress only as bars, because progress lines would bury the permanent lines.
@@ -149,7 +149,7 @@ impl Screen {
         match tone {
             Tone::Bad => true,
             Tone::Warning => {
-                let mut shown_warnings = self.shown_warnings.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut shown_warnings = self.shown_warnings.lock();
                 // Beyond the limit, a warning may be repeated.
                 if shown_warnings.len() >= SHOWN_WARNINGS_MAX {
                     !shown_warnings.contains(text)
@@ -185,19 +185,19 @@ pub mod tests {
 
     impl Draw for Recorder {
         fn stage(&mut self, text: &str) {
-            self.0.lock().unwrap().push(format!("stage {text}"));
+            self.0.lock().push(format!("stage {text}"));
         }
         fn phase(&mut self, name: &'static str, _: Option<Duration>) {
-            self.0.lock().unwrap().push(format!("phase {name}"));
+            self.0.lock().push(format!("phase {name}"));
         }
         fn note(&mut self, _: Tone, text: &str) {
-            self.0.lock().unwrap().push(format!("note {text}"));
+            self.0.lock().push(format!("note {text}"));
         }
         fn error(&mut self, text: &str) {
-            self.0.lock().unwrap().push(format!("error {text}"));
+            self.0.lock().push(format!("error {text}"));
         }
         fn groups(&mut self, _: &[LiveGroup]) {
-            self.0.lock().unwrap().push("groups".to_owned());
+            self.0.lock().push("groups".to_owned());
         }
         fn clear(&mut self) {}
     }
@@ -220,7 +220,7 @@ pub mod tests {
             part.note(Tone::Bad, "failed");
             parent.note(Tone::Plain, "a run is over");
         }
-        lines.lock().unwrap().clone()
+        lines.lock().clone()
     }
 
     #[test]
@@ -230,7 +230,7 @@ pub mod tests {
         for _ in 0..2 {
             (0..=SHOWN_WARNINGS_MAX).for_each(|number| part.note(Tone::Warning, &format!("warning {number}")));
         }
-        let drawn = lines.lock().unwrap().clone();
+        let drawn = lines.lock().clone();
         assert_eq!(drawn.len(), SHOWN_WARNINGS_MAX + 2);
         assert_eq!(
             drawn[SHOWN_WARNINGS_MAX..],

@@ -9,10 +9,11 @@ use std::collections::VecDeque;
 use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::os::fd::AsFd;
-use std::sync::{Arc, Condvar, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock};
 use std::thread;
 use std::time::Duration;
 
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use rustix::io::Errno;
 use rustix::termios::{LocalModes, tcgetattr, tcgetpgrp};
 
@@ -175,8 +176,7 @@ impl Printer {
         let end = queue.queued;
         while queue.written < end && queue.stalled_at != Some(queue.written) {
             let position = queue.written;
-            let waited = self.0.changed.wait_timeout_while(queue, STALL_TIME, |queue| queue.written == position);
-            queue = waited.unwrap_or_else(PoisonError::into_inner).0;
+            self.0.changed.wait_while_for(&mut queue, |queue| queue.written == position, STALL_TIME);
             if queue.written == position {
                 queue.stalled_at = Some(position);
             }
@@ -189,7 +189,7 @@ impl Printer {
             if let Some(text) = queue.texts.pop_front() {
                 return text;
             }
-            queue = self.0.changed.wait(queue).unwrap_or_else(PoisonError::into_inner);
+            self.0.changed.wait(&mut queue);
         }
     }
 
@@ -213,7 +213,7 @@ impl Printer {
     }
 
     fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.0.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.queue.lock()
     }
 }
 

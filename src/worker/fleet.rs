@@ -1,11 +1,12 @@
 //! All workers of a run, from their start to their removal.
 
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all, try_join_all};
 use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
 use super::contents::Delivery;
@@ -97,7 +98,7 @@ impl Fleet {
         }
         let connected = |worker: u32, connection| {
             let serving = Arc::clone(&self.links.0[worker as usize - 1]).serve(connection, Arc::clone(&self.platform));
-            self.tasks.lock().unwrap_or_else(PoisonError::into_inner).spawn(serving);
+            self.tasks.lock().spawn(serving);
         };
         let ready = self.links.0.iter().map(async |link| {
             let failed = |reason| Err(ClusterError::unusable(format!("{} failed: {reason}", link.title())));
@@ -113,7 +114,7 @@ impl Fleet {
 
     /// Closes the streams, and marks the producers and groups of lost workers as unknown for the audit.
     pub async fn close(&self, ledger: &Ledger) {
-        let mut tasks = std::mem::take(&mut *self.tasks.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut tasks = std::mem::take(&mut *self.tasks.lock());
         tasks.shutdown().await;
         for link in self.links.0.iter() {
             if *link.stage.borrow() == WorkerStage::Done {
@@ -131,7 +132,7 @@ impl Fleet {
     }
 
     pub async fn remove(&self) -> Result<(), ClusterError> {
-        self.tasks.lock().unwrap_or_else(PoisonError::into_inner).abort_all();
+        self.tasks.lock().abort_all();
         self.platform.remove().await
     }
 }

@@ -2,9 +2,10 @@
 
 use std::convert::Infallible;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::io::{AsyncBufRead, AsyncWrite, BufReader};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{MissedTickBehavior, interval};
@@ -69,7 +70,7 @@ impl WorkerLink {
     }
 
     pub(super) fn offset(&self) -> MutexGuard<'_, ClockOffset> {
-        self.offset.lock().unwrap_or_else(PoisonError::into_inner)
+        self.offset.lock()
     }
 
     /// Waits for a stage or a later one, and returns the reason if the worker is lost.
@@ -105,7 +106,7 @@ impl WorkerLink {
     /// running.
     pub(super) async fn serve(self: Arc<Self>, Connection { name, stream }: Connection, platform: Arc<dyn Platform>) {
         self.name.get_or_init(|| name);
-        let Some(commands) = self.unsent.lock().unwrap_or_else(PoisonError::into_inner).take() else { return };
+        let Some(commands) = self.unsent.lock().take() else { return };
         let (reader, mut writer) = tokio::io::split(stream);
         let mut reader = BufReader::new(reader);
         let writing = async {

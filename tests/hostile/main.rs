@@ -11,8 +11,7 @@ mod frames;
 mod log;
 mod samples;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
+use parking_lot::{Mutex, MutexGuard};
 use peak_alloc::PeakAlloc;
 
 #[global_allocator]
@@ -22,7 +21,7 @@ static ALLOCATIONS: PeakAlloc = PeakAlloc;
 static MEASURING: Mutex<()> = Mutex::new(());
 
 fn lock_allocator() -> MutexGuard<'static, ()> {
-    MEASURING.lock().unwrap_or_else(PoisonError::into_inner)
+    MEASURING.lock()
 }
 
 /// Runs `work` and returns the peak increase in the process's allocated memory.

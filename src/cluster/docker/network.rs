@@ -4,10 +4,11 @@
 //! so their connections are closed and new ones refused. Only peers see timeouts.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
 use bollard::models::{Ipam, IpamConfig, NetworkConnectRequest, NetworkCreateRequest, NetworkDisconnectRequest};
 use bollard::query_parameters::InspectNetworkOptions;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{DockerCluster, UpOptions, action_result, container};
 use crate::cluster::ClusterError;
@@ -33,7 +34,7 @@ pub(super) struct RunNetwork {
 
 impl RunNetwork {
     pub(super) fn disconnected(&self) -> MutexGuard<'_, BTreeSet<BrokerId>> {
-        self.disconnected.lock().unwrap_or_else(PoisonError::into_inner)
+        self.disconnected.lock()
     }
 }
 

@@ -2,10 +2,10 @@
 //! Read-only.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::select_ok;
+use parking_lot::Mutex;
 
 use super::survey::{ClusterEndpoint, Survey};
 use crate::clock::{Clock, Moment};
@@ -46,7 +46,7 @@ impl Contact {
 
     /// Not empty. The advertised brokers come first: they have the run's topics even if a bootstrap server is in another cluster.
     pub(super) fn servers(&self) -> Vec<HostPort> {
-        let mut servers = self.brokers.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let mut servers = self.brokers.lock().clone();
         for server in &self.first_servers {
             if !servers.contains(server) {
                 servers.push(server.clone());
@@ -68,7 +68,7 @@ impl Contact {
             Ok(view) => view,
             Err(_) => self.first_view(&servers).await?,
         };
-        *self.brokers.lock().unwrap_or_else(PoisonError::into_inner) = view.brokers.into_iter().map(|broker| broker.listener).collect();
+        *self.brokers.lock() = view.brokers.into_iter().map(|broker| broker.listener).collect();
         Ok(())
     }
 
@@ -76,7 +76,7 @@ impl Contact {
     async fn poll(&self, is_silence_planned: bool) -> Result<bool, String> {
         let began = self.clock.now();
         let error = self.update_brokers().await.err();
-        let mut since = self.silent_since.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut since = self.silent_since.lock();
         *since = since.or(Some(began)).filter(|_| error.is_some() && !is_silence_planned);
         match error {
             Some(error) if since.is_some_and(|since| self.clock.now().since(since) >= SILENCE_MAX) => {

@@ -4,11 +4,12 @@ mod polling;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
+use parking_lot::{Mutex, MutexGuard};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::contact::Contact;
@@ -96,7 +97,7 @@ impl GroupJournal {
 
 impl ActionContext {
     fn state(&self) -> MutexGuard<'_, FaultState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     async fn perform(&self, node: BrokerId, is_broker: bool, action: NodeAction, grace: Duration) -> Result<(), ClusterError> {
@@ -213,7 +214,7 @@ impl ExistingCluster {
             Err(why) => Err(ClusterError::unusable(format!("cannot restore the cluster: {why}"))),
         };
         self.shared.state().journal = journal;
-        self.answering.lock().unwrap_or_else(PoisonError::into_inner).take();
+        self.answering.lock().take();
         if repaired.and(restored)? == Remains::Topics && !self.survey.is_deletion_disabled {
             return Err(ClusterError::unusable("the run's topics stay, because the cluster has stopped deleting topics".to_owned()));
         }
@@ -365,7 +366,7 @@ impl Deployment for ExistingCluster {
             let Some(claim) = &self.admission.claim else { return Ok(()) };
             let admin = self.endpoint.admin(self.survey.listeners()).with_patience(RETRY_TIMEOUT);
             let answering = AbortOnDropHandle::new(tokio::spawn(answer_pings(admin, claim.clone())));
-            *self.answering.lock().unwrap_or_else(PoisonError::into_inner) = Some(answering);
+            *self.answering.lock() = Some(answering);
             let journals = self.shared.state().journal.folder();
             Claimant { endpoint: &self.endpoint, survey: &self.survey, journals: &journals, run: self.run.as_str() }.take(claim).await
         })

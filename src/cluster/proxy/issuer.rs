@@ -3,7 +3,8 @@
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::cluster::security::certificates::Authority;
 use crate::kafka::net::security::{Secret, ServerTls, Truststores};
@@ -38,7 +39,7 @@ impl Issuer {
     }
 
     fn issued(&self) -> MutexGuard<'_, Issued> {
-        self.issued.lock().unwrap_or_else(PoisonError::into_inner)
+        self.issued.lock()
     }
 
     pub fn password(&self) -> Option<Secret> {

@@ -6,10 +6,11 @@ use std::fmt::Debug;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::rc::Rc;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, watch};
 use tokio::task::LocalSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -170,7 +171,7 @@ impl ProxyFaults {
     }
 
     pub(super) fn rules(&self) -> MutexGuard<'_, Rules> {
-        self.rules.lock().unwrap_or_else(PoisonError::into_inner)
+        self.rules.lock()
     }
 }
 
@@ -256,7 +257,7 @@ impl KafkaProxy {
 
     /// The bootstrap servers of an instance. They listen from the first call on, and are never advertised.
     pub fn bootstrap(&self, instance: Option<u32>) -> io::Result<Vec<HostPort>> {
-        let mut known = self.bootstrap.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.bootstrap.lock();
         if let Some(servers) = known.get(&instance) {
             return Ok(servers.clone());
         }

@@ -42,11 +42,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::rc::Rc;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::SeedableRng;
 use socket2::{Domain, Socket, Type};
@@ -168,7 +169,7 @@ impl LinkProxy {
     /// Where clients reach a broker.
     #[must_use]
     pub fn listener(&self, broker: BrokerId) -> Option<HostPort> {
-        self.listeners.lock().unwrap_or_else(PoisonError::into_inner).get(&broker).copied().map(HostPort::from)
+        self.listeners.lock().get(&broker).copied().map(HostPort::from)
     }
 
     /// Moves a broker's listener to a new port. The old port refuses connections from then on.
@@ -177,7 +178,7 @@ impl LinkProxy {
         let address = socket.local_addr()?;
         let sent = self.moves.get(&broker).and_then(|moves| moves.try_send(socket).ok());
         sent.ok_or_else(|| io::Error::other(format!("the listener of broker {broker} is not running")))?;
-        self.listeners.lock().unwrap_or_else(PoisonError::into_inner).insert(broker, address);
+        self.listeners.lock().insert(broker, address);
         Ok(address.into())
     }
 

@@ -48,7 +48,7 @@ impl Harness {
 }
 
 fn address(proxy: &LinkProxy) -> SocketAddr {
-    proxy.listeners.lock().unwrap()[&ONE]
+    proxy.listeners.lock()[&ONE]
 }
 
 fn request_header(client_id: &str) -> Vec<u8> {

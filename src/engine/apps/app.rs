@@ -5,11 +5,12 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{SetOnce, mpsc, oneshot};
 use tokio::time::{sleep, timeout};
@@ -21,7 +22,6 @@ use crate::clock::{Clock, Moment};
 use crate::digits::counted;
 use crate::engine::EngineError;
 use crate::engine::program_proxy::DeniedWrite;
-use crate::engine::recorder::lock;
 use crate::engine::traffic::Wire;
 use crate::judge::Input;
 use crate::kafka::proxy::Membership;
@@ -160,7 +160,7 @@ impl App {
     }
 
     pub(super) fn pids(&self) -> BTreeMap<u32, i32> {
-        lock(&self.pids).clone()
+        self.pids.lock().clone()
     }
 
     /// Warnings about the output that was not saved or not counted.
@@ -180,14 +180,14 @@ impl App {
     }
 
     fn live_instances(&self) -> Vec<u32> {
-        let instances: Vec<u32> = lock(&self.supervisors).keys().copied().collect();
+        let instances: Vec<u32> = self.supervisors.lock().keys().copied().collect();
         instances.into_iter().filter(|instance| self.wire.tracker().state(*instance) != ProcessState::Exited).collect()
     }
 
     /// `delay` applies to a start. The instance counts as running meanwhile, so that its work stays pending.
     fn act_after(self: Arc<Self>, instance: u32, act: Act, delay: Duration) -> Result<Confirmation, ActError> {
         use ProcessState::*;
-        let ((reply, replied), mut supervisors) = (oneshot::channel(), lock(&self.supervisors));
+        let ((reply, replied), mut supervisors) = (oneshot::channel(), self.supervisors.lock());
         let mut tracker = self.wire.tracker();
         let next = match (act, tracker.state(instance)) {
             (Act::Start, Exited) | (Act::Unpause, Paused) => Running,
@@ -320,7 +320,7 @@ impl App {
         on_exit: &mut Vec<Reply>,
     ) -> Option<i64> {
         let pid = handle.pid().await;
-        lock(&self.pids).extend(pid.map(|pid| (instance, pid)));
+        self.pids.lock().extend(pid.map(|pid| (instance, pid)));
         let mut kill_at = None;
         let mut grace_period = Duration::ZERO;
         let code = loop {
@@ -347,7 +347,7 @@ impl App {
                 }
             }
         };
-        lock(&self.pids).remove(&instance);
+        self.pids.lock().remove(&instance);
         code
     }
 }

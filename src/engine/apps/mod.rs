@@ -17,10 +17,11 @@ mod witness;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all, select_all};
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
 use self::actions::RuleExecutor;
@@ -30,7 +31,6 @@ use self::security::ProgramAccess;
 use self::settle::SharedState;
 use super::dedicated::TaskThread;
 use super::effects::FlowWorkload;
-use super::recorder::lock;
 use super::traffic::{self, Wire};
 use super::witness::Witness;
 use super::workload::{Awaited, Remarks, SetupContext, Starting, Workload, Workloads};
@@ -172,7 +172,7 @@ impl Apps<'_> {
             let missing = |error| failed(spec, format!("the image {image} is not available ({error}); pull or build it first"), false);
             host.daemon().client().inspect_image(image).await.map_err(missing)?;
         }
-        let project = lock(&self.projects).get(&index).cloned();
+        let project = self.projects.lock().get(&index).cloned();
         let rules: Vec<_> = self.plan.rules.iter().filter(|rule| rule.app == spec.name).cloned().collect();
         // The trials of a hunt have a namespace. Those without rules show where rules can fire.
         let follows_rules = !rules.is_empty() || self.plan.namespace.is_some();
@@ -319,7 +319,7 @@ impl Workload for Apps<'_> {
         Box::pin(async move {
             for index in 0..self.plan.apps.len() {
                 let project = self.create_project(index, context).await?;
-                lock(&self.projects).extend(project.map(|project| (index, Arc::new(project))));
+                self.projects.lock().extend(project.map(|project| (index, Arc::new(project))));
             }
             Ok(())
         })
@@ -363,7 +363,7 @@ impl Workload for Apps<'_> {
                 error = first_refusal(&apps) => return Err(error),
             }
             self.launched.get_or_init(|| apps);
-            *lock(&self.thread) = Some(thread);
+            *self.thread.lock() = Some(thread);
             Ok(())
         })
     }
@@ -373,7 +373,7 @@ impl Workload for Apps<'_> {
             for warning in self.launched().iter().flat_map(|app| app.output_warnings()) {
                 context.warnings.add(warning);
             }
-            let projects = lock(&self.projects).clone();
+            let projects = self.projects.lock().clone();
             for (index, project) in projects {
                 let name = &self.plan.apps[index].name;
                 project.disconnect_services().await.iter().for_each(|exit| context.warnings.add(format!("`{name}`: {exit}")));
@@ -397,7 +397,7 @@ impl Workload for Apps<'_> {
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
         let thread =
-            lock(&self.thread).take().ok_or_else(|| failed(&self.plan.apps[0], "it was started before it was prepared".to_owned(), false));
+            self.thread.lock().take().ok_or_else(|| failed(&self.plan.apps[0], "it was started before it was prepared".to_owned(), false));
         let wires = self.launched().iter().map(|app| app.wire.clone()).collect();
         let apps = self.launched().to_vec();
         let shared = Arc::clone(&self.shared);

@@ -1,15 +1,15 @@
 //! Lets the applications finish their input after the load, and records how far they got.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::app::App;
 use crate::audit::flow::AppProgress;
 use crate::clock::Clock;
-use crate::engine::recorder::lock;
 use crate::ids::TopicPartition;
 
 /// After the load, the applications are idle once no record has waited for this long. It covers the polling delay of log end offsets.
@@ -69,6 +69,6 @@ pub(super) fn publish(apps: &[Arc<App>], settled: Vec<Settled>, shared: &SharedS
             position.committed = position.committed.min(Some(end));
             position.fetched = position.fetched.min(end);
         }
-        lock(&shared.readings).insert(app.spec.name.clone(), reading);
+        shared.readings.lock().insert(app.spec.name.clone(), reading);
     }
 }

@@ -1,14 +1,13 @@
 //! A consumer's evidence: its requests with their round trips, errors and failed connections.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use kafka_protocol::messages::ApiKey;
+use parking_lot::Mutex;
 
 use crate::clock::{Clock, Moment};
 use crate::engine::evidence::{failed, responded};
-use crate::engine::recorder::lock;
 use crate::ids::BrokerId;
 use crate::kafka::admin::{AdminError, Caller, ClusterView, ErrorCode};
 use crate::kafka::net::failed::of_rpc;
@@ -47,11 +46,11 @@ impl SharedEvidence {
     }
 
     pub(in crate::engine) fn add_all(&self, all: impl IntoIterator<Item = Observation>) {
-        lock(&self.0).observed.add_all(all);
+        self.0.lock().observed.add_all(all);
     }
 
     pub(super) fn take(&self, name: &str, second: i64, now: Moment) -> Option<Evidence> {
-        let State { observed, in_flight, .. } = &mut *lock(&self.0);
+        let State { observed, in_flight, .. } = &mut *self.0.lock();
         for (node, api, sent_at) in in_flight.values().filter(|(.., sent_at)| now.since(*sent_at) >= WAITING_AFTER) {
             observed.add(Signal::Waiting { api: Some(*api as i16) }, Some(*node), 1, now.since(*sent_at), String::new);
         }
@@ -63,7 +62,7 @@ impl<'a> BrokerEvidence<'a> {
     /// Connects if necessary. The caller then sends one request.
     pub(super) async fn begin(self, api: ApiKey, caller: &mut Caller) -> Result<InFlight<'a>, AdminError> {
         caller.connect().await.inspect_err(|error| self.connection_failed(error, false))?;
-        let (mut state, sent_at) = (lock(&self.evidence.0), self.clock.now());
+        let (mut state, sent_at) = (self.evidence.0.lock(), self.clock.now());
         state.requests += 1;
         let number = state.requests;
         state.in_flight.insert(number, (self.node, api, sent_at));
@@ -92,7 +91,7 @@ impl<'a> BrokerEvidence<'a> {
     }
 
     fn add(self, signal: Signal, count: u64, longest: Duration, text: impl FnOnce() -> String) {
-        lock(&self.evidence.0).observed.add(signal, Some(self.node), count, longest, text);
+        self.evidence.0.lock().observed.add(signal, Some(self.node), count, longest, text);
     }
 }
 
@@ -102,7 +101,7 @@ impl InFlight<'_> {
         match &result {
             Err(error @ AdminError::Rpc(_)) => broker.connection_failed(error, true),
             other => {
-                responded(&mut lock(&broker.evidence.0).observed, self.api, broker.node, broker.clock.now().since(self.sent_at));
+                responded(&mut broker.evidence.0.lock().observed, self.api, broker.node, broker.clock.now().since(self.sent_at));
                 other.as_ref().err().and_then(AdminError::code).into_iter().for_each(|code| broker.error(self.api, code));
             }
         }
@@ -112,7 +111,7 @@ impl InFlight<'_> {
 
 impl Drop for InFlight<'_> {
     fn drop(&mut self) {
-        lock(&self.broker.evidence.0).in_flight.remove(&self.number);
+        self.broker.evidence.0.lock().in_flight.remove(&self.number);
     }
 }
 

@@ -1,12 +1,13 @@
 //! Collects a consumer's metrics and reports them once a second.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::ConsumerState;
 use super::positions::Positions;
 use crate::clock::Moment;
 use crate::engine::dedicated::Reporter;
-use crate::engine::recorder::lock;
 use crate::kafka::admin::{AdminError, ErrorCode};
 use crate::record::consumers::ConsumerSecond;
 use crate::record::event::Event;
@@ -41,7 +42,7 @@ pub(in crate::engine) struct Arrival {
 impl SharedMetrics {
     /// `bytes` is the size in which the records were received.
     pub(in crate::engine) fn arrived(&self, at: Moment, arrival: &Arrival, bytes: u64) {
-        let mut metrics = lock(&self.0);
+        let mut metrics = self.0.lock();
         let mut records = arrival.undated;
         for &(latency_us, count) in &arrival.latencies_us {
             metrics.latencies.record_n(latency_us, count);
@@ -57,20 +58,20 @@ impl SharedMetrics {
     }
 
     pub(in crate::engine) fn throttled(&self, throttle_ms: u64) {
-        let mut metrics = lock(&self.0);
+        let mut metrics = self.0.lock();
         metrics.throttle_ms = metrics.throttle_ms.max(throttle_ms);
     }
 
     pub(in crate::engine) fn report_position(&self, position: (u64, Option<u64>)) {
-        lock(&self.0).reported_position = position;
+        self.0.lock().reported_position = position;
     }
 
     pub(super) fn reported_position(&self) -> (u64, Option<u64>) {
-        lock(&self.0).reported_position
+        self.0.lock().reported_position
     }
 
     pub(super) fn totals(&self) -> (u64, u64) {
-        lock(&self.0).totals
+        self.0.lock().totals
     }
 
     pub(super) fn failed(&self, error: &AdminError) {
@@ -90,15 +91,15 @@ impl SharedMetrics {
     }
 
     pub(super) fn error(&self, kind: &str) {
-        *lock(&self.0).counts.errors.entry(kind.to_owned()).or_default() += 1;
+        *self.0.lock().counts.errors.entry(kind.to_owned()).or_default() += 1;
     }
 
     pub(super) fn last_arrival(&self) -> Moment {
-        lock(&self.0).last_arrival
+        self.0.lock().last_arrival
     }
 
     pub(super) fn take(&self) -> ConsumerSecond {
-        let mut metrics = lock(&self.0);
+        let mut metrics = self.0.lock();
         let mut counts = std::mem::take(&mut metrics.counts);
         // Encoding into memory cannot fail. If it did, the histogram would be reported as missing.
         let _ = counts.put_times(&metrics.latencies);
@@ -118,7 +119,7 @@ pub(super) fn reporter(consumer: Arc<ConsumerState>) -> Reporter {
             counts.without_leader = counts.without_leader.max(without_leader);
         }
         let events = &consumer.context.facts;
-        let throttle_ms = std::mem::take(&mut lock(&consumer.metrics.0).throttle_ms);
+        let throttle_ms = std::mem::take(&mut consumer.metrics.0.lock().throttle_ms);
         if consumer.context.is_load_test || throttle_ms > 0 {
             let last_arrival_us = (counts.records > 0).then(|| events.time_us(consumer.metrics.last_arrival()));
             events.emit(at, LoadEvent::Fetch { consumer: counts.group.clone(), second, throttle_ms, last_arrival_us }.into_event());

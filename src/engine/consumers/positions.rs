@@ -1,13 +1,13 @@
 //! A consumer's position and known leader for each partition.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::Offsets;
 use super::cursor::Cursor;
-use crate::engine::recorder::lock;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::admin::{ClusterView, FetchFrom, FetchPosition, NO_TOPIC_ID};
 
@@ -48,12 +48,12 @@ impl Positions {
     }
 
     pub(super) fn sum(&self) -> u64 {
-        lock(&self.by_partition).values().map(|position| position.cursor.offset.unsigned_abs()).sum()
+        self.by_partition.lock().values().map(|position| position.cursor.offset.unsigned_abs()).sum()
     }
 
     /// Applies a broker's metadata for these topics, ignoring stale leader epochs. A recreated topic is read from its beginning.
     pub(super) fn apply_metadata(&self, view: &ClusterView, topics: &[TopicName]) {
-        let mut positions = lock(&self.by_partition);
+        let mut positions = self.by_partition.lock();
         for name in topics {
             let Some((topic, id)) = view.topic(name).map(|topic| (topic, topic.id.unwrap_or(NO_TOPIC_ID))) else { continue };
             if !self.select_topic(&mut positions, name, id) {
@@ -80,7 +80,7 @@ impl Positions {
     fn select_topic(&self, positions: &mut BTreeMap<TopicPartition, Position>, name: &TopicName, id: TopicId) -> bool {
         let key = |partition| TopicPartition { topic: name.clone(), partition: PartitionIndex(partition) };
         let others = || positions.range(key(0)..=key(i32::MAX)).filter(|(_, position)| position.topic != id);
-        let mut replaced = lock(&self.replaced);
+        let mut replaced = self.replaced.lock();
         if replaced.contains_key(&id) && others().any(|(_, position)| position.leader.is_some()) {
             return false;
         }
@@ -94,7 +94,7 @@ impl Positions {
 
     /// The partitions that this broker leads, with their fetch positions. Each of `clients` takes its turn among all partitions.
     pub(super) fn led_by(&self, node: BrokerId, client: usize, clients: usize, turn: usize) -> Vec<(TopicPartition, FetchPosition)> {
-        let positions = lock(&self.by_partition);
+        let positions = self.by_partition.lock();
         let led = positions.iter().skip(client).step_by(clients).filter(|(_, position)| position.leader == Some(node));
         let mut led = Vec::from_iter(led.map(|(key, position)| (key.clone(), position.to_fetch(key))));
         // A broker fills its response in the order of the request, so the last partitions of a fixed order would starve.
@@ -112,7 +112,7 @@ impl Positions {
         end: i64,
         change: impl FnOnce(&mut Cursor),
     ) -> Option<i64> {
-        let mut positions = lock(&self.by_partition);
+        let mut positions = self.by_partition.lock();
         let position = positions.get_mut(key)?;
         if (position.topic, position.cursor.offset, position.cursor.last_epoch())
             != (requested.from.topic, requested.from.offset, requested.last_epoch)
@@ -126,7 +126,7 @@ impl Positions {
 
     /// Forgets a partition's leader after a failed fetch, unless newer metadata has arrived since the request.
     pub(super) fn invalidate_leader(&self, key: &TopicPartition, requested: &FetchPosition) {
-        if let Some(position) = lock(&self.by_partition).get_mut(key)
+        if let Some(position) = self.by_partition.lock().get_mut(key)
             && (position.topic, position.leader_epoch) == (requested.from.topic, requested.from.leader_epoch)
         {
             position.leader = None;
@@ -136,13 +136,13 @@ impl Positions {
 
     /// Whether metadata must be refreshed soon: a leader is missing, or nothing is known yet.
     pub(super) fn needs_refresh(&self) -> bool {
-        let positions = lock(&self.by_partition);
+        let positions = self.by_partition.lock();
         positions.is_empty() || positions.values().any(|position| position.leader.is_none())
     }
 
     /// The total lag behind the last known high watermarks, and the number of partitions without a leader.
     pub(super) fn lag(&self) -> (Option<u64>, u64) {
-        let positions = lock(&self.by_partition);
+        let positions = self.by_partition.lock();
         let lag = positions.values().filter_map(|position| Some((position.end? - position.cursor.offset).max(0).unsigned_abs()));
         let is_known = positions.values().any(|position| position.end.is_some());
         let without = positions.values().filter(|position| position.leader.is_none()).count();

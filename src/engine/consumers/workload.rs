@@ -1,10 +1,11 @@
 //! All `[[consumers]]` as one workload, because they share a thread.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, try_join_all};
+use parking_lot::Mutex;
 
 use super::{ConsumerState, Offsets, THREAD, backlog, work};
 use crate::clock::Moment;
@@ -12,7 +13,6 @@ use crate::cluster::guest::GuestRemover;
 use crate::cluster::runtime::Capability;
 use crate::cluster::{load_bootstrap, load_listeners};
 use crate::engine::java::consumer::JavaConsumer;
-use crate::engine::recorder::lock;
 use crate::engine::workload::{FirstFailure, SetupContext, Starting, Workload, Workloads};
 use crate::engine::{EngineContext, EngineError, GroupHandle, Stage};
 use crate::ids::{BrokerId, HostPort};
@@ -58,7 +58,7 @@ impl Consumers<'_> {
             let stage = Stage { clock: clock.clone(), bootstrap, access: cluster.access(), seed: plan.seed, kafka, guests };
             java = Some(JavaConsumer::launch(plan, spec, from, run, &stage).await?);
         }
-        lock(&self.prepared).insert(spec.name.clone(), (starts, java));
+        self.prepared.lock().insert(spec.name.clone(), (starts, java));
         Ok(())
     }
 }
@@ -76,7 +76,7 @@ impl Workload for Consumers<'_> {
     fn describe(&self, run: &mut RunStarted) {
         let topics = |group: &ConsumerSpec| group.topics.iter().map(ToString::to_string).collect();
         run.consumers.extend(self.plan.consumers.iter().map(|group| ConsumerInfo { name: group.name.clone(), topics: topics(group) }));
-        let prepared = lock(&self.prepared);
+        let prepared = self.prepared.lock();
         run.versions.extend(prepared.values().filter_map(|(_, java)| Some(("java".to_owned(), java.as_ref()?.version().to_owned()))));
     }
 
@@ -84,7 +84,7 @@ impl Workload for Consumers<'_> {
         Box::pin(async {
             let (mut states, mut drivers) = (Vec::new(), Vec::new());
             for spec in &self.plan.consumers {
-                let (starts, java) = lock(&self.prepared).remove(&spec.name).unwrap_or_default();
+                let (starts, java) = self.prepared.lock().remove(&spec.name).unwrap_or_default();
                 let state = ConsumerState::of(self.plan, spec, starts, brokers, context);
                 drivers.extend(java.map(|java| (java, Arc::clone(&state))));
                 states.push(state);

@@ -1,8 +1,8 @@
 //! Reads the input and the outputs of a flow into its check.
 
 use std::ops::ControlFlow;
-use std::sync::Mutex;
 
+use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
 
 use super::command::Command;
@@ -10,7 +10,6 @@ use super::source::SourceLines;
 use crate::audit::committed::{CommittedReader, Extent};
 use crate::audit::flow::{FlowCheck, FlowSetup, stale_ids};
 use crate::digits::{counted, grouped};
-use crate::engine::recorder::lock;
 use crate::engine::workload::Progress;
 use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::wire::log::RecordEntry;
@@ -132,11 +131,11 @@ pub(super) async fn check(
         let shared = Mutex::new(&mut check);
         let mut take = |partition: &TopicPartition, entry: &RecordEntry<'_>| {
             counter.count();
-            lock(&shared).output(&spec.output_id, partition, entry);
+            shared.lock().output(&spec.output_id, partition, entry);
             ControlFlow::Continue(())
         };
         let mut take_hidden = |partition: &TopicPartition, entry: &RecordEntry<'_>| {
-            lock(&shared).hidden_output(&spec.output_id, partition, entry);
+            shared.lock().hidden_output(&spec.output_id, partition, entry);
             ControlFlow::Continue(())
         };
         let read = reader.read_with_hidden(topic, &mut take, Some(&mut take_hidden)).await;

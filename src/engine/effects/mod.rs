@@ -13,10 +13,11 @@ mod source;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
+use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
 
 use self::command::{Command, STOP_GRACE};
@@ -25,7 +26,6 @@ use self::source::{SourceFlow, SourceLines};
 use super::apps::process::{LaunchEnv, check_program};
 use super::apps::settle::SharedState;
 use super::dedicated::TaskThread;
-use super::recorder::lock;
 use super::workload::{Progress, SetupContext, Starting, Workload};
 use super::{EngineContext, EngineError, GroupHandle, program_proxy};
 use crate::audit::committed::CommittedReader;
@@ -109,7 +109,7 @@ impl<'a> FlowWorkload<'a> {
                 command.bootstrap = proxy.bootstrap(None).map_err(|error| failed(&spec.name, error, false))?;
             }
             let helper = Helper::start(spec, command, &commands.thread.runtime).await;
-            lock(started).push(helper.map_err(|reason| failed(&spec.name, reason, false))?);
+            started.lock().push(helper.map_err(|reason| failed(&spec.name, reason, false))?);
         }
         Ok(())
     }
@@ -150,7 +150,7 @@ impl<'a> FlowWorkload<'a> {
     async fn verify_flow(&self, spec: &FlowSpec, commands: &CommandContext, events: &EventSink, progress: Progress<'_>) {
         let is_fed = |topic: &TopicName| self.plan.producers.iter().any(|group| group.topics.contains(topic));
         let is_end = |topic: &TopicName| is_fed(topic) || [spec.to.topic(), spec.dead_letter.as_ref()].contains(&Some(topic));
-        let mut readings = lock(&self.shared.readings).clone();
+        let mut readings = self.shared.readings.lock().clone();
         if let (None, Some(to)) = (&spec.app, spec.to.topic()) {
             readings = on_path(spec.from.topic(), to, &readings);
         }
@@ -159,13 +159,13 @@ impl<'a> FlowWorkload<'a> {
         let apps = self.apps_of(spec, &readers.apps);
         let began = commands.clock.now();
         let origin_ms = commands.clock.unix_us_of(events.origin()) / 1_000;
-        let stale = lock(&self.stale).remove(&spec.name).unwrap_or_default();
+        let stale = self.stale.lock().remove(&spec.name).unwrap_or_default();
         let secrets = self.plan.apps.iter().flat_map(|app| app.program.secrets.iter().cloned()).collect();
         let masker = commands.env.masker(&Program { secrets, ..Program::default() });
         let setup = FlowSetup { spec: spec.clone(), seed: self.plan.seed, origin_ms, readers, stale, masker };
         let sink = spec.to.command().map(|program| commands.command(&spec.name, program));
         let reader = CommittedReader { stall_timeout: spec.within, ..commands.reader.clone() };
-        let source = lock(&self.sources).remove(&spec.name);
+        let source = self.sources.lock().remove(&spec.name);
         let outcome = flows::check(setup, source.as_ref(), &reader, sink.as_ref(), progress).await;
         let may_be_filter = spec.condition.is_none() && self.plan.rules.is_empty();
         let result = FlowResult { may_be_filter, ..flows::result(spec, apps, outcome, millis(commands.clock.now().since(began))) };
@@ -182,7 +182,7 @@ impl<'a> FlowWorkload<'a> {
             Err(error) => return CommandResult::unknown(CommandKind::Check, &spec.name, format!("could not get its proxy: {error}")),
         };
         let command = Command { bootstrap, ..commands.command(&spec.name, &spec.program) };
-        let readings = lock(&self.shared.readings).clone();
+        let readings = self.shared.readings.lock().clone();
         let namespace = &commands.env.namespace.prefix;
         checks::run(
             spec,
@@ -238,7 +238,7 @@ impl Workload for FlowWorkload<'_> {
                 if let Some(program) = spec.to.command() {
                     let sink = commands.command(&format!("{}.before", spec.name), program);
                     let stale = flows::stale_sink_ids(spec, &sink, self.plan.seed).await.map_err(of_flow)?;
-                    lock(&self.stale).insert(spec.name.clone(), stale);
+                    self.stale.lock().insert(spec.name.clone(), stale);
                 }
             }
             Ok(())
@@ -264,7 +264,7 @@ impl Workload for FlowWorkload<'_> {
                 emit(events, clock, RunEvent::Command(CommandResult::unknown(kind, name, "has no result, because the run ended first")));
             }
             self.start_helpers(|role| *role == HelperRole::Driver(None), &self.drivers).await?;
-            let drivers = std::mem::take(&mut *lock(&self.drivers));
+            let drivers = std::mem::take(&mut *self.drivers.lock());
             if let Some(commands) = self.commands.get().filter(|_| !drivers.is_empty()) {
                 let ended = join_all(drivers.iter().map(|driver| driver.ended.clone().cancelled_owned()));
                 let finished = self.shared.drivers_finished.clone();
@@ -307,7 +307,7 @@ impl Workload for FlowWorkload<'_> {
                 progress(&format!("running the check {}", spec.name));
                 emit(events, &commands.clock, RunEvent::Command(self.run_check(spec, commands, context).await));
             }
-            let services = std::mem::take(&mut *lock(&self.services));
+            let services = std::mem::take(&mut *self.services.lock());
             for service in services.into_iter().rev() {
                 emit(events, &commands.clock, RunEvent::Command(service.stop().await));
             }
@@ -338,7 +338,7 @@ impl GroupHandle for RunningDrivers {
                 .for_each(|result| emit(&events, &clock, RunEvent::Command(result)));
             if !drain.is_zero() {
                 let inputs = join_all(flows.iter().map(|flow| flow.settle(settle))).await;
-                lock(&sources).extend(flows.into_iter().map(|flow| flow.spec.name).zip(inputs));
+                sources.lock().extend(flows.into_iter().map(|flow| flow.spec.name).zip(inputs));
             }
             shared.drivers_stopped.cancel();
         })

@@ -3,14 +3,14 @@
 //! All groups of a process share one [`Generator`]. Senders record their lateness in it, and its watch emits an event once a second. The
 //! thresholds are in `analyze`.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::clock::{Clock, Moment};
 use crate::cluster::process_usage::ProcessUsage;
-use crate::engine::recorder::lock;
 use crate::engine::recorder::metrics::{shard_count, thread_number};
 use crate::kafka::net::exhausted;
 use crate::record::channel::EventSink;
@@ -50,7 +50,7 @@ impl Generator {
     /// Records how many microseconds after their due times records were sent. Exclude sends that waited behind a blocked one: that delay is
     /// the client's backpressure and shows in the response times.
     pub fn late(&self, lateness_us: &[u64]) {
-        let mut histogram = lock(&self.lateness[thread_number() % self.lateness.len()]);
+        let mut histogram = self.lateness[thread_number() % self.lateness.len()].lock();
         for value in lateness_us {
             histogram.record(*value);
         }
@@ -67,7 +67,7 @@ impl Generator {
     pub fn take_second(&self, second: i64, sum: &mut LatencyHistogram) -> GeneratorSecond {
         sum.reset();
         for shard in &self.lateness {
-            let mut shard = lock(shard);
+            let mut shard = shard.lock();
             // Both histograms have the same bounds, so the merge cannot fail.
             let _ = sum.merge(&shard);
             shard.reset();

@@ -1,10 +1,11 @@
 //! State shared by a group's senders: the schedule, the clients and the end time.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::clock::{Clock, Moment};
@@ -13,7 +14,7 @@ use crate::engine::generator::Generator;
 use crate::engine::group::client::{Client, ClientFactory, ClientStatus};
 use crate::engine::recorder::client::{ClientRecorder, Unserved};
 use crate::engine::recorder::second::{ClientMetrics, ClientSnapshot};
-use crate::engine::recorder::{GroupRecorder, SenderProgress, lock, mark};
+use crate::engine::recorder::{GroupRecorder, SenderProgress, mark};
 use crate::engine::{EngineContext, schedule};
 use crate::ids::{ProducerIndex, TopicName};
 use crate::load::arrivals::DueTimes;
@@ -95,7 +96,7 @@ impl<M: ClientFactory> Group<M> {
 
     /// A sender's client, created on first use.
     pub fn client_of(&self, sender: &SenderProgress) -> CreatedClient<M::Client> {
-        let mut slot = lock(&self.clients[sender.client]);
+        let mut slot = self.clients[sender.client].lock();
         slot.get_or_insert_with(|| self.create_client(sender.client)).clone()
     }
 
@@ -112,7 +113,7 @@ impl<M: ClientFactory> Group<M> {
 
     /// The clients created so far, with their indexes in the group.
     pub fn created(&self) -> Vec<(usize, CreatedClient<M::Client>)> {
-        self.clients.iter().enumerate().filter_map(|(index, slot)| Some((index, lock(slot).clone()?))).collect()
+        self.clients.iter().enumerate().filter_map(|(index, slot)| Some((index, slot.lock().clone()?))).collect()
     }
 
     pub fn snapshots(&self) -> Vec<ClientSnapshot> {

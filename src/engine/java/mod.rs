@@ -14,17 +14,17 @@ mod supply;
 #[cfg(test)]
 pub(super) mod tests;
 
-use std::sync::{Mutex, OnceLock};
+use std::sync::OnceLock;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
+use parking_lot::Mutex;
 
 use crate::cluster::guest::{GuestHost, GuestRequest};
 use crate::cluster::java_image::JavaImage;
 use crate::engine::java::driver::{DriverError, JavaDriver};
 use crate::engine::java::handle::JavaHandle;
 use crate::engine::producers::TransactionConfig;
-use crate::engine::recorder::lock;
 use crate::engine::recorder::supported::SupportedMetrics;
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, Stage, schedule};
@@ -87,14 +87,14 @@ impl Engine for JavaEngine {
             let driver = launch(&group.name, heap_bytes(group), cache_ttl(&group.config), &settings, stage).await?;
             // If it is already set, it is the same version.
             let _ = self.version.set(driver.version.clone());
-            *lock(&self.prepared) = Some(driver);
+            *self.prepared.lock() = Some(driver);
             Ok(())
         }
         .boxed()
     }
 
     fn start<'a>(&'a self, group: &'a ProducerSpec, context: &'a EngineContext) -> Starting<'a> {
-        let started = match lock(&self.prepared).take() {
+        let started = match self.prepared.lock().take() {
             Some(driver) => Ok(Box::new(JavaHandle::start(driver, group, context)) as Box<dyn GroupHandle>),
             None => {
                 Err(EngineError::Process { group: group.name.clone(), source: "the Java driver was started before it was prepared".into() })

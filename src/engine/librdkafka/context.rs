@@ -7,10 +7,11 @@
 //! statistics.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rdkafka::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::KafkaError;
@@ -24,7 +25,6 @@ use crate::engine::librdkafka::outcome;
 use crate::engine::librdkafka::requests::Requests;
 use crate::engine::librdkafka::statistics::{Completed, Statistics};
 use crate::engine::recorder::client::ClientRecorder;
-use crate::engine::recorder::lock;
 use crate::ids::{PartitionIndex, TopicName};
 use crate::kafka::event::{BatchDelivery, ClientObserver, Outcome, RecordTag};
 use crate::member::librdkafka_evidence::ClientEvidence;
@@ -98,7 +98,7 @@ impl Context {
                 return false;
             }
             // Flush now, so that the next event's records do not get this one's time.
-            self.report_batch(&mut lock(&self.batch));
+            self.report_batch(&mut self.batch.lock());
         }
         self.flush(false);
         true
@@ -107,11 +107,11 @@ impl Context {
     /// Reports the results of a round of polls. `is_empty`: the queue is drained.
     fn flush(&self, is_empty: bool) {
         if is_empty {
-            lock(&self.requests).reconcile();
+            self.requests.lock().reconcile();
         }
-        let sent = lock(&self.requests).take();
+        let sent = self.requests.lock().take();
         sent.into_iter().for_each(|(reason, count)| self.recorder.metadata_requests(reason, count));
-        let observed = lock(&self.evidence).take();
+        let observed = self.evidence.lock().take();
         self.recorder.observe(observed);
         if is_empty && self.has_new_stats.swap(false, Ordering::AcqRel) {
             self.stats_processed.notify_waiters();
@@ -120,7 +120,7 @@ impl Context {
 
     /// A snapshot from the last statistics.
     pub(super) fn view(&self) -> ClientStatus {
-        let last_stats = lock(&self.last_stats);
+        let last_stats = self.last_stats.lock();
         let Some((at, statistics)) = last_stats.as_ref().filter(|_| !self.is_stale.load(Ordering::Relaxed)) else {
             return ClientStatus::default();
         };
@@ -138,7 +138,7 @@ impl Context {
     }
 
     fn acknowledged(&self, topic: &str, partition: i32, record: RecordTag) {
-        let mut batch = lock(&self.batch);
+        let mut batch = self.batch.lock();
         if batch.partition.0 != partition || batch.topic.as_str() != topic || batch.records.len() >= BATCH_MAX {
             self.report_batch(&mut batch);
         }
@@ -165,7 +165,7 @@ impl Context {
     }
 
     fn failed(&self, topic: &str, partition: i32, record: RecordTag, outcome: &Outcome) {
-        self.report_batch(&mut lock(&self.batch));
+        self.report_batch(&mut self.batch.lock());
         let topic = TopicName::from(topic);
         let delivery = BatchDelivery { topic: &topic, partition: PartitionIndex(partition), records: &[record], outcome, sends: 1 };
         self.recorder.delivered(self.clock.now(), &delivery);
@@ -173,7 +173,7 @@ impl Context {
     }
 
     fn completed(&self, topic: &str, partition: i32, records: usize) {
-        let mut completed = lock(&self.completed);
+        let mut completed = self.completed.lock();
         match completed.get_mut(topic) {
             Some(known) => *known.entry(partition).or_default() += records as u64,
             None => _ = completed.insert(topic.to_owned(), [(partition, records as u64)].into()),
@@ -184,7 +184,7 @@ impl Context {
 
     fn on_statistics(&self, statistics: Statistics) {
         self.is_stale.store(false, Ordering::Relaxed);
-        lock(&self.requests).counters(&statistics.metadata_requests);
+        self.requests.lock().counters(&statistics.metadata_requests);
         let now = self.clock.now();
         for (topic, to) in &statistics.partition_counts {
             // Report only the initial count. Later changes are in the log, which these statistics may have overtaken.
@@ -192,7 +192,7 @@ impl Context {
                 self.partition_count(now, topic, *to);
             }
         }
-        *lock(&self.last_stats) = Some((now, statistics));
+        *self.last_stats.lock() = Some((now, statistics));
         self.has_new_stats.store(true, Ordering::Release);
     }
 
@@ -205,17 +205,17 @@ impl Context {
             self.partition_count(now, topic, from);
         }
         self.partition_count(now, topic, to);
-        if let Some((_, statistics)) = lock(&self.last_stats).as_mut() {
+        if let Some((_, statistics)) = self.last_stats.lock().as_mut() {
             statistics.partition_counts.insert(topic.to_owned(), to);
         }
     }
 
     fn has_count(&self, topic: &str) -> bool {
-        lock(&self.partition_counts).get(topic).is_some_and(|count| *count > 0)
+        self.partition_counts.lock().get(topic).is_some_and(|count| *count > 0)
     }
 
     fn partition_count(&self, now: Moment, topic: &str, to: u32) {
-        let from = lock(&self.partition_counts).insert(topic.to_owned(), to).unwrap_or(0);
+        let from = self.partition_counts.lock().insert(topic.to_owned(), to).unwrap_or(0);
         if from != to {
             self.recorder.partition_count(now, &TopicName::from(topic), from, to);
         }
@@ -242,18 +242,18 @@ impl ClientContext for Context {
     fn log(&self, level: RDKafkaLogLevel, fac: &str, log_message: &str) {
         self.events.fetch_add(1, Ordering::Relaxed);
         match level {
-            RDKafkaLogLevel::Debug => lock(&self.requests).line(log_message),
+            RDKafkaLogLevel::Debug => self.requests.lock().line(log_message),
             _ if fac == PARTITION_COUNT => self.partitions_changed(log_message),
             _ => {
                 tracing::debug!(target: "librdkafka", fac, "{log_message}");
-                lock(&self.evidence).log(level, fac, log_message);
+                self.evidence.lock().log(level, fac, log_message);
             }
         }
     }
 
     fn stats_raw(&self, statistics: &[u8]) {
         self.events.fetch_add(1, Ordering::Relaxed);
-        let read = Statistics::read(statistics, &lock(&self.completed), &mut lock(&self.evidence));
+        let read = Statistics::read(statistics, &self.completed.lock(), &mut self.evidence.lock());
         match read {
             Ok(statistics) => self.on_statistics(statistics),
             Err(error) => {
@@ -267,7 +267,7 @@ impl ClientContext for Context {
     fn error(&self, error: KafkaError, reason: &str) {
         self.events.fetch_add(1, Ordering::Relaxed);
         tracing::debug!(target: "librdkafka", "{error}: {reason}");
-        lock(&self.evidence).error(&error, reason);
+        self.evidence.lock().error(&error, reason);
     }
 }
 
@@ -280,7 +280,7 @@ impl ProducerContext for Context {
             Ok(message) => self.acknowledged(message.topic(), message.partition(), *delivery_opaque),
             Err((error, message)) => {
                 let code = error.rdkafka_error_code().unwrap_or(rdkafka::types::RDKafkaErrorCode::Fail);
-                lock(&self.evidence).error(error, "");
+                self.evidence.lock().error(error, "");
                 let outcome = outcome::of_error(code, message.partition());
                 self.failed(message.topic(), message.partition(), *delivery_opaque, &outcome);
             }

@@ -4,14 +4,15 @@
 //! `poll` spins through the last millisecond of its timeout. Clients are also created and destroyed here, because both block on
 //! librdkafka's threads.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{io, thread};
 
+use parking_lot::Mutex;
+
 use crate::clock::Clock;
 use crate::engine::librdkafka::client::SharedClient;
-use crate::engine::recorder::lock;
 
 const THREADS_MAX: usize = 4;
 
@@ -52,7 +53,7 @@ impl Pollers {
     /// Assigns a client to a thread, round-robin.
     pub(super) fn assign(&self, client: Arc<SharedClient>) {
         let inbox = &self.threads[self.next.fetch_add(1, Ordering::Relaxed) % self.threads.len()];
-        lock(&inbox.arrived).push(client);
+        inbox.arrived.lock().push(client);
     }
 }
 
@@ -68,7 +69,7 @@ fn run(inbox: &Inbox, clock: &Clock) {
     let mut longest = Duration::ZERO;
     loop {
         let is_closed = inbox.is_closed.load(Ordering::Acquire);
-        clients.append(&mut lock(&inbox.arrived));
+        clients.append(&mut inbox.arrived.lock());
         // Drop clients that only this thread still holds, so that they are destroyed here.
         clients.retain(|client| Arc::strong_count(client) > 1);
         if clients.is_empty() && is_closed {

@@ -1,8 +1,8 @@
 //! Divides one producer's records into transactions. A thread ends each one, and the sender waits meanwhile, as an application would.
 
-use std::sync::Mutex;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rdkafka::error::KafkaResult;
 use rdkafka::producer::{BaseProducer, Producer};
 
@@ -11,7 +11,6 @@ use super::outcome;
 use crate::audit::consumed::transactions::Transaction;
 use crate::clock::{Clock, Moment};
 use crate::engine::recorder::client::ClientRecorder;
-use crate::engine::recorder::lock;
 use crate::kafka::event::{BlockedOn, Failure};
 use crate::kafka::net::producer::TrySendError;
 use crate::member::transaction::{ATTEMPT_TIMEOUT, end, retry};
@@ -51,7 +50,7 @@ impl Transactions {
 
     /// Sends a record within the open transaction.
     pub(super) fn send(&self, now: Moment, number: u64, send: impl FnOnce() -> Result<(), TrySendError>) -> Result<(), TrySendError> {
-        match &mut *lock(&self.state) {
+        match &mut *self.state.lock() {
             State::Busy => Err(TrySendError::WouldBlock(BlockedOn::Metadata)),
             State::Ended(failure) => Err(TrySendError::Failed(failure.clone())),
             State::Open(open) => send().map(|()| {
@@ -64,15 +63,15 @@ impl Transactions {
     }
 
     pub(super) fn is_busy(&self) -> bool {
-        matches!(*lock(&self.state), State::Busy)
+        matches!(*self.state.lock(), State::Busy)
     }
 
     pub(super) fn has_ended(&self) -> bool {
-        matches!(*lock(&self.state), State::Ended(_))
+        matches!(*self.state.lock(), State::Ended(_))
     }
 
     pub(super) fn fail(&self, failure: Failure) {
-        *lock(&self.state) = State::Ended(failure);
+        *self.state.lock() = State::Ended(failure);
     }
 
     pub(super) fn run(&self, client: &ClientParts<'_>) {
@@ -86,12 +85,12 @@ impl Transactions {
         for number in 0.. {
             // The broker learns of a transaction only with its first record.
             producer.begin_transaction()?;
-            *lock(&self.state) = State::Open(None);
-            let is_due = || matches!(*lock(&self.state), State::Open(Some((began, _))) if clock.now() >= began + self.spec.duration);
+            *self.state.lock() = State::Open(None);
+            let is_due = || matches!(*self.state.lock(), State::Open(Some((began, _))) if clock.now() >= began + self.spec.duration);
             while !is_due() && !is_closing() {
                 std::thread::sleep(CHECK_INTERVAL);
             }
-            let State::Open(Some((began, open))) = std::mem::replace(&mut *lock(&self.state), State::Busy) else { break };
+            let State::Open(Some((began, open))) = std::mem::replace(&mut *self.state.lock(), State::Busy) else { break };
             let enter = |outcome| recorder.transaction(Transaction { outcome, duration_us: clock.now().0 - began.0, ..open });
             enter(TransactionOutcome::Indeterminate);
             enter(end(producer, !self.spec.aborts(number), is_abandoned)?);

@@ -1,18 +1,18 @@
 //! A running consumer group: the settings of its members, and the actions that steps apply to them.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
 use super::supervisor::{Reply, Supervisor};
 use super::tracker::GroupTracker;
 use crate::clock::{Clock, Moment};
-use crate::engine::recorder::lock;
 use crate::kafka::net::security::Secret;
 use crate::member::control::{Act, ActError, Confirmation, Members};
 use crate::member::launch::Launcher;
@@ -44,7 +44,7 @@ pub(super) struct Group {
 
 impl Group {
     pub(super) fn tracker(&self) -> MutexGuard<'_, GroupTracker> {
-        lock(&self.tracker)
+        self.tracker.lock()
     }
 
     pub(super) fn settings(&self, member: u32) -> Settings {
@@ -101,12 +101,12 @@ impl Members for Group {
                 (Act::Unpause, Paused) => Running,
                 _ => return Err(no_op(&format!("{state:?}").to_lowercase())),
             };
-            let sent = lock(&self.supervisors)[&member].try_send((act, reply));
+            let sent = self.supervisors.lock()[&member].try_send((act, reply));
             sent.map_err(|_| ActError::Failed("the member is exiting or has not reacted to earlier steps".to_owned()))?;
             tracker.set_state(self.clock.now(), process, next);
         } else if act == Act::Start {
             let ((tx, acts), process) = (mpsc::channel(ACTS_MAX), tracker.add_process(self.clock.now(), member));
-            lock(&self.supervisors).insert(member, tx);
+            self.supervisors.lock().insert(member, tx);
             self.runtime.spawn(Supervisor::new(Arc::clone(&self), member, process, reply).run(acts));
         } else {
             return Err(no_op("not running"));

@@ -17,16 +17,16 @@ mod tests;
 mod tracker;
 mod witness;
 
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, try_join_all};
+use parking_lot::Mutex;
 
 use self::group::Group;
 use self::handle::RunningGroups;
 use self::tracker::GroupTracker;
 use super::dedicated::TaskThread;
-use super::recorder::lock;
 use super::traffic::{self, Wire};
 use super::witness::{POLL_INTERVAL, Witness};
 use super::workload::{SetupContext, Starting, Workload, Workloads};
@@ -104,7 +104,7 @@ impl Workload for Groups<'_> {
                 thread.runtime.spawn(Witness::new(cluster, clock).follow_leader(broker.id, groups.clone()));
             }
             self.formed.get_or_init(|| groups);
-            *lock(&self.thread) = Some(thread);
+            *self.thread.lock() = Some(thread);
             Ok(())
         })
     }
@@ -120,13 +120,13 @@ impl Workload for Groups<'_> {
 
     fn register(&self, control: &mut Control) {
         control.groups.extend(self.formed().iter().map(|group| (group.spec.name.clone(), Arc::clone(group) as _)));
-        lock(&self.wires).iter().for_each(|wire| wire.register(control));
+        self.wires.lock().iter().for_each(|wire| wire.register(control));
     }
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
         let thread =
-            lock(&self.thread).take().ok_or_else(|| failed(&self.plan.groups[0], "it was started before it was prepared".to_owned()));
-        let wires = lock(&self.wires).clone();
+            self.thread.lock().take().ok_or_else(|| failed(&self.plan.groups[0], "it was started before it was prepared".to_owned()));
+        let wires = self.wires.lock().clone();
         Box::pin(async { Ok(traffic::observed(Box::new(RunningGroups::start(thread?, self.formed().to_vec(), context)), wires, context)) })
     }
 }
@@ -159,7 +159,7 @@ impl Groups<'_> {
             if let Launcher::Container { host, .. } = &mut launcher {
                 **host = host.clone().resolving_with(wire.name_server());
             }
-            lock(&self.wires).push(wire);
+            self.wires.lock().push(wire);
         }
         let mut connection = security(&access);
         let bootstrap: Vec<String> = bootstrap.iter().map(ToString::to_string).collect();

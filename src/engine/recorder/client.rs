@@ -3,9 +3,10 @@
 //! It is called once per batch, which costs two rarely contended locks and a few nanoseconds per record.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::audit::{Outcomes, PairOutcomes, ProducerEntry};
@@ -14,7 +15,7 @@ use crate::engine::recorder::lifecycle::Lifecycle;
 use crate::engine::recorder::metrics::OutcomeKind;
 use crate::engine::recorder::pair::{Pair, PairEvent};
 use crate::engine::recorder::sender::{NO_PARTITION, SenderState};
-use crate::engine::recorder::{GroupRecorder, lock, mark};
+use crate::engine::recorder::{GroupRecorder, mark};
 use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, TopicName, TopicPartition};
 use crate::kafka::event::{BatchDelivery, BlockedOn, ClientEvent, ClientObserver, Failure, Outcome, RecordTag};
 use crate::record::event::{Event, Totals};
@@ -77,7 +78,7 @@ impl ClientRecorder {
     pub fn not_appended(&self, at: Moment, topic: usize, record: RecordTag, failure: &Failure) {
         let slot = mark::slot(record.mark);
         {
-            let mut state = lock(&self.state);
+            let mut state = self.state.lock();
             let Some(sender) = state.senders.get_mut(slot) else { return };
             if let Some(waiting) = &mut sender.waiting {
                 waiting.settle(record.mark);
@@ -90,7 +91,7 @@ impl ClientRecorder {
             OutcomeKind::Failed.count(&mut sender.totals, 1);
             self.record_latencies(at, OutcomeKind::Failed, &[record]);
         }
-        lock(&self.group.record_errors).add(at, "failed", failure, 1);
+        self.group.record_errors.lock().add(at, "failed", failure, 1);
     }
 
     /// Records that a blocked `send` was cancelled. The client does not report that wait itself.
@@ -101,7 +102,7 @@ impl ClientRecorder {
 
     /// Registers a closed-loop wait for this record's outcome, and returns its notifier.
     pub fn begin_wait(&self, record_mark: u64) -> Option<Arc<Notify>> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let waiting = state.senders.get_mut(mark::slot(record_mark))?.waiting.as_mut()?;
         waiting.begin(record_mark);
         Some(Arc::clone(&waiting.outcome_known))
@@ -109,7 +110,7 @@ impl ClientRecorder {
 
     /// Whether that outcome is still unknown.
     pub fn is_waiting(&self, record_mark: u64) -> bool {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         let sender = state.senders.get(mark::slot(record_mark));
         sender.and_then(|sender| sender.waiting.as_ref()).is_some_and(|waiting| waiting.is_waiting(record_mark))
     }
@@ -117,7 +118,7 @@ impl ClientRecorder {
     /// Ends the wait. If the outcome is still unknown, the record permanently counts as indeterminate.
     pub fn give_up(&self, at: Moment, record: RecordTag) {
         {
-            let mut state = lock(&self.state);
+            let mut state = self.state.lock();
             let Some(sender) = state.senders.get_mut(mark::slot(record.mark)) else { return };
             if !sender.waiting.as_mut().is_some_and(|waiting| waiting.give_up(record.mark)) {
                 return;
@@ -128,18 +129,18 @@ impl ClientRecorder {
         let wait = self.group.closed_wait.unwrap_or_default();
         let text = format!("no outcome within {} s", wait.as_secs_f64());
         let failure = Failure { kind: "TimeoutException".to_owned(), code: None, text };
-        lock(&self.group.record_errors).add(at, "indeterminate", &failure, 1);
+        self.group.record_errors.lock().add(at, "indeterminate", &failure, 1);
     }
 
     /// See [`SenderState::checkpoint`]. Reading the count under the lock keeps outcomes of later records out of it.
     pub fn checkpoint(&self, sender: &super::SenderProgress) -> u64 {
-        lock(&self.state).senders.get_mut(sender.slot as usize).map_or(0, |state| state.checkpoint(sender.sent()))
+        self.state.lock().senders.get_mut(sender.slot as usize).map_or(0, |state| state.checkpoint(sender.sent()))
     }
 
     /// Pairs whose oldest unacknowledged record is overdue. `waiting` are the records that the client or its senders hold.
     pub fn stalled(&self, now: Moment, waiting: &[Unserved]) -> Stalled {
         let mut stalled = Stalled::default();
-        let state = lock(&self.state);
+        let state = self.state.lock();
         let stalled_for = |pair: &Pair| pair.unserved().map(|due| now.since(due)).filter(|since| *since > STALLED_AFTER);
         for since in state.senders.iter().flat_map(SenderState::pairs).filter_map(|(.., pair)| stalled_for(pair)) {
             stalled.add(since);
@@ -159,7 +160,7 @@ impl ClientRecorder {
     /// Counts `more` Metadata requests of a third-party client. `reason` is an index into [`metrics::REASONS`](super::metrics::REASONS).
     #[cfg(feature = "librdkafka")]
     pub fn metadata_requests(&self, reason: usize, more: u64) {
-        lock(&self.state).lifecycle.count_requests(reason, more, &self.group);
+        self.state.lock().lifecycle.count_requests(reason, more, &self.group);
     }
 
     /// Marks a third-party client's Metadata request count as unknown, and with it the group's.
@@ -182,7 +183,7 @@ impl ClientRecorder {
     /// `cached` is each topic's partition count in the client's metadata, if known.
     pub fn finish(&self, at: Moment, counts: &[(u64, u64)], cached: Option<&BTreeMap<String, u32>>) -> Vec<Event> {
         let mut events = Vec::new();
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let RecorderState { lifecycle, senders } = &mut *state;
         events.extend(lifecycle.unanswered(at, &self.group, self.first));
         for (slot, (sender, (due, sent))) in senders.iter_mut().zip(counts).enumerate() {
@@ -320,7 +321,7 @@ impl ClientRecorder {
             Outcome::Indeterminate(failure) => (if late { "late_indeterminate" } else { "indeterminate" }, failure),
         };
         if count > 0 {
-            lock(&self.group.record_errors).add(at, name, failure, count as u64);
+            self.group.record_errors.lock().add(at, name, failure, count as u64);
         }
     }
 
@@ -344,7 +345,7 @@ impl ClientRecorder {
         if early > 0 {
             let text = "completion time precedes the scheduled time or the send() call; latency recorded as 0".to_owned();
             let failure = Failure { kind: "EarlyOutcome".to_owned(), code: None, text };
-            lock(&self.group.record_errors).add(at, "early", &failure, early);
+            self.group.record_errors.lock().add(at, "early", &failure, early);
         }
     }
 
@@ -375,7 +376,7 @@ impl ClientRecorder {
 
 impl ClientObserver for ClientRecorder {
     fn event(&self, at: Moment, event: &ClientEvent) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         self.note_on_pairs(&mut state, at, event);
         let fact = state.lifecycle.event(at, event, &self.group, self.first);
         drop(state);
@@ -387,7 +388,7 @@ impl ClientObserver for ClientRecorder {
     fn delivered(&self, at: Moment, delivery: &BatchDelivery<'_>) {
         let mut events = Vec::new();
         {
-            let mut state = lock(&self.state);
+            let mut state = self.state.lock();
             if matches!(delivery.outcome, Outcome::Ok { .. }) {
                 events.extend(state.lifecycle.first_ack(at, &self.group, self.first));
                 self.group.shards.local().note_partition(delivery.partition);

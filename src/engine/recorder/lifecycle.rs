@@ -7,10 +7,10 @@ use kafka_protocol::messages::ApiKey;
 
 use crate::clock::{Moment, micros};
 use crate::engine::evidence::responded;
+use crate::engine::recorder::GroupRecorder;
 use crate::engine::recorder::errors::{BatchErrorKey, batch_error};
 use crate::engine::recorder::metrics::{REASONS, Series, by_reason, reason_index};
 use crate::engine::recorder::third_party::ThirdPartyRequest;
-use crate::engine::recorder::{GroupRecorder, lock};
 use crate::ids::{BrokerId, ProducerIndex, UpdateVersion};
 use crate::kafka::event::{BlockedOn, ClientEvent, DisconnectCause, MetadataOutcome, UpdateReason};
 use crate::record::event::{Event, Totals};
@@ -156,7 +156,7 @@ impl Lifecycle {
             }
             ClientEvent::BatchError { partition, node, code, retried, records } => {
                 let key = BatchErrorKey { producer, partition: partition.clone(), node: *node, code: code.0, retried: *retried };
-                let is_first = lock(&recorder.batch_errors).add(at, key.clone(), *records);
+                let is_first = recorder.batch_errors.lock().add(at, key.clone(), *records);
                 is_first.then(|| batch_error(&recorder.name, key, *records as u64))
             }
             ClientEvent::Blocked { on, took, .. } => {

@@ -3,10 +3,10 @@
 //! A client locks its thread's shard once per batch, never per record. Once a second, all shards are swapped for empty ones.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::engine::recorder::evidence::MemoryWaits;
-use crate::engine::recorder::lock;
 use crate::engine::recorder::supported::SupportedMetrics;
 use crate::ids::PartitionIndex;
 use crate::kafka::event::UpdateReason;
@@ -212,13 +212,13 @@ impl Shards {
 
     /// The calling thread's shard, locked.
     pub fn local(&self) -> MutexGuard<'_, GroupMetrics> {
-        lock(&self.0[thread_number() % self.0.len()].0)
+        self.0[thread_number() % self.0.len()].0.lock()
     }
 
     /// Adds all shards to `sum` and clears them. `spare` is empty before and after.
     pub fn take_into(&self, sum: &mut GroupMetrics, spare: &mut GroupMetrics) {
         for shard in &self.0 {
-            std::mem::swap(&mut *lock(&shard.0), spare);
+            std::mem::swap(&mut *shard.0.lock(), spare);
             sum.merge(spare);
             spare.reset();
         }

@@ -21,9 +21,11 @@ pub mod third_party;
 pub use client::ClientRecorder;
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use crate::audit::Ledger;
 use crate::clock::Moment;
@@ -36,11 +38,6 @@ use crate::model::{Load, ProducerSpec};
 use crate::record::channel::EventSink;
 use crate::record::event::GroupSecond;
 use crate::record::evidence::Observation;
-
-/// Locks a mutex and ignores poisoning, because a panic elsewhere does not invalidate the metrics.
-pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// State shared by the recorders of one group.
 #[derive(Debug)]

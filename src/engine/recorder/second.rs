@@ -12,7 +12,7 @@ use crate::engine::recorder::client::{ClientRecorder, Stalled, Unserved};
 use crate::engine::recorder::evidence::{self, MemoryWaits, RecentError};
 use crate::engine::recorder::metrics::GroupMetrics;
 use crate::engine::recorder::sender::NO_PARTITION;
-use crate::engine::recorder::{Blocked, GroupRecorder, SenderProgress, lock};
+use crate::engine::recorder::{Blocked, GroupRecorder, SenderProgress};
 use crate::ids::BrokerId;
 use crate::kafka::event::BlockedOn;
 use crate::load::arrivals::DueTimes;
@@ -136,8 +136,8 @@ impl SecondReporter {
         let sent_after = self.sent_after;
         self.group.ledger.service.report(&self.group.name, GroupService { at: Some(at), is_idle, stalled_pairs, overdue, sent_after });
         self.sent_after = self.previous.replace(at).filter(|_| row.counts.sent > 0 && !clients.is_empty()).or(sent_after);
-        lock(&self.group.record_errors).flush(&self.group.name, &self.group.events, self.recent_error.describe(at).as_deref());
-        lock(&self.group.batch_errors).flush(&self.group.name, &self.group.events);
+        self.group.record_errors.lock().flush(&self.group.name, &self.group.events, self.recent_error.describe(at).as_deref());
+        self.group.batch_errors.lock().flush(&self.group.name, &self.group.events);
         self.group.events.emit(at, Event::Second(Box::new(row)));
     }
 

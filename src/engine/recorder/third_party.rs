@@ -1,10 +1,10 @@
 //! Metadata requests of a third-party client, which reports their times and nodes, but not their reasons or sizes.
 
 use crate::clock::{Moment, micros};
+use crate::engine::recorder::GroupRecorder;
 use crate::engine::recorder::client::ClientRecorder;
 use crate::engine::recorder::lifecycle::outcome_name;
 use crate::engine::recorder::metrics::{REASONS, Series};
-use crate::engine::recorder::{GroupRecorder, lock};
 use crate::ids::{BrokerId, ProducerIndex, UpdateVersion};
 use crate::kafka::event::MetadataOutcome;
 use crate::record::event::{Event, UNKNOWN_REASON};
@@ -55,7 +55,7 @@ impl ClientRecorder {
 
     /// Records a Metadata request. A previous one that is still in flight is reported as `unanswered`.
     pub fn metadata_request_sent(&self, at: Moment, node: BrokerId) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let lifecycle = &mut state.lifecycle;
         let unanswered = lifecycle.third_party_request.replace(ThirdPartyRequest { sent_at: at, node });
         let unanswered = unanswered.map(|request| request.event(at, &self.group, self.first, lifecycle.update_version, "unanswered"));
@@ -69,7 +69,7 @@ impl ClientRecorder {
 
     /// Completes the request in flight, if any. `update_version` is the client's new version, if it changed.
     pub fn metadata_request_done(&self, at: Moment, outcome: MetadataOutcome, update_version: Option<UpdateVersion>) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let lifecycle = &mut state.lifecycle;
         lifecycle.update_version = update_version.unwrap_or(lifecycle.update_version);
         let Some(request) = lifecycle.third_party_request.take() else { return };

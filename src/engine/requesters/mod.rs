@@ -17,8 +17,9 @@ mod second;
 mod tests;
 
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use metrics::RequesterMetrics;

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use super::GroupState;
 use crate::clock::{Moment, micros};
-use crate::engine::recorder::lock;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::MetadataRequester;
 use crate::load::arrivals::DueTimes;
@@ -52,7 +51,7 @@ impl Requester {
             }
         }
         if self.connection.is_some() {
-            lock(&self.group.metrics).connected(false);
+            self.group.metrics.lock().connected(false);
         }
     }
 
@@ -98,10 +97,10 @@ impl Requester {
         self.is_behind = true;
         let Some((node, mut connection)) = self.connection().await else { return false };
         let sent_at = clock.now();
-        lock(&group.metrics).sent(node);
+        group.metrics.lock().sent(node);
         let (response, traffic) = connection.ask(&group.request, REQUEST_TIMEOUT).await;
         let now = clock.now();
-        let mut metrics = lock(&group.metrics);
+        let mut metrics = group.metrics.lock();
         metrics.count_bytes(traffic.request_bytes, traffic.response_bytes);
         match response {
             Ok(response) => {
@@ -128,11 +127,11 @@ impl Requester {
         let client = group.context.security.named(&self.client_id);
         match MetadataRequester::connect(listener, &client, CONNECT_TIMEOUT, &group.context.clock).await {
             Ok(connection) => {
-                lock(&group.metrics).connected(true);
+                group.metrics.lock().connected(true);
                 Some((*node, connection))
             }
             Err(error) => {
-                lock(&group.metrics).error(error.kind());
+                group.metrics.lock().error(error.kind());
                 None
             }
         }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use super::GroupState;
 use crate::clock::Moment;
 use crate::engine::dedicated::Reporter;
-use crate::engine::recorder::lock;
 use crate::load::arrivals::DueTimes;
 use crate::record::event::Event;
 
@@ -13,7 +12,7 @@ pub(super) fn reporter(group: Arc<GroupState>) -> Reporter {
     let mut due_times: Vec<DueTimes> = group.indexes().map(|index| group.due_times(index)).collect();
     Box::new(move |second, at: Moment, is_last| {
         let mut counts = {
-            let mut metrics = lock(&group.metrics);
+            let mut metrics = group.metrics.lock();
             if is_last {
                 metrics.fail_in_flight();
             }

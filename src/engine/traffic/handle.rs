@@ -9,7 +9,6 @@ use tokio_util::task::AbortOnDropHandle;
 use super::Wire;
 use crate::audit::service::GroupService;
 use crate::clock::Moment;
-use crate::engine::recorder::lock;
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::judge::{Input, Role};
 use crate::record::apps::AppEvent;
@@ -64,7 +63,7 @@ async fn report(wire: Wire, EngineContext { clock, facts, load_start, steady, le
         }
     });
     let seconds = each_second(&clock, clock.now().max(load_start), steady, &closed, |second, at, is_last| {
-        if let Some(evidence) = lock(&wire.printed).take(&wire.name, second) {
+        if let Some(evidence) = wire.printed.lock().take(&wire.name, second) {
             facts.emit(at, evidence.into_event());
         }
         let mut tracker = wire.tracker();
@@ -77,7 +76,7 @@ async fn report(wire: Wire, EngineContext { clock, facts, load_start, steady, le
     tokio::join!(ticks, seconds);
     flush();
     // Dropping the writer completes its file.
-    lock(&wire.history).take();
+    wire.history.lock().take();
     if let Some(connections) = Some(wire.proxy.refused()).filter(|refused| *refused > 0) {
         facts.emit(clock.now(), Event::RelayRefused { connections });
     }

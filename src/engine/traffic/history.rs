@@ -3,15 +3,15 @@
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use parking_lot::Mutex;
 
-use crate::engine::recorder::lock;
 use crate::judge::{Input, Tracker};
 
 /// The recording ends at this compressed size.
@@ -33,13 +33,13 @@ impl HistoryWriter {
         let work = move || {
             let take = || {
                 let is_last = stopped.recv_timeout(WRITE_INTERVAL) != Err(RecvTimeoutError::Timeout);
-                let inputs = lock(&tracker).history.waiting.as_mut().map(std::mem::take);
+                let inputs = tracker.lock().history.waiting.as_mut().map(std::mem::take);
                 (inputs.unwrap_or_default(), is_last)
             };
             if let Err(error) = write(file, BYTES_MAX, take) {
                 tracing::warn!("cannot write the history of an application: {error}");
             }
-            lock(&tracker).history.waiting = None;
+            tracker.lock().history.waiting = None;
         };
         Ok(Self { stop, thread: Some(thread::Builder::new().name("chaos-history".to_owned()).spawn(work)?) })
     }

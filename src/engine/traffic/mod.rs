@@ -11,14 +11,15 @@ mod rules;
 use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 pub(super) use self::handle::observed;
 use self::history::HistoryWriter;
 pub(super) use self::printed::Printed;
 pub(super) use self::rules::proxy_rules;
 use super::EngineError;
-use super::recorder::lock;
 use super::workload::SetupContext;
 use crate::clock::{Clock, Moment};
 use crate::cluster::Access;
@@ -45,15 +46,15 @@ pub(super) struct Wire {
 impl Observer for Mutex<Tracker> {
     fn observe(&self, at: Moment, source: ConnectionSource, observation: ProxyEvent<'_>) {
         let input = Input::of(source, observation);
-        lock(self).apply(at, input);
+        self.lock().apply(at, input);
     }
 
     fn observe_name(&self, at: Moment, broker: BrokerId, event: AccessEvent) {
-        lock(self).apply(at, Input::Name(broker, event));
+        self.lock().apply(at, Input::Name(broker, event));
     }
 
     fn phase(&self, at: Moment, source: ConnectionSource) -> ClientPhase {
-        lock(self).phase(at, source.instance.unwrap_or(0))
+        self.lock().phase(at, source.instance.unwrap_or(0))
     }
 }
 
@@ -114,7 +115,7 @@ impl Wire {
     }
 
     pub(super) fn tracker(&self) -> MutexGuard<'_, Tracker> {
-        lock(&self.tracker)
+        self.tracker.lock()
     }
 
     /// Whether no fault keeps the proxy from seeing a connection close.

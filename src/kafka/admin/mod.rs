@@ -37,10 +37,10 @@ mod view;
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use kafka_protocol::protocol::Request;
+use parking_lot::Mutex;
 
 pub use acls::{Acl, AclOperation, AclPermission, AclResource, AclState};
 pub use caller::{Caller, MetadataResult};
@@ -199,7 +199,7 @@ impl Admin {
 
     fn finish<T>(&self, broker: &HostPort, mut rpc: Rpc, outcome: Result<T, RpcError>) -> Result<T, RpcError> {
         if rpc.is_usable() {
-            let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut idle = self.idle.lock();
             let pooled = idle.entry(broker.clone()).or_default();
             if pooled.len() < IDLE_MAX {
                 pooled.push(rpc);
@@ -209,7 +209,7 @@ impl Admin {
     }
 
     fn take_idle(&self, broker: &HostPort) -> Option<Rpc> {
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = self.idle.lock();
         let pooled = idle.get_mut(broker)?;
         std::iter::from_fn(|| pooled.pop()).find_map(|mut rpc| rpc.is_usable().then_some(rpc))
     }

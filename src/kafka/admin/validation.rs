@@ -3,10 +3,11 @@
 //! A KRaft controller charges a validation to the quota on partition changes, as if it had created the topic. [`ValidatedTopics`] therefore
 //! keeps a command from asking the same twice.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::topics::{TopicOperation, TopicOutcome};
 use super::{Admin, AdminError, ErrorCode, NewTopic, Placement, THROTTLE_MAX};
@@ -106,6 +107,6 @@ impl ValidatedTopics {
     }
 
     fn passed(&self) -> MutexGuard<'_, Vec<NewTopic>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

@@ -2,8 +2,9 @@
 //!
 //! A view is replaced only by an equal one. Each client still requests, decodes and checks its own metadata.
 
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
+use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use super::{Snapshot, TopicView};
@@ -19,7 +20,7 @@ pub struct ViewPool(Arc<Mutex<FxHashMap<TopicName, Vec<Weak<TopicView>>>>>);
 impl ViewPool {
     /// Returns an equal snapshot.
     pub fn share(&self, mut snapshot: Snapshot) -> Arc<Snapshot> {
-        let mut pool = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut pool = self.0.lock();
         for (name, view) in &mut snapshot.topics {
             let known = pool.entry(name.clone()).or_default();
             if let Some(equal) = known.iter().filter_map(Weak::upgrade).find(|other| Arc::ptr_eq(other, view) || other == view) {

@@ -1,6 +1,6 @@
 //! Checks records and appends them to a producer's batches.
 
-use std::sync::MutexGuard;
+use parking_lot::MutexGuard;
 
 use crate::clock::Moment;
 use crate::kafka::core::accumulator::{Append, Appended};

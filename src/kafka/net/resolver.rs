@@ -6,9 +6,10 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use simple_dns::rdata::RData;
 use simple_dns::{CLASS, Name, Packet, Question, TYPE};
 use tokio::net::UdpSocket;
@@ -48,7 +49,7 @@ impl NameCache {
 
     /// The addresses, with port 0. Empty if the lookup has failed.
     async fn addresses(&self, host: &Arc<str>) -> Vec<SocketAddr> {
-        let entry = Arc::clone(lock(&self.hosts).entry(Arc::clone(host)).or_default());
+        let entry = Arc::clone(self.hosts.lock().entry(Arc::clone(host)).or_default());
         let mut entry = entry.lock().await;
         if let Some((at, addresses)) = &*entry
             && self.clock.now().since(*at) < if addresses.is_empty() { NEGATIVE_TTL } else { self.ttl }
@@ -90,7 +91,7 @@ impl Resolver {
         if let Ok(address) = broker.host.parse() {
             return Ok(SocketAddr::new(address, broker.port));
         }
-        let mut attempts = lock(&self.brokers).remove(broker).unwrap_or_default();
+        let mut attempts = self.brokers.lock().remove(broker).unwrap_or_default();
         if attempts.untried.is_empty() {
             attempts.untried = self.cache.addresses(&broker.host).await.into();
             let has_same_family = |address: &SocketAddr| attempts.connected.is_some_and(|known| known.is_ipv4() == address.is_ipv4());
@@ -102,22 +103,18 @@ impl Resolver {
             }
         }
         let mut address = attempts.untried.pop_front().ok_or_else(|| unresolved(broker))?;
-        lock(&self.brokers).insert(broker.clone(), Attempts { last: Some(address), ..attempts });
+        self.brokers.lock().insert(broker.clone(), Attempts { last: Some(address), ..attempts });
         address.set_port(broker.port);
         Ok(address)
     }
 
     /// The next attempt follows the loss of this connection, and resolves the name again.
     pub(super) fn connected(&self, broker: &HostPort) {
-        if let Some(attempts) = lock(&self.brokers).get_mut(broker) {
+        if let Some(attempts) = self.brokers.lock().get_mut(broker) {
             attempts.untried.clear();
             attempts.connected = attempts.last;
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 pub(super) fn unresolved(broker: &HostPort) -> io::Error {
@@ -175,7 +172,7 @@ mod tests {
         let cache = NameCache::new(Clock::manual(), ttl_seconds, None);
         let entry = Some((cache.clock.now(), addresses));
         cache.clock.advance(Duration::from_secs(age_seconds));
-        lock(&cache.hosts).insert("localhost".into(), Arc::new(entry.into()));
+        cache.hosts.lock().insert("localhost".into(), Arc::new(entry.into()));
         cache
     }
 

@@ -1,10 +1,11 @@
 //! State shared between a producer's senders and its driver: the core behind a briefly held lock, the metadata snapshot, and wake-up
 //! signals.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -50,9 +51,8 @@ impl ProducerShared {
         }
     }
 
-    /// Locks the core. Poisoning is ignored, because the panic has already been reported. At worst, the caller panics too.
     pub fn core(&self) -> MutexGuard<'_, ProducerCore> {
-        self.core.lock().unwrap_or_else(PoisonError::into_inner)
+        self.core.lock()
     }
 
     pub fn wake(&self) {

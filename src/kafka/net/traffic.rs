@@ -3,9 +3,10 @@
 //! Producers report their traffic through events instead.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use kafka_protocol::messages::ApiKey;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::ordering::CollectTree;
 
@@ -51,7 +52,7 @@ impl Traffic {
     }
 
     fn counts(&self) -> MutexGuard<'_, Counts> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

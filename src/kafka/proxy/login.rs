@@ -4,7 +4,7 @@
 //! there it needs the client's.
 
 use std::num::NonZeroU32;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -12,6 +12,7 @@ use base64::engine::general_purpose::{STANDARD as BASE64, URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use kafka_protocol::messages::{ApiKey, SaslAuthenticateResponse, SaslHandshakeResponse};
 use kafka_protocol::protocol::StrBytes;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::model::Call;
 use super::request::{Header, has_version};
@@ -97,7 +98,7 @@ impl LoginPolicy {
     }
 
     pub fn checks(&self) -> MutexGuard<'_, LoginChecks> {
-        self.checks.lock().unwrap_or_else(PoisonError::into_inner)
+        self.checks.lock()
     }
 
     pub fn optional(self) -> Self {

@@ -7,11 +7,12 @@ pub mod fake;
 #[cfg(test)]
 mod tests;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use kafka_protocol::messages::{FetchRequest, FetchSnapshotRequest};
 use kafka_protocol::protocol::Request;
+use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
 use super::event::TailObserver;
@@ -66,7 +67,7 @@ impl Tail {
     /// The records skipped since the log was last read from its start or from a snapshot.
     #[must_use]
     pub fn skipped(&self) -> Skipped {
-        self.skipped.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.skipped.lock().clone()
     }
 
     /// Stops the tail. No events are reported after this returns.
@@ -140,7 +141,7 @@ impl TailTask {
             Some(Err(why)) => self.drop_leader(&why),
             None => {}
         }
-        self.skipped.lock().unwrap_or_else(PoisonError::into_inner).clone_from(self.machine.skipped());
+        self.skipped.lock().clone_from(self.machine.skipped());
     }
 
     /// Returns the response, or `None` if the request was abandoned for a newer leader.

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::io::Write;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{CommitMode, Consumer as _, ConsumerContext, Rebalance};
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
@@ -50,7 +50,7 @@ impl Callbacks {
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(super) fn report_positions(&self, list: &TopicPartitionList) {
@@ -67,7 +67,7 @@ impl Callbacks {
 
     /// Does nothing for a group without `output`.
     pub(super) fn with_copier<T: Default>(&self, call: impl FnOnce(&mut Copier) -> KafkaResult<T>) -> KafkaResult<T> {
-        self.copier.as_ref().map_or(Ok(T::default()), |copier| call(&mut copier.lock().unwrap_or_else(PoisonError::into_inner)))
+        self.copier.as_ref().map_or(Ok(T::default()), |copier| call(&mut copier.lock()))
     }
 }
 
@@ -152,7 +152,7 @@ impl ConsumerContext for Callbacks {
             }
             Rebalance::Revoke(list) => {
                 if let Some(copier) = &self.copier {
-                    copier.lock().unwrap_or_else(PoisonError::into_inner).end(consumer, !consumer.assignment_lost());
+                    copier.lock().end(consumer, !consumer.assignment_lost());
                 }
                 let uncommitted = self.state().uncommitted.take();
                 if let Some(offsets) = uncommitted {

@@ -1,8 +1,10 @@
 //! The free space of a broker, the reserve that a command leaves there, and whether a load may go on. Pure.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::demand::{Demand, UNLIMITED_BYTES_PER_SECOND};
 use crate::digits::bytes;
@@ -34,7 +36,7 @@ pub(super) struct Space {
 impl DiskBudget {
     /// `None` if no directory has its sizes.
     pub(super) fn space(&self, broker: BrokerId, directories: &[LogDir]) -> Option<Space> {
-        let mut first = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut first = self.0.lock();
         let space = |directory: &LogDir| {
             let (total, free) = directory.total_bytes.zip(directory.usable_bytes)?;
             Some(Space { total, free, first_free: *first.entry((broker, directory.path.clone())).or_insert(free) })

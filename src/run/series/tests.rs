@@ -84,7 +84,7 @@ async fn if_a_run_and_the_teardown_both_fail_every_command_reports_both() {
         let error = Box::pin(run_command(command, &series, folder.path())).await.unwrap_err();
         assert!(error.to_string().contains("cannot create the plan's topics"), "{command}: {error}");
         let calls = |name: &str| runtime.0.calls().iter().filter(|call| *call == name).count();
-        let reported = lines.lock().unwrap().iter().filter(|line| **line == format!("error {LEFT_BEHIND}")).count();
+        let reported = lines.lock().iter().filter(|line| **line == format!("error {LEFT_BEHIND}")).count();
         assert_eq!([calls("start"), calls("teardown"), reported], [clusters; 3], "{command}");
     }
 }

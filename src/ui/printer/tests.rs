@@ -31,7 +31,7 @@ pub(in crate::ui) fn read(printer: &Printer, reader: &mut PipeReader) -> String 
 }
 
 pub(in crate::ui) fn until_written(printer: &Printer) {
-    drop(printer.0.changed.wait_while(printer.queue(), |queue| queue.written < queue.queued));
+    printer.0.changed.wait_while(&mut printer.queue(), |queue| queue.written < queue.queued);
 }
 
 #[test]

@@ -6,9 +6,9 @@ use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
-use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 
 /// A generous timeout for a response or an event.
@@ -59,7 +59,7 @@ impl Browser {
     /// Starts a browser; `None` if browser tests are disabled.
     pub(crate) fn start() -> Option<Self> {
         let program = program()?;
-        let lock = BROWSER.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let lock = BROWSER.lock();
         let profile = tempfile::tempdir().unwrap();
         // The protocol uses file descriptors 3 and 4. A shell maps standard input and output to them, which avoids unsafe code.
         let mut child = Command::new("sh")

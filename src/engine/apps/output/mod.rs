@@ -11,9 +11,10 @@ mod saver;
 mod tests;
 
 use std::path::PathBuf;
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
@@ -25,7 +26,6 @@ use self::saver::Saver;
 use crate::clock::Moment;
 use crate::cluster::guest::GuestOutput;
 use crate::engine::dedicated::TaskThread;
-use crate::engine::recorder::lock;
 use crate::engine::traffic::Printed;
 use crate::masking::{Masked, Masker};
 
@@ -72,11 +72,11 @@ impl OutputLog {
             GuestOutput::Out(bytes) => (Stream::Out, bytes),
             GuestOutput::Err(bytes) => (Stream::Err, bytes),
         };
-        let Some(lines) = lock(&self.backlog).complete_lines(stream, bytes) else { return };
+        let Some(lines) = self.backlog.lock().complete_lines(stream, bytes) else { return };
         if stream == Stream::Out {
             on_lines(&lines);
         }
-        lock(&self.backlog).push(at, stream, lines);
+        self.backlog.lock().push(at, stream, lines);
         self.backlog_changed.notify_one();
     }
 
@@ -87,17 +87,17 @@ impl OutputLog {
 
     /// The last lines that have been saved so far.
     pub(in crate::engine) fn recent(&self) -> RecentLines {
-        lock(&self.recent).clone()
+        self.recent.lock().clone()
     }
 
     /// Saves the backlog. If that takes longer than `within`, only its errors and its end are saved.
     pub(in crate::engine) async fn finish(mut self, at: Moment, within: Duration) -> SavedOutput {
-        lock(&self.backlog).end_partial_lines(at);
+        self.backlog.lock().end_partial_lines(at);
         self.close();
         let saved = match tokio::time::timeout(within, &mut self.saving).await {
             Ok(saved) => saved,
             Err(_) => {
-                lock(&self.backlog).skips_to_end = true;
+                self.backlog.lock().skips_to_end = true;
                 (&mut self.saving).await
             }
         };
@@ -109,7 +109,7 @@ impl OutputLog {
     }
 
     fn close(&self) {
-        lock(&self.backlog).is_closed = true;
+        self.backlog.lock().is_closed = true;
         self.backlog_changed.notify_one();
     }
 }
@@ -136,7 +136,7 @@ async fn save_all(mut saver: Saver, backlog: Arc<Mutex<Backlog>>, backlog_change
     saver.flush();
     loop {
         let (batch, is_closed, is_urgent) = {
-            let mut backlog = lock(&backlog);
+            let mut backlog = backlog.lock();
             (backlog.pop(), backlog.is_closed, backlog.skips_to_end)
         };
         match batch {

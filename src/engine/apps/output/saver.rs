@@ -4,8 +4,9 @@ use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, LazyLock};
 
+use parking_lot::Mutex;
 use regex::bytes::Regex;
 
 use super::backlog::{Batch, NextBatch};
@@ -13,7 +14,6 @@ use super::recent::{RecentLines, marks_error};
 use crate::clock::Moment;
 use crate::digits::counted;
 use crate::engine::apps::verifiable;
-use crate::engine::recorder::lock;
 use crate::engine::traffic::Printed;
 use crate::masking::{LOG_MODE, Masked, Masker, Skipped};
 use crate::record::evidence::log;
@@ -145,10 +145,10 @@ impl Saver {
         if let Some(warning) = log::warning(&entry) {
             is_error = marks_error(&entry, &warning);
             if let Some(printed) = &self.printed {
-                lock(printed).add(warning, is_error);
+                printed.lock().add(warning, is_error);
             }
         }
-        lock(&self.recent).add(at, entry, is_error);
+        self.recent.lock().add(at, entry, is_error);
     }
 
     fn note_lines_left_out(&mut self) {

@@ -42,7 +42,7 @@ impl Stepped {
         while let Some(batch) = self.backlog.pop() {
             self.saver.save(batch);
         }
-        lock(&self.saver.recent).clone()
+        self.saver.recent.lock().clone()
     }
 
     fn saved(&mut self) -> String {
@@ -54,7 +54,7 @@ impl Stepped {
     /// The count and the text of each kind.
     fn warnings(&mut self) -> Vec<(u64, Masked)> {
         self.save();
-        let observations = lock(&self.printed).take("app", 0).into_iter().flat_map(|evidence| evidence.observations);
+        let observations = self.printed.lock().take("app", 0).into_iter().flat_map(|evidence| evidence.observations);
         observations.map(|observation| (observation.count, observation.text)).collect()
     }
 }

@@ -1,7 +1,7 @@
 //! Obtains OAUTHBEARER tokens from a command, a file or the client credentials grant (RFC 6749, KIP-768), and shares them between
 //! connections.
 
-use std::sync::{Arc, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -10,8 +10,8 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST};
 use hyper::{Request, StatusCode, Uri};
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
-use tokio::sync::Mutex;
 use tokio_rustls::rustls::ClientConfig;
 
 use super::error::HandshakeError;
@@ -64,9 +64,9 @@ pub(super) struct TokenSource {
     /// SASL extensions (KIP-342), such as Confluent Cloud's `logicalCluster`.
     extensions: Vec<(String, Secret)>,
     clock: Clock,
-    cache: std::sync::Mutex<Cache>,
+    cache: Mutex<Cache>,
     /// Held during a fetch, so that concurrent connections share it.
-    fetching: Mutex<()>,
+    fetching: tokio::sync::Mutex<()>,
     /// Whether the thread that replaces tokens has started.
     has_refresher: OnceLock<bool>,
 }
@@ -134,7 +134,7 @@ impl Cache {
 
 impl TokenSource {
     pub(super) fn new(origin: TokenOrigin, extensions: Vec<(String, Secret)>, clock: Clock) -> Self {
-        Self { origin, extensions, clock, cache: Default::default(), fetching: Mutex::new(()), has_refresher: OnceLock::new() }
+        Self { origin, extensions, clock, cache: Default::default(), fetching: tokio::sync::Mutex::new(()), has_refresher: OnceLock::new() }
     }
 
     pub(super) fn is_grant(&self) -> bool {
@@ -175,7 +175,7 @@ impl TokenSource {
     }
 
     fn cache(&self) -> MutexGuard<'_, Cache> {
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cache.lock()
     }
 
     /// Gets a new token, and caches the outcome.

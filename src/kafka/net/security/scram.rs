@@ -3,10 +3,10 @@
 //! No general-purpose library is used, because Kafka does not apply SASLprep to names and passwords (see `ScramFormatter.normalize`).
 
 use std::num::NonZeroU32;
-use std::sync::{Mutex, PoisonError};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use parking_lot::Mutex;
 use ring::rand::SecureRandom;
 
 use super::sasl::{Credentials, Mechanism};
@@ -60,7 +60,7 @@ struct SaltedPassword {
 impl SaltedCache {
     /// Returns the salted password. Concurrent callers wait for a single computation.
     fn get(&self, hash: ScramHash, password: &Secret, salt: &[u8], iterations: NonZeroU32) -> Vec<u8> {
-        let mut cached = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = self.0.lock();
         match &*cached {
             Some(cached) if cached.salt == salt && cached.iterations == iterations => cached.salted.clone(),
             _ => {

@@ -1,5 +1,7 @@
 //! Tests the tail against fake controllers on loopback listeners, in virtual time.
 
+use std::sync::Mutex;
+
 use super::fake::{FakeController, FakeQuorum, SharedQuorum};
 use super::*;
 use crate::ids::BrokerId;

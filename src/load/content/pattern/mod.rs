@@ -5,12 +5,13 @@ mod syntax;
 mod tests;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use jsonschema::error::ValidationErrorKind;
 use jsonschema::paths::{LazyLocation, Location};
 use jsonschema::{Draft, Keyword, ValidationError, ValidationOptions, Validator};
+use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 
 use self::syntax::{Alphabet, LOOK_AHEAD, translate};
@@ -46,7 +47,7 @@ pub(super) fn with_keyword(options: ValidationOptions) -> ValidationOptions {
         let invalid = |problem: String| ValidationError::custom(Location::new(), place.clone(), value, problem);
         let text = value.as_str().ok_or_else(|| invalid("a pattern must be a string".to_owned()))?;
         let text = text.strip_prefix(LOOK_AHEAD).unwrap_or(text);
-        let mut compiled = compiled.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut compiled = compiled.lock();
         if !compiled.contains_key(text) {
             let ascii = compile(text, Alphabet::Ascii).ok_or_else(|| invalid(format!("{} {INVALID}", Value::from(text))))?;
             compiled.insert(text.to_owned(), Arc::new(Pattern { text: text.to_owned(), ascii, unicode: OnceLock::new() }));
