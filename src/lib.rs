@@ -13,6 +13,7 @@ pub mod cluster;
 pub mod digits;
 pub mod engine;
 pub mod fault;
+pub mod files;
 pub mod grammar;
 pub mod gzip;
 pub mod hunt;

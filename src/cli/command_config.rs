@@ -3,18 +3,19 @@
 //! Secrets are never arguments, which other users can list. `kafka::net::security` interprets the properties.
 
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
 
 use super::Output;
 use super::exit::UsageError;
+use crate::files;
 use crate::kafka::net::security::Security;
 use crate::kafka::properties;
 
 /// The size limit for the properties file and for each key or trust store.
-const FILE_MIB_MAX: usize = 4;
+const FILE_BYTES_MAX: u64 = 4 << 20;
 
 /// Reads the file and the stores that it names. As with Kafka's tools, their paths are relative to the working directory. Warns of
 /// security settings that have no effect.
@@ -34,10 +35,7 @@ pub(super) fn read(path: &Path) -> anyhow::Result<Security> {
 }
 
 fn read_file(path: &Path) -> io::Result<Vec<u8>> {
-    let limit = FILE_MIB_MAX << 20;
-    let mut bytes = Vec::new();
-    File::open(path)?.take(limit as u64 + 1).read_to_end(&mut bytes)?;
-    if bytes.len() > limit { Err(io::Error::other(format!("the file is larger than {FILE_MIB_MAX} MiB"))) } else { Ok(bytes) }
+    files::read_up_to(File::open(path)?, FILE_BYTES_MAX)
 }
 
 fn decode(bytes: &[u8]) -> io::Result<String> {

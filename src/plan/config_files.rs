@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::ops::Range;
 use std::path::Path;
 
@@ -13,6 +13,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::{PLAN_BYTES_MAX, Problems};
+use crate::files::read_up_to;
 use crate::grammar::problem::Problem;
 use crate::kafka::properties::{PropertyEntry, decode, parse};
 use crate::model::secret;
@@ -103,12 +104,7 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
     if !path.metadata()?.is_file() {
         return Err(io::Error::other("it is not a regular file"));
     }
-    let mut bytes = Vec::new();
-    File::open(path)?.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > FILE_BYTES_MAX {
-        return Err(io::Error::other(format!("it exceeds the limit of {FILE_BYTES_MAX} bytes")));
-    }
-    Ok(bytes)
+    read_up_to(File::open(path)?, FILE_BYTES_MAX)
 }
 
 /// Java accepts any line as a property. A stray line of a secret would then be printed as an unknown name.

@@ -32,12 +32,13 @@ pub mod template;
 pub mod timeline;
 pub mod vary;
 
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
 use crate::digits::hex;
+use crate::files;
 use crate::grammar::problem::Collector;
 use crate::grammar::raw::Fields;
 use crate::grammar::words;
@@ -116,16 +117,12 @@ pub fn own_text_of(path: &Path) -> Result<String, PlanError> {
 /// A TOML file that is a plan or becomes part of one.
 pub fn read_text(path: &Path) -> io::Result<String> {
     let file = std::fs::File::open(path)?;
-    let mut text = String::new();
     let bytes = file.metadata()?.len();
     if bytes > PLAN_BYTES_MAX {
         return Err(io::Error::other(format!("the file has {bytes} bytes; the limit is {PLAN_BYTES_MAX}")));
     }
-    // A pipe or device has no size.
-    if file.take(PLAN_BYTES_MAX + 1).read_to_string(&mut text)? as u64 > PLAN_BYTES_MAX {
-        return Err(io::Error::other(format!("the file is larger than the limit of {PLAN_BYTES_MAX} bytes")));
-    }
-    Ok(text)
+    let bytes = files::read_up_to(file, PLAN_BYTES_MAX)?;
+    String::from_utf8(bytes).map_err(|_| io::Error::other("it is not valid UTF-8; save it as UTF-8"))
 }
 
 /// Checks the text of a plan. `path` names it in problems; the error has all of them, in the order of the text.

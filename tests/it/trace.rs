@@ -97,7 +97,7 @@ fn ordinary_client_properties_are_accepted() {
         ("no-truststore.properties", "ca.pem", 3, "connection failed"),
         ("no-truststore.properties", "none.pem", 2, "no system CA certificates were found"),
         ("truststore.jks", "ca.pem", 2, "it is binary, not a properties file"),
-        ("/dev/zero", "ca.pem", 2, "the file is larger than 4 MiB"),
+        ("/dev/zero", "ca.pem", 2, "it exceeds the limit of 4 MiB"),
     ];
     for (file, system_cas, code, expected) in rows {
         let mut command = chaos(&["trace", "--bootstrap", "127.0.0.1:1", "--command-config", file]);

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::{ContentError, compression};
+use crate::files::read_up_to;
 
 pub(super) const TEXT_BYTES_MAX: u64 = 1 << 20;
 
@@ -53,11 +54,7 @@ impl Read for Reader {
 
 impl FileSource {
     fn read_all(self, bytes_max: u64) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        if (Reader { source: self, offset: 0 }).take(bytes_max + 1).read_to_end(&mut bytes)? as u64 > bytes_max {
-            return Err(io::Error::other(format!("it exceeds the limit of {} MiB", bytes_max >> 20)));
-        }
-        Ok(bytes)
+        read_up_to(Reader { source: self, offset: 0 }, bytes_max)
     }
 }
 
