@@ -1,4 +1,4 @@
-//! Reads and replaces whole files.
+//! Reads, decodes and replaces whole files.
 
 use std::io::{self, Read};
 
@@ -13,6 +13,19 @@ pub fn read_up_to(reader: impl Read, bytes_max: u64) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
+/// Decodes UTF-8, or UTF-16 with a byte order mark, as Windows PowerShell writes it. Removes the mark, and keeps the line ends.
+pub fn decode(bytes: &[u8]) -> io::Result<String> {
+    let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    // UTF-32, UTF-16 without a mark and some key stores decode without an error, but to nonsense.
+    if text.contains('\0') {
+        return Err(io::Error::other("it is binary, or in UTF-32, or in UTF-16 without a byte order mark; name a text file in UTF-8"));
+    }
+    if is_malformed {
+        return Err(io::Error::other(format!("it is not valid {}; save it as UTF-8", encoding.name())));
+    }
+    Ok(text.into_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -22,5 +35,29 @@ mod tests {
         assert_eq!(read_up_to(&b"abc"[..], 3).unwrap(), b"abc");
         assert_eq!(read_up_to(&b"abcd"[..], 3).unwrap_err().to_string(), "it exceeds the limit of 3 bytes");
         assert_eq!(read_up_to(io::repeat(0), 1 << 20).unwrap_err().to_string(), "it exceeds the limit of 1 MiB");
+    }
+
+    #[test]
+    fn utf8_and_utf16_with_a_byte_order_mark_give_the_same_text() {
+        let text = "a=ä😀\r\n";
+        let marked = format!("\u{feff}{text}");
+        let utf16 = |to_bytes: fn(u16) -> [u8; 2]| Vec::from_iter(marked.encode_utf16().flat_map(to_bytes));
+        for bytes in [text.as_bytes(), marked.as_bytes(), &utf16(u16::to_le_bytes), &utf16(u16::to_be_bytes)] {
+            assert_eq!(decode(bytes).unwrap(), text);
+        }
+    }
+
+    #[test]
+    fn any_other_encoding_is_an_error_that_names_the_cause() {
+        for (bytes, expected) in [
+            (&b"a=\xe4"[..], "it is not valid UTF-8"),
+            (b"\xff\xfea\0=", "it is not valid UTF-16LE"),
+            (b"a\0=\0", "UTF-16 without a byte order mark"),
+            (b"\xff\xfe\0\0a\0\0\0", "UTF-32"),
+            (b"\xfe\xed\xfe\xed\0\0", "it is binary"),
+        ] {
+            let error = decode(bytes).unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
+        }
     }
 }

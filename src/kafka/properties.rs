@@ -9,21 +9,9 @@ pub struct PropertyEntry {
     pub value: String,
 }
 
-/// UTF-16 with a byte order mark, as Windows PowerShell writes it, or UTF-8. Anything else is ISO 8859-1, as in Java.
-pub fn decode(bytes: &[u8]) -> String {
-    let utf16 =
-        |unit: fn([u8; 2]) -> u16| String::from_utf16_lossy(&bytes.as_chunks::<2>().0.iter().map(|pair| unit(*pair)).collect::<Vec<_>>());
-    match bytes {
-        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
-        _ => std::str::from_utf8(bytes).map_or_else(|_| bytes.iter().copied().map(char::from).collect(), str::to_owned),
-    }
-}
-
 /// The properties in file order, as Java's `Properties.load` reads them: comments, escapes, continuation lines, and LF, CRLF or CR line
-/// ends. A byte order mark is skipped, and so is white space after a final ` \`. If a name repeats, the last entry applies.
+/// ends. White space after a final ` \` is skipped. If a name repeats, the last entry applies.
 pub fn parse(text: &str) -> Vec<PropertyEntry> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut entries = Vec::new();
     let mut lines = text.lines().flat_map(|line| line.split('\r')).map(trimmed).zip(1..);
     while let Some((mut part, line)) = lines.next() {
@@ -117,12 +105,7 @@ mod tests {
         let text = "# a comment\n! another\n\n  a = b c \nlong: one \\\n   two\npath\\ with\\=signs value\nunicode=\\u20ac\\n\\\\\nempty\n";
         let expected =
             [(4, "a", "b c "), (5, "long", "one two"), (7, "path with=signs", "value"), (8, "unicode", "€\n\\"), (9, "empty", "")];
-        for text in [
-            text.to_owned(),
-            format!("\u{feff}{}", text.replace('\n', "\r\n")),
-            text.replace('\n', "\r"),
-            text.replace("one \\", "one \\ \t"),
-        ] {
+        for text in [text.to_owned(), text.replace('\n', "\r\n"), text.replace('\n', "\r"), text.replace("one \\", "one \\ \t")] {
             let entries = parse(&text);
             let read: Vec<_> = entries.iter().map(|entry| (entry.line, entry.name.as_str(), entry.value.as_str())).collect();
             assert_eq!(read, expected, "{text:?}");

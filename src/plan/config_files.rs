@@ -13,9 +13,9 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::{PLAN_BYTES_MAX, Problems};
-use crate::files::read_up_to;
+use crate::files::{decode, read_up_to};
 use crate::grammar::problem::Problem;
-use crate::kafka::properties::{PropertyEntry, decode, parse};
+use crate::kafka::properties::{PropertyEntry, parse};
 use crate::model::secret;
 use crate::properties;
 
@@ -84,8 +84,8 @@ fn copy(plan: &Path, name: &str) -> Result<String, (String, &'static str)> {
     let path = plan.parent().unwrap_or(Path::new("")).join(name);
     let shown = path.display();
     let hint = "name a Java properties file; a relative path starts at the plan's directory";
-    let bytes = read(&path).map_err(|error| (format!("cannot read {shown}: {error}"), hint))?;
-    let entries = parse(&decode(&bytes));
+    let text = read(&path).map_err(|error| (format!("cannot read {shown}: {error}"), hint))?;
+    let entries = parse(&text);
     if entries.len() > PROPERTIES_MAX {
         return Err((format!("{shown} has {} properties; the limit is {PROPERTIES_MAX}", entries.len()), "remove unused properties"));
     }
@@ -99,12 +99,12 @@ fn copy(plan: &Path, name: &str) -> Result<String, (String, &'static str)> {
     Ok(format!("\n\n# Copied by chaos, without secret or unused values.\n[[config-files]]\npath = {path}\n[config-files.lines]\n{lines}"))
 }
 
-fn read(path: &Path) -> io::Result<Vec<u8>> {
+fn read(path: &Path) -> io::Result<String> {
     // Opening a pipe could block forever.
     if !path.metadata()?.is_file() {
         return Err(io::Error::other("it is not a regular file"));
     }
-    read_up_to(File::open(path)?, FILE_BYTES_MAX)
+    decode(&read_up_to(File::open(path)?, FILE_BYTES_MAX)?)
 }
 
 /// Java accepts any line as a property. A stray line of a secret would then be printed as an unknown name.

@@ -111,18 +111,24 @@ pub fn own_text_of(path: &Path) -> Result<String, PlanError> {
         None => error,
     };
     std::fs::metadata(path).map_err(with_hint).map_err(unreadable)?;
-    Ok(secret::mask_comments(&read_text(path).map_err(unreadable)?))
+    let bytes = read_bytes(path).map_err(unreadable)?;
+    // A comparison resumes by the hash of this text, so it keeps its byte order mark.
+    let text = String::from_utf8(bytes).map_err(|_| unreadable(io::Error::other("it is not valid UTF-8; save it as UTF-8")))?;
+    Ok(secret::mask_comments(&text))
 }
 
-/// A TOML file that is a plan or becomes part of one.
+/// A file that becomes part of a plan, without its byte order mark.
 pub fn read_text(path: &Path) -> io::Result<String> {
+    files::decode(&read_bytes(path)?)
+}
+
+fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     let file = std::fs::File::open(path)?;
     let bytes = file.metadata()?.len();
     if bytes > PLAN_BYTES_MAX {
         return Err(io::Error::other(format!("the file has {bytes} bytes; the limit is {PLAN_BYTES_MAX}")));
     }
-    let bytes = files::read_up_to(file, PLAN_BYTES_MAX)?;
-    String::from_utf8(bytes).map_err(|_| io::Error::other("it is not valid UTF-8; save it as UTF-8"))
+    files::read_up_to(file, PLAN_BYTES_MAX)
 }
 
 /// Checks the text of a plan. `path` names it in problems; the error has all of them, in the order of the text.

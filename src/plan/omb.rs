@@ -84,7 +84,7 @@ fn parse<T: DeserializeOwned>(text: &str) -> Result<T, String> {
         }
         text => mask_text(&text).chars().take(300).collect(),
     };
-    yaml_serde::from_str(text.trim_start_matches('\u{feff}')).map_err(message)
+    yaml_serde::from_str(text).map_err(message)
 }
 
 fn unknown_keys(others: &BTreeMap<String, IgnoredAny>) -> impl Iterator<Item = String> {
@@ -170,7 +170,7 @@ mod tests {
     use super::*;
     use crate::model::Load;
 
-    const WORKLOAD: &str = "\u{feff}name: 4 writers / 2 topics\r\ntopics: 2\r\npartitionsPerTopic: 8\r\nmessageSize: 512\r\n\
+    const WORKLOAD: &str = "name: 4 writers / 2 topics\r\ntopics: 2\r\npartitionsPerTopic: 8\r\nmessageSize: 512\r\n\
         useRandomizedPayloads: true\nrandomBytesRatio: 0.25\nsubscriptionsPerTopic: 3\nconsumerPerSubscription: 2\nproducersPerTopic: 4\n\
         producerRate: 8000\ntestDurationMinutes: 2\nkeyDistributor: \"RANDOM_NANO\"\ncolour: blue\n";
 

@@ -157,7 +157,7 @@ fn probable_output(plan: &Scenario) -> &str {
 /// The text of the file of `option`, ready to be embedded. It is checked alone first, so that it cannot add keys to the surrounding plan.
 /// It may have only the `allowed` lists of tables, and must have the first.
 pub(super) fn only_tables(path: &str, text: &str, option: &str, allowed: &[&str]) -> Result<String, Problems> {
-    let text = secret::mask_comments(&text.trim_start_matches('\u{feff}').replace("\r\n", "\n"));
+    let text = secret::mask_comments(&text.replace("\r\n", "\n"));
     let syntax = syntax::parse(&text);
     let problems = if syntax.problems.is_empty() { misplaced(syntax.tree.get_ref(), &text, option, allowed) } else { syntax.problems };
     if problems.is_empty() { Ok(text.clone()) } else { Err(Problems::new(path, &text, problems)) }
@@ -333,7 +333,7 @@ mod tests {
 
     #[test]
     fn every_topic_of_a_windows_file_gets_an_election() {
-        let text = format!("\u{feff}{APP}[[topic]]\nname = \"t\"\ncount = 2\npartitions = 1\nreplication = 3").replace('\n', "\r\n");
+        let text = format!("{APP}[[topic]]\nname = \"t\"\ncount = 2\npartitions = 1\nreplication = 3").replace('\n', "\r\n");
         let checked = with_file(&text).unwrap();
         assert_eq!(topics(&checked), ["chaos-reference", "t-0", "t-1"]);
         assert_eq!(checked.plan.source.text.matches("elect-leaders").count(), 3);

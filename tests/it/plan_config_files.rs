@@ -44,11 +44,17 @@ fn run(folder: &TempDir, arguments: &str) -> (Option<i32>, String) {
 fn a_file_is_read_however_it_was_saved_and_the_plan_overrides_it() {
     let windows = format!("\u{feff}{}", PRODUCER.replace("ALL\n", "ALL \t\n").replace('\n', "\r\n"));
     let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let latin1 = [b"# J\xfcrgen\nacks=0\n", PRODUCER.as_bytes()].concat();
-    for file in [PRODUCER.as_bytes(), windows.as_bytes(), &utf16, &latin1] {
+    let repeated = format!("# Jürgen\nacks=0\n{PRODUCER}");
+    for file in [PRODUCER.as_bytes(), windows.as_bytes(), &utf16, repeated.as_bytes()] {
         let plan = load(PLAN, file).unwrap().plan;
         assert_eq!(joined(&plan.producers[0].config), "acks=all batch.size=32768 compression.type=lz4 linger.ms=7");
     }
+}
+
+#[test]
+fn a_file_in_latin_1_is_rejected() {
+    let error = load(PLAN, b"# J\xfcrgen\nacks=0\n").unwrap_err().render(false);
+    assert!(error.contains("a.properties: it is not valid UTF-8; save it as UTF-8"), "{error}");
 }
 
 #[test]

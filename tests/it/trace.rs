@@ -96,7 +96,7 @@ fn ordinary_client_properties_are_accepted() {
         ("trailing-space.properties", "ca.pem", 3, "connection failed"),
         ("no-truststore.properties", "ca.pem", 3, "connection failed"),
         ("no-truststore.properties", "none.pem", 2, "no system CA certificates were found"),
-        ("truststore.jks", "ca.pem", 2, "it is binary, not a properties file"),
+        ("truststore.jks", "ca.pem", 2, "it is binary"),
         ("/dev/zero", "ca.pem", 2, "it exceeds the limit of 4 MiB"),
     ];
     for (file, system_cas, code, expected) in rows {

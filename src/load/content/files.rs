@@ -7,6 +7,8 @@ use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use encoding_rs::{Encoding, UTF_8};
+
 use super::{ContentError, compression};
 use crate::files::read_up_to;
 
@@ -14,8 +16,6 @@ pub(super) const TEXT_BYTES_MAX: u64 = 1 << 20;
 
 /// The size limit of a file that is held in memory: one in UTF-16, or one that is copied to pods.
 const COPY_BYTES_MAX: u64 = 64 << 20;
-
-const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 
 #[derive(Clone, Debug, Default)]
 pub struct PlanFiles {
@@ -93,15 +93,16 @@ impl PlanFiles {
         let file = compression::decompressed(&head_of(&file)?, &*file)?.map_or(file, Arc::new);
         let head = head_of(&file)?;
         compression::reject_binary(&head)?;
-        let unit = match head[..] {
-            [0xff, 0xfe, ..] => u16::from_le_bytes,
-            [0xfe, 0xff, ..] => u16::from_be_bytes,
-            _ => return Ok(FileSource::File(file, if head.starts_with(UTF8_BOM) { 3 } else { 0 })),
-        };
-        let bytes = FileSource::File(file, 2).read_all(COPY_BYTES_MAX).map_err(|error| io::Error::other(format!("as UTF-16, {error}")))?;
-        let (pairs, []) = bytes.as_chunks() else { return Err(io::Error::other("as UTF-16, it ends within a character")) };
-        let text = String::from_utf16(&Vec::from_iter(pairs.iter().map(|pair| unit(*pair)))).map_err(io::Error::other)?;
-        Ok(FileSource::Memory(text.into_bytes().into()))
+        let (encoding, bom_bytes) = Encoding::for_bom(&head).unwrap_or((UTF_8, 0));
+        let source = FileSource::File(file, bom_bytes as u64);
+        // Records can be binary, and are streamed, so only UTF-16 is decoded.
+        if encoding == UTF_8 {
+            return Ok(source);
+        }
+        let bytes = source.read_all(COPY_BYTES_MAX).map_err(|error| io::Error::other(format!("as UTF-16, {error}")))?;
+        let text = encoding.decode_without_bom_handling_and_without_replacement(&bytes);
+        let text = text.ok_or_else(|| io::Error::other(format!("it is not valid {}", encoding.name())))?;
+        Ok(FileSource::Memory(text.as_bytes().into()))
     }
 
     /// A template or a schema, with Unix line ends.

@@ -11,6 +11,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::process::Command;
 
 use super::secret::Secret;
+use crate::files;
 
 /// A cloud's command-line tool takes seconds to start.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -63,7 +64,7 @@ pub(super) fn read_file(path: &str, now: Timestamp) -> Result<Token, String> {
     if !file.is_file() || file.len() > OUTPUT_BYTES_MAX {
         return Err("is not a regular file of at most 1 MiB".to_owned());
     }
-    let text = crate::kafka::properties::decode(&std::fs::read(path).map_err(unreadable)?);
+    let text = std::fs::read(path).and_then(|bytes| files::decode(&bytes)).map_err(unreadable)?;
     parse(&text, now).ok_or_else(|| format!("has no token; {EXPECTED}"))
 }
 
@@ -74,7 +75,8 @@ async fn read_output(pipe: Option<impl AsyncRead + Unpin>) -> std::io::Result<St
     {
         return Err(std::io::Error::other("printed more than 1 MiB, and was killed"));
     }
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    // An error message is worth showing even if some of its characters are invalid.
+    Ok(encoding_rs::UTF_8.decode(&bytes).0.into_owned())
 }
 
 /// An error message without long words, and without those in the command's text or result. The name of its program stays.
@@ -107,7 +109,7 @@ pub(super) fn seconds(value: &Value) -> Option<Duration> {
 
 /// The broker decides whether a token has expired, because this machine's clock can be wrong.
 fn parse(text: &str, now: Timestamp) -> Option<Token> {
-    let text = text.trim_start_matches('\u{feff}').trim();
+    let text = text.trim();
     let json: Value = if text.starts_with(['{', '"']) { serde_json::from_str(text).ok()? } else { text.into() };
     let token = [&json, &json["access_token"], &json["accessToken"]].into_iter().find_map(Value::as_str).filter(|token| is_token(token))?;
     let expiry = seconds(&json["expires_on"]).or_else(|| jwt_expiry(token)).or_else(|| msk_expiry(token));

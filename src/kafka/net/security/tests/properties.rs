@@ -12,7 +12,7 @@ async fn case_white_space_line_ends_and_unrelated_properties_do_not_matter() {
         ssl.endpoint.identification.algorithm=HTTPS\nssl.protocol=TLSv1.2\nssl.enabled.protocols=TLSv1.1, tlsv1.2\nacks=all\n\
         ssl.cipher.suites=TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384\nsasl.kerberos.service.name=kafka\nsasl.login.refresh.buffer.seconds=9\n\
         schema.registry.ssl.truststore.location=none\n";
-    for file in [file.to_owned(), format!("\u{feff}{}", file.replace('\n', " \t\r\n"))] {
+    for file in [file.to_owned(), file.replace('\n', " \t\r\n")] {
         let security = configured(&file).unwrap();
         assert!(!format!("{security:?}").contains(PASSWORD));
         let tls = Some(ServerTls::of((text("broker.pem"), text("broker.key"))));
