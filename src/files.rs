@@ -1,6 +1,9 @@
 //! Reads, decodes and replaces whole files.
 
-use std::io::{self, Read};
+use std::fs::{self, File, Permissions};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
 
 /// Reads to the end. A pipe or a device has no size, so the limit applies to what is read.
 pub fn read_up_to(reader: impl Read, bytes_max: u64) -> io::Result<Vec<u8>> {
@@ -24,6 +27,38 @@ pub fn decode(bytes: &[u8]) -> io::Result<String> {
         return Err(io::Error::other(format!("it is not valid {}; save it as UTF-8", encoding.name())));
     }
     Ok(text.into_owned())
+}
+
+/// How [`replace`] creates its file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WriteMode {
+    /// The umask decides who can read it.
+    Ordinary,
+    /// Every user can read it, whatever the umask.
+    Public,
+    /// Only its owner can read it, and its content is on disk before it replaces the former file.
+    PrivateAndSynced,
+}
+
+/// Replaces a file atomically: a reader gets the former content or the new one, even if this process is killed.
+pub fn replace(path: &Path, content: &[u8], mode: WriteMode) -> io::Result<()> {
+    let partial = partial_path(path);
+    let permissions = if mode == WriteMode::PrivateAndSynced { 0o600 } else { 0o666 };
+    let mut file = File::options().write(true).create(true).truncate(true).mode(permissions).open(&partial)?;
+    file.write_all(content)?;
+    match mode {
+        WriteMode::Ordinary => {}
+        WriteMode::Public => file.set_permissions(Permissions::from_mode(0o644))?,
+        WriteMode::PrivateAndSynced => file.sync_all()?,
+    }
+    fs::rename(partial, path)
+}
+
+/// The temporary file of [`replace`]. Its name is fixed, so that one left by a killed process is reused or can be removed.
+pub fn partial_path(path: &Path) -> PathBuf {
+    let mut name = path.file_name().unwrap_or_default().to_os_string();
+    name.push(".part");
+    path.with_file_name(name)
 }
 
 #[cfg(test)]
@@ -58,6 +93,18 @@ mod tests {
         ] {
             let error = decode(bytes).unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_replaced_file_has_its_mode_and_leaves_no_other_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("a.json");
+        for (content, mode, permissions) in [("private", WriteMode::PrivateAndSynced, 0o600), ("public", WriteMode::Public, 0o644)] {
+            replace(&path, content.as_bytes(), mode).unwrap();
+            assert_eq!(fs::read_to_string(&path).unwrap(), content);
+            assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, permissions);
+            assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
         }
     }
 }

@@ -13,6 +13,7 @@ use super::flows::FlowArgs;
 use super::{Exit, Globals, Output, UsageError, count, junit};
 use crate::clock::Clock;
 use crate::cluster::proxy::check_dns_faults;
+use crate::files::{self, WriteMode};
 use crate::hunt::{Search, Settings, Summary, Trial};
 use crate::model::secret::mask_plan;
 use crate::model::units::{self, show_duration};
@@ -273,10 +274,7 @@ fn problems(summary: &Summary, folder: &Path) -> anyhow::Result<report::Problems
 
 /// A hunt that is killed leaves the former file or the new one.
 fn replace(path: &Path, text: &str) -> anyhow::Result<()> {
-    let partial = path.with_extension("partial");
-    std::fs::write(&partial, text)
-        .and_then(|()| std::fs::rename(&partial, path))
-        .with_context(|| format!("cannot write {}", path.display()))
+    files::replace(path, text.as_bytes(), WriteMode::Ordinary).with_context(|| format!("cannot write {}", path.display()))
 }
 
 #[cfg(test)]

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fs::{self, DirBuilder};
-use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::io;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -16,6 +16,7 @@ use super::prefix_of;
 use crate::cluster::owner::{Liveness, Owner};
 use crate::cluster::{ClusterError, RunId, labels};
 use crate::digits::shell_quote;
+use crate::files::{self, WriteMode};
 use crate::ids::{BrokerId, HostPort};
 use crate::model::{NodeAction, NodeControl, secret};
 
@@ -209,23 +210,13 @@ impl Journal {
         if lines.is_empty() { lines } else { format!("\n  or undo what run {} has left by hand:{lines}", self.run) }
     }
 
-    /// The temporary file for atomic writes. Its name is fixed, so that one left by a killed run is removed too.
-    fn temp_path(&self) -> PathBuf {
-        self.path.with_extension("new")
-    }
-
     fn save(&self) -> Result<(), ClusterError> {
-        let write = || {
-            let mut file = fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(self.temp_path())?;
-            file.write_all(&serde_json::to_vec_pretty(self)?)?;
-            file.sync_all()?;
-            fs::rename(self.temp_path(), &self.path)
-        };
+        let write = || files::replace(&self.path, &serde_json::to_vec_pretty(self)?, WriteMode::PrivateAndSynced);
         write().map_err(failed(&self.path))
     }
 
     pub(super) fn remove(&self) -> Result<(), ClusterError> {
-        [&self.temp_path(), &self.path].into_iter().try_for_each(|path| match fs::remove_file(path) {
+        [&files::partial_path(&self.path), &self.path].into_iter().try_for_each(|path| match fs::remove_file(path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed(path)(error)),
             _ => Ok(()),
         })

@@ -1,12 +1,12 @@
 //! The password and the certificates that a proxy gives its clients, and the files in which an application finds the current ones.
 
 use std::io;
-use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::cluster::security::certificates::Authority;
+use crate::files::{self, WriteMode};
 use crate::kafka::net::security::{Secret, ServerTls, Truststores};
 use crate::kafka::proxy::DOMAIN;
 
@@ -81,9 +81,6 @@ impl Issuer {
     /// A reader gets the former file or the new one. A container can run as any user.
     fn write(&self, name: &str, content: &[u8]) -> io::Result<()> {
         let Some(directory) = &self.directory else { return Ok(()) };
-        let partial = directory.join(format!(".{name}"));
-        std::fs::write(&partial, content)?;
-        std::fs::set_permissions(&partial, PermissionsExt::from_mode(0o644))?;
-        std::fs::rename(partial, directory.join(name))
+        files::replace(&directory.join(name), content, WriteMode::Public)
     }
 }

@@ -1,8 +1,8 @@
 //! Files that are replaced atomically, so that readers never see a partial one.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::files::{self, WriteMode};
 use crate::record::error::{RecordError, Result};
 
 /// Replaces a file by writing a temporary file next to it and renaming that.
@@ -10,11 +10,7 @@ use crate::record::error::{RecordError, Result};
 /// # Errors
 /// If the folder cannot be written to.
 pub fn replace(path: &Path, content: &[u8]) -> Result<()> {
-    let mut name = path.file_name().unwrap_or_default().to_os_string();
-    name.push(".part");
-    let part = path.with_file_name(name);
-    fs::write(&part, content).map_err(RecordError::io("write", &part))?;
-    fs::rename(&part, path).map_err(RecordError::io("replace", path))
+    files::replace(path, content, WriteMode::Ordinary).map_err(RecordError::io("write", path))
 }
 
 pub fn replace_table<C: AsRef<[u8]>, R: IntoIterator<Item = C>>(
