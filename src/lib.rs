@@ -33,6 +33,7 @@ pub mod report;
 pub mod run;
 pub mod sorted_map;
 pub mod step;
+pub mod subprocess;
 pub mod ui;
 pub mod varint;
 pub mod worker;

@@ -1,9 +1,7 @@
 //! Runs the trials of a hunt on one cluster. Each is an ordinary run in a namespace of its own.
 
 use std::collections::BTreeMap;
-use std::io::{Read, Seek};
 use std::path::Path;
-use std::process::Stdio;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -22,11 +20,11 @@ use crate::model::secret;
 use crate::plan::Parsed;
 use crate::record::course::EndCause;
 use crate::report::hunt::{trial_folder, trial_namespace};
+use crate::subprocess::{self, Capture, Finished};
 use crate::ui::colour::Tone;
 use crate::ui::{Screen, Style};
 
 const RESET_WITHIN: Duration = Duration::from_secs(60);
-const RESET_OUTPUT_BYTES_MAX: u64 = 1 << 20;
 const RESET_LINE_CHARS_MAX: usize = 300;
 
 /// The time of a hunt that runs until its list is complete.
@@ -182,20 +180,18 @@ impl Hunt<'_> {
     async fn reset_state(&self) -> anyhow::Result<()> {
         let Some(script) = self.reset else { return Ok(()) };
         let mut command = tokio::process::Command::new("sh");
-        // A daemon that the command starts would keep a pipe open.
-        let mut errors = tempfile::tempfile()?;
-        command.args(["-c", script]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(errors.try_clone()?).kill_on_drop(true);
-        let reason = match tokio::time::timeout(RESET_WITHIN, command.status()).await {
-            Ok(Ok(status)) if status.success() => return Ok(()),
-            Ok(Ok(status)) => format!("the command of --reset failed ({status}); it must also succeed when there is nothing to reset"),
-            Ok(Err(error)) => format!("the command of --reset did not start: {error}"),
-            Err(_) => format!("the command of --reset did not end within {} s", RESET_WITHIN.as_secs()),
+        command.args(["-c", script]);
+        let failed = |reason| RunError::from(EngineError::App { app: "app".to_owned(), reason, is_plan_fault: true });
+        let finished = subprocess::run(command, "", Capture::Stderr, RESET_WITHIN).await;
+        let Finished { status, output } = finished.map_err(|error| failed(format!("the command of --reset did not start: {error}")))?;
+        let reason = match status {
+            Some(status) if status.success() => return Ok(()),
+            Some(status) => format!("the command of --reset failed ({status}); it must also succeed when there is nothing to reset"),
+            None => format!("the command of --reset did not end within {} s", RESET_WITHIN.as_secs()),
         };
-        let mut output = Vec::new();
-        errors.rewind().and_then(|()| errors.take(RESET_OUTPUT_BYTES_MAX).read_to_end(&mut output))?;
         let mut masker = Masker::new(secret::of_invocation(&[script.to_owned()], &BTreeMap::new()));
-        let last = masker.mask(&String::from_utf8_lossy(&output)).last_line(RESET_LINE_CHARS_MAX);
+        let last = masker.mask(&output).last_line(RESET_LINE_CHARS_MAX);
         let reason = reason + &last.map(|line| format!("\n  its last error: {line}")).unwrap_or_default();
-        Err(RunError::from(EngineError::App { app: "app".to_owned(), reason, is_plan_fault: true }).into())
+        Err(failed(reason).into())
     }
 }

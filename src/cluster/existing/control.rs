@@ -1,7 +1,6 @@
 //! Acts on the nodes of an existing cluster: through their containers or pods, or through the user's commands.
 
 use std::collections::{BTreeMap, HashMap};
-use std::io::{Read, Seek, Write};
 use std::path::Path;
 use std::time::Duration;
 
@@ -15,10 +14,10 @@ use crate::cluster::kubernetes::brokers::BrokerPods;
 use crate::cluster::{ClusterError, NodeState};
 use crate::ids::BrokerId;
 use crate::model::{NodeAction, NodeControl, NodeMap, secret};
+use crate::subprocess::{self, Capture, Finished};
 
 /// Timeout of a command, in addition to the grace period of a stop.
 pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
-const OUTPUT_BYTES_MAX: u64 = 1 << 20;
 const PROJECT_LABEL: &str = "com.docker.compose.project";
 /// The variables from which the Apache, Confluent and Bitnami images read their node ID.
 const ID_VARIABLES: [&str; 4] = ["KAFKA_NODE_ID", "KAFKA_CFG_NODE_ID", "KAFKA_BROKER_ID", "KAFKA_CFG_BROKER_ID"];
@@ -180,29 +179,17 @@ impl ControlledNode<'_> {
 /// Runs a command and returns its output. The error is worded to follow "the command".
 async fn run(words: &[String], input: &str, directory: &Path, within: Duration, secrets: &[String]) -> Result<String, String> {
     let (program, arguments) = words.split_first().ok_or("is missing")?;
-    let not_started = |error| format!("cannot be started: {error}");
-    // Files rather than pipes: a daemon that the command starts may keep them open, and must be able to outlive chaos.
-    let mut stdin = tempfile::tempfile().map_err(not_started)?;
-    let mut output = tempfile::tempfile().map_err(not_started)?;
-    stdin.write_all(input.as_bytes()).and_then(|()| stdin.rewind()).map_err(not_started)?;
-    let out = output.try_clone().map_err(not_started)?;
-    let err = output.try_clone().map_err(not_started)?;
     let mut command = Command::new(program);
     // Its own process group keeps the terminal's Ctrl-C from interrupting it half-way.
-    command.args(arguments).current_dir(directory).process_group(0).stdin(stdin).stdout(out).stderr(err).kill_on_drop(true);
-    let mut child = command.spawn().map_err(not_started)?;
-    let problem = match tokio::time::timeout(within, child.wait()).await {
-        Ok(Ok(status)) if status.success() => None,
-        Ok(Ok(status)) => Some(format!("failed ({status})")),
-        Ok(Err(error)) => Some(format!("failed ({error})")),
-        Err(_) => Some(format!("did not exit within {} s", within.as_secs())),
+    command.args(arguments).current_dir(directory).process_group(0);
+    let finished = subprocess::run(command, input, Capture::StdoutAndStderr, within).await;
+    let Finished { status, output } = finished.map_err(|error| format!("cannot be started: {error}"))?;
+    let problem = match status {
+        Some(status) if status.success() => return Ok(output),
+        Some(status) => format!("failed ({status})"),
+        None => format!("did not exit within {} s", within.as_secs()),
     };
-    let mut bytes = Vec::new();
-    // Output that cannot be read is treated as none.
-    let _ = output.rewind().and_then(|()| output.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes));
-    let text = String::from_utf8_lossy(&bytes).into_owned();
-    let Some(problem) = problem else { return Ok(text) };
-    let last = secret::mask_node_output(&text, words, secrets).last_line(300);
+    let last = secret::mask_node_output(&output, words, secrets).last_line(300);
     Err(last.map_or_else(|| problem.clone(), |line| format!("{problem}: {line}")))
 }
 
