@@ -61,8 +61,7 @@ pub fn named<T: std::fmt::Display>(noun: &str, items: &[T]) -> String {
 }
 
 pub fn shell_quote(word: &str) -> String {
-    let is_plain = word.chars().all(|character| character.is_ascii_alphanumeric() || "_-./=,".contains(character));
-    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+    shell_escape::unix::escape(word.into()).into_owned()
 }
 
 /// A duration in seconds with one decimal, without its unit.
@@ -109,6 +108,14 @@ mod tests {
         for (count, text) in [(0, "0"), (999, "999"), (1_000, "1,000"), (12_345_678, "12,345,678")] {
             assert_eq!(grouped(count), text);
         }
+    }
+
+    #[test]
+    fn only_words_that_a_shell_would_change_are_quoted() {
+        for word in ["plans/a-b_c.toml", "a.b=1,2", "--flag=value"] {
+            assert_eq!(shell_quote(word), word);
+        }
+        assert_eq!(["", "a b", "$HOME", "it's"].map(shell_quote), ["''", "'a b'", "'$HOME'", r"'it'\''s'"]);
     }
 
     #[test]

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::digits::{joined, shell_quote};
 use crate::ids::BrokerId;
 use crate::ordering::CollectTree;
 
@@ -26,8 +27,7 @@ echo complete=true
 /// A script for `sh` whose output is a [`Storage`].
 pub(super) fn script(marker: Option<&str>, directories: &BTreeSet<String>) -> String {
     let words = std::iter::once(marker.unwrap_or_default()).chain(directories.iter().map(String::as_str));
-    let quoted: Vec<String> = words.map(|word| format!("'{}'", word.replace('\'', r"'\''"))).collect();
-    format!("set -- {}\n{SCRIPT}", quoted.join(" "))
+    format!("set -- {}\n{SCRIPT}", joined(words.map(shell_quote), " "))
 }
 
 /// The identity found in a node's log directories.
