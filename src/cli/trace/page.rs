@@ -10,7 +10,7 @@ use crate::ids::{BrokerId, TopicId};
 use crate::probe::trace::{
     AddressRow, ClusterSnapshot, ControllerRow, LoggedRow, NodeRow, Outcome, PartitionRow, Responder, Role, VersionRow, ZooKeeperRow,
 };
-use crate::report::text::format::wrapped;
+use crate::report::text::format::wrapped_after;
 use crate::report::text::style::Style;
 use crate::report::text::table::{Table, WIDTH};
 use crate::ui::colour::{Painter, Tone};
@@ -73,10 +73,7 @@ impl TracePage {
     }
 
     fn wrapped(&mut self, label: &str, text: &str) {
-        let indent = " ".repeat(label.len());
-        let lines = wrapped(text, WIDTH - label.len());
-        let labelled = lines.into_iter().enumerate().map(|(at, line)| format!("{}{line}", if at == 0 { label } else { &indent }));
-        self.lines.extend(labelled);
+        self.lines.extend(wrapped_after(label, text, WIDTH));
     }
 
     fn cluster(&mut self, snapshot: &ClusterSnapshot) {

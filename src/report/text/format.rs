@@ -1,33 +1,48 @@
 //! Wraps text for the terminal.
 
-pub fn wrapped(text: &str, width: usize) -> Vec<String> {
-    let mut lines: Vec<String> = Vec::new();
-    for word in text.split_whitespace() {
-        match lines.last_mut() {
-            Some(line) if line.chars().count() + 1 + word.chars().count() <= width => {
-                line.push(' ');
-                line.push_str(word);
-            }
-            _ => lines.push(word.to_owned()),
-        }
-    }
-    lines
+use std::borrow::Cow;
+
+use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
+
+use crate::digits::joined;
+
+/// Breaks lines only at spaces, so that paths, options and property names stay whole.
+fn options(width: usize) -> Options<'static> {
+    Options::new(width)
+        .word_separator(WordSeparator::AsciiSpace)
+        .word_splitter(WordSplitter::NoHyphenation)
+        .wrap_algorithm(WrapAlgorithm::FirstFit)
+        .break_words(false)
 }
 
-/// Also breaks the words that are longer than a line.
-pub fn wrapped_strictly(text: &str, width: usize) -> Vec<String> {
-    let mut lines = Vec::new();
-    for line in wrapped(text, width) {
-        let characters = Vec::from_iter(line.chars());
-        lines.extend(characters.chunks(width).map(String::from_iter));
+/// Any white space counts as one space, and a text without words has no lines.
+fn wrap(text: &str, options: Options<'_>) -> Vec<String> {
+    let paragraph = joined(text.split_whitespace(), " ");
+    if paragraph.is_empty() {
+        return Vec::new();
     }
-    lines
+    textwrap::wrap(&paragraph, options).into_iter().map(Cow::into_owned).collect()
+}
+
+pub fn wrapped(text: &str, width: usize) -> Vec<String> {
+    wrap(text, options(width))
+}
+
+/// Also breaks the words that are longer than a line. Such a word shares no line with another.
+pub fn wrapped_strictly(text: &str, width: usize) -> Vec<String> {
+    wrapped(text, width).iter().flat_map(|line| wrap(line, options(width).break_words(true))).collect()
+}
+
+/// The text after a label, with its further lines indented as far. `width` includes the label.
+pub fn wrapped_after(label: &str, text: &str, width: usize) -> Vec<String> {
+    let indent = " ".repeat(label.len());
+    wrap(text, options(width).initial_indent(label).subsequent_indent(&indent))
 }
 
 /// An item of a list, with its text wrapped at `width`.
 pub fn bullet(indent: &str, text: &str, width: usize) -> Vec<String> {
-    let lines = wrapped(text, width).into_iter().enumerate();
-    lines.map(|(at, line)| format!("{indent}{} {line}", if at == 0 { "-" } else { " " })).collect()
+    let label = format!("{indent}- ");
+    wrapped_after(&label, text, label.len() + width)
 }
 
 #[cfg(test)]
@@ -38,5 +53,18 @@ mod tests {
     fn lines_break_between_words() {
         assert_eq!(wrapped("one two three", 7), ["one two", "three"]);
         assert_eq!(wrapped("", 7), [""; 0]);
+        assert_eq!(wrapped(" one\n  two\t", 7), ["one two"]);
+        assert_eq!(wrapped("a --dry-run/now b", 7), ["a", "--dry-run/now", "b"]);
+    }
+
+    #[test]
+    fn a_broken_word_has_its_own_lines() {
+        assert_eq!(wrapped_strictly("a bcdefg h", 4), ["a", "bcde", "fg", "h"]);
+    }
+
+    #[test]
+    fn further_lines_are_indented_as_far_as_the_label() {
+        assert_eq!(wrapped_after("Next: ", "one two three", 13), ["Next: one two", "      three"]);
+        assert_eq!(bullet("  ", "overlong one two", 7), ["  - overlong", "    one two"]);
     }
 }
