@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use console::measure_text_width;
+
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::incident::parts::Advice;
 use crate::analyze::problems::{Kind, OBSERVATIONS_MAX, Observation, Problem};
@@ -148,7 +150,7 @@ pub(in crate::report) fn advice_markdown(label: &str, advice: &Advice) -> [Vec<S
 /// A command that can be pasted. A long one is continued before its changes, and before the options that select a cluster.
 pub(in crate::report) fn command_lines(label: &str, command: &str, width: usize) -> Vec<String> {
     let line = format!("{label:width$}{command}");
-    let Some((start, changes)) = line.rsplit_once(" --vary ").filter(|_| line.chars().count() > WIDTH) else { return vec![line] };
+    let Some((start, changes)) = line.rsplit_once(" --vary ").filter(|_| measure_text_width(&line) > WIDTH) else { return vec![line] };
     // An application's arguments stay as they are.
     let (options, application) = changes.split_at(changes.find(" -- ").unwrap_or(changes.len()));
     let next = format!(" \\\n{:width$}  ", "");

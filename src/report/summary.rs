@@ -1,5 +1,7 @@
 //! The one-screen summary of a run, for the terminal or as Markdown.
 
+use console::measure_text_width;
+
 use self::Omitted::{Bystanders, Figures, FurtherWarnings, GroupsAndNotes, Nothing};
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::incident::model::Incident;
@@ -73,7 +75,7 @@ impl Summary<'_> {
     fn text(self, problems: &[Problem], style: Style) -> Paragraphs {
         let (rest, is_first_told) = self.first_line();
         let (name, verdict) = (self.name(), self.findings.verdict);
-        let width = WIDTH.saturating_sub(name.chars().count() + verdict.word().len() + 2).max(WIDTH / 2);
+        let width = WIDTH.saturating_sub(measure_text_width(name) + verdict.word().len() + 2).max(WIDTH / 2);
         let (start, rest) = rest.split_at(rest.find(' ').unwrap_or(0) + 1);
         let mut rest = wrapped(rest, width - start.len()).into_iter();
         let mut top = vec![format!("{}  {}{start}{}", style.heading(name), style.verdict(verdict), rest.next().unwrap_or_default())];
@@ -328,7 +330,8 @@ pub(super) fn labelled(label: &str, text: &str) -> impl Iterator<Item = String> 
 
 fn table(incidents: &[&Incident]) -> Table {
     let titles = INCIDENT_COLUMNS;
-    let width = |at: usize| incidents.iter().map(|incident| cells(incident, 0)[at].chars().count()).fold(titles[at].len(), usize::max) + 2;
+    let width =
+        |at: usize| incidents.iter().map(|incident| measure_text_width(&cells(incident, 0)[at])).fold(titles[at].len(), usize::max) + 2;
     // A long name wraps, and leaves room for the causes.
     let available = WIDTH.saturating_sub(width(0).min(WIDTH / 2) + width(1) + width(2));
     let mut table = Table::new(&titles);

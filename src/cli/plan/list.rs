@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use console::{Alignment, measure_text_width, pad_str};
 use serde_json::{Value, json};
 
 use crate::cli::Exit;
@@ -77,7 +78,7 @@ fn width() -> usize {
 /// Formats file, duration and description, wrapped to `width`.
 fn text(rows: &[PlanRow], width: usize, painter: Painter) -> String {
     let cells: Vec<[String; 3]> = rows.iter().map(PlanRow::cells).collect();
-    let widest = |column: usize| cells.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
+    let widest = |column: usize| cells.iter().map(|row| measure_text_width(&row[column])).max().unwrap_or_default();
     let (files, lengths) = (widest(0), widest(1));
     let column = files + lengths + 4;
     let is_beside = width >= column + ABOUT_MIN;
@@ -85,13 +86,13 @@ fn text(rows: &[PlanRow], width: usize, painter: Painter) -> String {
     let mut text = String::new();
     for (row, [file, length, about]) in rows.iter().zip(&cells) {
         let tone = if row.info.is_some() { Tone::Step } else { Tone::Bad };
-        let padded = format!("{file:<files$}  {length:>lengths$}");
+        let padded = format!("{}  {length:>lengths$}", pad_str(file, files, Alignment::Left, None));
         let head = painter.paint(tone, padded.trim_end());
         let lines = wrapped(about, text_width);
         let mut lines = lines.iter();
         text.push_str(&head);
         if is_beside {
-            let gap = column - padded.trim_end().chars().count();
+            let gap = column - measure_text_width(padded.trim_end());
             text.extend(lines.next().map(|first| format!("{:gap$}{first}", "")));
         }
         text.push('\n');

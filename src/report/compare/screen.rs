@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use console::{measure_text_width, truncate_str};
+
 use super::overview::Overview;
 use crate::analyze::compare::results::ComparisonFindings;
 use crate::digits::counted;
@@ -60,13 +62,15 @@ pub(super) fn opening(findings: &ComparisonFindings, overview: &Overview<'_>, st
 /// The baseline and as many variants as fit, preferring those that differ most.
 fn table(findings: &ComparisonFindings, overview: &Overview<'_>, style: Style) -> Vec<String> {
     let variants = &findings.cells;
-    let is_numbered = variants.iter().any(|variant| variant.name.chars().count() > TITLE_MAX || variant.name.contains(char::is_control));
+    let is_numbered =
+        variants.iter().any(|variant| measure_text_width(&variant.name) > TITLE_MAX || variant.name.contains(char::is_control));
     let title = |at: usize| if is_numbered { format!("#{}", at + 1) } else { variants[at].name.clone() };
     let table_of = |shown: &[usize]| {
         overview.table_of(&(0..variants.len()).filter(|at| shown.contains(at)).map(|at| (at, title(at))).collect::<Vec<_>>())
     };
-    let is_too_wide =
-        |shown: &[usize]| table_of(shown).within(usize::MAX).lines(Style { colour: false }).iter().any(|line| line.chars().count() > WIDTH);
+    let is_too_wide = |shown: &[usize]| {
+        table_of(shown).within(usize::MAX).lines(Style { colour: false }).iter().any(|line| measure_text_width(line) > WIDTH)
+    };
     let mut shown: Vec<usize> = (0..variants.len()).collect();
     shown.order_by_key(|at| Reverse((*at == 0, overview.differences(*at), *at)));
     shown.truncate(COLUMNS_MAX[usize::from(is_numbered)]);
@@ -91,7 +95,5 @@ fn paragraph(text: &str, height: usize) -> Vec<String> {
         let rest = lines.split_off(height.saturating_sub(1));
         lines.push(rest.join(" "));
     }
-    let fitted =
-        |line: String| if line.chars().count() > WIDTH { line.chars().take(WIDTH - 3).chain("...".chars()).collect() } else { line };
-    lines.into_iter().map(fitted).collect()
+    lines.iter().map(|line| truncate_str(line, WIDTH, "...").into_owned()).collect()
 }

@@ -2,6 +2,8 @@
 //!
 //! Shows the main metrics and any others that differ. `compare.csv` and `differences.csv` have all of them.
 
+use console::measure_text_width;
+
 use super::overview::Overview;
 use super::screen;
 use crate::analyze::compare::refresh::{LONG_RUN_RATE, is_superseded};
@@ -79,8 +81,8 @@ pub(super) fn is_shown(findings: &ComparisonFindings, metric: &MetricFinding) ->
 /// Splits the variants into blocks that fit side by side. Each block starts with the baseline.
 fn blocks(findings: &ComparisonFindings, shown: &[&MetricFinding]) -> Vec<Vec<usize>> {
     let width = |variant: usize| {
-        let widest = shown.iter().map(|metric| median_text(metric, variant).chars().count()).max().unwrap_or(0);
-        2 + widest.max(findings.cells[variant].name.chars().count())
+        let widest = shown.iter().map(|metric| measure_text_width(&median_text(metric, variant))).max().unwrap_or(0);
+        2 + widest.max(measure_text_width(&findings.cells[variant].name))
     };
     let mut blocks: Vec<Vec<usize>> = Vec::new();
     let mut left = 0;

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use console::{Alignment, measure_text_width, pad_str};
+
 use super::format::wrapped_strictly;
 use super::style::Style;
 
@@ -102,8 +104,8 @@ impl Table {
     /// The width of each column; `None` for an empty column, which is omitted.
     fn widths(&self) -> Vec<Option<usize>> {
         let width = |(at, (title, _)): (usize, &(Cow<'static, str>, Align))| {
-            let widest = self.rows.iter().map(|row| length(&row[at])).max().unwrap_or(0);
-            (widest > 0).then(|| widest.max(length(title)))
+            let widest = self.rows.iter().map(|row| measure_text_width(&row[at])).max().unwrap_or(0);
+            (widest > 0).then(|| widest.max(measure_text_width(title)))
         };
         let mut widths: Vec<Option<usize>> = self.columns.iter().enumerate().map(width).collect();
         let total = |widths: &[Option<usize>]| widths.iter().flatten().map(|width| width + GAP).sum::<usize>();
@@ -121,7 +123,7 @@ impl Table {
         let mut columns = Vec::new();
         for ((cell, width), (_, align)) in cells.iter().zip(widths).zip(&self.columns) {
             let Some(width) = *width else { continue };
-            let parts = if length(cell) <= width { vec![cell.clone()] } else { wrapped_strictly(cell, width) };
+            let parts = if measure_text_width(cell) <= width { vec![cell.clone()] } else { wrapped_strictly(cell, width) };
             columns.push((parts, width, *align));
         }
         let height = columns.iter().map(|(parts, ..)| parts.len()).max().unwrap_or(1);
@@ -130,19 +132,17 @@ impl Table {
             let mut line = String::new();
             for (parts, width, align) in &columns {
                 let part = parts.get(number).map_or("", String::as_str);
-                line += &match align {
-                    Align::Left => format!("{INDENT}{part:<width$}"),
-                    Align::Right => format!("{INDENT}{part:>width$}"),
+                let alignment = match align {
+                    Align::Left => Alignment::Left,
+                    Align::Right => Alignment::Right,
                 };
+                line += INDENT;
+                line += &pad_str(part, *width, alignment, None);
             }
             lines.push(line.trim_end().to_owned());
         }
         lines
     }
-}
-
-fn length(text: &str) -> usize {
-    text.chars().count()
 }
 
 /// Appends a section, unless `body` is empty.
@@ -169,11 +169,18 @@ mod tests {
     }
 
     #[test]
+    fn a_wide_character_takes_two_columns() {
+        let mut table = Table::new(&["<what", "n"]);
+        table.row(["注文".to_owned(), "1".to_owned()]);
+        assert_eq!(table.lines(PLAIN), ["  what  n", "  注文  1"]);
+    }
+
+    #[test]
     fn a_long_cell_wraps_and_loses_nothing() {
         let mut table = Table::new(&["<what", "<why", "n"]);
         table.row(["w".repeat(200), "y".repeat(90), "123".to_owned()]);
         let lines = table.lines(PLAIN);
-        assert!(lines.iter().all(|line| length(line) <= WIDTH), "{lines:?}");
+        assert!(lines.iter().all(|line| measure_text_width(line) <= WIDTH), "{lines:?}");
         let text = lines[1..].concat();
         assert!(lines[1].ends_with("y  123") && (text.matches('w').count(), text.matches('y').count()) == (200, 90), "{lines:?}");
     }
