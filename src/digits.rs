@@ -1,5 +1,7 @@
 //! Formats counts, sizes and lists for display.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
 /// A count with thousands separators: `1,234,567`.
 #[must_use]
 pub fn grouped(count: u64) -> String {
@@ -64,6 +66,12 @@ pub fn shell_quote(word: &str) -> String {
     shell_escape::unix::escape(word.into()).into_owned()
 }
 
+/// Percent-encodes a name as one segment of a URL's path.
+pub fn url_segment(name: &str) -> String {
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+    utf8_percent_encode(name, ESCAPED).to_string()
+}
+
 /// A duration in seconds with one decimal, without its unit.
 pub fn seconds(us: i64) -> String {
     let tenths = (us + 50_000).div_euclid(100_000);
@@ -116,6 +124,13 @@ mod tests {
             assert_eq!(shell_quote(word), word);
         }
         assert_eq!(["", "a b", "$HOME", "it's"].map(shell_quote), ["''", "'a b'", "'$HOME'", r"'it'\''s'"]);
+    }
+
+    #[test]
+    fn a_name_is_one_url_segment() {
+        for (name, address) in [("007-600s", "007-600s"), ("a b/c", "a%20b%2Fc"), ("é?#", "%C3%A9%3F%23"), ("v1.2:3%", "v1.2%3A3%25")] {
+            assert_eq!(url_segment(name), address);
+        }
     }
 
     #[test]

@@ -10,6 +10,7 @@ use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
 use hyper::{Method, Request, StatusCode, Uri};
 use serde_json::{Value, json};
 
+use crate::digits::url_segment;
 use crate::kafka::net::security::http::{exchange, system_tls};
 use crate::load::content::SchemaFile;
 use crate::masking::Masked;
@@ -107,7 +108,7 @@ async fn post(Entry { registry, subject, body }: &Entry<'_>, ending: &str) -> Re
 
 async fn send(registry: &RegistrySpec, subject: &str, ending: &str, body: Option<&Value>) -> Result<(StatusCode, Value), String> {
     let url: Uri = registry.url.parse().map_err(|error| format!("is not a valid URL: {error}"))?;
-    let subject = String::from_iter(form_urlencoded::byte_serialize(subject.as_bytes())).replace('+', "%20");
+    let subject = url_segment(subject);
     let mut request = Request::builder()
         .method(if body.is_some() { Method::POST } else { Method::GET })
         .uri(format!("{}/subjects/{subject}{ending}", url.path().trim_end_matches('/')))

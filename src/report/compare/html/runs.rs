@@ -5,6 +5,7 @@ use maud::{Markup, html};
 use super::Content;
 use crate::analyze::compare::results::RunFinding;
 use crate::analyze::findings::Verdict;
+use crate::digits::url_segment;
 use crate::report::html::REPORT;
 use crate::report::html::head::to_the_second;
 use crate::report::html::table::{ROWS_MAX, more, truncated};
@@ -41,7 +42,7 @@ fn row(run: &RunFinding, folder: Option<&str>) -> Markup {
             th scope="row" class="number" { (run.order) }
             td class="text" {
                 @match folder {
-                    Some(folder) => a href={ (folder) "/" (percent_encode(&run.name)) "/" (REPORT) } { (truncated(&run.name)) },
+                    Some(folder) => a href={ (folder) "/" (url_segment(&run.name)) "/" (REPORT) } { (truncated(&run.name)) },
                     None => (truncated(&run.name)),
                 }
             }
@@ -51,13 +52,4 @@ fn row(run: &RunFinding, folder: Option<&str>) -> Markup {
             td class="text" { (truncated(&to_the_second(&run.started_at))) }
         }
     }
-}
-
-/// Percent-encodes a directory name as a URL path segment.
-pub(super) fn percent_encode(name: &str) -> String {
-    let escaped = |byte: u8| match byte {
-        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' => char::from(byte).to_string(),
-        other => format!("%{other:02X}"),
-    };
-    name.bytes().map(escaped).collect()
 }

@@ -117,13 +117,6 @@ fn hostile_names_stay_text() {
 }
 
 #[test]
-fn a_directory_name_is_one_url_segment() {
-    for (name, address) in [("007-600s", "007-600s"), ("a b/c", "a%20b%2Fc"), ("é?#", "%C3%A9%3F%23"), ("v1.2:3%", "v1.2%3A3%25")] {
-        assert_eq!(runs::percent_encode(name), address);
-    }
-}
-
-#[test]
 fn the_security_policy_allows_only_embedded_assets() {
     assert_strict_policy(&page_of(&sample_findings(3)));
 }
