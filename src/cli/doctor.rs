@@ -140,8 +140,7 @@ fn engine_missing(error: &ClusterError) -> Check {
     {
         return Check::bad("engine", first_line(error), fix.trim());
     }
-    let has_client =
-        |name: &str| std::env::var_os("PATH").is_some_and(|path| std::env::split_paths(&path).any(|dir| dir.join(name).exists()));
+    let has_client = |name: &str| which::which(name).is_ok();
     let fix = engine_fix(&error.to_string(), has_client("docker") || has_client("dockerd"), Path::new("/etc/debian_version").exists());
     Check::bad("engine", first_line(error), fix)
 }

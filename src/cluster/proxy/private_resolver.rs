@@ -106,9 +106,7 @@ impl PrivateResolver {
     /// The program replaces `nsenter`, so signals and exit codes are its own.
     pub fn command(&self, program: &str) -> Command {
         // The application's own PATH may lack it.
-        let path = std::env::var_os("PATH").unwrap_or_default();
-        let found = std::env::split_paths(&path).map(|directory| directory.join("nsenter")).find(|file| file.is_file());
-        let mut command = Command::new(found.unwrap_or_else(|| "nsenter".into()));
+        let mut command = Command::new(which::which("nsenter").unwrap_or_else(|_| "nsenter".into()));
         command.args(unless_root(["--user", "--preserve-credentials"]));
         command.args(["--mount", "--wd", "--target", &self.pid.to_string(), "--", program]);
         command

@@ -4,7 +4,6 @@
 //! pipe from chaos and then kills the group. The application's own command never passes through that shell.
 
 use std::io;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::process::Stdio;
@@ -106,20 +105,15 @@ pub(in crate::engine) fn check_program(spec: &Program, plan_directory: &Path) ->
     if let Some(directory) = directory.as_ref().filter(|directory| !directory.is_dir()) {
         return Err(format!("{} is not a directory; a relative path starts at the plan's directory", directory.display()));
     }
-    let is_executable = |path: &Path| path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0);
-    let path = spec.env.get("PATH").map(Into::into).or_else(|| std::env::var_os("PATH")).unwrap_or_default();
-    let is_path = program.contains('/');
-    let is_found = if is_path {
-        is_executable(&directory.unwrap_or_default().join(program))
-    } else {
-        std::env::split_paths(&path).any(|directory| is_executable(&directory.join(program)))
-    };
-    if is_found {
+    let path = spec.env.get("PATH").map(Into::into).or_else(|| std::env::var_os("PATH"));
+    if which::which_in(program, path, directory.unwrap_or_else(|| ".".into())).is_ok() {
         return Ok(());
     }
     let hint = match () {
         () if program.contains(' ') => "give each argument separately, because no shell is involved",
-        () if is_path => "check the path, which is relative to `directory` or else to the current directory, and its permissions",
+        () if program.contains('/') => {
+            "check the path, which is relative to `directory` or else to the current directory, and its permissions"
+        }
         () => "check PATH, or give a path such as ./my-service",
     };
     Err(format!("`{program}` is not an executable program; {hint}"))
