@@ -3,15 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD as BASE64;
-use http_body_util::Full;
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
-use hyper::{Method, Request, StatusCode, Uri};
+use hyper::Uri;
+use reqwest::StatusCode;
+use reqwest::header::CONTENT_TYPE;
 use serde_json::{Value, json};
 
 use crate::digits::url_segment;
-use crate::kafka::net::security::http::{exchange, system_tls};
+use crate::kafka::net::security::http;
 use crate::load::content::SchemaFile;
 use crate::masking::Masked;
 use crate::model::{RegistrySpec, SchemaFormat};
@@ -23,6 +21,7 @@ const USER_INFO: &str = "CHAOS_REGISTRY_USER_INFO";
 const MESSAGE_CHARS_MAX: usize = 300;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+const RESPONSE_MIB_MAX: usize = 1;
 
 /// A schema for the registry, under one subject.
 struct Entry<'a> {
@@ -108,18 +107,18 @@ async fn post(Entry { registry, subject, body }: &Entry<'_>, ending: &str) -> Re
 
 async fn send(registry: &RegistrySpec, subject: &str, ending: &str, body: Option<&Value>) -> Result<(StatusCode, Value), String> {
     let url: Uri = registry.url.parse().map_err(|error| format!("is not a valid URL: {error}"))?;
-    let subject = url_segment(subject);
-    let mut request = Request::builder()
-        .method(if body.is_some() { Method::POST } else { Method::GET })
-        .uri(format!("{}/subjects/{subject}{ending}", url.path().trim_end_matches('/')))
-        .header(HOST, url.authority().map_or("", |authority| authority.as_str()))
-        .header(CONTENT_TYPE, "application/vnd.schemaregistry.v1+json");
+    let client = http::client(http::system_tls(&url)?, REQUEST_TIMEOUT)?;
+    let url = format!("{}/subjects/{}{ending}", url.to_string().trim_end_matches('/'), url_segment(subject));
+    let mut request = match body {
+        Some(body) => client.post(url).body(body.to_string()),
+        None => client.get(url),
+    };
+    request = request.header(CONTENT_TYPE, "application/vnd.schemaregistry.v1+json");
     if let Ok(user_info) = std::env::var(USER_INFO) {
-        request = request.header(AUTHORIZATION, format!("Basic {}", BASE64.encode(user_info)));
+        let (user, password) = user_info.split_once(':').unwrap_or((&user_info, ""));
+        request = request.basic_auth(user, Some(password));
     }
-    let tls = system_tls(&url)?;
-    let request = request.body(Full::from(body.map(Value::to_string).unwrap_or_default()));
-    let response = tokio::time::timeout(REQUEST_TIMEOUT, exchange(&url, tls.as_ref(), request)).await;
+    let response = tokio::time::timeout(REQUEST_TIMEOUT, http::exchange(request, RESPONSE_MIB_MAX)).await;
     let (status, body) = response.map_err(|_| format!("did not respond within {} s", REQUEST_TIMEOUT.as_secs()))??;
     Ok((status, serde_json::from_slice(&body).unwrap_or_default()))
 }

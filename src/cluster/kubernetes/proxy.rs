@@ -23,7 +23,9 @@ pub(super) fn is_exempt(server: &Uri, no_proxy: &str) -> bool {
     let is_local = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
     let with_port = format!("{host}:{}", server.port_u16().unwrap_or(443));
     let is_listed = no_proxy.split(',').any(|entry| ["*", &with_port].contains(&entry.trim()));
-    is_local || is_listed || Matcher::builder().all("http://proxy").no(no_proxy.replace("*.", ".")).build().intercept(server).is_none()
+    is_local
+        || is_listed
+        || Matcher::builder().all("http://proxy").no(no_proxy.replace("*.", ".")).build_lossy().intercept(server).is_none()
 }
 
 /// The proxy's host and port, without credentials.

@@ -1,4 +1,4 @@
-//! Opens a TCP connection to a host, on whichever of its addresses accepts it. Called by `rpc`, `security::http` and the proxy.
+//! Opens a TCP connection to a host, on whichever of its addresses accepts it. Called by `rpc` and the proxy.
 //!
 //! The producer does not use it: like Java's, it tries one address in each attempt (`resolver`).
 

@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
-use http_body_util::Full;
-use hyper::{Request, Uri, header};
+use hyper::Uri;
 
 use super::exporters::{missing, read};
 use crate::clock::Clock;
 use crate::digits::named;
 use crate::ids::{BrokerId, HostPort};
-use crate::kafka::net::security::http::{exchange_up_to, system_tls};
+use crate::kafka::net::security::http;
 use crate::record::channel::EventSink;
 use crate::record::load_test::{BrokerMetrics, LoadEvent};
 
@@ -89,10 +88,8 @@ async fn watch_one(node: BrokerId, url: &Uri, clock: &Clock, events: &EventSink)
 }
 
 async fn scrape(url: &Uri) -> Result<BrokerMetrics, String> {
-    let request = Request::get(url.path_and_query().map_or("/", |path| path.as_str()));
-    let request = request.header(header::HOST, url.authority().map_or("", |authority| authority.as_str())).body(Full::default());
-    let tls = system_tls(url)?;
-    let response = tokio::time::timeout(TIMEOUT, exchange_up_to(RESPONSE_MIB_MAX, url, tls.as_ref(), request)).await;
+    let request = http::client(http::system_tls(url)?, TIMEOUT)?.get(url.to_string());
+    let response = tokio::time::timeout(TIMEOUT, http::exchange(request, RESPONSE_MIB_MAX)).await;
     let (status, body) = response.map_err(|_| format!("did not respond within {} s", TIMEOUT.as_secs()))??;
     if !status.is_success() {
         return Err(format!("responded with {status}"));

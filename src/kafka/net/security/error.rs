@@ -125,7 +125,7 @@ impl HandshakeError {
         }
     }
 
-    fn of_rustls(error: &rustls::Error) -> Self {
+    pub(super) fn of_rustls(error: &rustls::Error) -> Self {
         use rustls::Error;
         match error {
             Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => Self::UnknownAuthority,

@@ -4,24 +4,23 @@
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
-use http_body_util::Full;
-use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST};
-use hyper::{Request, StatusCode, Uri};
+use hyper::Uri;
 use parking_lot::{Mutex, MutexGuard};
+use reqwest::StatusCode;
+use reqwest::header::ACCEPT;
 use serde_json::Value;
 use tokio_rustls::rustls::ClientConfig;
 
 use super::error::HandshakeError;
-use super::http::exchange;
+use super::http;
 use super::secret::Secret;
 use super::token_command::{self, Token, is_token, seconds};
 use crate::clock::{Clock, Moment};
 
 /// For a token request, including its retries.
 const TIMEOUT: Duration = Duration::from_secs(4);
+const RESPONSE_MIB_MAX: usize = 1;
 /// Before the first retry of a request, and doubled for each further one: Java's default `sasl.login.retry.backoff.ms`.
 const REQUEST_BACKOFF: Duration = Duration::from_millis(100);
 /// The share of its lifetime after which a token must be replaced: Java's default `sasl.login.refresh.window.factor`.
@@ -225,7 +224,7 @@ impl Grant {
     async fn request_with_retries(&self, outcome: &mut Result<Token, String>) {
         let mut backoff = REQUEST_BACKOFF;
         loop {
-            let response = exchange(&self.url, self.tls.as_ref(), self.request()).await;
+            let response = self.request().await;
             let is_transient = matches!(&response, Ok((status, _)) if status.is_server_error() || *status == StatusCode::TOO_MANY_REQUESTS);
             *outcome = response.and_then(|(status, body)| read_token(status, &body));
             if !is_transient {
@@ -236,17 +235,17 @@ impl Grant {
         }
     }
 
-    fn request(&self) -> hyper::http::Result<Request<Full<Bytes>>> {
-        let scope = self.scope.as_deref().map(|scope| ("scope", scope));
-        let form =
-            form_urlencoded::Serializer::new(String::new()).append_pair("grant_type", "client_credentials").extend_pairs(scope).finish();
-        let credentials = BASE64.encode(format!("{}:{}", self.client_id, self.client_secret.expose()));
-        Request::post(self.url.path_and_query().map_or("/", |path| path.as_str()))
-            .header(HOST, self.url.authority().map_or("", |authority| authority.as_str()))
-            .header(AUTHORIZATION, format!("Basic {credentials}"))
+    async fn request(&self) -> Result<(StatusCode, Bytes), String> {
+        let mut form = vec![("grant_type", "client_credentials")];
+        if let Some(scope) = &self.scope {
+            form.push(("scope", scope));
+        }
+        let request = http::client(self.tls.clone(), TIMEOUT)?
+            .post(self.url.to_string())
+            .basic_auth(&self.client_id, Some(self.client_secret.expose()))
             .header(ACCEPT, "application/json")
-            .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
-            .body(Full::from(form))
+            .form(&form);
+        http::exchange(request, RESPONSE_MIB_MAX).await
     }
 }
 
