@@ -6,7 +6,7 @@ use console::measure_text_width;
 
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::incident::parts::Advice;
-use crate::analyze::problems::{Kind, OBSERVATIONS_MAX, Observation, Problem};
+use crate::analyze::problems::{Kind, OBSERVATIONS_MAX, Problem, ProblemObservation};
 use crate::digits::{capitalize, joined, moment_ms};
 use crate::ordering::Order;
 use crate::report::markdown::escape;
@@ -70,7 +70,7 @@ pub fn unchecked_losses(findings: &Findings) -> Option<String> {
 
 impl Problem {
     /// Its step and its most telling observations, in order of time.
-    pub(in crate::report) fn shown_observations(&self, detail: Detail) -> Vec<Observation> {
+    pub(in crate::report) fn shown_observations(&self, detail: Detail) -> Vec<ProblemObservation> {
         let mut shown = Vec::from_iter(self.step.iter().chain(self.observations.iter().take(detail.observations)).cloned());
         // A step without a time stays first.
         let first_timed = usize::from(self.step.as_ref().is_some_and(|step| step.at_ms.is_none()));
@@ -94,7 +94,7 @@ impl Problem {
     /// The lines below its effect.
     pub(in crate::report) fn lines(&self, detail: Detail) -> Vec<String> {
         let mut lines = Vec::new();
-        for Observation { at_ms, text, .. } in self.shown_observations(detail) {
+        for ProblemObservation { at_ms, text, .. } in self.shown_observations(detail) {
             lines.extend(indented(&format!("{:>8}", at_ms.map(moment_ms).unwrap_or_default()), &text, LABEL_WIDTH));
         }
         lines.extend(self.cause_sentence().iter().flat_map(|cause| indented("  Cause", cause, LABEL_WIDTH)));
@@ -107,7 +107,7 @@ impl Problem {
 
     /// The paragraphs below its effect.
     pub(in crate::report) fn markdown(&self) -> Vec<Vec<String>> {
-        let observation = |Observation { at_ms, text, .. }| match at_ms {
+        let observation = |ProblemObservation { at_ms, text, .. }| match at_ms {
             Some(ms) => format!("- {}: {}", moment_ms(ms), escape(&text)),
             None => format!("- {}", escape(&text)),
         };

@@ -26,7 +26,7 @@ pub(super) struct Inflation {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Observation {
+pub(super) struct WeightedResidual {
     pub(super) variant: usize,
     pub(super) weight: f64,
     /// Its value minus its variant's mean.
@@ -34,7 +34,7 @@ pub(super) struct Observation {
 }
 
 /// The inflation of the weighted sum of these observations, given their order.
-pub(super) fn inflation(observations: &[Observation]) -> Inflation {
+pub(super) fn inflation(observations: &[WeightedResidual]) -> Inflation {
     let design = Design::of(observations);
     let degrees = design.degrees();
     let squares: f64 = observations.iter().map(|observation| observation.residual.powi(2)).sum();
@@ -54,19 +54,19 @@ pub(super) fn inflation(observations: &[Observation]) -> Inflation {
 
 /// The factor on the estimate's variance in this order at a lag-1 correlation of 0.5. Below 1 if variants alternate.
 pub(super) fn exposure(variants: &[(usize, f64)]) -> f64 {
-    let observations: Vec<Observation> =
-        variants.iter().map(|(variant, weight)| Observation { variant: *variant, weight: *weight, residual: 0.0 }).collect();
+    let observations: Vec<WeightedResidual> =
+        variants.iter().map(|(variant, weight)| WeightedResidual { variant: *variant, weight: *weight, residual: 0.0 }).collect();
     Design::of(&observations).estimate(RHO_ASSUMED)
 }
 
 /// The variants and weights in run order.
 struct Design<'a> {
-    observations: &'a [Observation],
+    observations: &'a [WeightedResidual],
     counts: Vec<f64>,
 }
 
 impl<'a> Design<'a> {
-    fn of(observations: &'a [Observation]) -> Self {
+    fn of(observations: &'a [WeightedResidual]) -> Self {
         let mut counts = vec![0.0; observations.iter().map(|observation| observation.variant + 1).max().unwrap_or(0)];
         observations.iter().for_each(|observation| counts[observation.variant] += 1.0);
         Self { observations, counts }
@@ -156,13 +156,13 @@ fn power(rho: f64, distance: usize) -> f64 {
 mod tests {
     use super::*;
 
-    fn observations(variants: &[usize], residuals: &[f64]) -> Vec<Observation> {
+    fn observations(variants: &[usize], residuals: &[f64]) -> Vec<WeightedResidual> {
         let count = float(variants.len()) / 2.0;
         let weight = |variant: usize| if variant == 0 { -1.0 / count } else { 1.0 / count };
         variants
             .iter()
             .zip(residuals)
-            .map(|(variant, residual)| Observation { variant: *variant, weight: weight(*variant), residual: *residual })
+            .map(|(variant, residual)| WeightedResidual { variant: *variant, weight: weight(*variant), residual: *residual })
             .collect()
     }
 
@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn the_variance_of_a_mean_follows_the_ar1_formula() {
         // A mean of n values of a first-order autoregression has (1 + rho) / (1 - rho) times the variance, for large n.
-        let design = [Observation { variant: 0, weight: 1.0 / 300.0, residual: 0.0 }; 300];
+        let design = [WeightedResidual { variant: 0, weight: 1.0 / 300.0, residual: 0.0 }; 300];
         let found = Design::of(&design).estimate(0.5);
         assert!((found - 3.0).abs() < 0.02, "{found}");
     }

@@ -3,7 +3,7 @@
 //! The seconds of a run are correlated, so they are averaged into batches, and the remaining correlation is corrected as it is for runs.
 //! This measures only the variation within a run. Two runs with the same setting differ by more, so no result is attributed to a setting.
 
-use crate::analyze::compare::autocorrelation::{Observation, inflation};
+use crate::analyze::compare::autocorrelation::{WeightedResidual, inflation};
 use crate::analyze::compare::runs::RunSeries;
 use crate::analyze::compare::sample::{Sample, mean};
 use crate::analyze::compare::welch::Welch;
@@ -28,8 +28,8 @@ fn mean_estimate(series: &RunSeries) -> Option<(f64, f64, f64)> {
     let batches = batches(&series.seconds);
     let sample = Sample::of(&batches, series.unit)?;
     let weight = 1.0 / sample.count;
-    let observations: Vec<Observation> =
-        batches.iter().map(|value| Observation { variant: 0, weight, residual: value - sample.mean }).collect();
+    let observations: Vec<WeightedResidual> =
+        batches.iter().map(|value| WeightedResidual { variant: 0, weight, residual: value - sample.mean }).collect();
     let order = inflation(&observations);
     Some((sample.mean, sample.variance / sample.count * order.factor, order.degrees))
 }

@@ -1,7 +1,7 @@
 //! Welch's t-test of two means, corrected for serial correlation.
 
 use crate::analyze::compare::SIGNIFICANCE;
-use crate::analyze::compare::autocorrelation::{Observation, inflation};
+use crate::analyze::compare::autocorrelation::{WeightedResidual, inflation};
 use crate::analyze::compare::results::{Interval, Statistic};
 use crate::analyze::compare::sample::Sample;
 use crate::analyze::compare::student::{detectable, two_sided_p, two_sided_quantile};
@@ -28,8 +28,11 @@ impl Welch {
         let plain = Self::new(samples[1].mean - samples[0].mean, variances, samples.map(|sample| sample.count - 1.0));
         // A value's weight in the difference of the means.
         let weights = [-1.0 / samples[0].count, 1.0 / samples[1].count];
-        let observation =
-            |&(variant, value): &(usize, f64)| Observation { variant, weight: weights[variant], residual: value - samples[variant].mean };
+        let observation = |&(variant, value): &(usize, f64)| WeightedResidual {
+            variant,
+            weight: weights[variant],
+            residual: value - samples[variant].mean,
+        };
         let by = inflation(&Vec::from_iter(observations.iter().map(observation)));
         Self { standard_error: plain.standard_error * by.factor.sqrt(), degrees: plain.degrees.min(by.degrees), ..plain }
     }

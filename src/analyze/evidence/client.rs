@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use kafka_protocol::messages::ApiKey;
 
-use super::proof::{Observation, Proof, Rank};
+use super::proof::{CandidateReason, Proof, Rank};
 use super::{Sample, Signals, What};
 use crate::analyze::incident::parts::Parts;
 use crate::clock::SECOND_US;
@@ -69,8 +69,8 @@ impl ClientEvidence {
     }
 
     /// Those for a stall on any partition.
-    pub(in crate::analyze) fn observations(&self, stall_us: &Range<i64>) -> Vec<Observation> {
-        let observed = |period: &Period| Observation::during(Rank::ClientCause, &period.during_us, period.reason, stall_us);
+    pub(in crate::analyze) fn observations(&self, stall_us: &Range<i64>) -> Vec<CandidateReason> {
+        let observed = |period: &Period| CandidateReason::during(Rank::ClientCause, &period.during_us, period.reason, stall_us);
         self.causes(stall_us, None).into_iter().filter_map(observed).collect()
     }
 

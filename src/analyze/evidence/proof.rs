@@ -46,12 +46,12 @@ pub(in crate::analyze) enum Rank {
 
 /// What the recorded events show of one client in a part of its stall.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::analyze) struct Observation {
+pub(in crate::analyze) struct CandidateReason {
     rank: Rank,
     segment: OutageSegment,
 }
 
-impl Observation {
+impl CandidateReason {
     /// One that goes back to its own node and start. `None` if it lies outside the stall.
     pub(in crate::analyze) fn during(rank: Rank, period: &Range<i64>, reason: Reason, stall: &Range<i64>) -> Option<Self> {
         let origin = Origin::at(reason.node, period.start.max(stall.start));
@@ -77,7 +77,7 @@ impl Deref for Proof {
 
 impl Proof {
     /// Consecutive parts that cover the stall.
-    pub(in crate::analyze) fn of(stall: &Range<i64>, mut observations: Vec<Observation>) -> Vec<Self> {
+    pub(in crate::analyze) fn of(stall: &Range<i64>, mut observations: Vec<CandidateReason>) -> Vec<Self> {
         observations.order_by_key(|one| one.rank);
         let edges = observations.iter().flat_map(|one| [one.segment.from_us, one.segment.until_us]).filter(|at_us| stall.contains(at_us));
         let cuts: BTreeSet<i64> = edges.chain([stall.start, stall.end]).collect_tree();
@@ -102,7 +102,7 @@ impl Proof {
 
     /// For a stall that one observation covers.
     pub(in crate::analyze) fn of_whole(stall: &Range<i64>, reason: Reason) -> Option<Self> {
-        Self::of(stall, Vec::from_iter(Observation::during(Rank::Blocked, stall, reason, stall))).pop()
+        Self::of(stall, Vec::from_iter(CandidateReason::during(Rank::Blocked, stall, reason, stall))).pop()
     }
 
     /// The longest part of the cause that has the most time.

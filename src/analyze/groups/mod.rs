@@ -22,7 +22,7 @@ use super::outage::USUAL_LATENCY_MAX_US;
 use super::window::{StepWindow, step_windows};
 use super::{ABOVE_BASELINE_US, Analysis};
 use crate::analyze::evidence::client::ClientEvidence;
-use crate::analyze::evidence::proof::{Observation, Proof, Rank};
+use crate::analyze::evidence::proof::{CandidateReason, Proof, Rank};
 use crate::analyze::incident::parts::{CauseSegment, breakdown};
 use crate::clock::SECOND_US;
 use crate::ids::TopicName;
@@ -252,7 +252,7 @@ impl GroupBuilder<'_> {
         let mut observations = if self.is_app { Vec::new() } else { self.evidence.observations(&during) };
         observations.extend(parts.iter().filter(|(_, (cause, _))| *cause != Cause::Unknown).filter_map(|(part, (cause, _))| {
             let rank = if matches!(cause, Cause::FetchStalled | Cause::CoordinatorUnavailable) { Rank::Waiting } else { Rank::Blocked };
-            Observation::during(rank, part, reason(*cause, Layer::Delivery, None, Why::OfGroup), &during)
+            CandidateReason::during(rank, part, reason(*cause, Layer::Delivery, None, Why::OfGroup), &during)
         }));
         let proofs = Proof::of(&during, observations);
         let proof = Proof::main(&proofs)?;

@@ -30,7 +30,7 @@ use super::log::ChangeKind;
 use crate::analyze::Analysis;
 use crate::analyze::evidence::Signals;
 use crate::analyze::evidence::client::ClientEvidence;
-use crate::analyze::evidence::proof::{Observation, Proof, Rank};
+use crate::analyze::evidence::proof::{CandidateReason, Proof, Rank};
 use crate::analyze::outage::{OutageInterval, OutageIntervals};
 use crate::analyze::replication::Replication;
 use crate::analyze::settings::Settings;
@@ -114,7 +114,7 @@ impl<'a> OutageExplainer<'a> {
         let outage = interval.first_due_us..interval.first_ok_us.unwrap_or(self.end_us);
         let (group, wait) = (self.intervals.groups.name(interval.pair.group), self.wait(interval));
         let on_path = wait.into_iter().flat_map(|wait| self.walk(wait));
-        let mut all = Vec::from_iter(on_path.filter_map(|one| Observation::of(rank_on_path(one.reason), one, &outage)));
+        let mut all = Vec::from_iter(on_path.filter_map(|one| CandidateReason::of(rank_on_path(one.reason), one, &outage)));
         all.extend(wait.and_then(|wait| self.closed_connections(wait, &outage)));
         all.extend(self.of_application(interval, &outage));
         all.extend(self.observed(group, &outage, wait.and_then(|wait| self.last_leader(wait))));

@@ -1,6 +1,6 @@
 //! The problems that only an application can have: crashes, client bugs, and a plan that it was not exposed to.
 
-use super::{Key, Kind, Observation, Problem};
+use super::{Key, Kind, Problem, ProblemObservation};
 use crate::analyze::apps::model::App;
 use crate::analyze::findings::Findings;
 use crate::analyze::verdict::NOT_EXPOSED;
@@ -35,7 +35,7 @@ pub(super) fn crash(app: &App, findings: &Findings) -> Option<Problem> {
 
     let mut problem = Problem { key: Key::Crash(name.clone()), ..Problem::of_client(Kind::Crash, name, effect) };
     if let Some(message) = last_message(exit.logged_error.as_ref(), &exit.last_output) {
-        problem.add(Observation::quoting(Some(crash.at_ms), &format!("apps/{name}-{}.log has", exit.instance), &message));
+        problem.add(ProblemObservation::quoting(Some(crash.at_ms), &format!("apps/{name}-{}.log has", exit.instance), &message));
     }
     if let Some(request) = app.unsupported.first().filter(|request| request.at_ms <= crash.at_ms) {
         problem.observe(Some(request.at_ms), request.describe(name));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Kind, OBSERVATIONS_MAX, Observation, Problem};
+use super::{Kind, OBSERVATIONS_MAX, Problem, ProblemObservation};
 use crate::analyze::apps::model::App;
 use crate::analyze::errors::{ClientError, Counted};
 use crate::analyze::findings::Findings;
@@ -25,7 +25,7 @@ pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
     }
     for change in retried_errors(findings) {
         match change.client.as_ref().and_then(|client| worst_of(problems, client, Kind::Warnings)) {
-            Some(worst) => insert(worst, OBSERVATIONS_MAX - 1, vec![Observation::from_change(change)]),
+            Some(worst) => insert(worst, OBSERVATIONS_MAX - 1, vec![ProblemObservation::from_change(change)]),
             None => problems.push(Problem::new(Kind::Warnings, Vec::from_iter(change.client.clone()), change.description.clone())),
         }
     }
@@ -38,7 +38,7 @@ fn worst_of<'a>(problems: &'a mut [Problem], client: &str, kind: Kind) -> Option
 }
 
 /// The first new observation gets this position, and the others go to the end.
-fn insert(problem: &mut Problem, position: usize, observations: Vec<Observation>) {
+fn insert(problem: &mut Problem, position: usize, observations: Vec<ProblemObservation>) {
     let known = problem.observations.len();
     for observation in observations {
         problem.add(observation);
@@ -49,11 +49,11 @@ fn insert(problem: &mut Problem, position: usize, observations: Vec<Observation>
     }
 }
 
-fn observation(error: &ClientError) -> Observation {
-    Observation {
+fn observation(error: &ClientError) -> ProblemObservation {
+    ProblemObservation {
         error: Some(error.name.clone()),
         message: error.message().map(str::to_owned),
-        ..Observation::new(Some(error.first_us / 1_000), error.describe())
+        ..ProblemObservation::new(Some(error.first_us / 1_000), error.describe())
     }
 }
 
@@ -88,7 +88,7 @@ fn add_failures(problems: &mut Vec<Problem>, client: &str, mut errors: Vec<Clien
 }
 
 /// Failures have exact counts, so they replace any other observation of their errors. `failures` is not empty.
-fn lead_with(problem: &mut Problem, mut failures: Vec<Observation>) {
+fn lead_with(problem: &mut Problem, mut failures: Vec<ProblemObservation>) {
     problem.observations.retain(|known| !failures.iter().any(|failure| known.repeats(failure)));
     problem.observations.insert(0, failures.remove(0));
     problem.observations.append(&mut failures);
@@ -105,7 +105,7 @@ fn add_failed_requests(problems: &mut Vec<Problem>, app: &App) {
     }
     for (effect, advice) in all {
         match worst_of(problems, name, Kind::FailedRequests) {
-            Some(worst) => insert(worst, 0, vec![Observation::new(None, effect)]),
+            Some(worst) => insert(worst, 0, vec![ProblemObservation::new(None, effect)]),
             None => problems.push(Problem { fixes: Vec::from_iter(advice), ..Problem::of_client(Kind::FailedRequests, name, effect) }),
         }
     }
@@ -120,7 +120,7 @@ fn add_log(problems: &mut Vec<Problem>, app: &App, kind: Kind) {
     for lines in app.logged.iter().filter(|lines| lines.is_error == is_error) {
         count = count.saturating_add(lines.count);
         let times = if lines.count > 1 { format!(" at least {} times", grouped(lines.count)) } else { String::new() };
-        observations.push(Observation::quoting(Some(lines.start_ms), &format!("`{name}` logged{times}"), &lines.message));
+        observations.push(ProblemObservation::quoting(Some(lines.start_ms), &format!("`{name}` logged{times}"), &lines.message));
     }
     if observations.is_empty() {
         return;

@@ -15,7 +15,7 @@ mod shortfall;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-pub use self::model::{Key, Kind, Observation, Problem, harmed_records};
+pub use self::model::{Key, Kind, Problem, ProblemObservation, harmed_records};
 use super::Analysis;
 use super::findings::Findings;
 use super::verdict::{Class, Damage, Reason};

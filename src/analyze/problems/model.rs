@@ -96,9 +96,9 @@ pub struct Problem {
     pub incidents: Vec<IncidentShare>,
     pub effect: String,
     /// The step during which it happened, unless the effect names it.
-    pub step: Option<Observation>,
+    pub step: Option<ProblemObservation>,
     /// The most telling first.
-    pub observations: Vec<Observation>,
+    pub observations: Vec<ProblemObservation>,
     /// `None` without a proof.
     pub cause: Option<String>,
     pub fixes: Vec<Advice>,
@@ -114,7 +114,7 @@ pub struct IncidentShare {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Observation {
+pub struct ProblemObservation {
     pub at_ms: Option<i64>,
     pub text: String,
     /// The name of the error that it is about.
@@ -125,7 +125,7 @@ pub struct Observation {
     pub(super) message: Option<String>,
 }
 
-impl Observation {
+impl ProblemObservation {
     pub fn new(at_ms: Option<i64>, text: impl Into<String>) -> Self {
         Self { at_ms, text: text.into(), ..Self::default() }
     }
@@ -186,7 +186,7 @@ impl Problem {
     }
 
     /// The same words without a message or a time can be about another event.
-    pub(super) fn has_same_event(&self, observation: &Observation) -> bool {
+    pub(super) fn has_same_event(&self, observation: &ProblemObservation) -> bool {
         match (&observation.message, observation.at_ms) {
             (Some(_), _) => self.knows(observation),
             (None, Some(_)) => self.observations.iter().any(|known| known.at_ms == observation.at_ms && known.text == observation.text),
@@ -194,19 +194,19 @@ impl Problem {
         }
     }
 
-    fn knows(&self, observation: &Observation) -> bool {
+    fn knows(&self, observation: &ProblemObservation) -> bool {
         self.observations.iter().any(|known| observation.repeats(known))
     }
 
     /// Appends an observation, unless it is empty or known.
-    pub(super) fn add(&mut self, observation: Observation) {
+    pub(super) fn add(&mut self, observation: ProblemObservation) {
         if !observation.text.is_empty() && !self.knows(&observation) {
             self.observations.push(observation);
         }
     }
 
     pub(super) fn observe(&mut self, at_ms: Option<i64>, text: impl Into<String>) {
-        self.add(Observation::new(at_ms, text));
+        self.add(ProblemObservation::new(at_ms, text));
     }
 
     /// Adds records to those of an incident.
@@ -228,7 +228,7 @@ impl Problem {
         {
             text += &format!(", until {}", moment_ms(end_ms));
         }
-        self.step.get_or_insert(Observation::new(Some(incident.start_ms), text));
+        self.step.get_or_insert(ProblemObservation::new(Some(incident.start_ms), text));
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::model::IncidentShare;
-use super::{Kind, Observation, Problem, apps};
+use super::{Kind, Problem, ProblemObservation, apps};
 use crate::analyze::findings::{Findings, GroupFinding};
 use crate::analyze::incident::model::Incident;
 use crate::analyze::incident::parts::{CauseSegment, Change, ChangeKind, cause_ms, stated_ms};
@@ -59,7 +59,7 @@ fn explain(problem: &mut Problem, incident: &Incident) {
     }
 
     if let Some(message) = &incident.parts.message {
-        problem.add(Observation::quoting(None, "the message was", message));
+        problem.add(ProblemObservation::quoting(None, "the message was", message));
     }
 
     let mut changes = Vec::new();
@@ -76,7 +76,7 @@ fn explain(problem: &mut Problem, incident: &Incident) {
         problem.observe(*at_ms, text);
     }
     if let Some(change) = changes.next() {
-        problem.add(Observation::from_change(change));
+        problem.add(ProblemObservation::from_change(change));
     }
     for (at_ms, text) in observations {
         problem.observe(*at_ms, text);
@@ -85,7 +85,7 @@ fn explain(problem: &mut Problem, incident: &Incident) {
         problem.observe(None, text);
     }
     for change in changes {
-        problem.add(Observation::from_change(change));
+        problem.add(ProblemObservation::from_change(change));
     }
 }
 
@@ -135,7 +135,7 @@ pub(super) fn describe_hang(problem: &mut Problem, findings: &Findings) {
         && let Some(message) = apps::last_message(stall.logged_error.as_ref(), &stall.last_output)
     {
         let position = if stall.logged_error.is_some() { 0 } else { problem.observations.len() };
-        problem.observations.insert(position, Observation::quoting(None, "its log has", &message));
+        problem.observations.insert(position, ProblemObservation::quoting(None, "its log has", &message));
     }
     for text in &stall.evidence {
         problem.observe(None, text);

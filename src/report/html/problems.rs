@@ -9,7 +9,7 @@ use super::table::more;
 use super::{apps, overview};
 use crate::analyze::apps::model::App;
 use crate::analyze::incident::parts::Advice;
-use crate::analyze::problems::{Observation, Problem};
+use crate::analyze::problems::{Problem, ProblemObservation};
 use crate::digits::{capitalize, moment_ms};
 use crate::report::problem::{Detail, instruction, worst};
 
@@ -59,7 +59,7 @@ pub(super) fn shows(app: &App, problems: &[Problem]) -> bool {
 
 pub(in crate::report) fn block(problem: &Problem, has_effect: bool, chart: &Markup) -> Markup {
     let (shown, all) = (problem.shown_observations(Detail::BRIEF), problem.shown_observations(Detail::FULL));
-    let rows = |observations: &[Observation]| {
+    let rows = |observations: &[ProblemObservation]| {
         html! { @for one in observations { dt { (one.at_ms.map(moment_ms).unwrap_or_default()) } dd { (with_code(&one.text)) } } }
     };
     let (first_fix, other_fixes) = problem.fixes.split_at(problem.fixes.len().min(1));

@@ -8,7 +8,7 @@ use super::input::{Run, RunFile};
 use super::score::sanitize;
 use super::{FAULTS, Scorecard};
 use crate::analyze::findings::Verdict;
-use crate::analyze::problems::{Kind, Observation, Problem};
+use crate::analyze::problems::{Kind, Problem, ProblemObservation};
 use crate::digits::{grouped, joined};
 use crate::ordering::Order;
 use crate::report::problem::connective;
@@ -116,7 +116,7 @@ impl SuiteProblem {
         };
         if !self.faults.is_empty() {
             let at_ms = block.step.filter(|_| self.faults.len() == 1).and_then(|step| step.at_ms);
-            block.step = Some(Observation::new(at_ms, joined(self.faults.iter().map(share), ", ")));
+            block.step = Some(ProblemObservation::new(at_ms, joined(self.faults.iter().map(share), ", ")));
         }
         if all_runs > 1 {
             block.effect += &format!(" (in {} of {all_runs} runs; this is {})", self.runs, self.run);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::OutageExplainer;
-use crate::analyze::evidence::proof::{Observation, Rank, UNOBSERVED};
+use crate::analyze::evidence::proof::{CandidateReason, Rank, UNOBSERVED};
 use crate::analyze::outage::OutageInterval;
 use crate::ids::TopicName;
 use crate::judge::cause::Cause;
@@ -60,7 +60,7 @@ impl OutageExplainer<'_> {
         }
     }
 
-    pub(super) fn of_application(&self, interval: &OutageInterval, outage: &Range<i64>) -> Vec<Observation> {
+    pub(super) fn of_application(&self, interval: &OutageInterval, outage: &Range<i64>) -> Vec<CandidateReason> {
         let group = self.intervals.groups.name(interval.pair.group);
         let Some(behaviour) = self.behaviours.get(owner_of(group)) else { return Vec::new() };
         let partition = (self.intervals.topics.name(interval.pair.topic).to_owned(), interval.pair.partition);
@@ -91,8 +91,8 @@ impl OutageExplainer<'_> {
             .chain(behaviour.lost_contact.iter().map(|during| (Rank::LostContact, during.clone(), UNOBSERVED)))
             .chain(behaviour.while_idle.iter().map(|(during, reason)| (Rank::Starting, during.clone(), *reason)))
             .chain([(Rank::NotAsking, outage.clone(), IDLE)]);
-        let own = all.filter_map(|(rank, during, reason)| Observation::during(rank, &during, reason, outage));
-        own.chain(self.other_blocks(group, outage).into_iter().filter_map(|block| Observation::of(Rank::OtherPartition, block, outage)))
+        let own = all.filter_map(|(rank, during, reason)| CandidateReason::during(rank, &during, reason, outage));
+        own.chain(self.other_blocks(group, outage).into_iter().filter_map(|block| CandidateReason::of(Rank::OtherPartition, block, outage)))
             .collect()
     }
 

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use super::OutageExplainer;
 use crate::analyze::evidence::client::{ClientEvidence, Period};
-use crate::analyze::evidence::proof::{Observation, Proof, Rank};
+use crate::analyze::evidence::proof::{CandidateReason, Proof, Rank};
 use crate::analyze::layers::log::EventKind;
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;
@@ -31,7 +31,7 @@ impl OutageExplainer<'_> {
         Proof::of(stall, self.observed(app, stall, None))
     }
 
-    pub(super) fn observed(&self, group: &str, outage: &Range<i64>, leader: Option<BrokerId>) -> Vec<Observation> {
+    pub(super) fn observed(&self, group: &str, outage: &Range<i64>, leader: Option<BrokerId>) -> Vec<CandidateReason> {
         let (evidence, built_in) = (self.evidence(group), self.settings.group(group));
         // One broker can hold up an application on every partition.
         let only = leader.filter(|_| built_in.is_some() || !self.behaviours.contains_key(owner_of(group)));
@@ -50,12 +50,14 @@ impl OutageExplainer<'_> {
         let all = causes.chain(waits).chain(evidence.failures.iter().filter(applies).map(|period| (period, failure(period))));
         // The connections to a leader may have worked until the second in which one failed.
         let start = |period: &Period, rank| if rank == Rank::FailingToConnect { period.seen_us.start } else { period.during_us.start };
-        all.filter_map(|(period, (rank, reason))| Observation::during(rank, &(start(period, rank)..period.during_us.end), reason, outage))
-            .collect()
+        all.filter_map(|(period, (rank, reason))| {
+            CandidateReason::during(rank, &(start(period, rank)..period.during_us.end), reason, outage)
+        })
+        .collect()
     }
 
     /// A running leader closed the client's new connections before their first response, as a broker does at its connection limit.
-    pub(super) fn closed_connections(&self, wait: super::Wait, outage: &Range<i64>) -> Option<Observation> {
+    pub(super) fn closed_connections(&self, wait: super::Wait, outage: &Range<i64>) -> Option<CandidateReason> {
         let leader = self.last_leader(wait)?;
         let client = self.layers.clients.client_of(wait.producer_key).unwrap_or(wait.producer_key);
         // A client that has returned to its bootstrap servers knows no IDs, and those servers may be down.
@@ -74,7 +76,7 @@ impl OutageExplainer<'_> {
         closed.extend(closed_by(&|node| node == leader));
         closed.sort_unstable();
         let period = *closed.first().filter(|_| closed.len() >= CLOSED_MIN)?..closed.last()? + super::delivery::BACKOFF_US;
-        Observation::during(
+        CandidateReason::during(
             Rank::ClosedConnections,
             &period,
             reason(Cause::UnreachableLeader, Layer::Route, Some(leader), Why::ConnectionsClosed),
