@@ -25,6 +25,7 @@ mod ending;
 pub mod errors;
 mod evidence;
 mod expect;
+pub mod explanation;
 pub mod findings;
 mod first_ack;
 pub mod forecast;

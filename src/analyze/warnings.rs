@@ -1,6 +1,6 @@
 //! Warnings about measurement quality that do not change the verdict.
 
-use super::layers::text::span;
+use super::explanation::phrases::span;
 use super::load::GroupLoad;
 use super::settings::property;
 use super::verdict::LATENESS_P99_MAX_US;

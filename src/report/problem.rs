@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use console::measure_text_width;
 
+use crate::analyze::explanation::model::Advice;
 use crate::analyze::findings::{Findings, Verdict};
-use crate::analyze::incident::parts::Advice;
 use crate::analyze::problems::{Kind, OBSERVATIONS_MAX, Problem, ProblemObservation};
 use crate::digits::{capitalize, joined, moment_ms};
 use crate::ordering::Order;

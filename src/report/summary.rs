@@ -3,9 +3,9 @@
 use console::measure_text_width;
 
 use self::Omitted::{Bystanders, Figures, FurtherWarnings, GroupsAndNotes, Nothing};
+use crate::analyze::explanation::model::stated_ms;
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::incident::model::Incident;
-use crate::analyze::incident::parts::stated_ms;
 use crate::analyze::load_test::model::Limit;
 use crate::analyze::problems::{Kind, OBSERVATIONS_MAX, Problem};
 use crate::analyze::storm;

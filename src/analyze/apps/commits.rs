@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use super::model::{App, CommitFailures};
 use crate::analyze::Analysis;
+use crate::analyze::explanation::phrases::clause;
 use crate::analyze::incident::advice::{Case, Proven};
-use crate::analyze::layers::text::clause;
 use crate::clock::SECOND_US;
 use crate::record::apps::AppSecond;
 use crate::record::course::InternalTopic;

@@ -7,9 +7,9 @@ use serde::Serialize;
 
 pub use super::hang::AppHang;
 use super::unsupported::UnsupportedRequest;
+use crate::analyze::explanation::model::{Advice, LogLines};
 use crate::analyze::findings::Verdict;
 use crate::analyze::incident::model::WholeOutages;
-use crate::analyze::incident::parts::{Advice, LogLines};
 use crate::analyze::verdict::class::ReasonCode;
 use crate::ids::{BrokerId, TopicName, TopicPartition};
 use crate::judge::bug::Bug;

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::analyze::Analysis;
 use crate::analyze::evidence::Signals;
-use crate::analyze::incident::parts::{CauseSegment, WaitState};
+use crate::analyze::explanation::model::{CauseSegment, WaitState};
 use crate::judge::loops::by_instance;
 
 impl Analysis {

@@ -6,7 +6,7 @@ use kafka_protocol::messages::ApiKey;
 
 use super::proof::{CandidateReason, Proof, Rank};
 use super::{Sample, Signals, What};
-use crate::analyze::incident::parts::Parts;
+use crate::analyze::explanation::model::Parts;
 use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;

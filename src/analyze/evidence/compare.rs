@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::describe::Found;
 use super::{BREAK_SECONDS, HEALTHY_SECONDS_MAX, Key, MEMBER_IDS_MAX, Reporter, Sample, Series, Signals, What, seconds_of};
-use crate::analyze::incident::parts::{Change, ChangeKind};
+use crate::analyze::explanation::model::{Change, ChangeKind};
 use crate::clock::SECOND_US;
 use crate::kafka::wire::error::ErrorCode;
 use crate::ordering::Order;

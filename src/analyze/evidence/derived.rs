@@ -5,7 +5,7 @@ use std::ops::Range;
 use kafka_protocol::messages::ApiKey;
 
 use super::{Key, MOMENTS_MAX, Reporter, Sample, Signals, What, broker_code};
-use crate::analyze::incident::parts::{Change, ChangeKind};
+use crate::analyze::explanation::model::{Change, ChangeKind};
 use crate::clock::SECOND_US;
 use crate::ids::{AccessEvent, BrokerId};
 use crate::kafka::wire::error::ErrorCode;

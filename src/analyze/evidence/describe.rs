@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::{Key, MEMBER_IDS_MAX, Reporter, Sample, What};
-use crate::analyze::incident::parts::{Change, ChangeKind};
-use crate::analyze::layers::text::span;
+use crate::analyze::explanation::model::{Change, ChangeKind};
+use crate::analyze::explanation::phrases::{api_prefix, span};
 use crate::digits::{counted, grouped, joined, listed};
 use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
@@ -88,11 +88,6 @@ fn brokers(nodes: &[BrokerId]) -> Option<String> {
         _ if nodes.len() <= NAMES_MAX => Some(format!("brokers {}", listed(nodes))),
         _ => Some(counted(nodes.len(), "broker")),
     }
-}
-
-/// `Produce `, or nothing.
-pub(in crate::analyze) fn api_prefix(api: Option<i16>) -> String {
-    api.map_or_else(String::new, |api| format!("{} ", api_name(api)))
 }
 
 fn times(count: u64) -> String {

@@ -20,7 +20,7 @@ use std::ops::Range;
 
 use kafka_protocol::messages::ApiKey;
 
-use crate::analyze::incident::parts::{Change, LogLines};
+use crate::analyze::explanation::model::{Change, LogLines};
 use crate::analyze::window::OPEN_SECONDS;
 use crate::clock::SECOND_US;
 use crate::digits::counted;

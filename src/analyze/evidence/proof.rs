@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, Range};
 
-use crate::analyze::incident::parts::Parts;
-use crate::analyze::layers::text::clause;
+use crate::analyze::explanation::model::{CauseSegment, Parts, location};
+use crate::analyze::explanation::phrases::clause;
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
 use crate::ordering::{CollectTree, Order};
+use crate::record::files::millis;
 use crate::record::layer_events::Layer;
 
 pub(in crate::analyze) const UNOBSERVED: Reason = reason(Cause::Unknown, Layer::Delivery, None, Why::Unobserved);
@@ -134,4 +135,15 @@ impl Proof {
             Some(clause) => format!(" because {clause}"),
         }
     }
+}
+
+/// Boundaries are rounded from the first start, so that the durations add up to the rounded length.
+pub(in crate::analyze) fn breakdown(proofs: &[Proof]) -> Vec<CauseSegment> {
+    let from_us = proofs.first().map_or(0, |first| first.from_us);
+    let rounded = |proof: &Proof| {
+        let ((layer, node), after_ms) = (location(proof.reason), millis(proof.from_us - from_us));
+        let duration_ms = millis(proof.until_us - from_us) - after_ms;
+        CauseSegment { cause: proof.reason.cause, layer, node, start_ms: millis(from_us) + after_ms, duration_ms }
+    };
+    proofs.iter().map(rounded).filter(|segment| segment.duration_ms > 0).collect()
 }

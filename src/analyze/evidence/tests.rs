@@ -4,9 +4,9 @@ use std::ops::Range;
 
 use super::Signals;
 use crate::analyze::Analysis;
+use crate::analyze::explanation::model::ChangeKind;
+use crate::analyze::explanation::model::cause_ms;
 use crate::analyze::incident::model::Incident;
-use crate::analyze::incident::parts::ChangeKind;
-use crate::analyze::incident::parts::cause_ms;
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;
 use crate::record::broker_second::Usage;

@@ -7,7 +7,7 @@ use super::client::{DELAY_MIN_US, RECONNECT_US, is_fetch, is_long_poll};
 use super::compare::{FETCH_WAIT_US, SLOW_MIN_US};
 use super::describe::{self, Found};
 use super::{BREAK_SECONDS, Key, Reporter, Sample, Series, Signals, What, seconds_of};
-use crate::analyze::incident::parts::{State, WaitState};
+use crate::analyze::explanation::model::{State, WaitState};
 use crate::clock::SECOND_US;
 use crate::digits::listed;
 use crate::kafka::wire::error::ErrorCode;

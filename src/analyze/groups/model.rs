@@ -6,7 +6,7 @@ use std::ops::Range;
 use serde::Serialize;
 
 use crate::analyze::evidence::proof::Proof;
-use crate::analyze::incident::parts::CauseSegment;
+use crate::analyze::explanation::model::CauseSegment;
 use crate::ids::{StepNumber, TopicPartition};
 use crate::judge::cause::Cause;
 use crate::ordering::CollectTree;

@@ -5,11 +5,11 @@ use std::ops::Range;
 
 use super::attribution::BACKLOG_US;
 use super::model::{ClientImpact, Incident};
-use super::parts::{CauseSegment, Change, ChangeKind};
 use crate::analyze::Analysis;
 use crate::analyze::coverage::joined;
 use crate::analyze::evidence::compare::Comparison;
 use crate::analyze::evidence::proof::Proof;
+use crate::analyze::explanation::model::{CauseSegment, Change, ChangeKind};
 use crate::ordering::Order;
 use crate::record::apps::owner_of;
 

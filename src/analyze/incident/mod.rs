@@ -14,7 +14,6 @@ pub mod damage;
 mod episodes;
 mod groups;
 pub mod model;
-pub mod parts;
 mod replicas;
 mod slowdown;
 
@@ -27,8 +26,8 @@ use self::changes::Changes;
 use self::model::{GroupImpact, Incident, Overlap};
 use crate::analyze::Analysis;
 use crate::analyze::coverage::joined;
-use crate::analyze::evidence::proof::Proof;
-use crate::analyze::incident::parts::{Change, Parts, State, WaitState, breakdown, cause_ms, location, stated_ms};
+use crate::analyze::evidence::proof::{Proof, breakdown};
+use crate::analyze::explanation::model::{Change, Parts, State, WaitState, cause_ms, location, stated_ms};
 use crate::analyze::layers::path::OutageExplainer;
 use crate::analyze::layers::results::LayerFinding;
 use crate::analyze::layers::stuck::StuckBatch;
@@ -390,7 +389,7 @@ impl IncidentBuilder<'_> {
     /// One incident for the stuck batches that each episode left behind.
     fn stuck(&self) -> Vec<Incident> {
         let mut by_episode: BTreeMap<Option<usize>, Vec<StuckBatch>> = BTreeMap::new();
-        for batch in self.analysis.layers.stuck_batches(self.explainer) {
+        for batch in self.explainer.stuck_batches() {
             by_episode.entry(self.attribution.unsettled(Origin::at(None, *batch.retries.during.start()))).or_default().push(batch);
         }
         by_episode.into_iter().filter_map(|(episode, batches)| self.of_stuck(episode, &batches)).collect()

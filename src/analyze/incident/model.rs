@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use super::parts::{Advice, CauseSegment, Change, Parts, WaitState};
+use crate::analyze::explanation::model::{Advice, CauseSegment, Change, Parts, WaitState};
 use crate::analyze::groups::model::GroupTotals;
 use crate::digits::grouped;
 use crate::judge::cause::Cause;

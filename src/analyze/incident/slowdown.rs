@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::model::Incident;
 use crate::analyze::Analysis;
-use crate::analyze::layers::text::span;
+use crate::analyze::explanation::phrases::span;
 use crate::analyze::load::quantiles;
 use crate::analyze::parts::RunPart;
 use crate::analyze::replication::{Copying, SlowReplica};

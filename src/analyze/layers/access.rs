@@ -62,21 +62,6 @@ fn cause_of(obstacle: AccessEvent) -> Cause {
     }
 }
 
-/// The rest of a sentence, after "because".
-pub(super) fn because(obstacle: AccessEvent, broker: &str, group: &str) -> String {
-    match obstacle {
-        Moved => format!("the name of {broker} had a new address, and `{group}` did not look it up again"),
-        SentToOldAddress => format!("`{group}` waited for a response from the old address of {broker}, which was silent"),
-        LookedUp | OldConnectionClosed | Served => format!("`{group}` had looked up the new address of {broker}, but did not use it"),
-        DeadAddressFirst => format!("the name of {broker} had a dead address first, and `{group}` did not use the second"),
-        LookupFailed => format!("the last lookup of {broker} by `{group}` had failed"),
-        WrongPassword => format!("`{group}` presented a password that was no longer valid"),
-        ExpiredToken => format!("`{group}` presented a token that had expired"),
-        LoginFailed => format!("the last login of `{group}` to {broker} had failed with SASL_AUTHENTICATION_FAILED"),
-        UntrustedCertificate => format!("`{group}` closed its connections when it got a certificate from a new CA"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

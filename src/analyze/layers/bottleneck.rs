@@ -119,7 +119,7 @@ fn of_late(layers: &Layers, step: &LayerStep<'_>, late: &LateLayer<'_>) -> Bottl
         for_ms: millis(late.for_us(step)),
         of_ms: millis(late.until_us.unwrap_or(step.end_us) - step.began_us),
         is_stuck: late.until_us.is_none(),
-        in_words: text::late(layers, step, late),
+        in_words: scan::describe(layers, step, late),
     }
 }
 

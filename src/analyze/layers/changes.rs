@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::Layers;
 use super::index::PartitionKey;
 use super::log::{self, EventKind, PartitionChange};
-use crate::analyze::incident::parts::{Change, ChangeKind};
+use crate::analyze::explanation::model::{Change, ChangeKind};
 use crate::digits::counted;
 use crate::ids::BrokerId;
 use crate::record::files::millis;

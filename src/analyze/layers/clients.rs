@@ -25,6 +25,8 @@ const TIMED_OUT: i16 = 7;
 /// A timeout and the disconnection that it causes are recorded within this time.
 const SAME_EVENT_US: i64 = 50_000;
 
+/// The reason recorded when a Produce response, not a Metadata request, named the leader.
+const LEADER_HINT: &str = "leader_hint";
 /// The cause of disconnections when a producer closes. They say nothing about whether the broker is reachable.
 const CLIENT_CLOSING: &str = "closing";
 
@@ -379,6 +381,18 @@ impl ClientHistory {
         let ended = self.disconnected.get(&client).map_or(&[][..], Vec::as_slice);
         let first = ended.partition_point(|ended| ended.time_us < *during.start());
         ended[first..].iter().take_while(move |ended| ended.time_us <= *during.end())
+    }
+}
+
+impl Discovery {
+    /// The reason for the client's Metadata request, or `leader_hint` if there was none.
+    pub(super) fn reason_name(&self, index: &Index) -> String {
+        let known = self.reason.and_then(|reason| index.reasons.get(reason));
+        match known {
+            Some(reason) => reason.clone(),
+            None if self.is_hint => LEADER_HINT.to_owned(),
+            None => "unknown".to_owned(),
+        }
     }
 }
 

@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use super::access::{self, TimedAccess};
 use super::index::Quota;
-use super::path::behaviour::Periods;
 use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;
-use crate::judge::segment::{Why, is_first_fetch, reason};
+use crate::judge::segment::{Reason, Why, is_first_fetch, reason};
 use crate::record::apps::{AppEnvelope, AppEvent, ProcessState, app_of_reader, owner_of};
 use crate::record::layer_events::Layer;
 
@@ -80,7 +79,7 @@ impl Interruptions {
     }
 
     /// The interruptions of an outage, the most specific first. They can overlap.
-    pub(super) fn of(&self, (group, producer): (&str, u32), leader: Option<BrokerId>, outage: &Range<i64>) -> Periods {
+    pub(super) fn of(&self, (group, producer): (&str, u32), leader: Option<BrokerId>, outage: &Range<i64>) -> Vec<(Range<i64>, Reason)> {
         let Some(app) = self.apps.get(owner_of(group)) else { return Vec::new() };
         let period = |during: &Range<i64>, cause, why| (during.clone(), reason(cause, Layer::Delivery, None, why));
         let instance = app_of_reader(group).is_none().then_some(producer);

@@ -164,7 +164,7 @@ impl Layers {
     /// `orders/0 had leader 1 and the ISR 1 2; broker 3 was down`.
     pub fn describe_partition(&self, name: &TopicPartition, at_us: i64) -> Option<String> {
         let state = self.log.state_at(self.index.find_partition(&name.topic, name.partition)?, at_us)?;
-        let leader = remarks::describe_leader(state.leader, None);
+        let leader = text::describe_leader(state.leader, None);
         let down = self.replicas_of(name).into_iter().filter(|node| self.health.was_down(*node, &(at_us..at_us + 1)));
         let down = String::from_iter(down.map(|node| format!("; broker {node} was down")));
         Some(format!("{name} had {leader} and the ISR {}{down}", text::nodes(self.index.nodes(state.isr))))

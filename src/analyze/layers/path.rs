@@ -26,7 +26,8 @@ use self::behaviour::AppBehaviour;
 use self::failures::ControllerGap;
 use super::Layers;
 use super::index::{PartitionKey, ProducerKey};
-use super::log::ChangeKind;
+use super::log::{ChangeKind, PartitionChange};
+use super::stuck::{LOOP_MIN_US, StuckBatch, retry_loops};
 use crate::analyze::Analysis;
 use crate::analyze::evidence::Signals;
 use crate::analyze::evidence::client::ClientEvidence;
@@ -128,7 +129,7 @@ impl<'a> OutageExplainer<'a> {
         let moves = log.changes_of(wait.partition).filter(|change| change.moves_leader());
         let mut learned = moves.filter_map(|change| clients.learned_by(clients.client_of(wait.producer_key)?, change, index));
         let during = wait.from_us..=wait.until_us.unwrap_or(self.end_us);
-        learned.any(|learned| during.contains(&learned.time_us) && super::text::reason(self.layers, &learned) == "age")
+        learned.any(|learned| during.contains(&learned.time_us) && learned.reason_name(index) == "age")
     }
 
     /// The broker behind an application's only bootstrap address, if it did not respond in any of this time.
@@ -148,8 +149,24 @@ impl<'a> OutageExplainer<'a> {
         last.is_some_and(|(last, earlier)| earlier.iter().all(|other| other.node != last.node))
     }
 
+    /// The retry loops that no outage shows.
+    pub fn stuck_batches(&self) -> Vec<StuckBatch> {
+        let mut stuck = Vec::new();
+        for (partition, producer_key) in self.layers.clients.pairs_with_errors() {
+            for retries in retry_loops(&self.layers.clients, partition, producer_key) {
+                let (from_us, until_us) = retries.during.clone().into_inner();
+                if until_us - from_us - self.stalled_us(producer_key, partition, from_us, until_us) > LOOP_MIN_US {
+                    let group = self.layers.index.group_name(producer_key.group).to_owned();
+                    let partition = self.layers.index.partition_name(partition);
+                    stuck.push(StuckBatch { group, producer: producer_key.producer, partition, retries });
+                }
+            }
+        }
+        stuck
+    }
+
     /// For how long a producer's partition was in an outage between two times.
-    pub(super) fn stalled_us(&self, producer_key: ProducerKey, partition: PartitionKey, from_us: i64, until_us: i64) -> i64 {
+    fn stalled_us(&self, producer_key: ProducerKey, partition: PartitionKey, from_us: i64, until_us: i64) -> i64 {
         let waits = self.waits.get(&producer_key).into_iter().flatten().filter(|wait| wait.partition == partition);
         waits.map(|wait| (wait.until_us.unwrap_or(self.end_us).min(until_us) - wait.from_us.max(from_us)).max(0)).sum()
     }
@@ -222,6 +239,23 @@ fn rank_on_path(reason: Reason) -> Rank {
             Rank::Propagation
         }
         _ => Rank::PathState,
+    }
+}
+
+/// A change and what led to it.
+#[derive(Clone, Copy)]
+struct Update<'a> {
+    change: &'a PartitionChange,
+    origin: Origin,
+}
+
+impl Update<'_> {
+    fn written_us(self) -> i64 {
+        self.change.written.earliest_us()
+    }
+
+    fn former_leader(self) -> Option<BrokerId> {
+        self.change.before?.leader.filter(|former| Some(*former) != self.change.after.leader)
     }
 }
 

@@ -6,7 +6,8 @@ use super::Layers;
 use super::index::PartitionKey;
 use super::log::{ChangeKind, PartitionChange};
 use super::step::LayerStep;
-use super::text::{leader, leader_and_epoch, span};
+use super::text::{describe_leader, leader, leader_and_epoch};
+use crate::analyze::explanation::phrases::span;
 use crate::digits::joined;
 use crate::ids::{BrokerId, LeaderEpoch};
 use crate::ordering::Order;
@@ -65,12 +66,6 @@ fn disagreement(layers: &Layers, step: &LayerStep<'_>) -> Option<String> {
          returned {returned}.",
         span(length_us)
     ))
-}
-
-/// Formats a broker's view of a partition, such as `leader 2, epoch 4`.
-pub fn describe_leader(leader: Option<BrokerId>, epoch: Option<LeaderEpoch>) -> String {
-    let leader = leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
-    epoch.map_or_else(|| leader.clone(), |epoch| format!("{leader}, epoch {}", epoch.0))
 }
 
 /// Each partition's leaders in log order, starting with the one before the step.

@@ -6,7 +6,10 @@ use super::log::{ChangeKind, PartitionChange};
 use super::results::NOT_PROBED;
 use super::stages::{LayerStage, LayerStages};
 use super::step::LayerStep;
+use super::text::describe_leader;
 use super::{IDLE_BOTTLENECK_US, Layers};
+use crate::analyze::explanation::phrases::span;
+use crate::digits::seconds;
 use crate::ids::BrokerId;
 use crate::record::event::StepOutcome;
 use crate::record::layer_events::Layer;
@@ -137,4 +140,39 @@ fn of_group<'a>(step: &LayerStep<'_>, stages: &LayerStages, at: usize, stage: &L
     let producers = (stage.never, stage.never + stage.times_us.len() as u64);
     let late = LateLayer { group: stage.group, producers, ..LateLayer::new(Layer::ClientCache, since_us, until_us) };
     (late.for_us(step) > IDLE_BOTTLENECK_US).then_some(late)
+}
+
+/// Describes a layer that caught up late or never, although no record waited for it.
+pub(super) fn describe(layers: &Layers, step: &LayerStep<'_>, late: &LateLayer<'_>) -> String {
+    let node = late.node.map_or_else(|| "?".to_owned(), |node| node.to_string());
+    let offset = late.offset.map_or_else(String::new, |offset| offset.to_string());
+    let since = seconds(late.since_us);
+    let took = span(late.for_us(step));
+    let partition = late.partition().map_or_else(|| "the change".to_owned(), |partition| layers.index.partition_name(partition));
+    let cached = late.node.zip(late.partition()).and_then(|(node, partition)| layers.caches.at(node, partition, late.since_us));
+    let still = cached
+        .map_or_else(String::new, |cached| format!("; it still reported {} for {partition}", describe_leader(cached.leader, cached.epoch)));
+    let silent = late.node.and_then(|node| layers.caches.silent(node, late.until_us.unwrap_or(step.end_us))).map(|(_, why)| why);
+    let (group, (missing, all)) = (late.group.map_or("", |group| layers.index.group_name(group)), late.producers);
+    match (late.layer, late.until_us) {
+        (Layer::Committed, None) if late.is_without_controller => format!("no controller was active from {since} s to the end of the run"),
+        (Layer::Committed, None) => format!("offset {offset} of the metadata log, written at {since} s, was never committed"),
+        (Layer::Committed, Some(_)) => format!("offset {offset} of the metadata log took {took} to commit"),
+        (Layer::Fetched, None) => format!("node {node} never fetched offset {offset} of the metadata log, written at {since} s{still}"),
+        (Layer::Fetched, Some(_)) => format!("node {node} took {took} to fetch offset {offset} of the metadata log"),
+        (Layer::BrokerCache, None) => match silent {
+            Some(why) => format!("broker {node} did not respond to Metadata requests ({why})"),
+            None if layers.uses_zookeeper => format!("broker {node} never applied the change written at {since} s{still}"),
+            None => format!("broker {node} fetched offset {offset} at {since} s but never applied it{still}"),
+        },
+        (Layer::BrokerCache, Some(_)) => format!("broker {node} took {took} to update its metadata for {partition}"),
+        (Layer::Servable, None) => format!("leader {node} never served {partition}: it {}", late.what),
+        (Layer::Servable, Some(_)) => format!("leader {node} took {took} to serve {partition}"),
+        (Layer::ClientCache, None) => format!("{missing} of {all} producers of `{group}` had not discovered {partition} after {took}"),
+        (Layer::ClientCache, Some(_)) => format!("the producers of `{group}` took up to {took} to discover {partition}"),
+        (Layer::Detected | Layer::Route | Layer::Delivery, _) => {
+            let store = if layers.uses_zookeeper { "ZooKeeper" } else { "the metadata log" };
+            format!("the request at {since} s left no record in {store}: {}", step.record.detail)
+        }
+    }
 }

@@ -272,7 +272,7 @@ fn client_caches(
         let mut cache = LayerStage { group: Some(group), never, ..stage(Layer::ClientCache, None, "metadata cache".to_owned()) };
         for (_, discovery) in learned {
             cache.times_us.push(discovery.time_us);
-            *cache.by_reason.entry(text::reason(layers, discovery)).or_default() += 1;
+            *cache.by_reason.entry(discovery.reason_name(&layers.index)).or_default() += 1;
             if let Some(node) = discovery.node {
                 *cache.by_node.entry(node.0).or_default() += 1;
             }

@@ -2,10 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-use super::Layers;
 use super::clients::{ClientHistory, OUT_OF_ORDER};
 use super::index::{PartitionKey, ProducerKey};
-use super::path::OutageExplainer;
 use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;
@@ -13,7 +11,7 @@ use crate::judge::segment::{Reason, Why};
 use crate::record::layer_events::Layer;
 
 /// Sequence errors that only follow another error end sooner than this.
-const LOOP_MIN_US: i64 = 3 * SECOND_US;
+pub(super) const LOOP_MIN_US: i64 = 3 * SECOND_US;
 
 /// Errors further apart than this are not retries of one batch.
 const RETRY_INTERVAL_MAX_US: i64 = 3 * SECOND_US;
@@ -57,21 +55,4 @@ pub(super) fn retry_loops(clients: &ClientHistory, partition: PartitionKey, prod
         .filter(|(first, last)| first.code == OUT_OF_ORDER && last.time_us - first.time_us > LOOP_MIN_US)
         .map(|(first, last)| RetryLoop { during: first.time_us..=last.time_us, node: last.node })
         .collect()
-}
-
-impl Layers {
-    pub fn stuck_batches(&self, explainer: &OutageExplainer<'_>) -> Vec<StuckBatch> {
-        let mut stuck = Vec::new();
-        for (partition, producer_key) in self.clients.pairs_with_errors() {
-            for retries in retry_loops(&self.clients, partition, producer_key) {
-                let (from_us, until_us) = retries.during.clone().into_inner();
-                if until_us - from_us - explainer.stalled_us(producer_key, partition, from_us, until_us) > LOOP_MIN_US {
-                    let group = self.index.group_name(producer_key.group).to_owned();
-                    let partition = self.index.partition_name(partition);
-                    stuck.push(StuckBatch { group, producer: producer_key.producer, partition, retries });
-                }
-            }
-        }
-        stuck
-    }
 }

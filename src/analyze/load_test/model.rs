@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::lost_brokers::LostBroker;
+use crate::analyze::explanation::model::Advice;
 use crate::analyze::findings::Quantiles;
-use crate::analyze::incident::parts::Advice;
 use crate::ids::BrokerId;
 use crate::record::load_test::Configuration;
 

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Kind, OBSERVATIONS_MAX, Problem, ProblemObservation};
 use crate::analyze::apps::model::App;
 use crate::analyze::errors::{ClientError, Counted};
+use crate::analyze::explanation::model::{Change, ChangeKind};
 use crate::analyze::findings::Findings;
-use crate::analyze::incident::parts::{Change, ChangeKind};
 use crate::digits::{counted, grouped};
 
 /// `problems` are ranked.

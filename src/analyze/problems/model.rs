@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::analyze::count::Count;
+use crate::analyze::explanation::model::{Advice, Change, ChangeKind};
 use crate::analyze::incident::model::Incident;
-use crate::analyze::incident::parts::{Advice, Change, ChangeKind};
 use crate::digits::moment_ms;
 use crate::judge::bug::BugKind;
 use crate::model::{FlowMetric, MetricId};

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::model::IncidentShare;
 use super::{Kind, Problem, ProblemObservation, apps};
+use crate::analyze::explanation::model::{CauseSegment, Change, ChangeKind, cause_ms, stated_ms};
 use crate::analyze::findings::{Findings, GroupFinding};
 use crate::analyze::incident::model::Incident;
-use crate::analyze::incident::parts::{CauseSegment, Change, ChangeKind, cause_ms, stated_ms};
 use crate::analyze::verdict::Class;
 use crate::digits::{listed, moment_ms, span_us};
 use crate::judge::cause::Cause;

@@ -8,8 +8,8 @@ use maud::{Markup, html};
 
 use super::inline_code::with_code;
 use super::table::{more, truncated};
+use crate::analyze::explanation::model::Advice;
 use crate::analyze::incident::model::Incident;
-use crate::analyze::incident::parts::Advice;
 use crate::digits::{grouped, joined, moment_ms, span_ms};
 use crate::judge::cause::Cause;
 use crate::ordering::{CollectTree, Order};

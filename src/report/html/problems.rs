@@ -8,7 +8,7 @@ use super::sections::Input;
 use super::table::more;
 use super::{apps, overview};
 use crate::analyze::apps::model::App;
-use crate::analyze::incident::parts::Advice;
+use crate::analyze::explanation::model::Advice;
 use crate::analyze::problems::{Problem, ProblemObservation};
 use crate::digits::{capitalize, moment_ms};
 use crate::report::problem::{Detail, instruction, worst};

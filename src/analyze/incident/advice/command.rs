@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use crate::analyze::incident::parts::Advice;
+use crate::analyze::explanation::model::Advice;
 use crate::analyze::settings::Settings;
 use crate::digits::shell_quote;
 use crate::ids::StepNumber;

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::analyze::incident::parts::Advice;
+use crate::analyze::explanation::model::Advice;
 use crate::model::{Audited, GroupMetric, MetricId};
 
 /// What happened to the records, the worst first.

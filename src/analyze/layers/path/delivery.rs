@@ -2,8 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use super::Walk;
-use super::propagation::Update;
+use super::{Update, Walk};
 use crate::analyze::evidence::client::cause_of_error;
 use crate::analyze::evidence::proof::UNOBSERVED;
 use crate::analyze::layers::clients::{BatchError, OUT_OF_ORDER};

@@ -3,8 +3,8 @@
 //! A producer learns of a new leader from a Metadata response or from the former leader's errors. A former leader that runs with stale
 //! metadata therefore delays it.
 
-use super::Walk;
 use super::delivery::{BACKOFF_US, rejection};
+use super::{Update, Walk};
 use crate::analyze::evidence::proof::UNOBSERVED;
 use crate::analyze::layers::Layers;
 use crate::analyze::layers::caches::Serving;
@@ -23,23 +23,6 @@ const STALE_AFTER_US: i64 = 2 * SECOND_US;
 
 /// The probes query a new leader for this long.
 const PROBED_FOR_US: i64 = 60 * SECOND_US;
-
-/// A change and what led to it.
-#[derive(Clone, Copy)]
-pub(super) struct Update<'a> {
-    pub(super) change: &'a PartitionChange,
-    pub(super) origin: Origin,
-}
-
-impl Update<'_> {
-    pub(super) fn written_us(self) -> i64 {
-        self.change.written.earliest_us()
-    }
-
-    fn former_leader(self) -> Option<BrokerId> {
-        self.change.before?.leader.filter(|former| Some(*former) != self.change.after.leader)
-    }
-}
 
 impl<'a> Walk<'a> {
     /// Follows the last change of leader and any later change that shrank the ISR, and returns the later one.

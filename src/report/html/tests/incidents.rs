@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::{assert_links_resolve, data, markup, page_with};
+use crate::analyze::explanation::model::{Advice, CauseSegment, Change, ChangeKind};
 use crate::analyze::incident::model::Incident;
-use crate::analyze::incident::parts::{Advice, CauseSegment, Change, ChangeKind};
 use crate::judge::cause::Cause;
 use crate::record::sample::scenarios::killed;
 

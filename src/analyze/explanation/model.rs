@@ -4,12 +4,10 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use crate::analyze::evidence::proof::Proof;
 use crate::digits::{capitalize, seconds};
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;
 use crate::judge::segment::Reason;
-use crate::record::files::millis;
 
 #[derive(Clone, Debug, Serialize)]
 pub struct CauseSegment {
@@ -20,19 +18,8 @@ pub struct CauseSegment {
     pub duration_ms: i64,
 }
 
-/// Boundaries are rounded from the first start, so that the durations add up to the rounded length.
-pub(in crate::analyze) fn breakdown(proofs: &[Proof]) -> Vec<CauseSegment> {
-    let from_us = proofs.first().map_or(0, |first| first.from_us);
-    let rounded = |proof: &Proof| {
-        let ((layer, node), after_ms) = (location(proof.reason), millis(proof.from_us - from_us));
-        let duration_ms = millis(proof.until_us - from_us) - after_ms;
-        CauseSegment { cause: proof.reason.cause, layer, node, start_ms: millis(from_us) + after_ms, duration_ms }
-    };
-    proofs.iter().map(rounded).filter(|segment| segment.duration_ms > 0).collect()
-}
-
 /// The layer and node of a reason. An unknown cause has neither.
-pub(super) fn location(reason: Reason) -> (Option<String>, Option<i32>) {
+pub(in crate::analyze) fn location(reason: Reason) -> (Option<String>, Option<i32>) {
     if reason.cause == Cause::Unknown { (None, None) } else { (Some(reason.layer.name().to_owned()), reason.node.map(|node| node.0)) }
 }
 
