@@ -270,7 +270,7 @@ impl Analysis {
             steps: self.steps.steps().map(|step| self.step(step, &outages)).collect(),
             outside_steps: outages.outside.clone(),
             warm_up_stalls: outages.warm_up.clone(),
-            layers: layers::of_steps(self, &explainer),
+            layers: layers::step_findings(self, &explainer),
             warnings: warnings::of(self),
             program_warnings: self.program_warnings.clone(),
             commands: self.effects.commands(),
@@ -295,7 +295,7 @@ impl Analysis {
         (findings.incidents, findings.other_changes) = incident::incidents(self, &explainer, &findings.layers);
         findings.apps = self.apps(&explainer, &findings, &findings.incidents);
         findings.flows = self.effects.flows(&findings.incidents, &findings.apps);
-        findings.damage = incident::damage::of(self, &findings.incidents, &findings.apps, &findings.flows);
+        findings.damage = incident::damage::find_all(self, &findings.incidents, &findings.apps, &findings.flows);
         findings.expectations = self.check_expectations(&findings);
         self.judge(&mut findings, &outages);
         findings.summary = summary::sentences(&findings);
@@ -361,7 +361,7 @@ impl Analysis {
     }
 
     fn attribution(&self) -> &Attribution {
-        self.attribution.get_or_init(|| Attribution::of(self))
+        self.attribution.get_or_init(|| Attribution::new(self))
     }
 
     /// The end of the load, or the time of the last event. Later work, such as an audit that waits for partitions, lengthens no outage.

@@ -144,19 +144,19 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
     behaviour.common.extend(repeated_errors(app, &COORDINATOR_ERRORS, Cause::CoordinatorUnavailable));
     let silences = waits.stalls.iter().filter_map(|(at_us, stall)| Some(at_us - stall.last_failure.as_ref()?.silent_us?..i64::MAX));
     behaviour.common.extend(silences.map(|during| (during, IDLE)));
-    behaviour.of_writes.extend(repeated_errors(app, &["OUT_OF_ORDER_SEQUENCE_NUMBER"], Cause::SequenceStuck));
+    behaviour.writes.extend(repeated_errors(app, &["OUT_OF_ORDER_SEQUENCE_NUMBER"], Cause::SequenceStuck));
     for (during, node) in &waits.lost_coordinators {
         let moved_us = during.end.min(during.start + COORDINATOR_MOVED_AFTER.as_micros() as i64);
         let lost = reason(Cause::CoordinatorUnavailable, Layer::Route, Some(*node), Why::NoCoordinator);
         let stale = reason(Cause::ApplicationStalled, Layer::Route, Some(*node), Why::FormerCoordinator);
-        behaviour.of_writes.extend([(during.start..moved_us, lost), (moved_us..during.end, stale)]);
+        behaviour.writes.extend([(during.start..moved_us, lost), (moved_us..during.end, stale)]);
     }
     for (instance, during) in &waits.down {
         let has_resumed =
             |one: &&AppSecond| one.instance == *instance && one.counts.responses > 0 && (one.second + 1) * SECOND_US > during.end;
         let resumed_us = app.seconds.iter().find(has_resumed).map_or(i64::MAX, |one| (one.second + 1) * SECOND_US);
         let down = reason(Cause::MemberDown, Layer::Delivery, None, Why::WriterDown);
-        behaviour.of_instances.entry(*instance).or_default().push((during.start..resumed_us, down));
+        behaviour.writes_by_instance.entry(*instance).or_default().push((during.start..resumed_us, down));
         // A framework connects long before it has started its tasks.
         let has_written = |one: &&AppSecond| has_resumed(one) && one.counts.acknowledged > 0;
         let written_us = app.seconds.iter().find(has_written).map(|one| (one.second + 1) * SECOND_US);
@@ -169,12 +169,12 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
     behaviour.all_ended_us = behaviour.ended_us.values().copied().max().filter(|_| have_all_ended);
     for one in waits.misrouted.iter().filter(|one| one.is_repeated()) {
         let misrouted = reason(Cause::StaleClientMetadata, Layer::Route, Some(one.node), Why::Misrouted);
-        behaviour.of_instances.entry(one.instance).or_default().push((one.known_since_us..one.during.end, misrouted));
+        behaviour.writes_by_instance.entry(one.instance).or_default().push((one.known_since_us..one.during.end, misrouted));
     }
     let in_transaction = reason(Cause::OpenTransaction, Layer::Delivery, None, Why::InTransaction);
-    behaviour.of_writes.extend(waits.transactions.iter().map(|during| (during.clone(), in_transaction)));
+    behaviour.writes.extend(waits.transactions.iter().map(|during| (during.clone(), in_transaction)));
     for (_, pause) in group.iter().flat_map(|group| &group.history.pauses) {
-        let periods = behaviour.of_reads.entry((pause.partition.topic.to_string(), pause.partition.partition.0)).or_default();
+        let periods = behaviour.reads.entry((pause.partition.topic.to_string(), pause.partition.partition.0)).or_default();
         for part in &pause.breakdown {
             if !matches!(part.cause, Cause::NoReadableRecords | Cause::FetchStalled | Cause::ApplicationStalled | Cause::Unknown) {
                 let during = part.start_ms * 1_000 - 1_000..(part.start_ms + part.duration_ms + 1) * 1_000;

@@ -366,7 +366,7 @@ impl Analysis {
             if let Some(group) = group
                 && app.counts.commits + app.counts.failed_commits > 0
             {
-                behaviour.of_commits = self.layers.coordinator_blocks(InternalTopic::Offsets, &group.group_id, &self.settings);
+                behaviour.commits = self.layers.coordinator_blocks(InternalTopic::Offsets, &group.group_id, &self.settings);
             }
             for id in &app.transactional_ids {
                 behaviour.common.splice(..0, self.layers.coordinator_blocks(InternalTopic::Transactions, id, &self.settings));

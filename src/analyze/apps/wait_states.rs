@@ -25,9 +25,9 @@ impl Analysis {
         let mut all = Vec::new();
         for (instance, seconds) in instances {
             let (name, mut own) = (format!("{client}/{instance}"), Signals::default());
-            seconds.iter().for_each(|second| own.of_instance_second(&name, second));
+            seconds.iter().for_each(|second| own.add_instance_second(&name, second));
             for one in waits.unanswered.iter().filter(|one| one.instance == instance) {
-                own.of_unanswered(&name, &one.api, one.node, &one.during);
+                own.add_unanswered(&name, &one.api, one.node, &one.during);
             }
             let states = own.wait_states(&name, &stall_ms, Some(&down(instance)));
             all.extend(states.into_iter().map(|state| WaitState { instance: Some(instance), ..state }));

@@ -18,11 +18,11 @@ use crate::record::layer_events::Layer;
 
 /// A failed connection explains the time until the next attempt, up to this.
 pub(super) const RECONNECT_US: i64 = 10 * SECOND_US;
-/// The same for an error, or for a full buffer.
+/// An error or a full buffer explains the time until the next retry, up to this.
 const RETRY_US: i64 = 2_500_000;
 /// The first record can have waited this long before a failure was seen.
 const SEEN_AFTER_US: i64 = 2 * SECOND_US;
-/// Less throttle time in a second stalls nothing, and neither does a faster response.
+/// A response time, or the throttle time in one second, must reach this to explain a stall.
 pub(super) const DELAY_MIN_US: u64 = 500_000;
 
 /// Consecutive seconds with the same observation.
@@ -55,11 +55,12 @@ impl Period {
 }
 
 impl ClientEvidence {
-    /// Those that can explain a stall on a partition with this leader, the most specific first.
+    /// The causes that can explain a stall on a partition with this leader, the most specific first.
     pub fn causes(&self, stall_us: &Range<i64>, leader: Option<BrokerId>) -> Vec<&Period> {
         let applies = |period: &&Period| match period.reason.why {
-            // The records that fill the buffer wait for another reason.
+            // If this leader's records fill the buffer, the full buffer is an effect of the stall and not its cause.
             Why::Observed(Observed::BufferFull) => period.reason.node.is_some() && period.reason.node != leader,
+            // Another broker's throttle or error does not delay this partition.
             Why::Observed(Observed::Throttled(_) | Observed::Error(_)) => {
                 leader.zip(period.reason.node).is_none_or(|(leader, node)| leader == node)
             }
@@ -68,17 +69,17 @@ impl ClientEvidence {
         self.causes.iter().filter(|period| period.is_within(stall_us)).filter(applies).collect()
     }
 
-    /// Those for a stall on any partition.
-    pub(in crate::analyze) fn observations(&self, stall_us: &Range<i64>) -> Vec<CandidateReason> {
-        let observed = |period: &Period| CandidateReason::during(Rank::ClientCause, &period.during_us, period.reason, stall_us);
-        self.causes(stall_us, None).into_iter().filter_map(observed).collect()
+    /// The candidate reasons for a stall on any partition.
+    pub(in crate::analyze) fn candidates(&self, stall_us: &Range<i64>) -> Vec<CandidateReason> {
+        let candidate = |period: &Period| CandidateReason::during(Rank::ClientCause, &period.during_us, period.reason, stall_us);
+        self.causes(stall_us, None).into_iter().filter_map(candidate).collect()
     }
 
     /// The end of a sentence about the stall, with the message that came with the reason if that says more. Also its parts.
     pub fn sentence(&self, proof: &Proof, group: &str, stall_us: &Range<i64>) -> (String, Parts) {
         let (ending, mut parts) = (proof.ending(group), proof.parts(group));
-        let own = self.causes.iter().filter(|period| period.reason.cause == proof.reason.cause && period.is_within(stall_us));
-        let message = own.map(|period| period.message.trim_end_matches('.')).find(|message| !ending.contains(message));
+        let periods = self.causes.iter().filter(|period| period.reason.cause == proof.reason.cause && period.is_within(stall_us));
+        let message = periods.map(|period| period.message.trim_end_matches('.')).find(|message| !ending.contains(message));
         parts.message = message.map(str::to_owned);
         match message {
             Some(message) => (format!("{ending}. The message was: {message}."), parts),
@@ -110,7 +111,7 @@ pub(super) fn is_long_poll(api: Option<i16>) -> bool {
 impl Signals {
     pub fn evidence(&self, client: &str) -> ClientEvidence {
         let mut evidence = ClientEvidence::default();
-        for (key, series) in self.of(client) {
+        for (key, series) in self.best_series(client) {
             let observed = |cause, layer, observed| reason(cause, layer, key.node, Why::Observed(observed));
             let unknown = reason(Cause::Unknown, Layer::Delivery, key.node, Why::Failing);
             let (list, reason, tail_us) = match key.what {
@@ -123,12 +124,13 @@ impl Signals {
                     (&mut evidence.causes, observed(cause, Layer::Route, Observed::Failed(stage)), RECONNECT_US)
                 }
                 What::Failed(_) => (&mut evidence.failures, Reason { layer: Layer::Route, ..unknown }, RETRY_US),
-                // It says nothing about the brokers, and `layers::interruptions` has the time that it explains.
+                // An injected error says nothing about the brokers, and `layers::interruptions` has the time that it explains.
                 What::Error(..) if key.is_injected => (&mut evidence.failures, unknown, 0),
                 What::Error(code, api) => match cause_of_error(code) {
                     Some(cause) => {
                         // Any broker can return an error for another API, and it then concerns every partition.
-                        let node = key.node.filter(|_| api.is_some_and(|api| api == ApiKey::Produce as i16 || api == ApiKey::Fetch as i16));
+                        let is_partition_error = api == Some(ApiKey::Produce as i16) || api == Some(ApiKey::Fetch as i16);
+                        let node = if is_partition_error { key.node } else { None };
                         (&mut evidence.causes, Reason { node, ..observed(cause, Layer::Delivery, Observed::Error(code)) }, RETRY_US)
                     }
                     // A client can ask about a topic that it does not need.
@@ -143,6 +145,7 @@ impl Signals {
                 }
                 _ => continue,
             };
+            // Samples that are close together become one period. Periods of earlier series are not extended.
             let first = list.len();
             for (seen_us, lead_us) in series.samples.iter().filter_map(|sample| seen(&key.what, sample)) {
                 let during_us = seen_us.start - lead_us..seen_us.end + tail_us;

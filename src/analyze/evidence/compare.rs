@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::describe::Found;
+use super::describe::Difference;
 use super::{BREAK_SECONDS, HEALTHY_SECONDS_MAX, Key, MEMBER_IDS_MAX, Reporter, Sample, Series, Signals, What, seconds_of};
 use crate::analyze::explanation::model::{Change, ChangeKind};
 use crate::clock::SECOND_US;
@@ -15,8 +15,8 @@ use crate::record::files::millis;
 /// A change can begin this long before the period, and end this long after it.
 const MARGIN_US: i64 = 3 * SECOND_US;
 
-/// A value is unusual if it is this many times what three quarters of the healthy seconds stay within. It is a change if that is this
-/// many times as frequent as in healthy time.
+/// A second is unusual if its value exceeds this multiple of the healthy seconds' 75th percentile. Unusual seconds are reported as a change
+/// if they are also this many times as frequent as in healthy time.
 const FACTOR: u64 = 4;
 
 /// Lower values are never unusual: a round trip, requests in a second, and the CPU time in a second.
@@ -37,7 +37,7 @@ const START_UP_SECONDS: i64 = 3;
 const LASTING_SECONDS: usize = 3;
 
 const CHANGES_MAX: usize = 10;
-/// A summary shows this many of them.
+/// A summary shows this many changes.
 const SHOWN: usize = 3;
 
 /// A period, and the seconds that it is compared with.
@@ -45,11 +45,11 @@ const SHOWN: usize = 3;
 pub(in crate::analyze) struct Comparison<'a> {
     signals: &'a Signals,
     during_us: Range<i64>,
-    /// With the margins.
+    /// The period with `MARGIN_US` on each side.
     pub(in crate::analyze) around_us: Range<i64>,
-    /// Until the clients began to stop.
+    /// The time of the load, until the clients began to stop.
     load_us: Range<i64>,
-    /// In order.
+    /// The healthy seconds before the period, in order.
     healthy: Vec<i64>,
     /// The period lasted until the end of the load, so its end matches nothing in particular.
     is_open: bool,
@@ -64,7 +64,7 @@ impl Signals {
         let around_us = during_us.start - MARGIN_US..(during_us.end + MARGIN_US).min(end_us);
         let is_healthy = |second: &i64| {
             let (from_us, until_us) = (second * SECOND_US, (second + 1) * SECOND_US);
-            self.is_complete(*second) && !unhealthy.iter().any(|other| other.start < until_us && from_us < other.end + MARGIN_US)
+            self.is_complete(*second) && !unhealthy.iter().any(|period| period.start < until_us && from_us < period.end + MARGIN_US)
         };
         let earlier = load_us.start.div_euclid(SECOND_US)..around_us.start.div_euclid(SECOND_US);
         let mut healthy = Vec::from_iter(earlier.rev().filter(is_healthy).take(HEALTHY_SECONDS_MAX));
@@ -74,8 +74,8 @@ impl Signals {
 
     /// The times in which a client kept having a problem. A warning, or an error that a retry can cure, is routine if the warm-up had it too.
     pub(in crate::analyze) fn lasting_problems(&self, client: &str) -> Vec<Range<i64>> {
-        let mut all = Vec::new();
-        for (key, series) in self.of(client).into_iter().filter(|(key, _)| key.reporter >= Reporter::Client) {
+        let mut problems = Vec::new();
+        for (key, series) in self.best_series(client).into_iter().filter(|(key, _)| key.reporter >= Reporter::Client) {
             let may_be_routine = match key.what {
                 What::Error(code, api) if ErrorCode(code).is_routine(api) => continue,
                 What::Error(code, _) => ErrorCode(code).is_retriable(),
@@ -86,15 +86,15 @@ impl Signals {
             if may_be_routine && series.samples.first().is_some_and(|first| first.second < 0) {
                 continue;
             }
-            let runs = series.samples.chunk_by(|one, next| next.second - one.second <= 2 * BREAK_SECONDS);
+            let runs = series.samples.chunk_by(|sample, next| next.second - sample.second <= 2 * BREAK_SECONDS);
             let lasting = runs.filter(|run| run.len() >= LASTING_SECONDS);
-            all.extend(lasting.map(|run| run[0].second * SECOND_US..(run[run.len() - 1].second + 1) * SECOND_US));
+            problems.extend(lasting.map(|run| run[0].second * SECOND_US..(run[run.len() - 1].second + 1) * SECOND_US));
         }
-        all
+        problems
     }
 }
 
-/// The value that three quarters of the values stay within.
+/// The 75th percentile.
 fn usual(values: impl Iterator<Item = u64>) -> Option<u64> {
     let mut values = Vec::from_iter(values);
     values.sort_unstable();
@@ -103,23 +103,27 @@ fn usual(values: impl Iterator<Item = u64>) -> Option<u64> {
 
 impl Comparison<'_> {
     /// What changed on the nodes and in their logs, and in the configuration.
-    pub(in crate::analyze) fn of_nodes(&self) -> Vec<Change> {
-        let found = self.signals.nodes.iter().filter_map(|(key, series)| self.of_series(key, series, &self.healthy));
+    pub(in crate::analyze) fn node_changes(&self) -> Vec<Change> {
+        let found = self.signals.nodes.iter().filter_map(|(key, series)| self.series_difference(key, series, &self.healthy));
         let around_ms = millis(self.around_us.start)..millis(self.around_us.end);
         let moments = self.signals.moments.iter().filter(|change| around_ms.contains(&change.start_ms)).cloned();
         self.described(None, found.collect()).into_iter().chain(moments).collect()
     }
 
-    pub(in crate::analyze) fn of_client(&self, client: &str) -> Vec<Change> {
-        let all = self.signals.of(client);
-        let requests =
-            || all.iter().filter_map(|(key, series)| if let What::Responses(api) = key.what { Some((api, *key, *series)) } else { None });
+    pub(in crate::analyze) fn client_changes(&self, client: &str) -> Vec<Change> {
+        let client_series = self.signals.best_series(client);
+        let requests = || {
+            client_series
+                .iter()
+                .filter_map(|(key, series)| if let What::Responses(api) = key.what { Some((api, *key, *series)) } else { None })
+        };
+        // The requests of a client's start-up are not typical, so those seconds do not count as healthy.
         let started = requests().filter_map(|(.., series)| series.samples.first()).map(|first| first.second + START_UP_SECONDS).min();
         let healthy = &self.healthy[self.healthy.partition_point(|second| Some(*second) < started)..];
         let mut found = Vec::new();
-        for (key, series) in &all {
+        for (key, series) in &client_series {
             // A program prints the warnings of its start-up again whenever it starts.
-            found.extend(self.of_series(key, series, if matches!(key.what, What::Logged(_)) { &self.healthy } else { healthy }));
+            found.extend(self.series_difference(key, series, if matches!(key.what, What::Logged(_)) { &self.healthy } else { healthy }));
         }
         let mut by_api: BTreeMap<Option<i16>, Series> = BTreeMap::new();
         for (api, _, series) in requests() {
@@ -128,27 +132,30 @@ impl Comparison<'_> {
         for (api, mut total) in by_api {
             total.samples.order_by_key(|sample| sample.second);
             total.samples.dedup_by(|next, sample| {
-                sample.count += if next.second == sample.second { next.count } else { 0 };
-                next.second == sample.second
+                let is_same_second = next.second == sample.second;
+                if is_same_second {
+                    sample.count += next.count;
+                }
+                is_same_second
             });
-            let of_nodes = || requests().filter(move |(of, ..)| *of == api);
+            let series_by_node = || requests().filter(move |(request_api, ..)| *request_api == api);
             let whole = Key { what: What::Responses(api), node: None, reporter: Reporter::Client, is_injected: false };
             if let Some(mut repeated) = self.repeated(&whole, &total, healthy) {
                 let seconds = seconds_of(&repeated.during_us);
                 let sum = |series: &Series| series.within(&seconds).iter().map(|sample| sample.count).sum::<u64>();
-                let main = of_nodes().filter(|(.., series)| FACTOR * sum(series) >= sum(&total));
+                let main = series_by_node().filter(|(.., series)| FACTOR * sum(series) >= sum(&total));
                 repeated.nodes = main.filter_map(|(_, key, _)| key.node).collect();
                 found.push(repeated);
             }
             match self.stopped(&whole, &total, healthy) {
                 Some(stopped) => found.push(stopped),
-                None => found.extend(of_nodes().filter_map(|(_, key, series)| self.stopped(key, series, healthy))),
+                None => found.extend(series_by_node().filter_map(|(_, key, series)| self.stopped(key, series, healthy))),
             }
         }
         self.described(Some(client), found)
     }
 
-    fn of_series(&self, key: &Key, series: &Series, healthy: &[i64]) -> Option<Found> {
+    fn series_difference(&self, key: &Key, series: &Series, healthy: &[i64]) -> Option<Difference> {
         let before = || healthy.iter().map(|second| series.at(*second).copied().unwrap_or_default());
         match key.what {
             What::Responses(_) | What::Delivered => {
@@ -159,7 +166,7 @@ impl Comparison<'_> {
                 let limit_us = if may_poll { limit_us.max(FETCH_WAIT_US + SLOW_MIN_US) } else { limit_us };
                 let found =
                     self.unusual(super::describe::kind(&key.what), key, series, healthy, &|sample| u64::from(sample.max_us > limit_us))?;
-                Some(Found { usual: usual_us, ..found })
+                Some(Difference { usual: usual_us, ..found })
             }
             // The series of responses has these waits too.
             What::Unanswered { .. } => None,
@@ -167,7 +174,7 @@ impl Comparison<'_> {
                 let usual_us = usual(before().filter(|sample| sample.count > 0).map(|sample| sample.max_us))?;
                 let limit_us = (FACTOR * usual_us).max(CPU_MIN_US);
                 let found = self.unusual(ChangeKind::Cpu, key, series, healthy, &|sample| u64::from(sample.max_us > limit_us))?;
-                Some(Found { usual: Some(usual_us), ..found }).filter(|found| found.seconds > 1)
+                if found.seconds > 1 { Some(Difference { usual: Some(usual_us), ..found }) } else { None }
             }
             _ => {
                 let limit = FACTOR * usual(before().map(|sample| sample.count)).unwrap_or(0);
@@ -179,16 +186,25 @@ impl Comparison<'_> {
         }
     }
 
-    fn repeated(&self, key: &Key, series: &Series, healthy: &[i64]) -> Option<Found> {
-        let before = usual(healthy.iter().map(|second| series.at(*second).map_or(0, |sample| sample.count)));
-        let before = before.filter(|_| healthy.len() >= HEALTHY_MIN)?;
+    fn repeated(&self, key: &Key, series: &Series, healthy: &[i64]) -> Option<Difference> {
+        if healthy.len() < HEALTHY_MIN {
+            return None;
+        }
+        let before = usual(healthy.iter().map(|second| series.at(*second).map_or(0, |sample| sample.count)))?;
         let limit = (FACTOR * before).max(REPEATED_MIN);
         let found = self.unusual(ChangeKind::Repeated, key, series, healthy, &|sample| u64::from(sample.count > limit))?;
-        Some(Found { usual: Some(before), ..found }).filter(|found| found.seconds > 1)
+        if found.seconds > 1 { Some(Difference { usual: Some(before), ..found }) } else { None }
     }
 
     /// The samples around the period that have a weight, unless healthy time has a similar weight per second.
-    fn unusual(&self, kind: ChangeKind, key: &Key, series: &Series, healthy: &[i64], weight: &dyn Fn(&Sample) -> u64) -> Option<Found> {
+    fn unusual(
+        &self,
+        kind: ChangeKind,
+        key: &Key,
+        series: &Series,
+        healthy: &[i64],
+        weight: &dyn Fn(&Sample) -> u64,
+    ) -> Option<Difference> {
         let samples = Vec::from_iter(series.within(&seconds_of(&self.around_us)).iter().filter(|sample| weight(sample) > 0));
         let within = samples.first()?.second..samples.last()?.second + 1;
         let before: u64 = healthy.iter().filter_map(|second| series.at(*second)).map(weight).sum();
@@ -211,14 +227,16 @@ impl Comparison<'_> {
             vec![series.text_at(first.second).to_owned()]
         };
         // A wait began before the second that reports it, and a throttle lasts beyond it.
-        let lasts_us = |of: ChangeKind, sample: &Sample| if kind == of { sample.max_us.min(i32::MAX as u64).cast_signed() } else { 0 };
+        let lasts_us =
+            |wanted: ChangeKind, sample: &Sample| if kind == wanted { sample.max_us.min(i32::MAX as u64).cast_signed() } else { 0 };
         let began_us = |sample: &Sample| {
             sample.second * SECOND_US - (lasts_us(ChangeKind::Slowed, sample) + lasts_us(ChangeKind::Late, sample) - SECOND_US).max(0)
         };
         let from_us = samples.iter().map(began_us).min()?.max(self.load_us.start);
         let is_moment = first.second == last.second && from_us == first.second * SECOND_US && kind != ChangeKind::Throttled;
         let until_us = if is_moment { from_us } else { (last.second + 1) * SECOND_US + lasts_us(ChangeKind::Throttled, last) };
-        let found = Found { texts, ..Found::of(kind, key, from_us..until_us.min(self.load_us.end).max(from_us), &samples) };
+        let found =
+            Difference { texts, ..Difference::from_samples(kind, key, from_us..until_us.min(self.load_us.end).max(from_us), &samples) };
         (from_us <= self.during_us.end).then_some(found)
     }
 
@@ -236,7 +254,7 @@ impl Comparison<'_> {
     }
 
     /// The longest time in the period without a response, if it is more than twice as long as any in healthy time.
-    fn stopped(&self, key: &Key, series: &Series, healthy: &[i64]) -> Option<Found> {
+    fn stopped(&self, key: &Key, series: &Series, healthy: &[i64]) -> Option<Difference> {
         let has_response = |second: &i64| series.at(*second).is_some_and(|sample| sample.count > 0);
         let seconds = seconds_of(&self.around_us);
         let is_regular = healthy.iter().filter(|second| has_response(second)).count() >= HEALTHY_MIN;
@@ -250,32 +268,34 @@ impl Comparison<'_> {
         let gap = whole.split(has_response).filter(overlaps).max_by_key(|gap| gap.len()).filter(|gap| gap.len() >= 2 * usual)?;
         let gap = self.extended(gap[0]..gap[gap.len() - 1] + 1, 1, &|second| !has_response(&second));
         let during_us = gap.start * SECOND_US..gap.end * SECOND_US;
-        Some(Found { seconds: gap.count(), ..Found::of(ChangeKind::Stopped, key, during_us, &[]) })
+        Some(Difference { seconds: gap.count(), ..Difference::from_samples(ChangeKind::Stopped, key, during_us, &[]) })
     }
 
     /// The same observation on several nodes becomes one change, and so do the APIs that stopped together.
-    fn described(&self, client: Option<&str>, mut found: Vec<Found>) -> Vec<Change> {
-        found.order_by_key(|one| (one.kind, one.what.clone(), std::cmp::Reverse(one.max_us)));
+    fn described(&self, client: Option<&str>, mut differences: Vec<Difference>) -> Vec<Change> {
+        differences.order_by_key(|difference| (difference.kind, difference.what.clone(), std::cmp::Reverse(difference.max_us)));
         // The followers of a slow leader are behind too, but less often than it is itself.
-        let most = found.iter().filter(|one| one.what == What::Behind).map(|one| one.seconds).max().unwrap_or(0);
-        found.retain(|one| one.what != What::Behind || one.seconds == most);
-        let mut groups: Vec<Vec<Found>> = Vec::new();
-        for one in found {
-            let is_together = |group: &&mut Vec<Found>| {
+        let most =
+            differences.iter().filter(|difference| difference.what == What::Behind).map(|difference| difference.seconds).max().unwrap_or(0);
+        differences.retain(|difference| difference.what != What::Behind || difference.seconds == most);
+        let mut groups: Vec<Vec<Difference>> = Vec::new();
+        for difference in differences {
+            let is_together = |group: &&mut Vec<Difference>| {
                 let first = &group[0];
-                let is_near = |one: i64, other: i64| one.abs_diff(other) <= self.tolerance_us().unsigned_abs();
-                let is_same_time = is_near(first.during_us.start, one.during_us.start) && is_near(first.during_us.end, one.during_us.end);
-                let is_alike = match one.kind {
-                    ChangeKind::Stopped => is_same_time && first.nodes == one.nodes,
-                    ChangeKind::Slowed | ChangeKind::Cpu => first.what == one.what && 2 * one.max_us > first.max_us,
+                let is_near = |left_us: i64, right_us: i64| left_us.abs_diff(right_us) <= self.tolerance_us().unsigned_abs();
+                let is_same_time =
+                    is_near(first.during_us.start, difference.during_us.start) && is_near(first.during_us.end, difference.during_us.end);
+                let is_alike = match difference.kind {
+                    ChangeKind::Stopped => is_same_time && first.nodes == difference.nodes,
+                    ChangeKind::Slowed | ChangeKind::Cpu => first.what == difference.what && 2 * difference.max_us > first.max_us,
                     ChangeKind::BufferFull => false,
-                    _ => first.what == one.what && first.is_injected == one.is_injected,
+                    _ => first.what == difference.what && first.is_injected == difference.is_injected,
                 };
-                first.kind == one.kind && is_alike
+                first.kind == difference.kind && is_alike
             };
             match groups.iter_mut().find(is_together) {
-                Some(group) => group.push(one),
-                None => groups.push(vec![one]),
+                Some(group) => group.push(difference),
+                None => groups.push(vec![difference]),
             }
         }
         groups.iter().map(|group| super::describe::change(client, group)).collect()
@@ -292,6 +312,7 @@ impl Comparison<'_> {
         // A cause can be in force long before a client stalls, so the time beyond the margins does not count.
         let off_us = |ms: i64, us: i64| ((ms * 1_000).min(self.around_us.end).max(self.around_us.start) - us).abs();
         let distance_us = |change: &Change| off_us(change.start_ms, self.during_us.start) + off_us(change.end_ms, self.during_us.end);
+        // A lower class is a closer match with the period.
         let class = |change: &Change| {
             let begins = off_us(change.start_ms, self.during_us.start) <= self.tolerance_us();
             let ends = off_us(change.end_ms, self.during_us.end) <= self.tolerance_us();
@@ -302,7 +323,7 @@ impl Comparison<'_> {
                 (false, true) if !(self.is_open && is_moment) => 2,
                 (false, _) => 3,
             };
-            // That requests stopped, or that records came late, is the stall itself.
+            // Stopped requests and late records only restate the stall, so they rank one class lower.
             class + u8::from(matches!(change.kind, ChangeKind::Stopped | ChangeKind::Late))
         };
         changes.order_by_key(|change| (class(change), distance_us(change)));

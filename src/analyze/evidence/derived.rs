@@ -41,7 +41,9 @@ impl Signals {
     pub(super) fn derive(&mut self, TimedEvent { time_us, fact: event, .. }: &TimedEvent) {
         let once = Sample { second: time_us.div_euclid(SECOND_US), count: 1, max_us: 0 };
         match event {
-            Event::PhaseStarted { phase: Phase::Drain | Phase::End } => _ = self.closing_us.get_or_insert(*time_us),
+            Event::PhaseStarted { phase: Phase::Drain | Phase::End } => {
+                self.closing_us.get_or_insert(*time_us);
+            }
             Event::StepRequested { .. } | Event::PhaseStarted { .. } => self.keep_around(once.second),
             Event::Second(group) => {
                 if group.stalled_pairs > Some(0) {
@@ -62,7 +64,9 @@ impl Signals {
                 self.add(Some(group), key(What::Error(*code, Some(ApiKey::Produce as i16)), Some(*node)), once, "");
             }
             Event::Disconnected { group, node, cause, .. } if app_of_reader(group).is_none() => {
-                stage(cause).into_iter().for_each(|stage| self.add(Some(group), key(What::Failed(stage), Some(*node)), once, ""));
+                if let Some(stage) = stage(cause) {
+                    self.add(Some(group), key(What::Failed(stage), Some(*node)), once, "");
+                }
             }
             Event::RecordErrors { group, outcome, kind, code, text, count, first_us, .. }
                 if matches!(outcome.as_str(), "failed" | "indeterminate") =>
@@ -79,20 +83,32 @@ impl Signals {
                 for (kind, &count) in &consumer.errors {
                     let what = kind.parse().ok().map(|code| What::Error(code, None)).or_else(|| stage(kind).map(What::Failed));
                     let sample = Sample { second: consumer.second, count, max_us: 0 };
-                    what.into_iter().for_each(|what| self.add(Some(&consumer.group), key(what, None), sample, ""));
+                    if let Some(what) = what {
+                        self.add(Some(&consumer.group), key(what, None), sample, "");
+                    }
                 }
             }
-            Event::ConsumerGroup(of) => match &of.event {
-                GroupEvent::Joined { .. } => self.add(Some(&of.group), key(What::Rebalanced, None), once, ""),
-                GroupEvent::Process { state: ProcessState::Exited, .. } => self.add(Some(&of.group), key(What::Exited, None), once, ""),
+            Event::ConsumerGroup(envelope) => match &envelope.event {
+                GroupEvent::Joined { .. } => self.add(Some(&envelope.group), key(What::Rebalanced, None), once, ""),
+                GroupEvent::Process { state: ProcessState::Exited, .. } => {
+                    self.add(Some(&envelope.group), key(What::Exited, None), once, "")
+                }
                 // The joins that form the group are no change.
-                GroupEvent::Formed { .. } => _ = self.clients.get_mut(&of.group).and_then(|all| all.remove(&key(What::Rebalanced, None))),
+                GroupEvent::Formed { .. } => {
+                    if let Some(observed) = self.clients.get_mut(&envelope.group) {
+                        observed.remove(&key(What::Rebalanced, None));
+                    }
+                }
                 GroupEvent::Pause(pause) => self.keep_around(once.second - pause.for_us / SECOND_US),
                 _ => {}
             },
-            Event::App(of) => self.of_app(&of.app, &of.event, *time_us, once),
-            Event::Broker(sample) => sample.usage.iter().for_each(|usage| self.add_usage(sample.node, sample.second, usage)),
-            Event::ControllerRecord(record) => self.of_record(*time_us, &record.change),
+            Event::App(envelope) => self.add_app_event(&envelope.app, &envelope.event, *time_us, once),
+            Event::Broker(sample) => {
+                if let Some(usage) = &sample.usage {
+                    self.add_usage(sample.node, sample.second, usage);
+                }
+            }
+            Event::ControllerRecord(record) => self.add_controller_record(*time_us, &record.change),
             Event::Run(run) => {
                 let RunEvent::Followers { samples } = &run.event else { return };
                 for follower in samples.iter().flat_map(|sample| &sample.behind) {
@@ -103,7 +119,7 @@ impl Signals {
         }
     }
 
-    fn of_app(&mut self, app: &str, event: &AppEvent, time_us: i64, once: Sample) {
+    fn add_app_event(&mut self, app: &str, event: &AppEvent, time_us: i64, once: Sample) {
         let mut failed = |stage, node: &BrokerId, text: &str| self.add(Some(app), key(What::Failed(stage), Some(*node)), once, text);
         match event {
             AppEvent::Problem { node, problem: ConnectionProblem::Tls(why), .. } => failed(Stage::Tls, node, why),
@@ -117,8 +133,8 @@ impl Signals {
             AppEvent::Throttled { api, node, for_us } => {
                 self.add(Some(app), key(What::Throttled(Some(*api)), Some(*node)), Sample { max_us: for_us.unsigned_abs(), ..once }, "");
             }
-            AppEvent::Unanswered { api, node, for_us, .. } => self.of_unanswered(app, api, *node, &(time_us - for_us..time_us)),
-            AppEvent::Second(second) => self.of_app_second(app, second),
+            AppEvent::Unanswered { api, node, for_us, .. } => self.add_unanswered(app, api, *node, &(time_us - for_us..time_us)),
+            AppEvent::Second(second) => self.add_app_second(app, second),
             AppEvent::Stall(stall) => {
                 self.keep_around(once.second - stall.for_us / SECOND_US);
                 self.hangs.push((app.to_owned(), time_us - stall.for_us..time_us, stall.symptom));
@@ -127,23 +143,25 @@ impl Signals {
         }
     }
 
-    pub(in crate::analyze) fn of_unanswered(&mut self, app: &str, api: &str, node: BrokerId, during_us: &Range<i64>) {
+    pub(in crate::analyze) fn add_unanswered(&mut self, app: &str, api: &str, node: BrokerId, during_us: &Range<i64>) {
         let sample = Sample { second: during_us.end.div_euclid(SECOND_US), count: 0, max_us: during_us.end.abs_diff(during_us.start) };
         let what = What::Responses(self.api_key(api));
         self.add(Some(app), key(what, Some(node)), sample, "");
     }
 
-    /// For the observations of one instance, which the other events do not tell apart.
-    pub(in crate::analyze) fn of_instance_second(&mut self, name: &str, one: &AppSecond) {
-        self.of_app_second(name, one);
-        for (stage, count) in [(Stage::Established, one.counts.lost_connections), (Stage::Connect, one.failed_connections_max)] {
+    /// Adds one second of a single instance. The other events do not tell the instances of an application apart.
+    pub(in crate::analyze) fn add_instance_second(&mut self, name: &str, app_second: &AppSecond) {
+        self.add_app_second(name, app_second);
+        for (stage, count) in
+            [(Stage::Established, app_second.counts.lost_connections), (Stage::Connect, app_second.failed_connections_max)]
+        {
             if count > 0 {
-                self.add(Some(name), key(What::Failed(stage), None), Sample { second: one.second, count, max_us: 0 }, "");
+                self.add(Some(name), key(What::Failed(stage), None), Sample { second: app_second.second, count, max_us: 0 }, "");
             }
         }
     }
 
-    fn of_app_second(&mut self, app: &str, AppSecond { second, counts, .. }: &AppSecond) {
+    fn add_app_second(&mut self, app: &str, AppSecond { second, counts, .. }: &AppSecond) {
         if self.has_reported(app, Reporter::Wire) {
             return;
         }
@@ -155,7 +173,7 @@ impl Signals {
         for (name, count) in &counts.errors {
             let Some((api, code)) = name.split_once(' ').and_then(|(api, error)| Some((api, error_named(error)?))) else { continue };
             let api = self.api_key(api);
-            // The errors of its batches are the same ones, with their brokers.
+            // Batch errors report the same errors together with their broker, so these would be counted twice.
             let is_of_batches = |key: &Key| key.what == What::Error(code.0, api) && key.node.is_some();
             if !code.is_protocol_step(api) && !self.clients.get(app).is_some_and(|known| known.keys().any(is_of_batches)) {
                 self.add(Some(app), key(What::Error(code.0, api), None), sample(count), "");
@@ -178,7 +196,7 @@ impl Signals {
         }
     }
 
-    fn of_record(&mut self, time_us: i64, change: &ControllerChange) {
+    fn add_controller_record(&mut self, time_us: i64, change: &ControllerChange) {
         let (property, description) = match change {
             ControllerChange::Config { kind, name, key, value } => {
                 let owner = if name.is_empty() { format!("every {kind}") } else { format!("{kind} {name}") };
@@ -193,7 +211,7 @@ impl Signals {
             _ => return,
         };
         if self.moments.len() < MOMENTS_MAX {
-            let change = Change::of_cluster(ChangeKind::Config, &[], millis(time_us)..millis(time_us), one_line(&description).into());
+            let change = Change::in_cluster(ChangeKind::Config, &[], millis(time_us)..millis(time_us), one_line(&description).into());
             self.moments.push(Change { code: Some(property.to_string()), ..change });
         }
     }

@@ -18,14 +18,14 @@ const NAMES_MAX: usize = 5;
 
 /// A difference in one series.
 #[derive(Clone, Debug)]
-pub(super) struct Found {
+pub(super) struct Difference {
     pub(super) kind: ChangeKind,
     pub(super) what: What,
     pub(super) nodes: Vec<BrokerId>,
     pub(super) counts_records: bool,
     pub(super) is_injected: bool,
     pub(super) during_us: Range<i64>,
-    /// The number of unusual seconds. The next two fields are of those.
+    /// The number of unusual seconds. `count` and `max_us` cover only these seconds.
     pub(super) seconds: usize,
     pub(super) count: u64,
     pub(super) max_us: u64,
@@ -35,9 +35,9 @@ pub(super) struct Found {
     pub(super) texts: Vec<String>,
 }
 
-impl Found {
+impl Difference {
     /// The sums of these samples, without a usual value and texts.
-    pub(super) fn of(kind: ChangeKind, key: &Key, during_us: Range<i64>, samples: &[Sample]) -> Self {
+    pub(super) fn from_samples(kind: ChangeKind, key: &Key, during_us: Range<i64>, samples: &[Sample]) -> Self {
         Self {
             kind,
             what: key.what.clone(),
@@ -95,21 +95,22 @@ fn times(count: u64) -> String {
 }
 
 /// One change for differences that are alike. `client` is `None` for those of nodes.
-pub(super) fn change(client: Option<&str>, all: &[Found]) -> Change {
-    let first = &all[0];
-    let nodes = Vec::from_iter(BTreeSet::of(all.iter().flat_map(|one| one.nodes.iter().copied())));
-    let (starts, ends) = (all.iter().map(|one| one.during_us.start), all.iter().map(|one| one.during_us.end));
+pub(super) fn change(client: Option<&str>, differences: &[Difference]) -> Change {
+    let first = &differences[0];
+    let nodes = Vec::from_iter(BTreeSet::of(differences.iter().flat_map(|difference| difference.nodes.iter().copied())));
+    let (starts, ends) =
+        (differences.iter().map(|difference| difference.during_us.start), differences.iter().map(|difference| difference.during_us.end));
     // Requests of all these APIs had stopped only in the time that they share.
     let (from_us, until_us) = if first.kind == ChangeKind::Stopped { (starts.max(), ends.min()) } else { (starts.min(), ends.max()) };
     let (from_us, until_us) = (from_us.unwrap_or_default(), until_us.max(from_us).unwrap_or_default());
-    let sum = Found {
-        count: all.iter().map(|one| one.count).sum(),
-        max_us: all.iter().map(|one| one.max_us).max().unwrap_or(0),
+    let sum = Difference {
+        count: differences.iter().map(|difference| difference.count).sum(),
+        max_us: differences.iter().map(|difference| difference.max_us).max().unwrap_or(0),
         during_us: from_us..until_us,
         nodes: nodes.clone(),
         ..first.clone()
     };
-    let mut texts = Vec::from_iter(all.iter().flat_map(|one| &one.texts).filter(|text| !text.is_empty()).cloned());
+    let mut texts = Vec::from_iter(differences.iter().flat_map(|difference| &difference.texts).filter(|text| !text.is_empty()).cloned());
     texts.truncate(if first.what.is_membership() { MEMBER_IDS_MAX } else { 1 });
     if first.kind == ChangeKind::Logged {
         texts = texts.iter().map(|line| log::message(line)).collect();
@@ -118,7 +119,7 @@ pub(super) fn change(client: Option<&str>, all: &[Found]) -> Change {
         texts.push(format!("{} more", grouped(sum.count - texts.len() as u64)));
     }
     let subject = client.map_or_else(|| brokers(&nodes).unwrap_or_default(), |client| format!("`{client}`"));
-    let statement = if first.kind == ChangeKind::Stopped { stopped(&subject, all) } else { statement(&subject, &sum) };
+    let statement = if first.kind == ChangeKind::Stopped { stopped(&subject, differences) } else { statement(&subject, &sum) };
     Change {
         kind: first.kind,
         code: code(&first.what),
@@ -130,29 +131,31 @@ pub(super) fn change(client: Option<&str>, all: &[Found]) -> Change {
     }
 }
 
-fn stopped(subject: &str, all: &[Found]) -> String {
-    let apis = Vec::from_iter(all.iter().filter_map(|one| if let What::Responses(api) = one.what { api.map(api_name) } else { None }));
+fn stopped(subject: &str, differences: &[Difference]) -> String {
+    let apis = Vec::from_iter(
+        differences.iter().filter_map(|difference| if let What::Responses(api) = difference.what { api.map(api_name) } else { None }),
+    );
     let apis = match &apis[..] {
         [] => String::new(),
         [only] => format!("{only} "),
         [first @ .., last] => format!("{} or {last} ", joined(first, ", ")),
     };
-    let on = brokers(&all[0].nodes).map_or_else(String::new, |brokers| format!(" on {brokers}"));
+    let on = brokers(&differences[0].nodes).map_or_else(String::new, |brokers| format!(" on {brokers}"));
     format!("{subject} completed no {apis}request{on}")
 }
 
-fn statement(subject: &str, found: &Found) -> String {
-    let Found { count, max_us, .. } = *found;
-    let with = |word: &str| brokers(&found.nodes).map_or_else(String::new, |brokers| format!(" {word} {brokers}"));
+fn statement(subject: &str, difference: &Difference) -> String {
+    let Difference { count, max_us, .. } = *difference;
+    let with = |word: &str| brokers(&difference.nodes).map_or_else(String::new, |brokers| format!(" {word} {brokers}"));
     let number_of = |noun: &str| counted(count as usize, noun);
-    let before = |text: fn(u64) -> String| found.usual.map_or_else(String::new, |usual| format!(" (usually up to {})", text(usual)));
+    let before = |text: fn(u64) -> String| difference.usual.map_or_else(String::new, |usual| format!(" (usually up to {})", text(usual)));
     let percent: fn(u64) -> String = |us| format!("{} %", us / 10_000);
     let duration: fn(u64) -> String = |us| span(us.cast_signed());
-    match &found.what {
-        What::Responses(api) if found.kind == ChangeKind::Repeated => {
+    match &difference.what {
+        What::Responses(api) if difference.kind == ChangeKind::Repeated => {
             let usual = before(|usual| format!("{}/s", grouped(usual.max(1))));
-            let rate = grouped(count / found.seconds.max(1) as u64);
-            let bursts = if super::seconds_of(&found.during_us).count() > found.seconds { " in bursts" } else { "" };
+            let rate = grouped(count / difference.seconds.max(1) as u64);
+            let bursts = if super::seconds_of(&difference.during_us).count() > difference.seconds { " in bursts" } else { "" };
             format!("{subject} sent {}requests{}{bursts} at {rate}/s{usual}", api_prefix(*api), with("to"))
         }
         What::Responses(api) => {
@@ -163,12 +166,12 @@ fn statement(subject: &str, found: &Found) -> String {
             let end = if *by_client { "it closed the connection" } else { "the other side closed the connection" };
             format!("{subject} got no response to {requests}{}, and {end} after up to {}", with("to"), duration(max_us))
         }
-        What::Error(code, _) if found.counts_records => {
+        What::Error(code, _) if difference.counts_records => {
             format!("{} of {subject} failed with {}", number_of("record"), ErrorCode(*code).name())
         }
         What::Error(code, api) => {
             let place = api.map_or_else(String::new, |api| format!(" in {} responses", api_name(api)));
-            let source = if found.is_injected { ", injected by the proxy".to_owned() } else { with("from") };
+            let source = if difference.is_injected { ", injected by the proxy".to_owned() } else { with("from") };
             format!("{subject} got {} {}{place}{source}", ErrorCode(*code).name(), times(count))
         }
         What::RecordsFailed(kind) => format!("{} of {subject} got no acknowledgement, with {kind}", number_of("record")),
@@ -196,6 +199,6 @@ fn statement(subject: &str, found: &Found) -> String {
         What::Logged(_) if count == 1 => format!("{subject} logged"),
         What::Logged(_) => format!("{subject} logged at least {} lines like this", grouped(count)),
         What::Cpu => format!("{subject} used up to {} of a core{}", percent(max_us), before(percent)),
-        What::Behind => format!("a replica on {subject} was behind its leader in {}", counted(found.seconds, "second")),
+        What::Behind => format!("a replica on {subject} was behind its leader in {}", counted(difference.seconds, "second")),
     }
 }

@@ -3,7 +3,7 @@
 //! ```text
 //! Evidence events           \             / compare     -> what changed during an incident
 //!                            > Signals ->  - wait_states -> what a client was doing in each second of a stall
-//! other events (`derived`)  /             \ client      -> observations for `proof`, which alone gives a cause
+//! other events (`derived`)  /             \ client      -> candidate reasons, from which `proof` chooses
 //! ```
 
 pub mod client;
@@ -36,10 +36,10 @@ use crate::record::evidence::{Evidence, Observation, Signal, Source, Stage, log}
 /// An incident is compared with this many healthy seconds at most.
 pub(super) const HEALTHY_SECONDS_MAX: usize = 60;
 
-/// Around a disturbance, this many seconds are kept for good.
+/// This many seconds on each side of a disturbance are never evicted, so that it can be compared with the healthy time before it.
 const KEPT_AROUND: i64 = HEALTHY_SECONDS_MAX as i64 + 10;
 
-/// About 50 MB.
+/// This many samples take about 50 MB.
 const SAMPLES_MAX: usize = 2_000_000;
 const SERIES_MAX: usize = 5_000;
 const MOMENTS_MAX: usize = 10_000;
@@ -98,10 +98,10 @@ impl What {
     }
 }
 
-/// Of several reports of the same kind of observation, the last of these is used.
+/// The source of an observation. If several sources report the same kind, only the one that is declared last is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Reporter {
-    /// The outcomes of records, so a count is one of records.
+    /// The outcomes of records. Its counts are records, not responses.
     Records,
     OtherEvents,
     Client,
@@ -167,7 +167,7 @@ pub struct Signals {
     /// The second in which the limit of samples was reached.
     full_since: Option<i64>,
     samples: usize,
-    /// When the clients began to stop. Their later observations are of that.
+    /// When the clients began to stop. Later observations are effects of the shutdown.
     closing_us: Option<i64>,
 }
 
@@ -234,12 +234,15 @@ impl Signals {
         let is_after_break = series.within(&(new.second - BREAK_SECONDS..new.second + 1)).is_empty();
         if !text.is_empty() && (is_after_break || is_membership || series.texts.is_empty()) {
             let texts = series.texts.entry(new.second).or_default();
-            texts.extend((texts.len() < MEMBER_IDS_MAX).then(|| crate::record::evidence::one_line(text).into()));
+            if texts.len() < MEMBER_IDS_MAX {
+                texts.push(crate::record::evidence::one_line(text).into());
+            }
         }
         match series.samples.binary_search_by_key(&new.second, |sample| sample.second) {
             Ok(at) => {
                 let sample = &mut series.samples[at];
-                (sample.count, sample.max_us) = (sample.count.saturating_add(new.count), sample.max_us.max(new.max_us));
+                sample.count = sample.count.saturating_add(new.count);
+                sample.max_us = sample.max_us.max(new.max_us);
             }
             Err(at) => {
                 series.samples.insert(at, new);
@@ -256,7 +259,7 @@ impl Signals {
         }
     }
 
-    /// A quiet run of any length needs the same memory.
+    /// Drops old samples that are not near a disturbance, so that a quiet run of any length needs the same memory.
     fn evict_before(&mut self, before: i64) {
         self.evicted_before = Some(before);
         let disturbed = &self.disturbed;
@@ -273,7 +276,7 @@ impl Signals {
         }
     }
 
-    /// Whether a second without a sample had no observation.
+    /// Whether all samples of a second were kept. Only then does a missing sample mean that nothing was observed.
     fn is_complete(&self, second: i64) -> bool {
         let is_kept = self.evicted_before.is_none_or(|before| second >= before) || is_within(&self.disturbed, second);
         is_kept && self.full_since.is_none_or(|since| second < since)
@@ -284,20 +287,22 @@ impl Signals {
     }
 
     /// A client's series, each from its best reporter.
-    fn of(&self, client: &str) -> Vec<(&Key, &Series)> {
+    fn best_series(&self, client: &str) -> Vec<(&Key, &Series)> {
         let Some(observed) = self.clients.get(client) else { return Vec::new() };
         let is_best = |key: &Key| {
             matches!(key.what, What::Logged(_))
-                || !observed.keys().any(|other| other.reporter > key.reporter && other.what.is_like(&key.what))
+                || !observed.keys().any(|rival| rival.reporter > key.reporter && rival.what.is_like(&key.what))
         };
         observed.iter().filter(|(key, _)| is_best(key)).collect()
     }
 
     pub(super) fn is_throttled(&self, client: &str, during_us: &Range<i64>) -> bool {
-        self.of(client).iter().any(|(key, all)| matches!(key.what, What::Throttled(_)) && !all.within(&seconds_of(during_us)).is_empty())
+        self.best_series(client)
+            .iter()
+            .any(|(key, series)| matches!(key.what, What::Throttled(_)) && !series.within(&seconds_of(during_us)).is_empty())
     }
 
-    /// Of the error responses and failed connections of all clients, whether or not records failed.
+    /// Describes the most frequent error response or connection failure of any client, whether or not records failed.
     pub(super) fn most_frequent_error(&self, during_us: &Range<i64>) -> Option<String> {
         let describe = |client: &str, key: &Key, series: &Series| {
             let count = series.within(&seconds_of(during_us)).iter().map(|sample| sample.count as usize).reduce(usize::saturating_add)?;
@@ -309,8 +314,8 @@ impl Signals {
                 _ => None,
             }
         };
-        let of_client = |client| self.of(client).into_iter().filter_map(move |(key, series)| describe(client, key, series));
-        self.clients().flat_map(of_client).max().map(|(_, text)| text)
+        let client_errors = |client| self.best_series(client).into_iter().filter_map(move |(key, series)| describe(client, key, series));
+        self.clients().flat_map(client_errors).max().map(|(_, text)| text)
     }
 
     /// The kinds of errors that a client logged during the load, and of warnings that the warm-up did not have; the most frequent first.
@@ -330,20 +335,24 @@ impl Signals {
                 is_error,
             })
         };
-        let mut all = Vec::from_iter(self.of(client).into_iter().filter_map(lines));
+        let mut kinds = Vec::from_iter(self.best_series(client).into_iter().filter_map(lines));
         // Lines of different kinds can have one message.
-        all.order_by_key(|lines| (lines.message.clone(), lines.start_ms));
-        all.dedup_by(|next, first| {
+        kinds.order_by_key(|lines| (lines.message.clone(), lines.start_ms));
+        kinds.dedup_by(|next, first| {
             let is_same = (&next.message, next.is_error) == (&first.message, first.is_error);
-            is_same.then(|| (first.count, first.end_ms) = (first.count + next.count, first.end_ms.max(next.end_ms))).is_some()
+            if is_same {
+                first.count += next.count;
+                first.end_ms = first.end_ms.max(next.end_ms);
+            }
+            is_same
         });
-        all.order_by_key(|lines| (std::cmp::Reverse(lines.count), lines.start_ms));
-        all
+        kinds.order_by_key(|lines| (std::cmp::Reverse(lines.count), lines.start_ms));
+        kinds
     }
 
     /// Whether a client asked for a producer ID, or got an error that only an idempotent producer can get.
     pub(super) fn shows_producer_id(&self, client: &str) -> bool {
-        self.of(client).iter().any(|(key, _)| match key.what {
+        self.best_series(client).iter().any(|(key, _)| match key.what {
             What::Responses(api) => api == Some(ApiKey::InitProducerId as i16),
             What::Error(code, _) => {
                 ["SEQUENCE_NUMBER", "PRODUCER_ID", "PRODUCER_EPOCH"].iter().any(|end| ErrorCode(code).name().ends_with(end))
@@ -355,13 +364,13 @@ impl Signals {
     /// The median CPU usage of a node, or of each one, in cores.
     pub(super) fn cores_used(&self, node: Option<BrokerId>, during_us: &Range<i64>) -> Vec<(BrokerId, f64)> {
         let seconds = seconds_of(during_us);
-        let of_node = self.nodes.iter().filter(|(key, _)| key.what == What::Cpu && node.is_none_or(|node| key.node == Some(node)));
+        let cpu_series = self.nodes.iter().filter(|(key, _)| key.what == What::Cpu && node.is_none_or(|node| key.node == Some(node)));
         let median = |(key, series): (&Key, &Series)| {
             let mut values = Vec::from_iter(series.within(&seconds).iter().map(|sample| sample.max_us));
             values.sort_unstable();
             Some((key.node?, *values.get(values.len() / 2)? as f64 / SECOND_US as f64))
         };
-        of_node.filter_map(median).collect()
+        cpu_series.filter_map(median).collect()
     }
 }
 

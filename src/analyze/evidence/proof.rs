@@ -1,4 +1,4 @@
-//! The only way to a cause: each moment of a client's stall gets the strongest observation that covers it, or else `unknown`.
+//! Chooses the reasons for a stall: each moment gets the strongest candidate that covers it, or else `unknown`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, Range};
@@ -16,7 +16,8 @@ pub(in crate::analyze) const UNOBSERVED: Reason = reason(Cause::Unknown, Layer::
 /// In a shorter time, a client that asks for nothing may only be waiting for its next record, retry or commit.
 pub(in crate::analyze) const IDLE_MIN_US: i64 = 2_500_000;
 
-/// The kinds of evidence, the strongest first. Mechanisms come before wait states.
+/// The kinds of evidence, the strongest first. A mechanism says why the client stalled, so it comes before a wait state, which only says
+/// what the client was doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::analyze) enum Rank {
     /// The application never had a process again.
@@ -45,7 +46,7 @@ pub(in crate::analyze) enum Rank {
     Unobserved,
 }
 
-/// What the recorded events show of one client in a part of its stall.
+/// A reason that the recorded events support for a part of one client's stall. Candidates can overlap.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::analyze) struct CandidateReason {
     rank: Rank,
@@ -53,18 +54,20 @@ pub(in crate::analyze) struct CandidateReason {
 }
 
 impl CandidateReason {
-    /// One that goes back to its own node and start. `None` if it lies outside the stall.
+    /// A candidate whose origin is the reason's node and the start of the period. `None` if the period lies outside the stall.
     pub(in crate::analyze) fn during(rank: Rank, period: &Range<i64>, reason: Reason, stall: &Range<i64>) -> Option<Self> {
         let origin = Origin::at(reason.node, period.start.max(stall.start));
-        Self::of(rank, OutageSegment { reason, origin, from_us: period.start, until_us: period.end }, stall)
+        Self::from_segment(rank, OutageSegment { reason, origin, from_us: period.start, until_us: period.end }, stall)
     }
 
-    pub(in crate::analyze) fn of(rank: Rank, segment: OutageSegment, stall: &Range<i64>) -> Option<Self> {
+    pub(in crate::analyze) fn from_segment(rank: Rank, segment: OutageSegment, stall: &Range<i64>) -> Option<Self> {
         Some(Self { rank, segment: segment.clipped(stall.start, stall.end)? })
     }
 }
 
-/// A part of a stall, with the reason of an observation that covers all of it. Only a proof can be worded as a cause.
+/// A part of a stall, with the reason of the strongest candidate that covers it.
+///
+/// The type guarantees one reason for each moment. It does not check the events: the code that creates a candidate must do that.
 #[derive(Clone, Copy, Debug)]
 pub struct Proof(OutageSegment);
 
@@ -77,39 +80,54 @@ impl Deref for Proof {
 }
 
 impl Proof {
-    /// Consecutive parts that cover the stall.
-    pub(in crate::analyze) fn of(stall: &Range<i64>, mut observations: Vec<CandidateReason>) -> Vec<Self> {
-        observations.order_by_key(|one| one.rank);
-        let edges = observations.iter().flat_map(|one| [one.segment.from_us, one.segment.until_us]).filter(|at_us| stall.contains(at_us));
-        let cuts: BTreeSet<i64> = edges.chain([stall.start, stall.end]).collect_tree();
-        let mut all: Vec<OutageSegment> = Vec::new();
+    /// Divides the stall into consecutive parts. Among candidates of equal rank, the first in the list wins.
+    pub(in crate::analyze) fn from_candidates(stall: &Range<i64>, mut candidates: Vec<CandidateReason>) -> Vec<Self> {
+        candidates.order_by_key(|candidate| candidate.rank);
+        // The strongest candidate can change only where a candidate begins or ends.
+        let edges = candidates.iter().flat_map(|candidate| [candidate.segment.from_us, candidate.segment.until_us]);
+        let cuts: BTreeSet<i64> = edges.filter(|at_us| stall.contains(at_us)).chain([stall.start, stall.end]).collect_tree();
+
+        let mut segments: Vec<OutageSegment> = Vec::new();
         for (&from_us, &until_us) in cuts.iter().zip(cuts.iter().skip(1)) {
             // A client that had already stopped asking does not wait for metadata.
-            let has_stopped = all.last().is_some_and(|last| last.reason.why == Why::Idle && last.for_us() >= IDLE_MIN_US);
-            let mut covering = observations.iter().filter(|one| (one.segment.from_us..one.segment.until_us).contains(&from_us));
-            let best = covering.find(|one| !(has_stopped && one.segment.reason.why == Why::NotRefreshed));
-            let (reason, origin) = best.map_or((UNOBSERVED, Origin::at(None, from_us)), |one| (one.segment.reason, one.segment.origin));
-            // Without a cause, a segment has no origin of its own.
-            let origin = match all.last() {
+            let has_stopped = segments.last().is_some_and(|last| last.reason.why == Why::Idle && last.for_us() >= IDLE_MIN_US);
+            let best = candidates.iter().find(|candidate| {
+                let segment = &candidate.segment;
+                let covers = (segment.from_us..segment.until_us).contains(&from_us);
+                covers && !(has_stopped && segment.reason.why == Why::NotRefreshed)
+            });
+            let (reason, origin) = match best {
+                Some(best) => (best.segment.reason, best.segment.origin),
+                None => (UNOBSERVED, Origin::at(None, from_us)),
+            };
+            // The origin decides which incident gets the segment. A wait state without a cause keeps the previous origin.
+            let origin = match segments.last() {
                 _ if reason.why == Why::Idle => Origin::at(None, from_us),
-                Some(last) if reason.cause == Cause::Unknown && best.is_some_and(|one| one.rank != Rank::Unobserved) => last.origin,
+                Some(last) if reason.cause == Cause::Unknown && best.is_some_and(|best| best.rank != Rank::Unobserved) => last.origin,
                 _ => origin,
             };
-            OutageSegment { reason, origin, from_us, until_us }.append_to(&mut all);
+            OutageSegment { reason, origin, from_us, until_us }.append_to(&mut segments);
         }
-        all.iter_mut().filter(|one| one.reason.why == Why::Idle && one.for_us() < IDLE_MIN_US).for_each(|one| one.reason = UNOBSERVED);
-        all.into_iter().map(Self).collect()
+
+        for segment in &mut segments {
+            if segment.reason.why == Why::Idle && segment.for_us() < IDLE_MIN_US {
+                segment.reason = UNOBSERVED;
+            }
+        }
+        segments.into_iter().map(Self).collect()
     }
 
-    /// For a stall that one observation covers.
-    pub(in crate::analyze) fn of_whole(stall: &Range<i64>, reason: Reason) -> Option<Self> {
-        Self::of(stall, Vec::from_iter(CandidateReason::during(Rank::Blocked, stall, reason, stall))).pop()
+    /// Gives the whole stall one reason. `None` if the stall is empty.
+    pub(in crate::analyze) fn from_reason(stall: &Range<i64>, reason: Reason) -> Option<Self> {
+        Self::from_candidates(stall, Vec::from_iter(CandidateReason::during(Rank::Blocked, stall, reason, stall))).pop()
     }
 
     /// The longest part of the cause that has the most time.
-    pub(in crate::analyze) fn main(parts: &[Self]) -> Option<Self> {
+    pub(in crate::analyze) fn dominant(parts: &[Self]) -> Option<Self> {
         let mut sums_us: BTreeMap<Cause, i64> = BTreeMap::new();
-        parts.iter().for_each(|part| *sums_us.entry(part.reason.cause).or_default() += part.for_us());
+        for part in parts {
+            *sums_us.entry(part.reason.cause).or_default() += part.for_us();
+        }
         parts.iter().max_by_key(|part| (sums_us[&part.reason.cause], part.for_us())).copied()
     }
 

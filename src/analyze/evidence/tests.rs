@@ -256,7 +256,7 @@ fn a_slow_warm_up_does_not_hide_a_much_longer_delay_of_records() {
             let key = super::Key { what: super::What::Delivered, node: None, reporter: super::Reporter::OtherEvents, is_injected: false };
             signals.add(Some("reader"), key, super::Sample { second, count: 10, max_us }, "");
         }
-        let changes = signals.compare(20_000_000..30_000_000, &(0..40_000_000), &[]).of_client("reader");
+        let changes = signals.compare(20_000_000..30_000_000, &(0..40_000_000), &[]).client_changes("reader");
         assert_eq!(Vec::from_iter(changes.iter().map(|change| change.kind)), expected);
     }
 }

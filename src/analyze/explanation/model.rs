@@ -51,16 +51,16 @@ pub struct LogLines {
     pub count: u64,
     pub start_ms: i64,
     pub end_ms: i64,
-    /// That of the first of them.
+    /// The message of the first of these lines.
     pub message: String,
-    /// Otherwise its level is that of a warning.
+    /// Whether the lines are errors rather than warnings.
     pub is_error: bool,
 }
 
 /// What a client was doing in a part of its stall.
 #[derive(Clone, Debug, Serialize)]
 pub struct WaitState {
-    /// Of an application with several instances.
+    /// The instance, if the application has several.
     pub instance: Option<u32>,
     pub state: State,
     pub start_ms: i64,
@@ -68,7 +68,7 @@ pub struct WaitState {
     pub description: String,
 }
 
-/// If several apply to a second, it has the last.
+/// What a client was doing. If several states apply to a second, the one that is declared last wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum State {
@@ -141,7 +141,7 @@ impl ChangeKind {
 }
 
 impl Change {
-    pub(in crate::analyze) fn of_cluster(kind: ChangeKind, nodes: &[BrokerId], during_ms: Range<i64>, description: String) -> Self {
+    pub(in crate::analyze) fn in_cluster(kind: ChangeKind, nodes: &[BrokerId], during_ms: Range<i64>, description: String) -> Self {
         let nodes = nodes.iter().map(|node| node.0).collect();
         Self { kind, code: None, client: None, nodes, start_ms: during_ms.start, end_ms: during_ms.end, description }
     }

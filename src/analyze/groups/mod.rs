@@ -249,13 +249,13 @@ impl GroupBuilder<'_> {
         let during = until_us - pause.for_us..until_us;
         let parts = explainer.explain(pause, &during, self.onset(&during));
         // An application's reads have outages of their own, which get its errors.
-        let mut observations = if self.is_app { Vec::new() } else { self.evidence.observations(&during) };
+        let mut observations = if self.is_app { Vec::new() } else { self.evidence.candidates(&during) };
         observations.extend(parts.iter().filter(|(_, (cause, _))| *cause != Cause::Unknown).filter_map(|(part, (cause, _))| {
             let rank = if matches!(cause, Cause::FetchStalled | Cause::CoordinatorUnavailable) { Rank::Waiting } else { Rank::Blocked };
             CandidateReason::during(rank, part, reason(*cause, Layer::Delivery, None, Why::OfGroup), &during)
         }));
-        let proofs = Proof::of(&during, observations);
-        let proof = Proof::main(&proofs)?;
+        let proofs = Proof::from_candidates(&during, observations);
+        let proof = Proof::dominant(&proofs)?;
         let cause = proof.reason.cause;
         let first_us = proofs.iter().find(|one| one.reason.cause == cause)?.from_us;
         let &(_, (_, origin)) = parts.iter().find(|(part, _)| part.contains(&first_us))?;

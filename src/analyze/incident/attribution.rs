@@ -68,13 +68,13 @@ pub struct Attribution {
 }
 
 impl Attribution {
-    pub fn of(analysis: &Analysis) -> Self {
-        let Analysis { intervals: all, steps, .. } = analysis;
-        let basis: Vec<GroupBasis> = all.groups.iter().map(|(_, name)| analysis.basis(name)).collect();
-        let outages = all.outages(&basis, analysis.end_us());
+    pub fn new(analysis: &Analysis) -> Self {
+        let Analysis { intervals, steps, .. } = analysis;
+        let basis: Vec<GroupBasis> = intervals.groups.iter().map(|(_, name)| analysis.basis(name)).collect();
+        let outages = intervals.outages(&basis, analysis.end_us());
         let explainer = &OutageExplainer::new(analysis, &outages);
         let windows = crate::analyze::window::step_windows(steps);
-        let episodes = episodes::of(steps, &windows);
+        let episodes = episodes::from_steps(steps, &windows);
         let settled_us = |episode: &Episode| match episode.end_us {
             Some(end_us) => end_us + SETTLES_US,
             None if episode.is_degradation() => i64::MAX,
@@ -82,7 +82,7 @@ impl Attribution {
         };
         let unsettled_until_us = episodes.iter().map(settled_us).collect();
         let recovered_us = episodes.iter().map(|episode| episode.end_us).collect();
-        let mut this = Self {
+        let mut attribution = Self {
             windows,
             basis,
             outages: Vec::new(),
@@ -94,8 +94,8 @@ impl Attribution {
             recovered_us,
         };
         for outage in &outages {
-            let interval = &all.intervals[*outage];
-            let mut shares = this.divide(*outage, all, explainer);
+            let interval = &intervals.intervals[*outage];
+            let mut shares = attribution.divide(*outage, intervals, explainer);
             // An application's outage begins with its last success, and so with its ordinary wait for the next record or commit.
             if let [first, second, ..] = &mut shares[..]
                 && explainer.is_application(interval)
@@ -104,42 +104,29 @@ impl Attribution {
             {
                 first.episode = second.episode;
             }
-            if app_of_reader(all.groups.name(interval.pair.group)).is_some() {
-                this.move_to_fault_after_last_commit(&mut shares);
+            if app_of_reader(intervals.groups.name(interval.pair.group)).is_some() {
+                attribution.move_to_fault_after_last_commit(&mut shares);
             }
-            let shares = merge_short_shares(shares, this.basis[interval.pair.group].threshold_us);
+            let shares = merge_short_shares(shares, attribution.basis[interval.pair.group].threshold_us);
             // The time to a producer's first acknowledgement in the warm-up has metrics of its own.
             let is_start_up = interval.last_ok_us.is_none() && interval.first_ok_us.is_some() && interval.first_due_us < 0;
             if !is_start_up || shares.iter().any(|share| share.episode.is_some()) {
-                this.record(interval, &shares);
+                attribution.record(interval, &shares);
             }
         }
-        Self { outages, ..this }
+        Self { outages, ..attribution }
     }
 
-    fn divide(&self, interval: usize, all: &OutageIntervals, explainer: &OutageExplainer<'_>) -> Vec<OutageShare> {
-        let outage = &all.intervals[interval];
-        let group = all.groups.name(outage.pair.group);
+    fn divide(&self, interval: usize, intervals: &OutageIntervals, explainer: &OutageExplainer<'_>) -> Vec<OutageShare> {
+        let outage = &intervals.intervals[interval];
+        let group = intervals.groups.name(outage.pair.group);
         let mut shares: Vec<OutageShare> = Vec::new();
         for segment in explainer.explain(outage) {
-            let OutageSegment { from_us, until_us, origin, .. } = *segment;
-            let episode = self.fault_behind(&segment, group).or_else(|| self.step_on_app(&segment, group, &shares)).or_else(|| {
-                let is_own = segment.reason.is_blank()
-                    || matches!(
-                        segment.reason.why,
-                        Why::Loop(_) | Why::Repeats(..) | Why::InTransaction | Why::FormerCoordinator | Why::OldAddress
-                    );
-                let continues = is_own || segment.reason.cause == Cause::Rebalance;
-                let previous = shares.last().and_then(|share| share.episode).filter(|at| continues || self.can_cause(*at, origin));
-                // A slow link explains its own delay, but not the effects of a later change to the application's topic.
-                let on_topic = self
-                    .latest(&segment, |first| first.subject.topic().is_some() && explainer.targets(&first.subject, outage) == Some(true));
-                let previous = previous
-                    .map(|at| on_topic.filter(|_| self.episodes[at].first.subject.linked_clients().is_some()).unwrap_or(at).max(at));
-                let on_app =
-                    self.latest(&segment, |first| is_own && first.subject.members().is_some_and(|(name, _)| name == owner_of(group)));
-                previous.or_else(|| self.unsettled_among(origin, &|subject| explainer.targets(subject, outage) != Some(false)).max(on_app))
-            });
+            let OutageSegment { from_us, until_us, .. } = *segment;
+            let episode = self
+                .fault_behind(&segment, group)
+                .or_else(|| self.step_on_app(&segment, group, &shares))
+                .or_else(|| self.earlier_episode(&segment, &shares, outage, group, explainer));
             shares.push(OutageShare { interval, episode, from_us, until_us });
             if segment.reason.cause == Cause::Unknown {
                 // Without evidence, each further fault takes over from its start.
@@ -152,6 +139,43 @@ impl Attribution {
             }
         }
         joined(shares)
+    }
+
+    /// The episode for a segment that no fault or step explains directly: that of the previous share if it can still be the cause, or else
+    /// the latest one whose effects can still last. `earlier` are the outage's shares before the segment.
+    fn earlier_episode(
+        &self,
+        segment: &OutageSegment,
+        earlier: &[OutageShare],
+        outage: &OutageInterval,
+        group: &str,
+        explainer: &OutageExplainer<'_>,
+    ) -> Option<usize> {
+        let origin = segment.origin;
+        let is_client_behaviour = segment.reason.is_blank()
+            || matches!(
+                segment.reason.why,
+                Why::Loop(_) | Why::Repeats(..) | Why::InTransaction | Why::FormerCoordinator | Why::OldAddress
+            );
+        let continues = is_client_behaviour || segment.reason.cause == Cause::Rebalance;
+
+        if let Some(previous) = earlier.last().and_then(|share| share.episode)
+            && (continues || self.can_cause(previous, origin))
+        {
+            // A slow link explains its own delay, but not the effects of a later change to the application's topic.
+            let is_on_topic =
+                |first: &StepRecord| first.subject.topic().is_some() && explainer.targets(&first.subject, outage) == Some(true);
+            if self.episodes[previous].first.subject.linked_clients().is_some()
+                && let Some(on_topic) = self.latest(segment, is_on_topic)
+            {
+                return Some(on_topic.max(previous));
+            }
+            return Some(previous);
+        }
+
+        let on_app =
+            self.latest(segment, |first| is_client_behaviour && first.subject.members().is_some_and(|(name, _)| name == owner_of(group)));
+        self.unsettled_among(origin, &|subject| explainer.targets(subject, outage) != Some(false)).max(on_app)
     }
 
     /// A reader's outage counts from its last commit, so it can begin just before its fault, while an earlier episode is still settling.
@@ -189,7 +213,12 @@ impl Attribution {
             is_active && episode.nodes.contains(&node) && episode.is_fault() && reaches()
         });
         let earlier = faults.clone().rfind(|(_, episode)| episode.start_us() <= segment.from_us + IN_FLIGHT_US);
-        earlier.or_else(|| faults.next().filter(|_| cause != Cause::Unknown)).map(|(at, _)| at)
+        match earlier {
+            Some((at, _)) => Some(at),
+            // `divide` splits a segment without evidence at each later fault.
+            None if cause == Cause::Unknown => None,
+            None => faults.next().map(|(at, _)| at),
+        }
     }
 
     /// The latest step that acted on the application itself, if the segment is of the kind that such a step causes. `earlier` are the
@@ -257,7 +286,7 @@ impl Attribution {
         let mut step_outages: Vec<StepOutage> = Vec::new();
         for share in shares {
             let windows = share.episode.map_or(&[][..], |at| &self.episodes[at].windows);
-            let own = StepOutage {
+            let first_step = StepOutage {
                 window: windows.first().copied(),
                 interval: share.interval,
                 outage_us,
@@ -265,8 +294,8 @@ impl Attribution {
                 began_before: share.from_us > interval.first_due_us,
             };
             let later = windows.iter().skip(1).filter(|at| self.windows[**at].overlaps(share.from_us, share.until_us));
-            step_outages.push(own);
-            step_outages.extend(later.map(|at| StepOutage { window: Some(*at), share: None, began_before: true, ..own }));
+            step_outages.push(first_step);
+            step_outages.extend(later.map(|at| StepOutage { window: Some(*at), share: None, began_before: true, ..first_step }));
             if let Some(episode) = share.episode {
                 self.unsettled_until_us[episode] = self.unsettled_until_us[episode].max(share.until_us + BACKLOG_US);
                 if let Some(recovered_us) = &mut self.recovered_us[episode] {
@@ -284,12 +313,12 @@ impl Attribution {
     }
 
     /// The outages of `client` that began in the incident with these shares. `None` if that incident has the whole of each outage.
-    pub(super) fn whole_outages(&self, all: &OutageIntervals, shares: &[OutageShare], client: &str) -> Option<WholeOutages> {
+    pub(super) fn whole_outages(&self, intervals: &OutageIntervals, shares: &[OutageShare], client: &str) -> Option<WholeOutages> {
         let mut whole = WholeOutages::default();
         let mut is_any_split = false;
         for share in shares {
-            let interval = &all.intervals[share.interval];
-            if owner_of(all.groups.name(interval.pair.group)) != client {
+            let interval = &intervals.intervals[share.interval];
+            if owner_of(intervals.groups.name(interval.pair.group)) != client {
                 continue;
             }
             let parts = &self.shares[self.shares_by_outage[&share.interval].clone()];
@@ -314,7 +343,13 @@ fn beginning(shares: &[OutageShare]) -> Option<&OutageShare> {
 
 /// Joins consecutive shares of one episode.
 fn joined(mut shares: Vec<OutageShare>) -> Vec<OutageShare> {
-    shares.dedup_by(|next, share| (next.episode == share.episode).then(|| share.until_us = next.until_us).is_some());
+    shares.dedup_by(|next, share| {
+        let is_same_episode = next.episode == share.episode;
+        if is_same_episode {
+            share.until_us = next.until_us;
+        }
+        is_same_episode
+    });
     shares
 }
 

@@ -16,9 +16,10 @@ use crate::record::apps::owner_of;
 /// The limit on the clients of one incident that did not stall, and on problems outside incidents.
 const OTHERS_MAX: usize = 20;
 
-/// A problem belongs to an incident if they have this much time in common. A mere second can be the end of an earlier one.
+/// A problem belongs to an incident if they have this much time in common. A shorter overlap can be the end of an earlier problem.
 const OVERLAP_MIN_US: i64 = 2_000_000;
 
+/// A change that ended longer than this before an outage does not explain it.
 const NEAR_MS: i64 = 4_000;
 
 pub(super) struct Changes<'a> {
@@ -51,8 +52,12 @@ impl<'a> Changes<'a> {
         for group in analysis.consumer_groups().iter().filter(|group| !group.is_app) {
             stalls.entry(&group.name).or_default().extend(group.history.pauses.iter().map(|(_, pause)| pause.during.clone()));
         }
-        analysis.signals.hangs.iter().for_each(|(app, during, _)| stalls.entry(app).or_default().push(during.clone()));
-        stalls.values_mut().for_each(|own| *own = joined(std::mem::take(own), 0));
+        for (app, during, _) in &analysis.signals.hangs {
+            stalls.entry(app).or_default().push(during.clone());
+        }
+        for periods in stalls.values_mut() {
+            *periods = joined(std::mem::take(periods), 0);
+        }
         let faults = attribution.episodes.iter().map(|episode| episode.start_us()..episode.end_us.unwrap_or(end_us));
         let unhealthy = joined(stalls.values().flatten().cloned().chain(faults).collect(), 0);
         Self { analysis, load_us: analysis.run().map_or(0, |run| -run.phases_us[0])..end_us, stalls, unhealthy }
@@ -65,23 +70,26 @@ impl<'a> Changes<'a> {
     /// The changes of the cluster and of these clients.
     fn ranked(&self, during_us: &Range<i64>, clients: &[&str]) -> Vec<Change> {
         let comparison = self.compare(during_us);
-        let of_clients = clients.iter().flat_map(|client| comparison.of_client(client));
-        comparison.ranked(
-            of_clients.chain(comparison.of_nodes()).chain(self.analysis.layers.changes(&comparison.around_us, self.load_us.end)).collect(),
-        )
+        let mut changes = Vec::new();
+        for client in clients {
+            changes.extend(comparison.client_changes(client));
+        }
+        changes.extend(comparison.node_changes());
+        changes.extend(self.analysis.layers.changes(&comparison.around_us, self.load_us.end));
+        comparison.ranked(changes)
     }
 
     /// `until_us` is the start of the next incident.
     pub(super) fn add_to(&self, incident: &mut Incident, until_us: i64) {
         let mut clients = Vec::new();
-        for (name, own) in &mut incident.by_client {
-            own.changes = near(&own.breakdown, self.ranked(&own.stall_us, &[name]));
-            clients.push(ClientImpact::of(name, own));
+        for (name, client_incident) in &mut incident.by_client {
+            client_incident.changes = near(&client_incident.breakdown, self.ranked(&client_incident.stall_us, &[name]));
+            clients.push(ClientImpact::from_incident(name, client_incident));
         }
         for impact in incident.consumer_groups.iter().filter(|impact| !impact.is_of_app && !impact.during.is_empty()) {
             let changes = near(&impact.breakdown, self.ranked(&impact.during, &[&impact.name]));
             let wait_states = self.analysis.wait_states(&impact.name, &impact.breakdown);
-            clients.push(ClientImpact::of(&impact.name, &Incident { changes, wait_states, ..incident.seen_by(impact) }));
+            clients.push(ClientImpact::from_incident(&impact.name, &Incident { changes, wait_states, ..incident.seen_by(impact) }));
         }
         clients.order_by_key(|client| std::cmp::Reverse(client.longest_outage_ms));
 
@@ -117,11 +125,18 @@ impl<'a> Changes<'a> {
         let overlap_us = |problem: &Range<i64>| problem.end.min(during_us.end) - problem.start.max(during_us.start);
         let has_lasted = self.problems_without_stall(name).iter().any(|problem| overlap_us(problem) >= OVERLAP_MIN_US);
         let has_own_stall = self.stalls.get(name).into_iter().flatten().any(|stall| overlap_us(stall) > 0);
-        let changes = (has_lasted || (is_stall && !has_own_stall)).then(|| self.ranked(during_us, &[name]))?;
+        if !has_lasted && (!is_stall || has_own_stall) {
+            return None;
+        }
+        let changes = self.ranked(during_us, &[name]);
         let kinds = Vec::from_iter(changes.iter().filter(|change| change.client.is_some()).map(|change| change.kind));
         let has_problem = kinds.iter().any(|kind| kind.is_problem()) && (has_lasted || kinds.contains(&ChangeKind::Exited));
-        (has_problem || (is_stall && kinds.contains(&ChangeKind::Late))).then_some(())?;
-        let reason = Proof::main(&Proof::of(during_us, self.analysis.signals.evidence(name).observations(during_us)))?.reason;
+        let had_late_records = is_stall && kinds.contains(&ChangeKind::Late);
+        if !has_problem && !had_late_records {
+            return None;
+        }
+        let reason =
+            Proof::dominant(&Proof::from_candidates(during_us, self.analysis.signals.evidence(name).candidates(during_us)))?.reason;
         Some(ClientImpact {
             name: name.to_owned(),
             cause: reason.cause,
@@ -136,25 +151,25 @@ impl<'a> Changes<'a> {
 
     /// The lasting problems that no incident lists, in order of time.
     pub(super) fn outside(&self, incidents: &[Incident]) -> Vec<Change> {
-        let mut all = Vec::new();
+        let mut unlisted = Vec::new();
         for name in self.analysis.signals.clients() {
-            let own = incidents.iter().flat_map(|incident| &incident.clients).filter(|client| client.name == name);
+            let impacts = incidents.iter().flat_map(|incident| &incident.clients).filter(|client| client.name == name);
             let listed =
-                Vec::from_iter(own.flat_map(|client| &client.changes).map(|change| change.start_ms * 1_000..change.end_ms * 1_000));
+                Vec::from_iter(impacts.flat_map(|client| &client.changes).map(|change| change.start_ms * 1_000..change.end_ms * 1_000));
             for problem in self.problems_without_stall(name).into_iter().take(OTHERS_MAX) {
                 let problem = problem.start..problem.end.min(self.load_us.end);
                 if problem.end > problem.start.max(0)
-                    && !listed.iter().any(|other| other.start <= problem.end && problem.start <= other.end)
+                    && !listed.iter().any(|period| period.start <= problem.end && problem.start <= period.end)
                 {
                     let changes = self.ranked(&problem, &[name]);
-                    let is_own_problem =
+                    let is_client_problem =
                         |change: &Change| change.client.is_some() && (change.kind.is_problem() || change.kind == ChangeKind::Logged);
-                    all.extend(changes.into_iter().filter(is_own_problem).take(2));
+                    unlisted.extend(changes.into_iter().filter(is_client_problem).take(2));
                 }
             }
         }
-        all.order_by_key(|change| change.start_ms);
-        all.truncate(OTHERS_MAX);
-        all
+        unlisted.order_by_key(|change| change.start_ms);
+        unlisted.truncate(OTHERS_MAX);
+        unlisted
     }
 }

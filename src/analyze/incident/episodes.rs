@@ -64,7 +64,10 @@ impl Episode {
 
     /// Whether a step is a further part of the same fault or change.
     fn continues_with(&self, step: &StepRecord, steps: &StepLedger) -> bool {
-        let parent = step.parent.filter(|_| step.parent == self.first.parent).and_then(|parent| steps.get(parent));
+        let parent = match step.parent {
+            Some(parent) if step.parent == self.first.parent => steps.get(parent),
+            _ => None,
+        };
         let is_simultaneous = |fault: &StepRecord| fault.action == step.action && step.requested_us - fault.requested_us <= SIMULTANEOUS_US;
         parent.is_some_and(|parent| parent.effect != Effect::Group)
             || (!self.is_degradation()
@@ -82,7 +85,7 @@ impl Episode {
 }
 
 /// The episodes of a run, in order. A repair without a fault is an episode of its own.
-pub(super) fn of(steps: &StepLedger, windows: &[StepWindow]) -> Vec<Episode> {
+pub(super) fn from_steps(steps: &StepLedger, windows: &[StepWindow]) -> Vec<Episode> {
     let mut episodes: Vec<Episode> = Vec::new();
     for (at, step) in windows.iter().enumerate().filter_map(|(at, window)| Some((at, steps.get(window.step)?))) {
         let mut has_repaired = false;
@@ -105,7 +108,7 @@ pub(super) fn of(steps: &StepLedger, windows: &[StepWindow]) -> Vec<Episode> {
 
 fn repairs(step: &StepRecord, fault: &StepRecord) -> bool {
     let (Effect::Repair(restored), Effect::Fault(broken)) = (step.effect, fault.effect) else { return false };
-    let covers = |one: &StepRecord, other: &StepRecord| other.nodes.iter().all(|node| one.nodes.contains(node));
+    let covers = |outer: &StepRecord, inner: &StepRecord| inner.nodes.iter().all(|node| outer.nodes.contains(node));
     let fits = match (restored, broken) {
         (NodeEffect::Running, NodeEffect::Exited | NodeEffect::Paused) | (NodeEffect::Connected, NodeEffect::Disconnected) => true,
         (NodeEffect::Unchanged, NodeEffect::Unchanged) => step.action == fault.action,

@@ -22,18 +22,18 @@ const SETTLES_US: i64 = 60 * SECOND_US;
 /// The affected groups, longest pause first. With `episode` as `None`, the impacts that no step explains.
 pub(super) fn impacts(analysis: &Analysis, episode: Option<usize>) -> Vec<GroupImpact> {
     let Attribution { episodes, windows, .. } = analysis.attribution();
-    let is_of = |at: usize, source: Source| {
+    let belongs_to = |at: usize, source: Source| {
         let is_recent = episodes[at].end_us.is_none_or(|end_us| source.at_us <= end_us + SETTLES_US);
         is_recent && episodes[at].windows.iter().any(|window| Some(windows[*window].step) == source.step)
     };
-    let keep = |source| episode.map_or_else(|| !(0..episodes.len()).any(|at| is_of(at, source)), |at| is_of(at, source));
+    let keep = |source| episode.map_or_else(|| !(0..episodes.len()).any(|at| belongs_to(at, source)), |at| belongs_to(at, source));
     let target = episode.and_then(|at| episodes[at].first.subject.members()).map(|(group, _)| group);
-    let of_group = |group: &ConsumerGroup| {
+    let affected = |group: &ConsumerGroup| {
         let impact = impact(analysis, group, &keep);
         (impact.cause != Cause::None || target == Some(&group.name)).then_some(impact)
     };
     let measured = analysis.consumer_groups().iter().filter(|group| !group.history.lacks_fetches);
-    let mut impacts: Vec<GroupImpact> = measured.filter_map(of_group).collect();
+    let mut impacts: Vec<GroupImpact> = measured.filter_map(affected).collect();
     impacts.order_by_key(|impact| -impact.totals.longest_pause_ms);
     impacts
 }
@@ -45,7 +45,7 @@ fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> b
     let pauses = kept(&history.pauses, keep);
     let rebalances = kept(&history.rebalances, keep);
     let longest = pauses.iter().copied().max_by_key(|pause| length_ms(&pause.during));
-    let skip = skips::of(analysis, group, keep).into_iter().max_by_key(|skip| skip.records).map(|skip| skip.cause);
+    let skip = skips::by_cause(analysis, group, keep).into_iter().max_by_key(|skip| skip.records).map(|skip| skip.cause);
     let cause = match longest {
         Some(pause) => pause.proof.reason.cause,
         None if skip == Some(DamageCause::CommittedBeforeProcessing) => Cause::CommittedBeforeProcessing,
@@ -59,17 +59,29 @@ fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> b
     let total_partitions = history.partitions_at(end_us.unwrap_or(i64::MAX)).max(totals.paused_partitions);
     let commits = spec.zip(longest).and_then(|(spec, pause)| costly_commits(history, spec, pause));
     let mut proofs = Vec::from_iter(skip.map(Proven::Damage));
-    // More members would wait for the same commits.
-    proofs.extend(longest.filter(|_| commits.is_none()).map(|pause| Proven::Pause(pause.proof.reason.cause)));
-    proofs.extend(rebalances.iter().any(|one| one.trigger == Trigger::PollTimeout).then_some(Proven::Pause(Cause::MaxPollInterval)));
-    proofs.extend((totals.reprocessed > Some(0)).then_some(Proven::Reprocessed));
+    // If commits took most of the pause, its cause gets no advice: more members would wait for the same commits.
+    if let Some(pause) = longest
+        && commits.is_none()
+    {
+        proofs.push(Proven::Pause(pause.proof.reason.cause));
+    }
+    if rebalances.iter().any(|rebalance| rebalance.trigger == Trigger::PollTimeout) {
+        proofs.push(Proven::Pause(Cause::MaxPollInterval));
+    }
+    if totals.reprocessed > Some(0) {
+        proofs.push(Proven::Reprocessed);
+    }
     let (mut explanation, mut parts) = explanation(analysis, &group.name, longest, &totals);
-    explanation.extend(commits.map(|text| parts.remark(text)));
+    if let Some(text) = commits {
+        explanation += &parts.remark(text);
+    }
     if let Some(pause) = longest.filter(|pause| pause.proof.reason.cause == Cause::CoordinatorUnavailable) {
         let periods = analysis.layers.coordinator_blocks(InternalTopic::Offsets, &group.group_id, &analysis.settings);
         if let Some((_, reason)) = periods.iter().find(|(during, _)| during.contains(&pause.during.start.midpoint(pause.during.end))) {
             let clause = clause(*reason, &group.name);
-            explanation.extend(clause.iter().map(|clause| format!(" During the pause, {clause}.")));
+            if let Some(clause) = &clause {
+                explanation += &format!(" During the pause, {clause}.");
+            }
             parts.cause = parts.cause.zip(clause).map(|(waited, why)| format!("{waited}; {why}"));
             proofs.push(Proven::OffsetsReplicas);
         }
@@ -117,15 +129,17 @@ fn explanation(analysis: &Analysis, group: &str, longest: Option<&PartitionPause
     let mut text = longest.map_or(format!("No partition of `{group}` paused for longer than the threshold."), |pause| {
         let length_ms =
             if pause.proof.reason.is_blank() { length_ms(&pause.during) } else { stated_ms(&pause.breakdown, &[pause.proof.reason.cause]) };
-        let (ending, own) = analysis.signals.evidence(group).sentence(&pause.proof, group, &pause.during);
-        parts = Parts { effect: format!("`{group}` did not process {} for", pause.partition), ..own };
+        let (ending, cause_parts) = analysis.signals.evidence(group).sentence(&pause.proof, group, &pause.during);
+        parts = Parts { effect: format!("`{group}` did not process {} for", pause.partition), ..cause_parts };
         format!("{} {} s{ending}", parts.effect, seconds(length_ms * 1_000))
     });
     if totals.rebalances > 0 {
         text += &format!(" Rebalances: {} (partitions revoked: {}, moved: {}).", totals.rebalances, totals.revoked, totals.moved);
     }
     for (name, count) in [("Skipped", totals.skipped), ("Reprocessed", totals.reprocessed)] {
-        text.extend(count.filter(|count| *count > 0).map(|count| format!(" {name} records: {}.", grouped(count))));
+        if let Some(count @ 1..) = count {
+            text += &format!(" {name} records: {}.", grouped(count));
+        }
     }
     match totals.catch_up_ms {
         None => text += &parts.remark("the group never caught up".to_owned()),

@@ -59,13 +59,16 @@ pub(super) fn incidents(analysis: &Analysis, explainer: &OutageExplainer<'_>, la
     let attribution = analysis.attribution();
     let builder = IncidentBuilder { analysis, attribution, explainer, layers };
     let mut by_episode: BTreeMap<Option<usize>, Vec<OutageShare>> = BTreeMap::new();
-    attribution.shares.iter().for_each(|share| by_episode.entry(share.episode).or_default().push(*share));
+    for share in &attribution.shares {
+        by_episode.entry(share.episode).or_default().push(*share);
+    }
     let mut all: Vec<(Incident, Vec<OutageShare>)> = Vec::new();
     for (at, episode) in attribution.episodes.iter().enumerate() {
         let shares = by_episode.remove(&Some(at)).unwrap_or_default();
         let impacts = groups::impacts(analysis, Some(at));
         if !shares.is_empty() || impacts.iter().any(|impact| !impact.is_of_app) || !matches!(episode.first.effect, Effect::Repair(_)) {
-            let incident = Incident { named_group: episode.first.subject.group().map(str::to_owned), ..builder.of_episode(at, &shares) };
+            let incident =
+                Incident { named_group: episode.first.subject.group().map(str::to_owned), ..builder.episode_incident(at, &shares) };
             all.push((with_groups(incident, impacts), shares));
         }
     }
@@ -77,7 +80,8 @@ pub(super) fn incidents(analysis: &Analysis, explainer: &OutageExplainer<'_>, la
     }
     all.extend(builder.hangs().into_iter().map(|incident| (incident, Vec::new())));
     all.order_by_key(|(incident, _)| incident.start_ms);
-    let (mut incidents, changes) = (numbered(analysis, all), Changes::new(analysis));
+    let mut incidents = numbered(analysis, all);
+    let changes = Changes::new(analysis);
     let starts_us =
         Vec::from_iter(incidents.iter().filter(|incident| !incident.steps.is_empty()).map(|incident| incident.start_ms * 1_000));
     for incident in &mut incidents {
@@ -95,9 +99,9 @@ fn unexplained(mut shares: Vec<OutageShare>) -> Vec<Vec<OutageShare>> {
     let mut groups = Vec::<Vec<OutageShare>>::new();
     let mut until_us = i64::MIN;
     for share in shares {
-        match groups.last_mut().filter(|_| share.from_us <= until_us + BACKLOG_US) {
-            Some(group) => group.push(share),
-            None => groups.push(vec![share]),
+        match groups.last_mut() {
+            Some(group) if share.from_us <= until_us + BACKLOG_US => group.push(share),
+            _ => groups.push(vec![share]),
         }
         until_us = until_us.max(share.until_us);
     }
@@ -109,7 +113,9 @@ fn numbered(analysis: &Analysis, all: Vec<(Incident, Vec<OutageShare>)>) -> Vec<
     let mut outages: BTreeMap<usize, (Vec<u32>, i64)> = BTreeMap::new();
     for (number, share) in (1..).zip(&all).flat_map(|(number, (_, shares))| shares.iter().map(move |share| (number, share))) {
         let (incidents, outage_us) = outages.entry(share.interval).or_default();
-        incidents.extend((incidents.last() != Some(&number)).then_some(number));
+        if incidents.last() != Some(&number) {
+            incidents.push(number);
+        }
         *outage_us += share.for_us();
     }
     let longest = |shared: Vec<(&Vec<u32>, i64)>| {
@@ -117,16 +123,16 @@ fn numbered(analysis: &Analysis, all: Vec<(Incident, Vec<OutageShare>)>) -> Vec<
         Some(Overlap { incidents: incidents.clone(), outage_ms: millis(us) })
     };
     // A client's outage can also have begun in the warm-up, which has no incidents.
-    let of_client = |share: &OutageShare, name: &str| {
+    let shared_outage = |share: &OutageShare, name: &str| {
         let (interval, (incidents, us)) = (&analysis.intervals.intervals[share.interval], &outages[&share.interval]);
         let whole_us = interval.first_ok_us.unwrap_or(analysis.end_us()) - interval.first_due_us;
-        let is_own = owner_of(analysis.intervals.groups.name(interval.pair.group)) == name;
-        (is_own && (incidents.len() > 1 || whole_us > *us)).then_some((incidents, whole_us))
+        let is_same_client = owner_of(analysis.intervals.groups.name(interval.pair.group)) == name;
+        (is_same_client && (incidents.len() > 1 || whole_us > *us)).then_some((incidents, whole_us))
     };
     let marked = |(number, (mut incident, shares)): (u32, (Incident, Vec<OutageShare>))| {
-        for (name, own) in &mut incident.by_client {
-            own.overlap = longest(shares.iter().filter_map(|share| of_client(share, name)).collect());
-            own.whole_outages = analysis.attribution().whole_outages(&analysis.intervals, &shares, name);
+        for (name, client_incident) in &mut incident.by_client {
+            client_incident.overlap = longest(shares.iter().filter_map(|share| shared_outage(share, name)).collect());
+            client_incident.whole_outages = analysis.attribution().whole_outages(&analysis.intervals, &shares, name);
         }
         let shared = shares.iter().map(|share| &outages[&share.interval]).filter(|(incidents, _)| incidents.len() > 1);
         Incident { incident: number, overlap: longest(shared.map(|(incidents, us)| (incidents, *us)).collect()), ..incident }
@@ -160,7 +166,7 @@ fn without_impact(name: String, start_us: i64, end_us: Option<i64>) -> Incident 
 
 impl IncidentBuilder<'_> {
     /// An episode's incident, before any impact is measured.
-    fn of_steps(&self, at: usize) -> Incident {
+    fn unmeasured_incident(&self, at: usize) -> Incident {
         let episode = &self.attribution.episodes[at];
         let name = episode.name(&self.analysis.layers, self.analysis.run());
         let is_detected = Detected::named(&episode.first.action).is_some();
@@ -171,20 +177,22 @@ impl IncidentBuilder<'_> {
         }
     }
 
-    fn of_episode(&self, at: usize, shares: &[OutageShare]) -> Incident {
-        let (episode, mut incident) = (&self.attribution.episodes[at], self.of_steps(at));
+    fn episode_incident(&self, at: usize, shares: &[OutageShare]) -> Incident {
+        let (episode, mut incident) = (&self.attribution.episodes[at], self.unmeasured_incident(at));
         let until_us = episode.windows.iter().map(|at| self.attribution.windows[*at].until_us).max().unwrap_or(i64::MAX);
         self.measure(&mut incident, shares, episode.start_us(), until_us);
-        let layers = self.layers.iter().find(|layers| layers.step == episode.first.step.0).filter(|_| shares.is_empty());
-        match layers.and_then(|layers| layers.held.as_ref()) {
+        // The bottleneck of a step is mentioned only if no outage describes its impact.
+        let finding = if shares.is_empty() { self.layers.iter().find(|finding| finding.step == episode.first.step.0) } else { None };
+        match finding.and_then(|finding| finding.held.as_ref()) {
             // Nothing stalls, but the producers do not use the new partitions.
             Some(bottleneck) if bottleneck.layer == Layer::ClientCache => {
-                (incident.group, incident.partition) = (bottleneck.group.clone(), bottleneck.partition.clone());
+                incident.group.clone_from(&bottleneck.group);
+                incident.partition.clone_from(&bottleneck.partition);
                 incident.explanation = format!("No write stalled, but {}.", bottleneck.in_words);
                 incident.parts.effect.clone_from(&bottleneck.in_words);
                 let reason = Reason { cause: Cause::StaleClientMetadata, layer: bottleneck.layer, node: None, why: Why::NotRefreshed };
                 let during = bottleneck.since_ms * 1_000..(bottleneck.since_ms + bottleneck.for_ms) * 1_000;
-                if let Some(proof) = Proof::of_whole(&during, reason) {
+                if let Some(proof) = Proof::from_reason(&during, reason) {
                     self.conclude(&mut incident, &proof, None, Some(Proven::PeriodicRefresh));
                 }
             }
@@ -203,66 +211,74 @@ impl IncidentBuilder<'_> {
     }
 
     fn with_slowdown(&self, mut incident: Incident, episode: Option<usize>, during: &Range<i64>) -> Incident {
-        let explain = |one: &mut Incident| slowdown::explain(self.analysis, one, episode, during);
-        incident.by_client.values_mut().for_each(explain);
-        explain(&mut incident);
+        for client_incident in incident.by_client.values_mut() {
+            slowdown::explain(self.analysis, client_incident, episode, during);
+        }
+        slowdown::explain(self.analysis, &mut incident, episode, during);
         incident
     }
 
     /// Measures the incident for all clients, and for each application or producer group alone.
     fn measure(&self, incident: &mut Incident, shares: &[OutageShare], from_us: i64, until_us: i64) {
-        let Analysis { intervals: all, apps, settings, .. } = self.analysis;
+        let Analysis { intervals, apps, settings, .. } = self.analysis;
         let mut by_client: BTreeMap<&str, Vec<OutageShare>> = BTreeMap::new();
         for share in shares {
-            by_client.entry(owner_of(all.groups.name(all.intervals[share.interval].pair.group))).or_default().push(*share);
+            by_client.entry(owner_of(intervals.groups.name(intervals.intervals[share.interval].pair.group))).or_default().push(*share);
         }
         let unmeasured = incident.clone();
         for (name, shares) in by_client {
             let is_input = |topic: &TopicName| apps.iter().any(|app| app.inputs.contains(topic));
             let is_feeder = settings.group(name).is_some_and(|group| group.topics.iter().all(is_input));
-            let mut own = Incident { is_of_app: apps.process(name).is_some(), is_feeder, ..unmeasured.clone() };
-            let groups = Vec::from_iter(all.groups.iter().filter(|(_, group)| owner_of(group) == name).map(|(number, _)| number));
-            self.measure_pairs(&mut own, &shares, from_us..until_us, &|pair| groups.contains(&pair.group));
-            incident.by_client.insert(name.to_owned(), own);
+            let mut client_incident = Incident { is_of_app: apps.process(name).is_some(), is_feeder, ..unmeasured.clone() };
+            let groups = Vec::from_iter(intervals.groups.iter().filter(|(_, group)| owner_of(group) == name).map(|(number, _)| number));
+            self.measure_pairs(&mut client_incident, &shares, from_us..until_us, &|pair| groups.contains(&pair.group));
+            incident.by_client.insert(name.to_owned(), client_incident);
         }
         self.measure_pairs(incident, shares, from_us..until_us, &|_| true);
     }
 
     /// The partition that had no leader, where an application's outage on another one waited for it.
     fn blocked_partition(&self, shares: &[OutageShare], longest: &OutageShare, main: &Proof) -> Option<TopicPartition> {
-        let all = &self.analysis.intervals;
-        let owner = |share: &OutageShare| owner_of(all.groups.name(all.intervals[share.interval].pair.group));
+        let intervals = &self.analysis.intervals;
+        let owner = |share: &OutageShare| owner_of(intervals.groups.name(intervals.intervals[share.interval].pair.group));
         let is_blocked =
-            |share: &&OutageShare| owner(share) == owner(longest) && self.explainer.is_blocked(&all.intervals[share.interval], main);
-        self.analysis.apps.process(owner(longest)).filter(|_| main.reason.why == Why::NoLeader && !is_blocked(&longest))?;
-        let pair = all.intervals[shares.iter().find(is_blocked)?.interval].pair;
-        Some(TopicPartition { topic: all.topics.name(pair.topic).into(), partition: PartitionIndex(pair.partition) })
+            |share: &&OutageShare| owner(share) == owner(longest) && self.explainer.is_blocked(&intervals.intervals[share.interval], main);
+        let is_application = self.analysis.apps.process(owner(longest)).is_some();
+        if !is_application || main.reason.why != Why::NoLeader || is_blocked(&longest) {
+            return None;
+        }
+        let pair = intervals.intervals[shares.iter().find(is_blocked)?.interval].pair;
+        Some(TopicPartition { topic: intervals.topics.name(pair.topic).into(), partition: PartitionIndex(pair.partition) })
     }
 
     /// Counts the pairs and explains the longest share.
     fn measure_pairs(&self, incident: &mut Incident, shares: &[OutageShare], during: Range<i64>, counts: &dyn Fn(Pair) -> bool) {
-        let all = &self.analysis.intervals;
-        let pair = |share: &OutageShare| all.intervals[share.interval].pair;
+        let intervals = &self.analysis.intervals;
+        let pair = |share: &OutageShare| intervals.intervals[share.interval].pair;
         let is_open =
-            |share: &&OutageShare| all.intervals[share.interval].first_ok_us.is_none() && share.until_us == self.analysis.end_us();
-        let stalled = all.affected(shares.iter().map(pair), during.end);
-        let unaffected =
-            all.in_use(during.start, during.end, &self.attribution.basis).filter(|pair| counts(*pair) && !stalled.contains(pair)).count();
-        (incident.stalled_pairs, incident.total_pairs) = (stalled.len() as u64, (stalled.len() + unaffected) as u64);
-        incident.never_recovered = all.affected(shares.iter().filter(is_open).map(pair), during.end).len() as u64;
+            |share: &&OutageShare| intervals.intervals[share.interval].first_ok_us.is_none() && share.until_us == self.analysis.end_us();
+        let stalled = intervals.affected(shares.iter().map(pair), during.end);
+        let unaffected = intervals
+            .in_use(during.start, during.end, &self.attribution.basis)
+            .filter(|pair| counts(*pair) && !stalled.contains(pair))
+            .count();
+        incident.stalled_pairs = stalled.len() as u64;
+        incident.total_pairs = (stalled.len() + unaffected) as u64;
+        incident.never_recovered = intervals.affected(shares.iter().filter(is_open).map(pair), during.end).len() as u64;
 
         let Some(longest) = shares.iter().max_by_key(|share| share.for_us()) else { return };
-        let interval = &all.intervals[longest.interval];
-        let group = all.groups.name(pair(longest).group);
-        let own = shares.iter().filter(|share| owner_of(all.groups.name(pair(share).group)) == owner_of(group));
-        let stalls = joined(own.map(|share| share.from_us..share.until_us).collect(), BACKLOG_US);
+        let interval = &intervals.intervals[longest.interval];
+        let group = intervals.groups.name(pair(longest).group);
+        let client_shares = shares.iter().filter(|share| owner_of(intervals.groups.name(pair(share).group)) == owner_of(group));
+        let stalls = joined(client_shares.map(|share| share.from_us..share.until_us).collect(), BACKLOG_US);
         incident.stall_us = stalls.into_iter().find(|stall| stall.contains(&longest.from_us)).unwrap_or_default();
-        let topic = all.topics.name(interval.pair.topic);
+        let topic = intervals.topics.name(interval.pair.topic);
         let partition = if interval.pair.has_partition() { format!("{topic}/{}", interval.pair.partition) } else { topic.to_owned() };
         let whole = self.explainer.explain(interval);
         let segments: Vec<_> = whole.into_iter().filter_map(|segment| segment.clipped(longest.from_us, longest.until_us)).collect();
-        (incident.longest_outage_ms, incident.breakdown) = (millis(longest.for_us()), breakdown(&segments));
-        let Some(main) = &Proof::main(&segments) else { return };
+        incident.longest_outage_ms = millis(longest.for_us());
+        incident.breakdown = breakdown(&segments);
+        let Some(main) = &Proof::dominant(&segments) else { return };
         let name = TopicPartition { topic: topic.into(), partition: PartitionIndex(interval.pair.partition) };
         let during_ms = millis(main.from_us)..millis(main.until_us);
         let subject = match (app_of_reader(group), self.analysis.apps.process(owner_of(group))) {
@@ -275,19 +291,26 @@ impl IncidentBuilder<'_> {
         self.explain(incident, &format!("{subject} {partition} waited"), main, (group, instance));
         if main.reason.is_wait_state() {
             let state = self.analysis.layers.describe_partition(&name, main.from_us.midpoint(main.until_us));
-            state.into_iter().for_each(|state| incident.remark(format!("at that time, {state}")));
+            if let Some(state) = state {
+                incident.remark(format!("at that time, {state}"));
+            }
         }
         if self.analysis.apps.process(owner_of(group)).is_none() {
             let waited = if incident.stalled_pairs > 1 { "waited up to".to_owned() } else { format!("to {partition} waited") };
             incident.parts.effect = format!("writes of `{group}` {waited}");
         }
         let blocked = self.blocked_partition(shares, longest, main);
-        let waited = blocked.as_ref().map(|blocked| format!("it was waiting for {blocked}"));
-        waited.or_else(|| replicas::remark(self.analysis, main, &name)).into_iter().for_each(|text| incident.remark(text));
-        (incident.group, incident.partition) = (Some(group.to_owned()), Some(blocked.as_ref().map_or(partition, ToString::to_string)));
-        // An earlier refresh would only have started that wait sooner.
+        if let Some(blocked) = &blocked {
+            incident.remark(format!("it was waiting for {blocked}"));
+        } else if let Some(text) = replicas::remark(self.analysis, main, &name) {
+            incident.remark(text);
+        }
+        incident.group = Some(group.to_owned());
+        incident.partition = Some(blocked.as_ref().map_or(partition, ToString::to_string));
+        // If the client still waited for the former leader after its refresh, an earlier refresh would only have started that wait
+        // sooner. A shorter refresh interval is then not advised.
         let is_stale = main.reason.why == Why::NotRefreshed;
-        let waits_on = is_stale && segments.iter().any(|one| one.from_us >= main.until_us && one.reason.why == Why::InFlight);
+        let waits_on = is_stale && segments.iter().any(|segment| segment.from_us >= main.until_us && segment.reason.why == Why::InFlight);
         if waits_on {
             incident.remark("after the refresh, it still waited for its requests to the former leader".to_owned());
         }
@@ -297,13 +320,16 @@ impl IncidentBuilder<'_> {
         {
             incident.remark(format!("it had used only one bootstrap address, that of broker {node}, which was down"));
         }
-        let is_of_connection = matches!(
+        let is_connection_problem = matches!(
             main.reason.cause,
             Cause::StaleBroker | Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::UnansweredRequest
         );
-        let timer = match is_stale && !waits_on && self.explainer.learned_by_age(interval) {
-            true => Some(Proven::PeriodicRefresh),
-            false => (is_of_connection && self.explainer.ended_by_timeout(interval)).then_some(Proven::RequestTimeout),
+        let timer = if is_stale && !waits_on && self.explainer.learned_by_age(interval) {
+            Some(Proven::PeriodicRefresh)
+        } else if is_connection_problem && self.explainer.ended_by_timeout(interval) {
+            Some(Proven::RequestTimeout)
+        } else {
+            None
         };
         self.conclude(incident, main, blocked.or(interval.pair.has_partition().then_some(name)), timer);
     }
@@ -316,8 +342,12 @@ impl IncidentBuilder<'_> {
         incident.explanation = format!("{} {} s{ending}", capitalize(statement), seconds(length_ms * 1_000));
         incident.parts = Parts { effect: statement.to_owned(), ..parts };
         incident.wait_states = self.analysis.wait_states(owner_of(group), &incident.breakdown);
-        let own = incident.wait_states.iter().filter(|one| is_blank && one.instance.zip(instance).is_none_or(|(of, own)| of == own));
-        let longest = own.filter(|one| one.state != State::Unobserved).max_by_key(|one| one.duration_ms);
+        if !is_blank {
+            return;
+        }
+        let states =
+            incident.wait_states.iter().filter(|wait| wait.instance.zip(instance).is_none_or(|(observed, wanted)| observed == wanted));
+        let longest = states.filter(|wait| wait.state != State::Unobserved).max_by_key(|wait| wait.duration_ms);
         if let Some(WaitState { start_ms, duration_ms, description, .. }) = longest {
             let [from, until] = [*start_ms, start_ms + duration_ms].map(|ms| seconds(ms * 1_000));
             incident.explanation += &format!(" From {from} to {until} s, {}.", description.trim_end_matches('.'));
@@ -325,10 +355,11 @@ impl IncidentBuilder<'_> {
         }
     }
 
-    /// `timer` is the client's timer that ended the outage.
+    /// Sets the incident's cause and its advice. `timer` is the client's timer that ended the outage.
     fn conclude(&self, incident: &mut Incident, proof: &Proof, partition: Option<TopicPartition>, timer: Option<Proven>) {
         let reason = proof.reason;
-        (incident.cause, (incident.layer, incident.node)) = (reason.cause, location(reason));
+        incident.cause = reason.cause;
+        (incident.layer, incident.node) = location(reason);
         let proof = match reason.why {
             Why::OfGroup | Why::Rebalancing => Proven::Pause(reason.cause),
             Why::InternalBelowMinIsr { topic: InternalTopic::Offsets, .. } | Why::InternalOffline { topic: InternalTopic::Offsets, .. } => {
@@ -350,15 +381,15 @@ impl IncidentBuilder<'_> {
 
     /// An incident for each hang that no outage shows, such as one before the first write.
     fn hangs(&self) -> Vec<Incident> {
-        let all = &self.analysis.intervals;
+        let intervals = &self.analysis.intervals;
         let mut incidents: Vec<Incident> = Vec::new();
         for (app, hang, symptom) in &self.analysis.signals.hangs {
             let during = &(hang.start..self.analysis.end_us().max(hang.end));
             let is_shown = |share: &OutageShare| {
-                let is_own = owner_of(all.groups.name(all.intervals[share.interval].pair.group)) == app;
-                is_own && share.until_us > hang.start.midpoint(hang.end)
+                let is_same_app = owner_of(intervals.groups.name(intervals.intervals[share.interval].pair.group)) == app;
+                is_same_app && share.until_us > hang.start.midpoint(hang.end)
             };
-            if self.attribution.shares.iter().any(is_shown) || incidents.iter().any(|other| other.group.as_ref() == Some(app)) {
+            if self.attribution.shares.iter().any(is_shown) || incidents.iter().any(|incident| incident.group.as_ref() == Some(app)) {
                 continue;
             }
             let segments = self.explainer.explain_by_observations(app, during);
@@ -371,7 +402,7 @@ impl IncidentBuilder<'_> {
                 breakdown: breakdown(&segments),
                 ..without_impact(format!("hang of {app} (at {} s)", seconds(during.start)), during.start, None)
             };
-            let Some(main) = Proof::main(&segments) else { continue };
+            let Some(main) = Proof::dominant(&segments) else { continue };
             let subject = match symptom {
                 StallKind::NotResumed => format!("`{app}`"),
                 StallKind::Unacknowledged => format!("a request of `{app}`"),
@@ -392,18 +423,18 @@ impl IncidentBuilder<'_> {
         for batch in self.explainer.stuck_batches() {
             by_episode.entry(self.attribution.unsettled(Origin::at(None, *batch.retries.during.start()))).or_default().push(batch);
         }
-        by_episode.into_iter().filter_map(|(episode, batches)| self.of_stuck(episode, &batches)).collect()
+        by_episode.into_iter().filter_map(|(episode, batches)| self.stuck_incident(episode, &batches)).collect()
     }
 
-    fn of_stuck(&self, episode: Option<usize>, batches: &[StuckBatch]) -> Option<Incident> {
+    fn stuck_incident(&self, episode: Option<usize>, batches: &[StuckBatch]) -> Option<Incident> {
         let StuckBatch { group, producer, partition, retries } =
             batches.iter().max_by_key(|batch| batch.retries.during.end() - batch.retries.during.start())?;
         let (from_us, until_us) = retries.during.clone().into_inner();
         let pairs: BTreeSet<_> = batches.iter().map(|batch| (&batch.group, batch.producer, &batch.partition)).collect_tree();
         let in_use = self.analysis.intervals.in_use(from_us, until_us, &self.attribution.basis).count();
-        let proof = Proof::of_whole(&(from_us..until_us), retries.reason())?;
+        let proof = Proof::from_reason(&(from_us..until_us), retries.reason())?;
         let end = if self.analysis.end_us() - until_us <= LAST_RETRY_US { ", the end of the run," } else { "" };
-        let Incident { steps, step, .. } = episode.map(|at| self.of_steps(at)).unwrap_or_default();
+        let Incident { steps, step, .. } = episode.map(|at| self.unmeasured_incident(at)).unwrap_or_default();
         let mut incident = Incident {
             group: Some(group.clone()),
             partition: Some(partition.clone()),

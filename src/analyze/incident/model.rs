@@ -93,16 +93,16 @@ pub struct ClientImpact {
 }
 
 impl ClientImpact {
-    pub(super) fn of(name: &str, own: &Incident) -> Self {
+    pub(super) fn from_incident(name: &str, incident: &Incident) -> Self {
         Self {
             name: name.to_owned(),
-            cause: own.cause,
-            node: own.node,
-            longest_outage_ms: Some(own.longest_outage_ms),
-            overlap: own.overlap.clone(),
-            explanation: Some(own.explanation.clone()),
-            changes: own.changes.clone(),
-            wait_states: own.wait_states.clone(),
+            cause: incident.cause,
+            node: incident.node,
+            longest_outage_ms: Some(incident.longest_outage_ms),
+            overlap: incident.overlap.clone(),
+            explanation: Some(incident.explanation.clone()),
+            changes: incident.changes.clone(),
+            wait_states: incident.wait_states.clone(),
         }
     }
 }
@@ -144,9 +144,9 @@ impl Incident {
     pub fn seen_by(&self, impact: &GroupImpact) -> Self {
         let GroupImpact { name, cause, partition, total_partitions, totals, breakdown, explanation, parts, advice, during, .. } =
             impact.clone();
-        let own = self.clients.iter().find(|client| client.name == name);
+        let client = self.clients.iter().find(|client| client.name == name);
         Self {
-            changes: own.map_or_else(Vec::new, |own| own.changes.clone()),
+            changes: client.map_or_else(Vec::new, |client| client.changes.clone()),
             stall_us: during,
             cause,
             layer: Some(GROUP_LAYER.to_owned()),
@@ -189,14 +189,14 @@ impl Incident {
             let is_named = self.named_group.as_ref() == Some(&impact.name);
             Self { name: if is_named { self.name.clone() } else { format!("{}: {}", impact.name, self.name) }, ..self.seen_by(impact) }
         });
-        let severity = |own: &Self| (own.is_open(), own.longest_outage_ms);
-        let row = |own: &Self| Self { incident: self.incident, ..own.clone() };
-        let rows = match self.by_client.values().filter(|own| own.is_of_app).max_by_key(|own| severity(own)) {
+        let severity = |view: &Self| (view.is_open(), view.longest_outage_ms);
+        let row = |view: &Self| Self { incident: self.incident, ..view.clone() };
+        let rows = match self.by_client.values().filter(|view| view.is_of_app).max_by_key(|view| severity(view)) {
             Some(app) => {
                 let producers =
-                    self.by_client.iter().filter(|(_, own)| !own.is_of_app && (!own.is_feeder || severity(own) > severity(app)));
-                let worst = producers.max_by_key(|(_, own)| severity(own));
-                [Some(row(app)), worst.map(|(name, own)| Self { name: format!("{name}: {}", self.name), ..row(own) })]
+                    self.by_client.iter().filter(|(_, view)| !view.is_of_app && (!view.is_feeder || severity(view) > severity(app)));
+                let worst = producers.max_by_key(|(_, view)| severity(view));
+                [Some(row(app)), worst.map(|(name, view)| Self { name: format!("{name}: {}", self.name), ..row(view) })]
             }
             None => [(!self.is_of_group()).then(|| self.clone()), None],
         };

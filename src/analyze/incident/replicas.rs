@@ -7,7 +7,7 @@ use crate::ids::TopicPartition;
 use crate::judge::segment::{OutageSegment, Why};
 use crate::ordering::Tree;
 
-/// A further observation.
+/// An observation that helps to explain why too few replicas were left.
 pub(super) fn remark(analysis: &Analysis, main: &OutageSegment, partition: &TopicPartition) -> Option<String> {
     match main.reason.why {
         Why::BelowMinIsr => early_stop(analysis, main, partition),
@@ -29,6 +29,10 @@ fn only_rack(analysis: &Analysis, partition: &TopicPartition) -> Option<String> 
     let brokers = plan.existing.as_ref().map_or_else(|| plan.cluster.layout.brokers(), |existing| existing.brokers.clone());
     let racks = || brokers.iter().copied().zip(plan.cluster.racks.iter().cycle());
     let used = BTreeSet::of(racks().filter(|(node, _)| replicas.contains(node)).map(|(_, rack)| rack));
-    let rack = used.first().filter(|_| replicas.len() > 1 && used.len() == 1 && racks().any(|(_, rack)| !used.contains(rack)))?;
+    let has_other_racks = racks().any(|(_, rack)| !used.contains(rack));
+    if replicas.len() <= 1 || used.len() != 1 || !has_other_racks {
+        return None;
+    }
+    let rack = used.first()?;
     Some(format!("all replicas of {partition} are in rack {rack}"))
 }

@@ -34,13 +34,13 @@ struct Latency<'a> {
 }
 
 impl<'a> Latency<'a> {
-    /// Of the group whose p99 has risen most.
-    fn worst(analysis: &Analysis, all: impl Iterator<Item = (&'a str, Option<&'a LatencyHistogram>)>) -> Option<Self> {
-        let of = |(group, histogram)| {
+    /// The latency of the group whose p99 has risen most.
+    fn worst(analysis: &Analysis, histograms: impl Iterator<Item = (&'a str, Option<&'a LatencyHistogram>)>) -> Option<Self> {
+        let latency = |(group, histogram)| {
             let p99_us = quantiles(histogram)?.reliable_p99_us()?.cast_signed();
             Some(Self { group, p99_us, baseline_us: analysis.loads.get(group)?.baseline_p99_us()? })
         };
-        all.filter_map(of).max_by_key(|one| (one.has_risen(), one.p99_us - one.baseline_us))
+        histograms.filter_map(latency).max_by_key(|latency| (latency.has_risen(), latency.p99_us - latency.baseline_us))
     }
 
     fn has_risen(&self) -> bool {
@@ -76,7 +76,9 @@ fn overlaps_other_outage(analysis: &Analysis, copy: &Copying, episode: Option<us
 /// Without a stall, the incident gets the code of what was observed. A stall keeps the cause of its proof.
 fn name(incident: &mut Incident, cause: Cause, brokers: &[BrokerId], latency: &Latency<'_>) {
     if incident.cause == Cause::None {
-        (incident.cause, incident.layer, incident.group) = (cause, Some(Layer::Delivery.name().to_owned()), Some(latency.group.to_owned()));
+        incident.cause = cause;
+        incident.layer = Some(Layer::Delivery.name().to_owned());
+        incident.group = Some(latency.group.to_owned());
         incident.node = if let [only] = brokers { Some(only.0) } else { None };
         "No write stalled.".clone_into(&mut incident.explanation);
         incident.parts.effect = latency.describe();
@@ -84,7 +86,10 @@ fn name(incident: &mut Incident, cause: Cause, brokers: &[BrokerId], latency: &L
 }
 
 fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, length_us: i64) {
-    let Some(latency) = Latency::worst(analysis, copy.latencies.iter().map(|(group, of)| (group.as_str(), of.as_ref()))) else { return };
+    let Some(latency) = Latency::worst(analysis, copy.latencies.iter().map(|(group, histogram)| (group.as_str(), histogram.as_ref())))
+    else {
+        return;
+    };
     let brokers = Vec::from_iter(BTreeSet::of(copy.replicas.iter().map(|(_, broker)| *broker)));
     let (cause, noun) =
         if copy.is_reassignment { (Cause::Reassignment, "new replica") } else { (Cause::ReplicaCatchUp, "lagging replica") };
@@ -102,22 +107,25 @@ fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, lengt
 
 fn with_slow_replica(analysis: &Analysis, incident: &mut Incident, during: &Range<i64>) {
     let part = incident.steps.first().map(|step| RunPart::Step(StepNumber(*step)));
-    let of_groups = analysis.loads.iter().filter_map(|(group, load)| {
-        let (_, load) = load.parts().find(|(of, _)| Some(*of) == part)?;
+    let histograms = analysis.loads.iter().filter_map(|(group, load)| {
+        let (_, load) = load.parts().find(|(run_part, _)| Some(*run_part) == part)?;
         Some((group, load.response_ok.as_ref().or(load.service_ok.as_ref())))
     });
-    let latency = Latency::worst(analysis, of_groups).filter(Latency::has_risen);
+    let latency = Latency::worst(analysis, histograms).filter(Latency::has_risen);
     let slow = analysis.replication.slow_replicas(during);
-    // If more brokers are alike, the whole cluster is busy.
+    // If more than two brokers are slow, the whole cluster is busy and no single broker is named.
     if !(1..=2).contains(&slow.len()) || (latency.is_none() && incident.stalled_pairs == 0) {
         return;
     }
     if let Some(latency) = &latency {
-        name(incident, Cause::SlowBroker, &Vec::from_iter(slow.iter().map(|one| one.broker)), latency);
+        name(incident, Cause::SlowBroker, &Vec::from_iter(slow.iter().map(|replica| replica.broker)), latency);
     }
-    let role = |SlowReplica { broker, as_follower, as_leader }: &SlowReplica| match as_follower >= as_leader {
-        true => format!("follower {broker} was behind its leader in {}", counted(*as_follower, "sample")),
-        false => format!("all followers of leader {broker} were behind in {}", counted(*as_leader, "sample")),
+    let role = |SlowReplica { broker, as_follower, as_leader }: &SlowReplica| {
+        if as_follower >= as_leader {
+            format!("follower {broker} was behind its leader in {}", counted(*as_follower, "sample"))
+        } else {
+            format!("all followers of leader {broker} were behind in {}", counted(*as_leader, "sample"))
+        }
     };
     incident.remark(format!("during the incident, {}", joined(slow.iter().map(role), ", and ")));
     if let Some((latency, step)) = latency.zip(incident.steps.first()) {

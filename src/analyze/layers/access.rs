@@ -21,8 +21,8 @@ pub(super) fn periods(events: &[TimedAccess], instance: Option<u32>, leader: Bro
     let mut periods: Vec<(Range<i64>, Reason)> = Vec::new();
     let mut obstacle: Option<(BrokerId, AccessEvent)> = None;
     let mut has_looked_up = false;
-    let is_own = |event: &&TimedAccess| event.instance.zip(instance).is_none_or(|(of, own)| of == own);
-    for &TimedAccess { at_us, node, what, .. } in events.iter().take_while(|event| event.at_us < outage.end).filter(is_own) {
+    let is_from_instance = |event: &&TimedAccess| event.instance.zip(instance).is_none_or(|(reporter, wanted)| reporter == wanted);
+    for &TimedAccess { at_us, node, what, .. } in events.iter().take_while(|event| event.at_us < outage.end).filter(is_from_instance) {
         let (at_node, current) = obstacle.unzip();
         if node == leader && matches!(what, Moved | LookedUp) {
             has_looked_up = what == LookedUp;
@@ -45,8 +45,12 @@ pub(super) fn periods(events: &[TimedAccess], instance: Option<u32>, leader: Bro
         };
         let next = next.map(|what| (node, what));
         if next != obstacle {
-            periods.last_mut().into_iter().for_each(|(during, _)| during.end = during.end.min(at_us));
-            periods.extend(next.map(|(node, what)| (at_us..i64::MAX, reason(cause_of(what), Layer::Route, Some(node), Why::Access(what)))));
+            if let Some((during, _)) = periods.last_mut() {
+                during.end = during.end.min(at_us);
+            }
+            if let Some((node, what)) = next {
+                periods.push((at_us..i64::MAX, reason(cause_of(what), Layer::Route, Some(node), Why::Access(what))));
+            }
             obstacle = next;
         }
     }

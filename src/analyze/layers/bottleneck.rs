@@ -33,7 +33,7 @@ pub fn finding(layers: &Layers, step: &LayerStep<'_>) -> LayerFinding {
     if let Some(wait) = step.waits.last().filter(|wait| !step.changes.contains_key(&wait.partition)) {
         // The wait was ended by a metadata change of a later step.
         let change = step.releasing(layers, wait.partition, wait.until_us.unwrap_or(step.end_us));
-        aggregate.worst = change.map(|change| (change, stages::of_change(layers, step, change))).or(aggregate.worst);
+        aggregate.worst = change.map(|change| (change, stages::for_change(layers, step, change))).or(aggregate.worst);
     }
     if step.changes.is_empty() {
         aggregate.add_events(layers, step);
@@ -44,19 +44,19 @@ pub fn finding(layers: &Layers, step: &LayerStep<'_>) -> LayerFinding {
     let worst = step.path(layers, step.waits.len().saturating_sub(1));
     let median = step.path(layers, step.waits.len().saturating_sub(1) / 2);
     let bottleneck = stuck(layers, step)
-        .or_else(|| aggregate.late.as_ref().filter(|late| late.until_us.is_none()).map(|late| of_late(layers, step, late)))
-        .or_else(|| worst.as_ref().and_then(|path| of_path(layers, step, path)))
-        .or_else(|| aggregate.late.as_ref().map(|late| of_late(layers, step, late)));
+        .or_else(|| aggregate.late.as_ref().filter(|late| late.until_us.is_none()).map(|late| late_bottleneck(layers, step, late)))
+        .or_else(|| worst.as_ref().and_then(|path| path_bottleneck(layers, step, path)))
+        .or_else(|| aggregate.late.as_ref().map(|late| late_bottleneck(layers, step, late)));
     LayerFinding {
         step: step.record.step.0,
         began_ms: millis(step.began_us),
         partitions: step.changes.len() as u64,
         leaders_changed: step.changes.values().filter(|change| change.kind == ChangeKind::NewEpoch).count() as u64,
-        waits: step.waits.len() as u64 + step.of_unknown_partitions,
-        unexplained: step.of_unknown_partitions + step.waits.iter().filter(|wait| step.is_unobserved(layers, wait)).count() as u64,
+        waits: step.waits.len() as u64 + step.unobserved_waits,
+        unexplained: step.unobserved_waits + step.waits.iter().filter(|wait| step.is_unobserved(layers, wait)).count() as u64,
         held: bottleneck,
-        held_median: median.as_ref().and_then(|path| of_path(layers, step, path)),
-        remarks: remarks::of(layers, step),
+        held_median: median.as_ref().and_then(|path| path_bottleneck(layers, step, path)),
+        remarks: remarks::for_step(layers, step),
         waterfall: waterfall(layers, step, &aggregate, worst.as_ref()),
         spreads: aggregate.spreads(layers, step),
     }
@@ -80,7 +80,7 @@ fn stuck(layers: &Layers, step: &LayerStep<'_>) -> Option<Bottleneck> {
 }
 
 /// The layer in which a wait spent most of its time, if that was unusually long.
-fn of_path(layers: &Layers, step: &LayerStep<'_>, path: &ExplainedWait) -> Option<Bottleneck> {
+fn path_bottleneck(layers: &Layers, step: &LayerStep<'_>, path: &ExplainedWait) -> Option<Bottleneck> {
     let mut by_key: BTreeMap<(Layer, Option<BrokerId>), Vec<&Proof>> = BTreeMap::new();
     for segment in &path.segments {
         by_key.entry((segment.reason.layer, segment.reason.node)).or_default().push(segment);
@@ -95,7 +95,7 @@ fn of_path(layers: &Layers, step: &LayerStep<'_>, path: &ExplainedWait) -> Optio
 /// `segment` is the longest of `segments`, which share its layer and node.
 fn bottleneck_in(layers: &Layers, path: &ExplainedWait, segment: &Proof, segments: &[&Proof], is_stuck: bool) -> Bottleneck {
     let for_us = segments.iter().map(|segment| segment.for_us()).sum();
-    let of_us = path.segments.iter().map(|segment| segment.for_us()).sum();
+    let total_us = path.segments.iter().map(|segment| segment.for_us()).sum();
     Bottleneck {
         layer: segment.reason.layer,
         node: segment.reason.node.map(|node| node.0),
@@ -103,13 +103,13 @@ fn bottleneck_in(layers: &Layers, path: &ExplainedWait, segment: &Proof, segment
         partition: Some(layers.index.partition_name(path.wait.partition)),
         since_ms: millis(segment.from_us),
         for_ms: millis(for_us),
-        of_ms: millis(of_us),
+        of_ms: millis(total_us),
         is_stuck,
-        in_words: if is_stuck { text::stuck_in(layers, path, segment) } else { text::delayed_in(layers, path, segment, for_us, of_us) },
+        in_words: if is_stuck { text::stuck_in(layers, path, segment) } else { text::delayed_in(layers, path, segment, for_us, total_us) },
     }
 }
 
-fn of_late(layers: &Layers, step: &LayerStep<'_>, late: &LateLayer<'_>) -> Bottleneck {
+fn late_bottleneck(layers: &Layers, step: &LayerStep<'_>, late: &LateLayer<'_>) -> Bottleneck {
     Bottleneck {
         layer: late.layer,
         node: late.node.map(|node| node.0),
@@ -140,7 +140,7 @@ struct StepAggregate<'a> {
 impl<'a> StepAggregate<'a> {
     /// `is_waiting`: a record waited longest for this partition, so it is the one to show.
     fn add_change(&mut self, layers: &Layers, step: &LayerStep<'_>, change: &'a PartitionChange, is_waiting: bool) {
-        let stages = stages::of_change(layers, step, change);
+        let stages = stages::for_change(layers, step, change);
         self.add(layers, step, Some(change), change.offset, &stages);
         let completed = stages.completed(change.kind);
         let is_worse = self.worst.as_ref().is_none_or(|(shown, worst)| completed > worst.completed(shown.kind));
@@ -152,13 +152,13 @@ impl<'a> StepAggregate<'a> {
     }
 
     fn add_events(&mut self, layers: &Layers, step: &LayerStep<'_>) {
-        let Some((what, offset, stages)) = stages::of_events(layers, step) else { return };
+        let Some((what, offset, stages)) = stages::for_events(layers, step) else { return };
         self.add(layers, step, None, offset, &stages);
         self.events = Some((what, offset, stages));
     }
 
     fn add(&mut self, layers: &Layers, step: &LayerStep<'_>, change: Option<&'a PartitionChange>, offset: i64, stages: &LayerStages) {
-        for late in scan::of_stages(layers, step, change, offset, stages) {
+        for late in scan::late_layers(layers, step, change, offset, stages) {
             self.late = Some(scan::more_severe(step, self.late.take(), late));
         }
         for (stage, bounds) in stages.visible().filter(|(stage, _)| !stage.is_down) {

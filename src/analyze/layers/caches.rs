@@ -89,7 +89,7 @@ impl BrokerCaches {
             Event::Servable { node, topic, partition, leader_epoch, not_before_us, error, .. } if self.quota.take() => {
                 let bounds = TimeBounds { not_before_us: *not_before_us, time_us: timed.time_us };
                 let partition = index.partition_key(topic, *partition);
-                let topic_id = self.of(*node, partition).last().and_then(|cached| cached.topic_id);
+                let topic_id = self.states(*node, partition).last().and_then(|cached| cached.topic_id);
                 let probe = LeaderProbe { bounds, node: *node, topic_id, epoch: *leader_epoch, error: *error };
                 self.probes.entry(partition).or_default().push(probe);
             }
@@ -124,13 +124,13 @@ impl BrokerCaches {
     }
 
     /// All states of a partition that a broker reported, in order.
-    pub fn of(&self, broker: BrokerId, partition: PartitionKey) -> &[CachedState] {
+    pub fn states(&self, broker: BrokerId, partition: PartitionKey) -> &[CachedState] {
         self.cached.get(&partition).and_then(|brokers| brokers.get(&broker)).map_or(&[], Vec::as_slice)
     }
 
     /// The state that a broker reported at that time.
     pub fn at(&self, broker: BrokerId, partition: PartitionKey, time_us: i64) -> Option<&CachedState> {
-        self.of(broker, partition).iter().rfind(|cached| cached.bounds.time_us <= time_us)
+        self.states(broker, partition).iter().rfind(|cached| cached.bounds.time_us <= time_us)
     }
 
     pub fn serving(&self, change: &PartitionChange) -> Serving {

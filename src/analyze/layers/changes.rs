@@ -24,7 +24,7 @@ enum Move {
 impl Layers {
     /// `end_us` is the end of the load.
     pub fn changes(&self, during: &Range<i64>, end_us: i64) -> Vec<Change> {
-        let mut all = self.changes_of_partitions(during);
+        let mut all = self.partition_changes(during);
         for event in self.log.events().iter().filter(|event| during.contains(&event.written.earliest_us())) {
             let node = event.node.map_or_else(String::new, |node| node.to_string());
             let (kind, description) = match &event.kind {
@@ -38,7 +38,7 @@ impl Layers {
                 EventKind::Registered { .. } | EventKind::Other(_) => continue,
             };
             let at_ms = millis(event.written.earliest_us());
-            all.push(Change::of_cluster(kind, event.node.as_slice(), at_ms..at_ms, description));
+            all.push(Change::in_cluster(kind, event.node.as_slice(), at_ms..at_ms, description));
         }
         for node in self.health.nodes() {
             let silences = self.health.silences(node, during);
@@ -50,15 +50,18 @@ impl Layers {
                 (false, count) => format!("broker {node} stopped responding to the probes {count} times"),
             };
             let during_ms = millis(first.during.start)..millis(last.during.end.min(end_us).max(first.during.start));
-            all.push(Change::of_cluster(ChangeKind::Node, &[node], during_ms, description));
+            all.push(Change::in_cluster(ChangeKind::Node, &[node], during_ms, description));
         }
         all
     }
 
     fn moves(&self, change: &PartitionChange) -> Vec<Move> {
-        let Some(before) = change.before.filter(|_| change.kind != log::ChangeKind::Created) else { return vec![Move::Created] };
+        let before = match change.before {
+            Some(before) if change.kind != log::ChangeKind::Created => before,
+            _ => return vec![Move::Created],
+        };
         let (had, has) = (self.index.nodes(before.isr), self.index.nodes(change.after.isr));
-        let of_leader = match (before.leader, change.after.leader) {
+        let leader_move = match (before.leader, change.after.leader) {
             (before, after) if before == after => None,
             (_, None) => Some(Move::NoLeader),
             (Some(former), _) => Some(Move::LostLeadership(former)),
@@ -66,24 +69,24 @@ impl Layers {
         };
         let left = had.iter().filter(|node| !has.contains(node)).map(|node| Move::LeftIsr(*node));
         let joined = has.iter().filter(|node| !had.contains(node)).map(|node| Move::JoinedIsr(*node));
-        of_leader.into_iter().chain(left).chain(joined).collect()
+        leader_move.into_iter().chain(left).chain(joined).collect()
     }
 
-    fn changes_of_partitions(&self, during: &Range<i64>) -> Vec<Change> {
+    fn partition_changes(&self, during: &Range<i64>) -> Vec<Change> {
         let mut all: BTreeMap<Move, (Range<i64>, BTreeSet<PartitionKey>)> = BTreeMap::new();
         for change in self.log.changes().iter().filter(|change| during.contains(&change.written.earliest_us())) {
             let at_ms = millis(change.written.earliest_us());
-            for one in self.moves(change) {
-                let (during_ms, partitions) = all.entry(one).or_insert((at_ms..at_ms, BTreeSet::new()));
+            for movement in self.moves(change) {
+                let (during_ms, partitions) = all.entry(movement).or_insert((at_ms..at_ms, BTreeSet::new()));
                 *during_ms = during_ms.start.min(at_ms)..during_ms.end.max(at_ms);
                 partitions.insert(change.partition);
             }
         }
-        let change = |(one, (during_ms, partitions)): (Move, (Range<i64>, BTreeSet<PartitionKey>))| {
+        let change = |(movement, (during_ms, partitions)): (Move, (Range<i64>, BTreeSet<PartitionKey>))| {
             let first = self.index.partition_name(*partitions.first()?);
             let names =
                 if partitions.len() == 1 { first } else { format!("{first} and {}", counted(partitions.len() - 1, "other partition")) };
-            let (kind, node, description) = match one {
+            let (kind, node, description) = match movement {
                 Move::Created => (ChangeKind::Leader, None, format!("the controller created {names}")),
                 Move::NoLeader => (ChangeKind::Leader, None, format!("no leader was left for {names}")),
                 Move::LostLeadership(node) => {
@@ -93,7 +96,7 @@ impl Layers {
                 Move::LeftIsr(node) => (ChangeKind::Isr, Some(node), format!("broker {node} left the ISR of {names}")),
                 Move::JoinedIsr(node) => (ChangeKind::Isr, Some(node), format!("broker {node} joined the ISR of {names}")),
             };
-            Some(Change::of_cluster(kind, node.as_slice(), during_ms, description))
+            Some(Change::in_cluster(kind, node.as_slice(), during_ms, description))
         };
         all.into_iter().filter_map(change).collect()
     }

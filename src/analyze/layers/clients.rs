@@ -202,12 +202,11 @@ impl ClientHistory {
     fn fold_audit(&mut self, AuditPair { group, producer, topic, partition, counts }: &AuditPair, index: &mut Index) {
         let producer_key = index.producer_key(group, *producer);
         let senders = [Some(producer_key), self.client_of(producer_key)];
-        let Some(of_partition) = index.find_partition(topic, *partition).and_then(|partition| self.partitions.get_mut(&partition)) else {
+        let Some(history) = index.find_partition(topic, *partition).and_then(|partition| self.partitions.get_mut(&partition)) else {
             return;
         };
-        for producer_key in senders.into_iter().flatten().filter(|producer_key| of_partition.errors.contains_key(producer_key)) {
-            *of_partition.is_in_order.entry(producer_key).or_insert(true) &=
-                counts.failed + counts.indeterminate + counts.out_of_order == 0;
+        for producer_key in senders.into_iter().flatten().filter(|producer_key| history.errors.contains_key(producer_key)) {
+            *history.is_in_order.entry(producer_key).or_insert(true) &= counts.failed + counts.indeterminate + counts.out_of_order == 0;
         }
     }
 
@@ -228,14 +227,14 @@ impl ClientHistory {
             return;
         }
         let at = FirstAck { time_us, producer_key: index.producer_key(group, *producer), node, due_us };
-        let of_partition = self.partitions.entry(index.partition_key(topic, *partition)).or_default();
+        let history = self.partitions.entry(index.partition_key(topic, *partition)).or_default();
         match &timed.fact {
-            Event::RouteChanged { to, .. } => of_partition.routed.push(at.producer_key, (time_us, *to)),
+            Event::RouteChanged { to, .. } => history.routed.push(at.producer_key, (time_us, *to)),
             Event::BatchError { node, code, .. } => {
-                let errors = of_partition.errors.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1));
+                let errors = history.errors.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1));
                 errors.insert(errors.partition_point(|error| error.time_us <= time_us), BatchError { time_us, node: *node, code: *code });
             }
-            _ => push_compact(&mut of_partition.delivered, at),
+            _ => push_compact(&mut history.delivered, at),
         }
     }
 
@@ -270,7 +269,9 @@ impl ClientHistory {
     pub fn learned(&self, change: &PartitionChange, index: &Index) -> BTreeMap<ProducerKey, Discovery> {
         let mut learned = BTreeMap::new();
         if change.kind == ChangeKind::Created {
-            self.counts_since(change, index).for_each(|count| _ = learned.entry(count.producer_key).or_insert(count.discovery()));
+            for count in self.counts_since(change, index) {
+                learned.entry(count.producer_key).or_insert(count.discovery());
+            }
         } else {
             let clients = self.partitions.get(&change.partition).into_iter().flat_map(|partition| partition.seen.producers());
             learned.extend(clients.filter_map(|client| Some((client, self.learned_by(client, change, index)?))));
@@ -283,7 +284,7 @@ impl ClientHistory {
         if change.kind == ChangeKind::Created {
             self.counts_since(change, index).find(|count| count.producer_key == client).map(CachedCount::discovery)
         } else {
-            let seen = self.partitions.get(&change.partition)?.seen.of(client).filter(|seen| seen.time_us >= change.written.earliest_us());
+            let seen = self.partitions.get(&change.partition)?.seen.get(client).filter(|seen| seen.time_us >= change.written.earliest_us());
             let mut reports = seen.filter_map(|seen| Some((seen, self.leaders.get(seen.reported)?)));
             reports.find(|(_, reported)| reported.reflects(change)).map(|(seen, reported)| self.discovery_of(client, seen, reported.node))
         }
@@ -291,11 +292,11 @@ impl ClientHistory {
 
     /// The cached partition counts that include a newly created partition.
     fn counts_since<'a>(&'a self, change: &'a PartitionChange, index: &Index) -> impl Iterator<Item = &'a CachedCount> {
-        let of_partition = index.topic_and_index(change.partition);
-        let counts = of_partition.and_then(|(topic, _)| self.counts.get(&topic)).into_iter().flatten();
+        let topic_and_index = index.topic_and_index(change.partition);
+        let counts = topic_and_index.and_then(|(topic, _)| self.counts.get(&topic)).into_iter().flatten();
         counts.filter(move |count| {
             count.time_us >= change.written.earliest_us()
-                && of_partition.is_some_and(|(_, partition)| i64::from(count.to) > i64::from(partition))
+                && topic_and_index.is_some_and(|(_, partition)| i64::from(count.to) > i64::from(partition))
                 && count.topic_id.is_none_or(|id| id == change.after.topic_id)
         })
     }
@@ -306,7 +307,7 @@ impl ClientHistory {
         let request =
             self.requests.get(&client).into_iter().flatten().find(|request| request.is_applied && request.version == seen.version);
         let is_hint = node.is_some() && request.is_none_or(|request| request.time_us < seen.time_us);
-        let reason = request.filter(|_| !is_hint).map(|request| request.reason);
+        let reason = if is_hint { None } else { request.map(|request| request.reason) };
         Discovery { time_us: seen.time_us, node, reason, is_hint }
     }
 
@@ -333,7 +334,7 @@ impl ClientHistory {
 
     /// When a client's requests for a partition first went to a node after a time.
     pub fn routed(&self, partition: PartitionKey, client: ProducerKey, to: BrokerId, after_us: i64) -> Option<i64> {
-        let routed = self.partitions.get(&partition)?.routed.of(client);
+        let routed = self.partitions.get(&partition)?.routed.get(client);
         routed.filter(|(time_us, node)| *node == to && *time_us >= after_us).map(|(time_us, _)| *time_us).min()
     }
 
@@ -344,13 +345,13 @@ impl ClientHistory {
 
     /// The errors that brokers returned for a producer's batches. The client's own timeouts are left out.
     pub fn errors(&self, partition: PartitionKey, producer_key: ProducerKey, during: RangeInclusive<i64>) -> Vec<BatchError> {
-        let is_own_timeout = |error: &BatchError| {
+        let is_client_timeout = |error: &BatchError| {
             let around = error.time_us - SAME_EVENT_US..=error.time_us + SAME_EVENT_US;
             error.code == TIMED_OUT
                 && self.connections_ended(self.client_of(producer_key).unwrap_or(producer_key), around).any(|ended| ended.is_timeout)
         };
         let errors = self.partitions.get(&partition).and_then(|partition| partition.errors.get(&producer_key)).into_iter().flatten();
-        errors.filter(|error| during.contains(&error.time_us) && !is_own_timeout(error)).copied().collect()
+        errors.filter(|error| during.contains(&error.time_us) && !is_client_timeout(error)).copied().collect()
     }
 
     /// Whether the audit shows that no batch of a pair with errors was left behind.
@@ -359,9 +360,7 @@ impl ClientHistory {
     }
 
     pub fn pairs_with_errors(&self) -> impl Iterator<Item = (PartitionKey, ProducerKey)> {
-        self.partitions
-            .iter()
-            .flat_map(|(partition, of_partition)| of_partition.errors.keys().map(|producer_key| (*partition, *producer_key)))
+        self.partitions.iter().flat_map(|(partition, history)| history.errors.keys().map(|producer_key| (*partition, *producer_key)))
     }
 
     /// When a broker closed a client's connections before their first response.
@@ -372,7 +371,7 @@ impl ClientHistory {
 
     /// The leader that a client last learned of before a time. The outer `None`: it has learned nothing since the warm-up.
     pub fn cached_leader(&self, client: ProducerKey, partition: PartitionKey, time_us: i64) -> Option<Option<BrokerId>> {
-        let seen = self.partitions.get(&partition)?.seen.of(client).filter(|seen| seen.time_us < time_us).last()?;
+        let seen = self.partitions.get(&partition)?.seen.get(client).filter(|seen| seen.time_us < time_us).last()?;
         Some(self.leaders.get(seen.reported)?.leader)
     }
 

@@ -32,7 +32,9 @@ impl ProbeCost {
         add_all(&mut self.requests, &second.requests);
         self.request_bytes += second.request_bytes;
         self.response_bytes += second.response_bytes;
-        if let Some(unsettled) = second.unsettled.as_ref().filter(|_| self.gave_up.len() < GAVE_UP_MAX) {
+        if let Some(unsettled) = second.unsettled.as_ref()
+            && self.gave_up.len() < GAVE_UP_MAX
+        {
             self.gave_up.push((second.second, unsettled.clone()));
         }
         let cpu = if second.fast_ms == 0 { &mut self.quiet } else { &mut self.fast };
@@ -57,7 +59,10 @@ impl ProbeCost {
 impl Cpu {
     /// Rounded to one decimal.
     fn percent(&self) -> Option<f64> {
-        let us = self.us.get().filter(|_| self.seconds > 0)?;
+        if self.seconds == 0 {
+            return None;
+        }
+        let us = self.us.get()?;
         // us / seconds / 10^4 is the percentage, so dividing by 10^3 instead gives tenths of a percent.
         let tenths = u32::try_from((us + self.seconds * 500) / (self.seconds * 1_000)).ok()?;
         Some(f64::from(tenths) / 10.0)

@@ -72,6 +72,7 @@ impl Health {
         let time_us = (sample.second + 1) * SECOND_US;
         node.is_sampled = true;
         let cpu_us_total = sample.usage.and_then(|usage| usage.cpu_us_total).or(node.cpu_us_total);
+        // The total CPU time of a container only decreases when it restarts.
         let is_restarted = cpu_us_total < std::mem::replace(&mut node.cpu_us_total, cpu_us_total);
         if state != "running" || is_restarted {
             match node.down.last_mut().filter(|last| last.end + SECOND_US > time_us) {

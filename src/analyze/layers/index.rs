@@ -114,7 +114,7 @@ impl<T> ByProducer<T> {
     }
 
     /// A producer's items in the order in which they were added.
-    pub(super) fn of(&self, producer: ProducerKey) -> impl Iterator<Item = &T> {
+    pub(super) fn get(&self, producer: ProducerKey) -> impl Iterator<Item = &T> {
         self.0.range((producer, 0)..=(producer, u32::MAX)).map(|(_, item)| item)
     }
 

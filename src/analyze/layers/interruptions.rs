@@ -14,7 +14,7 @@ use crate::judge::segment::{Reason, Why, is_first_fetch, reason};
 use crate::record::apps::{AppEnvelope, AppEvent, ProcessState, app_of_reader, owner_of};
 use crate::record::layer_events::Layer;
 
-/// To retry after an injected error.
+/// An injected fault also explains the time that the client needs for its retry.
 const RETRY_TIME: Duration = Duration::from_millis(1_300);
 
 #[derive(Clone, Debug, Default)]
@@ -39,7 +39,9 @@ impl Interruptions {
     pub(super) fn fold(&mut self, time_us: i64, AppEnvelope { app, event }: &AppEnvelope) {
         let app = self.apps.entry(app.clone()).or_default();
         match event {
-            AppEvent::Acks { acks } => _ = app.acks.insert(*acks),
+            AppEvent::Acks { acks } => {
+                app.acks.insert(*acks);
+            }
             &AppEvent::Access { instance, node, what } if self.quota.take() => {
                 app.access.push(TimedAccess { at_us: time_us, instance, node, what });
             }
@@ -79,7 +81,12 @@ impl Interruptions {
     }
 
     /// The interruptions of an outage, the most specific first. They can overlap.
-    pub(super) fn of(&self, (group, producer): (&str, u32), leader: Option<BrokerId>, outage: &Range<i64>) -> Vec<(Range<i64>, Reason)> {
+    pub(super) fn during_outage(
+        &self,
+        (group, producer): (&str, u32),
+        leader: Option<BrokerId>,
+        outage: &Range<i64>,
+    ) -> Vec<(Range<i64>, Reason)> {
         let Some(app) = self.apps.get(owner_of(group)) else { return Vec::new() };
         let period = |during: &Range<i64>, cause, why| (during.clone(), reason(cause, Layer::Delivery, None, why));
         let instance = app_of_reader(group).is_none().then_some(producer);
@@ -98,7 +105,9 @@ impl Interruptions {
                 all.push(period(&(start..end), Cause::Rebalance, Why::Rebalancing));
             }
             let began_with_it = app.went_down_us.iter().any(|down_us| (down_us - outage.start).abs() < SECOND_US);
-            all.extend(began_with_it.then(|| period(outage, Cause::MemberDown, Why::ProcessDown)));
+            if began_with_it {
+                all.push(period(outage, Cause::MemberDown, Why::ProcessDown));
+            }
         }
         all.retain(|(during, _)| !during.is_empty() && during.start < outage.end && outage.start < during.end);
         all

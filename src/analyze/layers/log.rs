@@ -146,12 +146,14 @@ impl MetadataLog {
             return;
         }
         self.is_read = true;
+        // A known offset in a later epoch means that a new controller has overwritten the end of the log.
         if record.offset <= self.last_offset && self.last_epoch.is_some_and(|epoch| epoch < record.controller_epoch) {
             self.roll_back(record.offset);
         } else if record.offset < self.last_offset && self.last_epoch.is_some() {
             return;
         }
-        (self.last_offset, self.last_epoch) = (record.offset, Some(record.controller_epoch));
+        self.last_offset = record.offset;
+        self.last_epoch = Some(record.controller_epoch);
         let is_same_clock = (0..CLOCK_SKEW_MAX_US).contains(&(time_us - record.controller_time_us));
         let written = TimeBounds { not_before_us: is_same_clock.then_some(record.controller_time_us), time_us };
         let event = |node, kind| Some(LogEvent { offset: record.offset, written, node, kind });
@@ -183,7 +185,9 @@ impl MetadataLog {
             ControllerChange::FeatureLevel { feature, .. } => event(None, EventKind::Other(format!("feature {feature}"))),
             ControllerChange::NotTakenIn { .. } => None,
         };
-        if let Some(event) = event.filter(|_| self.quota.take()) {
+        if let Some(event) = event
+            && self.quota.take()
+        {
             self.events.push(event);
         }
     }
@@ -206,10 +210,10 @@ impl MetadataLog {
 
     /// A partition's state at that time. Before its first change, the earliest known state.
     pub fn state_at(&self, partition: PartitionKey, time_us: i64) -> Option<LeaderAndIsr> {
-        let of_partition = || self.changes_of(partition);
-        match of_partition().rfind(|change| change.written.earliest_us() <= time_us) {
+        let changes = || self.changes_of(partition);
+        match changes().rfind(|change| change.written.earliest_us() <= time_us) {
             Some(change) => Some(change.after),
-            None => of_partition().next().map_or_else(|| self.states.get(&partition).copied(), |first| first.before),
+            None => changes().next().map_or_else(|| self.states.get(&partition).copied(), |first| first.before),
         }
     }
 
@@ -227,9 +231,11 @@ impl MetadataLog {
 
     /// The last change before a time that can affect a topic's `min.insync.replicas`, and the resulting value where that is certain.
     pub fn min_isr(&self, topic: &str, time_us: i64) -> Option<(i64, Option<i64>)> {
-        let (set_us, of, value) =
-            self.min_isr.iter().rfind(|(at_us, of, _)| *at_us <= time_us && of.as_ref().is_none_or(|of| of == topic))?;
-        Some((*set_us, value.filter(|_| of.is_some())))
+        let (set_us, changed_topic, value) = self.min_isr.iter().rfind(|(at_us, changed_topic, _)| {
+            *at_us <= time_us && changed_topic.as_ref().is_none_or(|changed_topic| changed_topic == topic)
+        })?;
+        // A topic can override a broker default, so only a change of the topic itself gives a certain value.
+        Some((*set_us, if changed_topic.is_some() { *value } else { None }))
     }
 
     /// Updates a broker's state. `None` if nothing relevant changed.

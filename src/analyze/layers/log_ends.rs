@@ -78,7 +78,8 @@ impl LogEnds {
     /// Old samples that no outage needs are dropped, so that a quiet run of any length needs the same memory.
     fn evict_before(&mut self, before_us: i64) {
         let stalls = &self.stalls;
-        let is_in_stall = |time_us| stalls.get(stalls.partition_point(|stall| stall.end <= time_us)).is_some_and(|of| of.start <= time_us);
+        let is_in_stall =
+            |time_us| stalls.get(stalls.partition_point(|stall| stall.end <= time_us)).is_some_and(|stall| stall.start <= time_us);
         for ends in self.ends.values_mut() {
             let count = ends.len();
             ends.retain(|end| end.time_us >= before_us || is_in_stall(end.time_us));

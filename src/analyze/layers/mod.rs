@@ -83,7 +83,7 @@ pub struct Layers {
 }
 
 /// The finding of each step. Empty if the metadata log was not read.
-pub(super) fn of_steps(analysis: &Analysis, explainer: &path::OutageExplainer<'_>) -> Vec<LayerFinding> {
+pub(super) fn step_findings(analysis: &Analysis, explainer: &path::OutageExplainer<'_>) -> Vec<LayerFinding> {
     if !analysis.layers.log.is_read {
         return Vec::new();
     }
@@ -124,7 +124,9 @@ impl Layers {
                 self.clients.fold(timed, &mut self.index);
             }
             Event::RunStarted(run) => {
-                run.groups.iter().for_each(|group| _ = self.index.groups.intern(&group.name));
+                for group in &run.groups {
+                    self.index.groups.intern(&group.name);
+                }
             }
             Event::Run(_) => self.internal.fold(timed.time_us, RunEvent::of(&timed.fact)),
             Event::App(event) => self.interruptions.fold(timed.time_us, event),
@@ -156,8 +158,11 @@ impl Layers {
 
     /// The number of controllers or ZooKeeper servers, and how many of them were down in a period.
     pub fn voters_down(&self, settings: &Settings, during_us: &std::ops::Range<i64>) -> (usize, usize) {
-        let servers = settings.plan.iter().filter(|_| self.uses_zookeeper).flat_map(|plan| plan.cluster.layout.controllers());
-        let voters: BTreeSet<BrokerId> = servers.chain(self.quorum.voters().iter().copied()).collect_tree();
+        let servers = match &settings.plan {
+            Some(plan) if self.uses_zookeeper => plan.cluster.layout.controllers(),
+            _ => Vec::new(),
+        };
+        let voters: BTreeSet<BrokerId> = servers.into_iter().chain(self.quorum.voters().iter().copied()).collect_tree();
         (voters.len(), voters.iter().filter(|voter| self.health.was_down(**voter, during_us)).count())
     }
 
@@ -174,8 +179,8 @@ impl Layers {
     /// broker that was down in between never reports a difference.
     pub fn first_reported(&self, broker: BrokerId, change: &log::PartitionChange) -> Option<order::TimeBounds> {
         let later = || self.log.changes_of(change.partition).filter(|later| later.offset > change.offset);
-        let of_later = later().find_map(|later| self.caches.first_reported(broker, later));
-        self.caches.first_reported(broker, change).into_iter().chain(of_later).min_by_key(|bounds| bounds.time_us)
+        let later_report = later().find_map(|later| self.caches.first_reported(broker, later));
+        self.caches.first_reported(broker, change).into_iter().chain(later_report).min_by_key(|bounds| bounds.time_us)
     }
 
     /// Whether the metadata log lists other brokers but not this node.

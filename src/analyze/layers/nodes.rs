@@ -37,7 +37,9 @@ impl NodeStates {
                     NodeEffect::Running | NodeEffect::Connected => true,
                     NodeEffect::Unchanged => return,
                 };
-                nodes.iter().for_each(|node| self.change(*node, StateChange { time_us: timed.time_us, is_up, is_by_step: true }));
+                for node in nodes {
+                    self.change(*node, StateChange { time_us: timed.time_us, is_up, is_by_step: true });
+                }
             }
             Event::Broker(seen) => {
                 if let Some(state) = &seen.state {

@@ -60,8 +60,8 @@ pub fn tighten(stages: &[StageObservation]) -> Vec<TightBounds> {
     }
     let mut begins: Vec<Option<i64>> = Vec::with_capacity(stages.len());
     for (at, stage) in stages.iter().enumerate() {
-        let own = stage.bounds.and_then(|bounds| bounds.not_before_us);
-        let latest = stage.after.iter().filter_map(|before| *begins.get(*before)?).chain(own).max();
+        let observed_begin = stage.bounds.and_then(|bounds| bounds.not_before_us);
+        let latest = stage.after.iter().filter_map(|before| *begins.get(*before)?).chain(observed_begin).max();
         begins.push(latest.map(|begin| ends[at].map_or(begin, |end| begin.min(end))));
     }
     let tightened = |(at, stage): (usize, &StageObservation)| TightBounds {

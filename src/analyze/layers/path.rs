@@ -1,6 +1,6 @@
 //! Divides an outage into segments, each with the observed reason why records were not acknowledged.
 //!
-//! Each source gives evidence for the time that it has observed, and `Proof::of` takes the strongest for each moment:
+//! Each source gives evidence for the time that it has observed, and `Proof::from_candidates` takes the strongest for each moment:
 //!
 //! - `blocks`: the partition could not accept writes from any client.
 //! - `propagation`: its last change had not reached a broker or the client.
@@ -114,12 +114,16 @@ impl<'a> OutageExplainer<'a> {
     pub fn explain(&self, interval: &OutageInterval) -> Vec<Proof> {
         let outage = interval.first_due_us..interval.first_ok_us.unwrap_or(self.end_us);
         let (group, wait) = (self.intervals.groups.name(interval.pair.group), self.wait(interval));
-        let on_path = wait.into_iter().flat_map(|wait| self.walk(wait));
-        let mut all = Vec::from_iter(on_path.filter_map(|one| CandidateReason::of(rank_on_path(one.reason), one, &outage)));
-        all.extend(wait.and_then(|wait| self.closed_connections(wait, &outage)));
-        all.extend(self.of_application(interval, &outage));
-        all.extend(self.observed(group, &outage, wait.and_then(|wait| self.last_leader(wait))));
-        Proof::of(&outage, all)
+        let mut candidates = Vec::new();
+        if let Some(wait) = wait {
+            for segment in self.walk(wait) {
+                candidates.extend(CandidateReason::from_segment(rank_on_path(segment.reason), segment, &outage));
+            }
+            candidates.extend(self.closed_connections(wait, &outage));
+        }
+        candidates.extend(self.application_candidates(interval, &outage));
+        candidates.extend(self.client_candidates(group, &outage, wait.and_then(|wait| self.last_leader(wait))));
+        Proof::from_candidates(&outage, candidates)
     }
 
     /// Whether a periodic refresh gave the client a new leader during the outage.
@@ -146,7 +150,7 @@ impl<'a> OutageExplainer<'a> {
         let ended = clients.connections_ended(clients.client_of(wait.producer_key).unwrap_or(wait.producer_key), wait.from_us..=until_us);
         let timeouts = Vec::from_iter(ended.filter(|ended| ended.is_timeout));
         let last = timeouts.split_last().filter(|(last, _)| until_us - last.time_us <= 2 * delivery::BACKOFF_US);
-        last.is_some_and(|(last, earlier)| earlier.iter().all(|other| other.node != last.node))
+        last.is_some_and(|(last, earlier)| earlier.iter().all(|timeout| timeout.node != last.node))
     }
 
     /// The retry loops that no outage shows.
@@ -173,7 +177,9 @@ impl<'a> OutageExplainer<'a> {
 
     fn blocks(&self, partition: PartitionKey, needs_followers: bool) -> Rc<[OutageSegment]> {
         let mut known = self.blocks.borrow_mut();
-        Rc::clone(known.entry((partition, needs_followers)).or_insert_with(|| blocks::of(self, partition, needs_followers).into()))
+        Rc::clone(
+            known.entry((partition, needs_followers)).or_insert_with(|| blocks::partition_blocks(self, partition, needs_followers).into()),
+        )
     }
 
     fn needs_followers(&self, group: &str) -> bool {
@@ -185,12 +191,14 @@ impl<'a> OutageExplainer<'a> {
         self.layers.log.state_at(wait.partition, wait.until_us.unwrap_or(self.end_us))?.leader
     }
 
+    /// Follows a wait from its start to its end. Each moment is explained by a block of the partition, or else by an interruption of the
+    /// application, or else by the propagation of the last change, and finally by the delivery to the leader.
     fn walk(&self, wait: Wait) -> Vec<OutageSegment> {
         let end_us = wait.until_us.unwrap_or(self.end_us);
         let group = self.layers.index.group_name(wait.producer_key.group);
         let needs_followers = self.needs_followers(group);
         let interruptions =
-            self.layers.interruptions.of((group, wait.producer_key.producer), self.last_leader(wait), &(wait.from_us..end_us));
+            self.layers.interruptions.during_outage((group, wait.producer_key.producer), self.last_leader(wait), &(wait.from_us..end_us));
         let blocks = self.blocks(wait.partition, needs_followers);
         let mut walk = Walk {
             explainer: self,
@@ -211,14 +219,19 @@ impl<'a> OutageExplainer<'a> {
                 continue;
             }
             let later = interruptions.iter().map(|(during, _)| during.start).filter(|start_us| *start_us > walk.at_us);
-            walk.limit_us = coming.first().map(|block| block.from_us).into_iter().chain(later).fold(end_us, i64::min);
+            if let Some(block) = coming.first() {
+                walk.limit_us = walk.limit_us.min(block.from_us);
+            }
+            walk.limit_us = later.fold(walk.limit_us, i64::min);
             if let Some((during, reason)) = interruptions.iter().find(|(during, _)| during.contains(&walk.at_us)) {
                 walk.advance(*reason, Origin::at(None, during.start.max(walk.at_us)), during.end);
                 continue;
             }
             let changes = self.layers.log.changes_of(wait.partition).filter(|change| change.kind != ChangeKind::Other);
             let next_change_us = changes.map(|change| change.written.earliest_us()).find(|written_us| *written_us > walk.at_us);
-            walk.limit_us = next_change_us.into_iter().fold(walk.limit_us, i64::min);
+            if let Some(next_change_us) = next_change_us {
+                walk.limit_us = walk.limit_us.min(next_change_us);
+            }
             let last = walk.propagate(past);
             walk.deliver(last);
         }
@@ -226,6 +239,7 @@ impl<'a> OutageExplainer<'a> {
     }
 }
 
+/// The strength of a reason that the walk has found. A reason that is not listed here is only a `PathState`.
 fn rank_on_path(reason: Reason) -> Rank {
     use Why::*;
     match reason.why {
@@ -259,6 +273,7 @@ impl Update<'_> {
     }
 }
 
+/// A position in a wait, and the segments before it.
 struct Walk<'a> {
     explainer: &'a OutageExplainer<'a>,
     layers: &'a Layers,

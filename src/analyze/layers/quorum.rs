@@ -32,7 +32,9 @@ impl Quorum {
                 self.committed.push((*high_watermark, TimeBounds { not_before_us: *not_before_us, time_us }));
             }
             Event::NodeFetched { node, log_end_offset, not_before_us, is_voter } => {
-                self.voters.extend(is_voter.then_some(*node));
+                if *is_voter {
+                    self.voters.insert(*node);
+                }
                 let bounds = TimeBounds { not_before_us: *not_before_us, time_us };
                 self.fetched.entry(*node).or_default().push((*log_end_offset, bounds));
             }
@@ -65,12 +67,15 @@ impl Quorum {
     pub fn without_controller(&self, from_us: i64, until_us: i64) -> Vec<(i64, i64)> {
         let mut periods = Vec::new();
         let mut lost_us = None;
+        // The extra entry closes a period that is still open at the end.
         for (time_us, node) in self.followed.iter().copied().chain([(until_us, Some(BrokerId(-1)))]) {
             match (node, lost_us) {
                 (None, None) => lost_us = Some(time_us),
                 (Some(_), Some(since_us)) => {
                     let period = (from_us.max(since_us), until_us.min(time_us));
-                    periods.extend((period.0 < period.1).then_some(period));
+                    if period.0 < period.1 {
+                        periods.push(period);
+                    }
                     lost_us = None;
                 }
                 _ => {}
@@ -84,7 +89,7 @@ impl Quorum {
     }
 
     pub fn active_before(&self, time_us: i64) -> Option<BrokerId> {
-        self.followed.iter().rev().find_map(|(at_us, node)| node.filter(|_| *at_us < time_us))
+        self.followed.iter().rev().find_map(|(at_us, node)| if *at_us < time_us { *node } else { None })
     }
 
     /// When the active controller was lost, if there was none at the end.

@@ -18,7 +18,7 @@ const DISAGREEMENT_MIN_US: i64 = 100_000;
 /// A leader that returns within this time has flapped.
 const FLAP_US: i64 = 50_000;
 
-pub fn of(layers: &Layers, step: &LayerStep<'_>) -> Vec<String> {
+pub fn for_step(layers: &Layers, step: &LayerStep<'_>) -> Vec<String> {
     [disagreement, flaps, unclean].iter().filter_map(|remark| remark(layers, step)).collect()
 }
 
@@ -73,11 +73,13 @@ fn leaders(layers: &Layers, step: &LayerStep<'_>) -> BTreeMap<PartitionKey, Vec<
     let mut leaders: BTreeMap<PartitionKey, Vec<_>> = BTreeMap::new();
     let within = |change: &&PartitionChange| (step.began_us..step.until_us).contains(&change.written.earliest_us());
     for change in layers.log.changes().iter().filter(within).filter(|change| change.kind == ChangeKind::NewEpoch) {
-        let of_partition = leaders.entry(change.partition).or_default();
-        if let (true, Some(before)) = (of_partition.is_empty(), change.before) {
-            of_partition.push((i64::MIN, before.leader, before.epoch));
+        let history = leaders.entry(change.partition).or_default();
+        if history.is_empty()
+            && let Some(before) = change.before
+        {
+            history.push((i64::MIN, before.leader, before.epoch));
         }
-        of_partition.push((change.written.earliest_us(), change.after.leader, change.after.epoch));
+        history.push((change.written.earliest_us(), change.after.leader, change.after.epoch));
     }
     leaders
 }
@@ -86,15 +88,15 @@ fn leaders(layers: &Layers, step: &LayerStep<'_>) -> BTreeMap<PartitionKey, Vec<
 fn flaps(layers: &Layers, step: &LayerStep<'_>) -> Option<String> {
     let mut flaps = Vec::new();
     for (partition, leaders) in leaders(layers, step) {
-        let flapped = leaders.windows(3).find(|three| {
-            let is_quick = three[2].0 - three[1].0 <= FLAP_US;
-            three[0].1.is_some() && three[0].1 == three[2].1 && three[1].1 != three[0].1 && (three[1].1.is_none() || is_quick)
-        });
-        flaps.extend(flapped.map(|three| {
-            let took = span(three[2].0 - three[1].0);
-            let partition = layers.index.partition_name(partition);
-            format!("{partition}: leader {} -> {} -> {} within {took}", leader(three[0].1), leader(three[1].1), leader(three[2].1))
-        }));
+        for &[(_, before, _), (left_us, between, _), (returned_us, after, _)] in leaders.windows(3).filter_map(<[_]>::first_chunk) {
+            let is_quick = returned_us - left_us <= FLAP_US;
+            if before.is_some() && before == after && between != before && (between.is_none() || is_quick) {
+                let took = span(returned_us - left_us);
+                let partition = layers.index.partition_name(partition);
+                flaps.push(format!("{partition}: leader {} -> {} -> {} within {took}", leader(before), leader(between), leader(after)));
+                break;
+            }
+        }
     }
     let first = flaps.first()?;
     Some(if flaps.len() == 1 {

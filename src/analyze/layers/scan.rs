@@ -71,7 +71,7 @@ pub fn without_record<'a>(layers: &Layers, step: &LayerStep<'a>) -> Option<LateL
 }
 
 /// The stages of a change that caught up late or never.
-pub fn of_stages<'a>(
+pub fn late_layers<'a>(
     layers: &Layers,
     step: &LayerStep<'_>,
     change: Option<&'a PartitionChange>,
@@ -84,32 +84,33 @@ pub fn of_stages<'a>(
         late.extend(match stage.layer {
             // No client needs to know that a replica has rejoined the ISR.
             Layer::BrokerCache if change.is_some_and(|change| change.kind == ChangeKind::Other) => None,
-            Layer::Committed | Layer::Fetched | Layer::BrokerCache | Layer::Servable => of_node(layers, step, stages, at, stage),
+            Layer::Committed | Layer::Fetched | Layer::BrokerCache | Layer::Servable => late_node(layers, step, stages, at, stage),
             // The waits already show which clients a new leader affects.
-            Layer::ClientCache if change.is_none_or(|change| change.kind == ChangeKind::Created) => of_group(step, stages, at, stage),
+            Layer::ClientCache if change.is_none_or(|change| change.kind == ChangeKind::Created) => late_group(step, stages, at, stage),
             _ => None,
         });
     }
     for late in &mut late {
-        (late.change, late.offset) = (change, Some(offset));
+        late.change = change;
+        late.offset = Some(offset);
     }
     late
 }
 
 /// The more severe of two: stuck before merely late. Among stuck layers the one that others depend on wins, and among late ones the longer
 /// delay.
-pub fn more_severe<'a>(step: &LayerStep<'_>, one: Option<LateLayer<'a>>, other: LateLayer<'a>) -> LateLayer<'a> {
+pub fn more_severe<'a>(step: &LayerStep<'_>, worst: Option<LateLayer<'a>>, candidate: LateLayer<'a>) -> LateLayer<'a> {
     let rank = |late: &LateLayer<'_>| match late.until_us {
         None => (0, late.layer, late.since_us),
         Some(_) => (1, Layer::Detected, -late.for_us(step)),
     };
-    match one {
-        Some(one) if rank(&one) <= rank(&other) => one,
-        _ => other,
+    match worst {
+        Some(worst) if rank(&worst) <= rank(&candidate) => worst,
+        _ => candidate,
     }
 }
 
-fn of_node<'a>(layers: &Layers, step: &LayerStep<'_>, stages: &LayerStages, at: usize, stage: &LayerStage) -> Option<LateLayer<'a>> {
+fn late_node<'a>(layers: &Layers, step: &LayerStep<'_>, stages: &LayerStages, at: usize, stage: &LayerStage) -> Option<LateLayer<'a>> {
     let since_us = stages.ready_us(at)?;
     let until_us = stages.tightened[at].no_later_us;
     if let Some(node) = stage.node {
@@ -130,13 +131,13 @@ fn of_node<'a>(layers: &Layers, step: &LayerStep<'_>, stages: &LayerStages, at: 
 }
 
 /// A group whose caches do not show that a topic has grown.
-fn of_group<'a>(step: &LayerStep<'_>, stages: &LayerStages, at: usize, stage: &LayerStage) -> Option<LateLayer<'a>> {
+fn late_group<'a>(step: &LayerStep<'_>, stages: &LayerStages, at: usize, stage: &LayerStage) -> Option<LateLayer<'a>> {
     // Start when the first broker had the change, because from then on a Metadata request could have returned it.
     let first_cached =
         stages.visible().filter(|(stage, _)| stage.layer == Layer::BrokerCache).filter_map(|(_, bounds)| bounds.no_later_us).min();
     let committed = stages.visible().find(|(stage, _)| stage.layer == Layer::Committed).and_then(|(_, bounds)| bounds.no_later_us);
     let since_us = first_cached.or(committed)?;
-    let until_us = stages.tightened[at].time_us.filter(|_| stage.never == 0);
+    let until_us = if stage.never == 0 { stages.tightened[at].time_us } else { None };
     let producers = (stage.never, stage.never + stage.times_us.len() as u64);
     let late = LateLayer { group: stage.group, producers, ..LateLayer::new(Layer::ClientCache, since_us, until_us) };
     (late.for_us(step) > IDLE_BOTTLENECK_US).then_some(late)

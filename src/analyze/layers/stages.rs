@@ -78,7 +78,7 @@ fn stage(layer: Layer, node: Option<BrokerId>, what: String) -> LayerStage {
 }
 
 /// The stages of a partition's change.
-pub fn of_change(layers: &Layers, step: &LayerStep<'_>, change: &PartitionChange) -> LayerStages {
+pub fn for_change(layers: &Layers, step: &LayerStep<'_>, change: &PartitionChange) -> LayerStages {
     let mut stages = LayerStages::default();
     let cause = causes(&mut stages, layers, step, change.offset, change.written);
     let what = text::state(layers, change);
@@ -90,7 +90,9 @@ pub fn of_change(layers: &Layers, step: &LayerStep<'_>, change: &PartitionChange
     let caches = broker_caches(&mut stages, layers, written_us, reports, committed, &fetched);
     let leader_cache = change.after.leader.and_then(|leader| caches.get(&leader).copied());
     let mut servable = committed;
-    if let (Some(leader), true) = (change.after.leader, matches!(change.kind, ChangeKind::Created | ChangeKind::NewEpoch)) {
+    if let Some(leader) = change.after.leader
+        && matches!(change.kind, ChangeKind::Created | ChangeKind::NewEpoch)
+    {
         let (bounds, what) = match layers.caches.serving(change) {
             Serving::Since(bounds) => (Some(bounds), "accepts requests".to_owned()),
             Serving::Rejected(code) => (None, format!("returns {}", ErrorCode(code))),
@@ -113,7 +115,7 @@ pub fn of_change(layers: &Layers, step: &LayerStep<'_>, change: &PartitionChange
 }
 
 /// For a step without partition changes: the description, offset and stages of its last record.
-pub fn of_events(layers: &Layers, step: &LayerStep<'_>) -> Option<(String, i64, LayerStages)> {
+pub fn for_events(layers: &Layers, step: &LayerStep<'_>) -> Option<(String, i64, LayerStages)> {
     let mut last = *step.events.last()?;
     let mut stages = LayerStages::default();
     let mut record = causes(&mut stages, layers, step, last.offset, last.written);
@@ -160,7 +162,10 @@ fn causes(stages: &mut LayerStages, layers: &Layers, step: &LayerStep<'_>, offse
 
 /// For an unfencing record: when the broker had fetched its own registration.
 fn caught_up(layers: &Layers, before: &[&LogEvent], event: &LogEvent) -> Option<(BrokerId, TimeBounds)> {
-    let node = event.node.filter(|_| event.kind == EventKind::Unfenced)?;
+    if event.kind != EventKind::Unfenced {
+        return None;
+    }
+    let node = event.node?;
     let registered = before.iter().rfind(|before| before.node == Some(node) && matches!(before.kind, EventKind::Registered { .. }))?;
     Some((node, layers.quorum.fetched(node, registered.offset, registered.written.earliest_us())?))
 }
@@ -177,12 +182,12 @@ fn log_stages(
     let what = || if layers.uses_zookeeper { "visible in ZooKeeper".to_owned() } else { format!("offset {offset}") };
     let committed = layers.quorum.committed(offset, written_us);
     let committed = stages.push(Some(stage(Layer::Committed, None, what())), committed, &[record]);
-    let mut of_node = |node: BrokerId| {
+    let mut add_fetch_stage = |node: BrokerId| {
         let is_down = layers.nodes.is_down(node, written_us);
         let stage = LayerStage { is_down, ..stage(Layer::Fetched, Some(node), what()) };
         (node, stages.push(Some(stage), layers.quorum.fetched(node, offset, written_us), &[record]))
     };
-    (committed, layers.quorum.nodes(written_us).map(&mut of_node).collect_tree())
+    (committed, layers.quorum.nodes(written_us).map(&mut add_fetch_stage).collect_tree())
 }
 
 /// Adds a stage for each broker's metadata cache. `reports` has when each first showed the change.
@@ -194,13 +199,13 @@ fn broker_caches(
     committed: usize,
     fetched: &BTreeMap<BrokerId, usize>,
 ) -> BTreeMap<BrokerId, usize> {
-    let of_broker = |(broker, bounds)| {
+    let add_cache_stage = |(broker, bounds)| {
         let after: Vec<usize> = fetched.get(&broker).copied().into_iter().chain([committed]).collect();
         let is_down = layers.nodes.is_down(broker, written_us);
         let stage = LayerStage { is_down, ..stage(Layer::BrokerCache, Some(broker), "Metadata response".to_owned()) };
         (broker, stages.push(Some(stage), bounds, &after))
     };
-    reports.map(of_broker).collect_tree()
+    reports.map(add_cache_stage).collect_tree()
 }
 
 /// Adds each group's cache and route stages. Returns, by group, the indices of the hidden stages of its first informed producers.
@@ -221,13 +226,12 @@ fn client_stages(
         let Some(leader) = change.after.leader else { continue };
         // A client without a waiting record changes its route only with its next record: that time is idle, not a delay.
         // For a new partition the time to its first use is what is measured.
-        let routed = |(producer_key, discovery): &(ProducerKey, Discovery)| {
-            layers
-                .clients
-                .routed(change.partition, *producer_key, leader, discovery.time_us)
-                .filter(|_| change.kind == ChangeKind::Created || waiting.contains(producer_key))
-        };
-        let times_us: Vec<i64> = learned.iter().filter_map(routed).collect();
+        let mut times_us: Vec<i64> = Vec::new();
+        for (producer_key, discovery) in learned {
+            if change.kind == ChangeKind::Created || waiting.contains(producer_key) {
+                times_us.extend(layers.clients.routed(change.partition, *producer_key, leader, discovery.time_us));
+            }
+        }
         if let Some(last) = times_us.iter().max().copied() {
             let route = LayerStage { group: Some(*group), times_us, ..stage(Layer::Route, Some(leader), "first request".to_owned()) };
             stages.push(Some(route), Some(TimeBounds::exact(last)), &firsts[group]);
@@ -244,7 +248,7 @@ fn waiting_clients(
     learned: &BTreeMap<ProducerKey, Discovery>,
 ) -> BTreeSet<ProducerKey> {
     let stalled = step
-        .waits_of
+        .waits_by_partition
         .get(&change.partition)
         .into_iter()
         .flatten()
@@ -310,7 +314,7 @@ fn first_informed(
     let mut first: BTreeMap<Option<BrokerId>, i64> = BTreeMap::new();
     for (_, discovery) in learned {
         // A leader hint comes from the broker's replica state, not from its metadata cache.
-        let by = discovery.node.filter(|_| !discovery.is_hint);
+        let by = if discovery.is_hint { None } else { discovery.node };
         let time_us = first.entry(by).or_insert(discovery.time_us);
         *time_us = (*time_us).min(discovery.time_us);
     }
@@ -327,8 +331,8 @@ fn acks(
     learned: &BTreeMap<ProducerKey, Discovery>,
 ) -> BTreeMap<ProducerKey, Option<i64>> {
     let mut acks: BTreeMap<ProducerKey, Option<i64>> = BTreeMap::new();
-    let of_change = |wait: &&Wait| wait.until_us.is_none_or(|until_us| until_us >= change.written.earliest_us());
-    for wait in step.waits_of.get(&change.partition).into_iter().flatten().filter(of_change) {
+    let ended_after_change = |wait: &&Wait| wait.until_us.is_none_or(|until_us| until_us >= change.written.earliest_us());
+    for wait in step.waits_by_partition.get(&change.partition).into_iter().flatten().filter(ended_after_change) {
         let first = acks.entry(wait.producer_key).or_insert(wait.until_us);
         *first = first.iter().chain(&wait.until_us).min().copied();
     }

@@ -32,11 +32,11 @@ pub struct LayerStep<'a> {
     pub changes: BTreeMap<PartitionKey, &'a PartitionChange>,
     pub events: Vec<&'a LogEvent>,
     /// The number of its outages on partitions that were not observed.
-    pub of_unknown_partitions: u64,
+    pub unobserved_waits: u64,
     /// Its outages from shortest to longest, followed by those that never ended.
     pub waits: Vec<Wait>,
     /// The same by partition.
-    pub waits_of: BTreeMap<PartitionKey, Vec<Wait>>,
+    pub waits_by_partition: BTreeMap<PartitionKey, Vec<Wait>>,
     /// The index of the interval that each of `waits` is a share of.
     intervals: Vec<usize>,
     analysis: &'a Analysis,
@@ -46,7 +46,7 @@ pub struct LayerStep<'a> {
 /// All steps that can cause a disturbance by themselves.
 pub fn steps<'a>(analysis: &'a Analysis, explainer: &'a OutageExplainer<'a>) -> Vec<LayerStep<'a>> {
     let layers = &analysis.layers;
-    let of_window = |(at, window): (usize, &StepWindow)| {
+    let layer_step = |(at, window): (usize, &StepWindow)| {
         let within = |time_us: i64| (window.requested_us..window.until_us).contains(&time_us);
         let mut changes: BTreeMap<PartitionKey, &PartitionChange> = BTreeMap::new();
         for change in layers.log.changes().iter().filter(|change| within(change.written.earliest_us())) {
@@ -55,10 +55,12 @@ pub fn steps<'a>(analysis: &'a Analysis, explainer: &'a OutageExplainer<'a>) -> 
                 *counts = change;
             }
         }
-        let (waits, of_unknown_partitions) = waits(analysis, explainer, at);
+        let (waits, unobserved_waits) = waits(analysis, explainer, at);
         let (waits, intervals): (Vec<Wait>, Vec<usize>) = waits.into_iter().unzip();
-        let mut waits_of: BTreeMap<PartitionKey, Vec<Wait>> = BTreeMap::new();
-        waits.iter().for_each(|wait| waits_of.entry(wait.partition).or_default().push(*wait));
+        let mut waits_by_partition: BTreeMap<PartitionKey, Vec<Wait>> = BTreeMap::new();
+        for wait in &waits {
+            waits_by_partition.entry(wait.partition).or_default().push(*wait);
+        }
         Some(LayerStep {
             record: analysis.steps.get(window.step).filter(|step| step.subject.members().is_none())?,
             began_us: window.requested_us,
@@ -66,15 +68,15 @@ pub fn steps<'a>(analysis: &'a Analysis, explainer: &'a OutageExplainer<'a>) -> 
             end_us: analysis.end_us(),
             changes,
             events: layers.log.events().iter().filter(|event| within(event.written.earliest_us())).collect(),
-            of_unknown_partitions,
+            unobserved_waits,
             waits,
-            waits_of,
+            waits_by_partition,
             intervals,
             analysis,
             explainer,
         })
     };
-    analysis.attribution().windows.iter().enumerate().filter_map(of_window).collect()
+    analysis.attribution().windows.iter().enumerate().filter_map(layer_step).collect()
 }
 
 /// Ranks the changes in one window. The last one that set a leader counts most, because that is the leader that clients must find.
@@ -136,9 +138,9 @@ impl<'a> LayerStep<'a> {
             is_before && event.node.is_some() && event.written.earliest_us() >= self.began_us
         };
         let mut causes: Vec<&LogEvent> = layers.log.events().iter().filter(before).collect();
-        let is_own = |event: &&LogEvent| event.node.is_some_and(|node| self.record.nodes.contains(&node));
-        if causes.iter().any(is_own) {
-            causes.retain(|event| is_own(event) || event.kind == EventKind::Elected);
+        let is_on_step_node = |event: &&LogEvent| event.node.is_some_and(|node| self.record.nodes.contains(&node));
+        if causes.iter().any(is_on_step_node) {
+            causes.retain(|event| is_on_step_node(event) || event.kind == EventKind::Elected);
         }
         causes.drain(..causes.len().saturating_sub(CAUSES_MAX));
         causes

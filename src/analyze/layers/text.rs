@@ -64,9 +64,9 @@ pub(super) fn describe_event(layers: &Layers, event: &LogEvent) -> String {
 }
 
 /// A wait that ended: `orders/3: 9.0 of 9.3 s because the controller had not yet fenced broker 2`.
-pub(super) fn delayed_in(layers: &Layers, path: &ExplainedWait, segment: &Proof, for_us: i64, of_us: i64) -> String {
+pub(super) fn delayed_in(layers: &Layers, path: &ExplainedWait, segment: &Proof, for_us: i64, total_us: i64) -> String {
     let ending = segment.ending(layers.index.group_name(path.wait.producer_key.group));
-    format!("{}: {} of {} s{ending}", layers.index.partition_name(path.wait.partition), seconds(for_us), seconds(of_us))
+    format!("{}: {} of {} s{ending}", layers.index.partition_name(path.wait.partition), seconds(for_us), seconds(total_us))
 }
 
 /// A wait that did not end.

@@ -51,10 +51,14 @@ impl Trial {
         // A comparison can neither reconfigure an existing cluster nor repeat the faults of a watch run.
         let is_fixed = settings.existing().is_some() && changes.iter().any(|change| change.starts_with("cluster."));
         let can_compare = !changes.is_empty() && !is_fixed && settings.plan.as_ref().is_some_and(|plan| plan.watch.is_none());
-        let command = settings.plan.as_ref().filter(|_| can_compare).map(|plan| {
+        let comparable_plan = if can_compare { settings.plan.as_ref() } else { None };
+        let command = comparable_plan.map(|plan| {
             let path = shell_quote(&plan.source.path);
             let text = &plan.source.text;
-            let unprefixed = |change: &String| settings.existing().iter().fold(change.clone(), |change, of| change.replace(&of.prefix, ""));
+            let unprefixed = |change: &String| match settings.existing() {
+                Some(cluster) => change.replace(&cluster.prefix, ""),
+                None => change.clone(),
+            };
             let varied: Vec<String> = changes.iter().map(|change| shell_quote(&unprefixed(change))).collect();
             format!("chaos compare {path}{} --vary {}{}", overrides(text, &changes), varied.join(" --along "), additions(settings, text))
         });
@@ -78,7 +82,9 @@ fn additions(settings: &Settings, text: &str) -> String {
     // The user must add the permissions for an existing cluster, so that a pasted command never grants them unnoticed.
     words.extend(settings.existing().iter().flat_map(|cluster| &cluster.options).map(String::as_str));
     let has_program = settings.plan.as_ref().is_some_and(|plan| plan.cluster.own_image().is_some() || plan.other_program().is_some());
-    words.extend((has_program || !planned.is_empty()).then_some("--allow-exec"));
+    if has_program || !planned.is_empty() {
+        words.push("--allow-exec");
+    }
     let described = typed.last().map(command_options).unwrap_or_default();
     words.extend(described.iter().map(String::as_str));
     if let Some(command) = typed.last().and_then(|app| app.get("command")?.as_array()) {
@@ -115,7 +121,9 @@ pub(in crate::analyze) fn planned<'a>(
     let fired = steps.steps().filter(|step| step.parent.is_none()).position(|step| step.step == root.step)?;
     let mut written: Vec<_> = settings.written.get("step")?.as_array()?.iter().enumerate().collect();
     // Steps that were skipped have no number, so the positions would not match.
-    written.iter().all(|(_, step)| step.get("if").is_none()).then_some(())?;
+    if written.iter().any(|(_, step)| step.get("if").is_some()) {
+        return None;
+    }
     written.order_by_key(|(_, step)| crate::model::units::duration(step.get("at")?.as_str()?).ok());
     written.get(fired).and_then(|(at, step)| Some((*at, step.get(action)?)))
 }
@@ -126,7 +134,10 @@ pub(in crate::analyze) fn topic_path(settings: &Settings, name: &str) -> String 
     let name = name.strip_prefix(&prefix).unwrap_or(name);
     let entries = settings.written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
     let is_entry = entries.filter_map(|entry| entry.get("name")?.as_str()).any(|written| written == name);
-    entry("topic", name.rsplit_once('-').filter(|_| !is_entry).map_or(name, |(family, _)| family))
+    match name.rsplit_once('-') {
+        Some((family, _)) if !is_entry => entry("topic", family),
+        _ => entry("topic", name),
+    }
 }
 
 /// The path of a named entry of a list in the plan.

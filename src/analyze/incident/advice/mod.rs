@@ -1,8 +1,8 @@
 //! Advice: the rows of one table (`rules`) whose proof and condition hold for a client. Each row has passed an experiment.
 
+mod client_trials;
+mod cluster_trials;
 mod command;
-mod of_clients;
-mod of_cluster;
 mod rules;
 
 use std::ops::Range;
@@ -46,7 +46,7 @@ pub(in crate::analyze) struct Case<'a> {
     /// Only locates the keys that a comparison varies.
     pub(in crate::analyze) step: Option<StepNumber>,
     pub(in crate::analyze) during_us: Range<i64>,
-    /// The part of the outage or pause that its cause has.
+    /// How much of the outage or pause is attributed to its cause.
     pub(in crate::analyze) cause_ms: i64,
     pub(in crate::analyze) has_resumed: bool,
     /// The counts of its consumer group in the incident, and the group's partitions.
@@ -60,9 +60,10 @@ enum Library {
 }
 
 enum Setting {
-    /// Its name is that of the trial: a property of the cluster, a procedure, or a key of the plan.
+    /// A setting with the same name for every client: a property of the cluster, a procedure, or a key of the plan. The trial names it.
     Common,
-    /// A client's property, with the name that the experiments' library has for it. Any other library gets the idea.
+    /// A client's property, with the name that the experiments' library has for it. For any other library, the advice
+    /// uses the general term `idea`.
     Client { idea: &'static str, name: Option<(Library, &'static str)> },
 }
 
@@ -96,14 +97,14 @@ impl<'a> Case<'a> {
 
     /// The most effective advice comes first.
     pub(in crate::analyze) fn advice(&self) -> Vec<Advice> {
-        let of_rule = |rule: &Rule| {
+        let rule_advice = |rule: &Rule| {
             let mut trial = (rule.trial)(self)?;
             if let Setting::Client { idea, name } = rule.setting {
                 trial.setting = name.filter(|(library, _)| self.library() == Some(*library)).map_or(idea, |(_, name)| name);
             }
             Some(trial.advice(&self.analysis.settings, rule.change, rule.trade_off))
         };
-        RULES.iter().filter(|rule| rule.proofs.iter().any(|proof| self.proofs.contains(proof))).filter_map(of_rule).collect()
+        RULES.iter().filter(|rule| rule.proofs.iter().any(|proof| self.proofs.contains(proof))).filter_map(rule_advice).collect()
     }
 
     fn library(&self) -> Option<Library> {

@@ -3,7 +3,7 @@
 use super::Library::{Librdkafka, Native};
 use super::Proven::{Damage, OffsetsReplicas, Outage, Pause, PeriodicRefresh, Reprocessed, RequestTimeout};
 use super::Setting::{Client, Common};
-use super::{Rule, of_clients, of_cluster};
+use super::{Rule, client_trials, cluster_trials};
 use crate::analyze::incident::damage::model::DamageCause;
 use crate::judge::cause::Cause;
 use crate::judge::segment::Why;
@@ -11,7 +11,7 @@ use crate::judge::segment::Why;
 pub(super) const RULES: &[Rule] = &[
     Rule {
         proofs: &[Damage(DamageCause::AcksBeforeReplication)],
-        trial: of_clients::all_acks,
+        trial: client_trials::all_acks,
         setting: Client { idea: "acknowledgements", name: Some((Native, "acks")) },
         change: "Make the producer wait for all in-sync replicas.",
         trade_off: "Writes wait for the slowest of them. Two copies are certain only with min.insync.replicas=2.",
@@ -19,7 +19,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Damage(DamageCause::UncleanElection)],
-        trial: of_cluster::clean_elections,
+        trial: cluster_trials::clean_elections,
         setting: Common,
         change: "Only a replica with every acknowledged record can then lead.",
         trade_off: "The partition stays offline until an in-sync replica returns.",
@@ -27,7 +27,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Damage(DamageCause::PowerLoss)],
-        trial: of_cluster::eligible_leaders,
+        trial: cluster_trials::eligible_leaders,
         setting: Common,
         change: "Use eligible leader replicas (Kafka 4.1 and later), so that a replica with every acknowledged record takes over.",
         trade_off: "The partition stays offline until such a replica returns. An upgraded cluster must enable the feature.",
@@ -35,7 +35,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Damage(DamageCause::PowerLoss)],
-        trial: of_cluster::flush_every_write,
+        trial: cluster_trials::flush_every_write,
         setting: Common,
         change: "A broker then flushes before it acknowledges.",
         trade_off: "Every write waits for the disk.",
@@ -43,7 +43,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Outage(Why::NoLeader), Outage(Why::BelowMinIsr), Damage(DamageCause::DiskReplaced)],
-        trial: of_cluster::spare_replica,
+        trial: cluster_trials::spare_replica,
         setting: Common,
         change: "Add a replica, and take a broker down only while the ISR is full.",
         trade_off: "Each replica costs disk space and replication traffic.",
@@ -55,7 +55,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[OffsetsReplicas],
-        trial: of_cluster::offsets_replicas,
+        trial: cluster_trials::offsets_replicas,
         setting: Common,
         change: "It applies when __consumer_offsets is created, so an existing topic needs a reassignment.",
         trade_off: "Each commit waits for those replicas.",
@@ -63,7 +63,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Damage(DamageCause::RetryWithoutIdempotence), Damage(DamageCause::RequestsInFlight)],
-        trial: of_clients::idempotence,
+        trial: client_trials::idempotence,
         setting: Client { idea: "idempotence", name: Some((Native, "enable.idempotence")) },
         change: "Turn it on so that the leader accepts each batch once, and in order.",
         trade_off: "It needs the acknowledgement of all in-sync replicas, and limits the requests in flight.",
@@ -71,7 +71,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Damage(DamageCause::RequestsInFlight), Outage(Why::OutOfSequence)],
-        trial: of_clients::one_request_in_flight,
+        trial: client_trials::one_request_in_flight,
         setting: Client { idea: "requests in flight", name: Some((Native, "max.in.flight.requests.per.connection")) },
         change: "Allow only one, so that no batch can overtake another.",
         trade_off: "Each request then waits for the previous response.",
@@ -82,7 +82,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Damage(DamageCause::CommittedBeforeProcessing)],
-        trial: of_clients::commit_after_processing,
+        trial: client_trials::commit_after_processing,
         setting: Common,
         change: "Commit after processing so that a crash skips nothing.",
         trade_off: "A crash then repeats records.",
@@ -90,7 +90,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Damage(DamageCause::OffsetReset)],
-        trial: of_clients::reset_to_earliest,
+        trial: client_trials::reset_to_earliest,
         setting: Client { idea: "offset reset", name: Some((Librdkafka, "auto.offset.reset")) },
         change: "A partition without a valid committed offset is then read from its start.",
         trade_off: "A group that loses its offsets reprocesses the whole topic.",
@@ -98,7 +98,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Outage(Why::Fenced)],
-        trial: of_cluster::session_timeout,
+        trial: cluster_trials::session_timeout,
         setting: Common,
         change: "Lower it on the controllers, but not below two heartbeats.",
         trade_off: "A longer GC pause or network delay then fences a healthy broker.",
@@ -106,7 +106,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Outage(Why::Fenced), Outage(Why::NotFenced)],
-        trial: of_cluster::controlled_shutdown,
+        trial: cluster_trials::controlled_shutdown,
         setting: Common,
         change: "For planned restarts use a controlled shutdown, which moves leaders first.",
         trade_off: "Each restart takes longer, and a crash still waits for the timeout.",
@@ -114,7 +114,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Outage(Why::ControllerElection)],
-        trial: of_cluster::quorum_fetch_timeout,
+        trial: cluster_trials::quorum_fetch_timeout,
         setting: Common,
         change: "Lower it to start the election sooner.",
         trade_off: "A brief pause of the active controller then causes an election.",
@@ -122,7 +122,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Outage(Why::NoMajority)],
-        trial: of_cluster::more_controllers,
+        trial: cluster_trials::more_controllers,
         setting: Common,
         change: "Keep a majority running: three controllers tolerate one failure, and five tolerate two.",
         trade_off: "Every metadata change waits for more nodes.",
@@ -130,7 +130,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Outage(Why::RemovedFromIsr)],
-        trial: of_cluster::replica_lag,
+        trial: cluster_trials::replica_lag,
         setting: Common,
         change: "Lower it to remove a lagging follower from the ISR sooner.",
         trade_off: "Load peaks then shrink the ISR, possibly below min.insync.replicas.",
@@ -138,7 +138,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Outage(Why::Unresponsive), Outage(Why::SlowCommits)],
-        trial: of_cluster::more_cpu,
+        trial: cluster_trials::more_cpu,
         setting: Common,
         change: "Raise it: the broker used most of it.",
         trade_off: "Spare capacity is idle outside incidents.",
@@ -146,7 +146,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Outage(Why::LogDirectory)],
-        trial: of_cluster::larger_disk,
+        trial: cluster_trials::larger_disk,
         setting: Common,
         change: "Provide room for everything that the topics retain.",
         trade_off: "A larger disk costs more and takes longer to rebuild.",
@@ -154,7 +154,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[RequestTimeout],
-        trial: of_clients::request_timeout,
+        trial: client_trials::request_timeout,
         setting: Client { idea: "request timeout", name: Some((Native, "request.timeout.ms")) },
         change: "Lower it so that the client gives up a silent connection sooner.",
         trade_off: "Slow requests are retried, which duplicates records without idempotence.",
@@ -162,7 +162,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Outage(Why::NotRefreshed)],
-        trial: of_clients::rebootstrap,
+        trial: client_trials::rebootstrap,
         setting: Client { idea: "metadata recovery", name: Some((Native, "metadata.recovery.strategy")) },
         change: "The producer then returns to bootstrap.servers when every known broker is down.",
         trade_off: "The bootstrap addresses must stay valid.",
@@ -170,7 +170,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[PeriodicRefresh],
-        trial: of_clients::metadata_age,
+        trial: client_trials::metadata_age,
         setting: Client { idea: "metadata refresh interval", name: Some((Native, "metadata.max.age.ms")) },
         change: "Lower it to discover changes that cause no error sooner.",
         trade_off: "Every client sends one Metadata request per period.",
@@ -178,7 +178,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Pause(Cause::StaleClientMetadata)],
-        trial: of_clients::member_metadata_age,
+        trial: client_trials::member_metadata_age,
         setting: Client { idea: "metadata refresh interval", name: Some((Librdkafka, "topic.metadata.refresh.interval.ms")) },
         change: "Lower it to discover new partitions sooner.",
         trade_off: "Every member sends one Metadata request per period.",
@@ -186,7 +186,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Pause(Cause::MaxPollInterval)],
-        trial: of_clients::smaller_polls,
+        trial: client_trials::smaller_polls,
         setting: Client { idea: "records per poll", name: None },
         change: "Lower it so that a batch is processed well within max.poll.interval.ms.",
         trade_off: "Members poll and commit more often.",
@@ -194,7 +194,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Pause(Cause::MemberSessionTimeout)],
-        trial: of_clients::member_session_timeout,
+        trial: client_trials::member_session_timeout,
         setting: Client { idea: "session timeout", name: Some((Librdkafka, "session.timeout.ms")) },
         change: "Lower it to reassign a failed member's partitions sooner, but not below the brokers' group.min.session.timeout.ms (6 s by \
                  default).",
@@ -203,7 +203,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Pause(Cause::MemberSessionTimeout)],
-        trial: of_cluster::group_session_timeout,
+        trial: cluster_trials::group_session_timeout,
         setting: Common,
         change: "Lower it on the brokers, together with group.consumer.min.session.timeout.ms, to reassign a failed member's partitions \
                  sooner. Keep it above group.consumer.heartbeat.interval.ms (5 s by default), or the brokers do not start. The group \
@@ -213,7 +213,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Pause(Cause::Rebalance)],
-        trial: of_clients::heartbeat_interval,
+        trial: client_trials::heartbeat_interval,
         setting: Client { idea: "heartbeat interval", name: Some((Librdkafka, "heartbeat.interval.ms")) },
         change: "Lower it so that members learn of a rebalance sooner.",
         trade_off: "Members send more heartbeats.",
@@ -221,7 +221,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Pause(Cause::MemberDown)],
-        trial: of_clients::dynamic_membership,
+        trial: client_trials::dynamic_membership,
         setting: Client { idea: "static membership", name: Some((Librdkafka, "group.instance.id")) },
         change: "Remove it if other members should take over during a restart.",
         trade_off: "Each restart then causes two rebalances and moves partitions.",
@@ -229,7 +229,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Pause(Cause::StateLoad)],
-        trial: of_clients::cooperative_assignor,
+        trial: client_trials::cooperative_assignor,
         setting: Client { idea: "assignor", name: Some((Librdkafka, "partition.assignment.strategy")) },
         change: "Use the cooperative-sticky assignor so that members keep the partitions that do not move.",
         trade_off: "A partition that moves waits for a second rebalance. librdkafka cannot mix it with an eager assignor, so stop all \
@@ -238,7 +238,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Pause(Cause::SlowProcessing)],
-        trial: of_clients::more_members,
+        trial: client_trials::more_members,
         setting: Common,
         change: "Add members to work off a backlog sooner.",
         trade_off: "Members beyond the number of partitions are idle.",
@@ -246,7 +246,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Pause(Cause::OpenTransaction)],
-        trial: of_clients::shorter_transactions,
+        trial: client_trials::shorter_transactions,
         setting: Common,
         change: "Commit the writer's transactions sooner.",
         trade_off: "Each commit writes markers.",
@@ -254,7 +254,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Pause(Cause::OpenTransaction)],
-        trial: of_clients::transaction_timeout,
+        trial: client_trials::transaction_timeout,
         setting: Common,
         change: "Lower the writer's transaction.timeout.ms to abort an abandoned transaction sooner.",
         trade_off: "A writer that stalls for longer is fenced.",
@@ -262,7 +262,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         proofs: &[Reprocessed],
-        trial: of_clients::commit_each_batch,
+        trial: client_trials::commit_each_batch,
         setting: Common,
         change: "Commit after each batch so that a crash repeats less.",
         trade_off: "Each batch waits for the coordinator.",

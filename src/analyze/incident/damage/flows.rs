@@ -14,27 +14,29 @@ const INPUT_TIME_ERROR: Duration = Duration::from_secs(5);
 
 /// One finding for each cause. Records whose cause the history does not show are left out.
 pub(super) fn findings(flow: &Flow, apps: &[App]) -> Vec<DamageFinding> {
-    let mut all: Vec<DamageFinding> = Vec::new();
+    let mut findings: Vec<DamageFinding> = Vec::new();
     for finding in flow.findings.iter().filter(|finding| finding.records.kind != FindingKind::Duplicated || flow.is_exactly_once) {
-        let mut own = apps.iter().filter(|app| flow.apps.contains(&app.name));
-        let Some((app, (kind, cause, why))) = own.find_map(|app| Some((app, explain(finding, app)?))) else { continue };
-        match all.iter_mut().find(|known| {
+        let mut flow_apps = apps.iter().filter(|app| flow.apps.contains(&app.name));
+        let Some((app, (kind, cause, why))) = flow_apps.find_map(|app| Some((app, explain(finding, app)?))) else { continue };
+        match findings.iter_mut().find(|known| {
             known.cause == cause && known.incidents.is_empty() == finding.incident.is_none() && known.group.as_ref() == Some(&app.name)
         }) {
             Some(known) => {
                 known.records += finding.records.count;
                 if let Some(incident) = finding.incident.filter(|incident| !known.incidents.contains(incident)) {
-                    known.why += if known.incidents.len() == 1 { ", and the same happened later" } else { "" };
+                    if known.incidents.len() == 1 {
+                        known.why += ", and the same happened later";
+                    }
                     known.incidents.push(incident);
                 }
             }
-            None => all.push(DamageFinding {
+            None => findings.push(DamageFinding {
                 incidents: Vec::from_iter(finding.incident),
                 ..DamageFinding::new(kind, cause, finding.records.count, Some(&app.name), &why)
             }),
         }
     }
-    all
+    findings
 }
 
 fn explain(
@@ -47,7 +49,10 @@ fn explain(
         let why = format!("it had committed their offsets, but written no outputs for them, when the final stop ended it at {at}");
         return Some((Harm::Lost, DamageCause::CommittedBeforeProcessing, why));
     }
-    let (first_ms, last_ms) = records.first_ms.zip(records.last_ms).filter(|_| incident.is_some())?;
+    if incident.is_none() {
+        return None;
+    }
+    let (first_ms, last_ms) = records.first_ms.zip(records.last_ms)?;
     let margin_ms = INPUT_TIME_ERROR.as_millis() as i64;
     // Only the end of a process after the last of these inputs was sent can have lost or repeated all of them.
     let exit = app.exits.iter().find(|exit| exit.at_ms + margin_ms >= last_ms);
@@ -56,7 +61,9 @@ fn explain(
         (FindingKind::Missing, Some(waited), _) => {
             let [since, at] = [waited.start, waited.end].map(moment);
             let mut why = format!("it committed offsets at {at}, although its writes had been unacknowledged since {since}");
-            why.extend(exit.map(|exit| format!("; its process ended at {}", moment(exit.at_ms))));
+            if let Some(exit) = exit {
+                why += &format!("; its process ended at {}", moment(exit.at_ms));
+            }
             Some((Harm::Lost, DamageCause::CommittedBeforeAcknowledgement, why))
         }
         (FindingKind::Missing, None, Some(exit)) if app.skips.is_empty() && app.counts.commits > 0 && app.audit.lost < Some(1) => {
@@ -64,7 +71,8 @@ fn explain(
             Some((Harm::Lost, DamageCause::CommittedBeforeProcessing, why))
         }
         (FindingKind::Duplicated, _, Some(exit)) => {
-            let replay = app.resumed.iter().find(|one| one.at_ms >= exit.at_ms && one.what.offset < one.what.previous_position)?;
+            let replay =
+                app.resumed.iter().find(|resumed| resumed.at_ms >= exit.at_ms && resumed.what.offset < resumed.what.previous_position)?;
             let [ended, resumed] = [exit.at_ms, replay.at_ms].map(moment);
             let (partition, back) = (&replay.what.partition, replay.what.previous_position.abs_diff(replay.what.offset));
             let why = format!(

@@ -32,7 +32,7 @@ pub(super) struct Loss<'a> {
 }
 
 impl<'a> Loss<'a> {
-    pub(super) fn of_producers(
+    pub(super) fn from_position(
         analysis: &Analysis,
         &LossAtPosition { group, ref partition, place, due_us, .. }: &LossAtPosition<'a>,
     ) -> Self {
@@ -57,7 +57,7 @@ impl<'a> Loss<'a> {
         }
     }
 
-    pub(super) fn of_app(analysis: &Analysis, app: &'a App) -> Self {
+    pub(super) fn from_app(analysis: &Analysis, app: &'a App) -> Self {
         let mut elections = Vec::from_iter(app.topics.iter().flat_map(|topic| analysis.audit.elections_in(topic)));
         elections.order_by_key(|(_, election)| election.at_us);
         elections.retain(|(_, election)| election.epoch.0 > 0);
@@ -86,7 +86,7 @@ impl DamageBuilder<'_> {
         }
     }
 
-    /// Another user of the cluster can delete records or a topic too.
+    /// Whether the plan itself removed the records. Otherwise another user of the cluster did, and they count as lost.
     fn is_planned_deletion(&self, cause: DamageCause, topic: &TopicName) -> bool {
         let analysis = self.analysis;
         match cause {
@@ -118,7 +118,7 @@ impl DamageBuilder<'_> {
             let why = format!("retention or DeleteRecords removed the offsets below {log_start_offset}");
             return (DamageCause::Retention, None, why);
         }
-        let of_partition = loss.partition.as_ref().map_or_else(String::new, |partition| format!(" of {partition}"));
+        let partition_suffix = loss.partition.as_ref().map_or_else(String::new, |partition| format!(" of {partition}"));
         // If another broker took over at once, its election lost the records, not the former leader's disk.
         let has_led_again = |restart: &&Restart| {
             let mut later = loss.elections.iter().filter(|election| election.at_us > restart.at_us);
@@ -137,25 +137,26 @@ impl DamageBuilder<'_> {
                 (DamageCause::PowerLoss, Some(at_us), why)
             }
             (_, Some(Election { leader, at_us, .. }), _) => {
-                let why = format!("broker {leader} became the leader{of_partition} in an unclean election, without being in sync");
+                let why = format!("broker {leader} became the leader{partition_suffix} in an unclean election, without being in sync");
                 (DamageCause::UncleanElection, Some(*at_us), why)
             }
             _ if loss.acks == Some(0) => {
                 let why = "with acks=0 the producer does not learn that a write has failed".to_owned();
                 let at_us = first.map(|election| election.at_us).or(loss.due_us.1);
-                (DamageCause::NoAcks, at_us.filter(|_| incidents <= 1), why)
+                (DamageCause::NoAcks, if incidents <= 1 { at_us } else { None }, why)
             }
             (None, ..) if incidents > 1 && loss.acks.is_some() => {
                 (DamageCause::AcksBeforeReplication, None, "they were acknowledged before a later leader had replicated them".to_owned())
             }
             _ if incidents > 1 => (DamageCause::Unknown, None, format!("its partitions got new leaders during {incidents} incidents")),
             (Some(&Restart { node, at_us, .. }), ..) => {
-                (DamageCause::Unknown, Some(at_us), format!("broker {node} had restarted, and then became the leader{of_partition}"))
+                (DamageCause::Unknown, Some(at_us), format!("broker {node} had restarted, and then became the leader{partition_suffix}"))
             }
             // Without their position in the log, only the `acks` of its requests link them to the election.
             (.., Some(Election { leader, at_us, .. })) if loss.place.is_some() || loss.acks.is_some() => {
-                let why =
-                    format!("they were acknowledged before broker {leader} had replicated them, and it became the leader{of_partition}");
+                let why = format!(
+                    "they were acknowledged before broker {leader} had replicated them, and it became the leader{partition_suffix}"
+                );
                 (DamageCause::AcksBeforeReplication, Some(*at_us), why)
             }
             _ => (DamageCause::Unknown, loss.due_us.1, String::new()),

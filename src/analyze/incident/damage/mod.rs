@@ -60,7 +60,7 @@ impl DamageFinding {
 }
 
 /// All damage, the worst first.
-pub(in crate::analyze) fn of(analysis: &Analysis, incidents: &[Incident], apps: &[App], flows: &[Flow]) -> Vec<Damage> {
+pub(in crate::analyze) fn find_all(analysis: &Analysis, incidents: &[Incident], apps: &[App], flows: &[Flow]) -> Vec<Damage> {
     let builder = DamageBuilder { analysis, incidents };
     let mut findings = builder.losses();
     for (group, by_partition) in analysis.audit.damaged() {
@@ -68,7 +68,7 @@ pub(in crate::analyze) fn of(analysis: &Analysis, incidents: &[Incident], apps: 
     }
     findings.extend(analysis.consumer_groups().iter().flat_map(|group| builder.skips(group)));
     for app in apps.iter().filter(|app| app.is_process()) {
-        findings.extend(builder.of_app(app));
+        findings.extend(builder.app_findings(app));
         findings.extend(builder.not_fetched(app));
     }
     let mut all = Vec::from_iter(findings.into_iter().map(|finding| (None, finding)));
@@ -97,7 +97,7 @@ impl DamageBuilder<'_> {
     fn losses(&self) -> Vec<DamageFinding> {
         let mut parts: BTreeMap<(&str, DamageCause, bool), Vec<DamageFinding>> = BTreeMap::new();
         for lost in self.analysis.audit.lost_by_position() {
-            let finding = self.explain_loss(&Loss::of_producers(self.analysis, &lost), lost.records);
+            let finding = self.explain_loss(&Loss::from_position(self.analysis, &lost), lost.records);
             parts.entry((lost.group, finding.cause, finding.is_planned)).or_default().push(finding);
         }
         let merged = |mut parts: Vec<DamageFinding>| {
@@ -116,8 +116,8 @@ impl DamageBuilder<'_> {
         if !retried.is_empty() {
             return retried;
         }
-        let all = &self.analysis.intervals;
-        let stalls = all.intervals.iter().filter(|interval| owner_of(all.groups.name(interval.pair.group)) == group);
+        let intervals = &self.analysis.intervals;
+        let stalls = intervals.intervals.iter().filter(|interval| owner_of(intervals.groups.name(interval.pair.group)) == group);
         ranked(stalls.map(|interval| (interval.first_due_us / 1_000, 1)).filter_map(during))
     }
 
@@ -157,22 +157,23 @@ impl DamageBuilder<'_> {
             let finding = self.skip_finding(&group.name, records, cause);
             if cause == DamageCause::Retention { DamageFinding { partition, incidents: Vec::new(), ..finding } } else { finding }
         };
-        skips::of(self.analysis, group, &|_| true).into_iter().map(finding).collect()
+        skips::by_cause(self.analysis, group, &|_| true).into_iter().map(finding).collect()
     }
 
     /// The audit of an application has counts, but no log positions.
-    fn of_app(&self, app @ App { name, audit, counts, .. }: &App) -> Vec<DamageFinding> {
+    fn app_findings(&self, app @ App { name, audit, counts, .. }: &App) -> Vec<DamageFinding> {
         let finding = |kind, records: Option<u64>, (cause, why): (DamageCause, &str)| DamageFinding {
             incidents: self.retrying(name),
             ..DamageFinding::new(kind, cause, records.unwrap_or(0), Some(name), why)
         };
-        let dropped = app.lost_without_ack().filter(|_| !app.writes_without_acks());
+        let dropped = if app.writes_without_acks() { None } else { app.lost_without_ack() };
         let is_unprotected = counts.retried_batches + counts.unanswered_batches > 0 && !counts.requests.contains_key("InitProducerId");
         let jump = app.skips.iter().find(|skip| skip.what.reason != SkipReason::Deleted);
         let mut skips =
             self.skip_finding(name, audit.skipped.unwrap_or(0), jump.map_or(DamageCause::Unknown, |_| DamageCause::OffsetReset));
         let ended = app.exits.iter().find(|exit| {
-            let is_at_commit = |one: &Timed<Resumed>| one.at_ms >= exit.at_ms && one.what.committed == Some(one.what.offset);
+            let is_at_commit =
+                |resumed: &Timed<Resumed>| resumed.at_ms >= exit.at_ms && resumed.what.committed == Some(resumed.what.offset);
             jump.is_none() && exit.what.exit.code != Some(0) && app.resumed.iter().any(is_at_commit)
         });
         if let Some(exit) = ended {
@@ -197,7 +198,7 @@ impl DamageBuilder<'_> {
                 ),
             ),
             self.explain_loss(
-                &Loss::of_app(self.analysis, app),
+                &Loss::from_app(self.analysis, app),
                 audit.lost.unwrap_or(0).saturating_sub(dropped.unwrap_or(0) + audit.reused_sequence),
             ),
             finding(Harm::Duplicated, audit.duplicated, retry_finding(Harm::Duplicated, is_unprotected)),
@@ -234,10 +235,10 @@ impl DamageBuilder<'_> {
         let case = Case::new(self.analysis, finding.group.as_deref().unwrap_or_default(), vec![Proven::Damage(finding.cause)]);
         let advice = Case { partition: finding.partition.clone(), ..case }.advice();
         let DamageFinding { kind, cause, records, group, partition, incidents, is_planned, why } = finding;
-        let of_group = group.as_ref().map_or_else(String::new, |group| format!(" of `{group}`"));
+        let group_suffix = group.as_ref().map_or_else(String::new, |group| format!(" of `{group}`"));
         let verb = if records == 1 { "was" } else { "were" };
         let effect =
-            format!("{}{of_group} {verb} {}", counted(records as usize, "record"), if is_planned { "deleted" } else { kind.word() });
+            format!("{}{group_suffix} {verb} {}", counted(records as usize, "record"), if is_planned { "deleted" } else { kind.word() });
         let mut explanation = match cause {
             _ if why.is_empty() => format!("{effect}."),
             DamageCause::Unknown => format!("{effect}; {why}."),
@@ -285,7 +286,9 @@ fn describe_jumps(app: &App) -> String {
 /// Incident numbers by their summed weight, the greatest first.
 fn ranked(weights: impl Iterator<Item = (u32, u64)>) -> Vec<u32> {
     let mut sums: BTreeMap<u32, u64> = BTreeMap::new();
-    weights.for_each(|(incident, weight)| *sums.entry(incident).or_default() += weight);
+    for (incident, weight) in weights {
+        *sums.entry(incident).or_default() += weight;
+    }
     let mut incidents = Vec::from_iter(sums.keys().copied());
     incidents.order_by_key(|incident| Reverse(sums[incident]));
     incidents

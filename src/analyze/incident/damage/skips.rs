@@ -16,9 +16,9 @@ pub(in crate::analyze::incident) struct Skipped {
 }
 
 /// One entry for each cause.
-pub(in crate::analyze::incident) fn of(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> bool) -> Vec<Skipped> {
+pub(in crate::analyze::incident) fn by_cause(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> bool) -> Vec<Skipped> {
     let mut sums: BTreeMap<DamageCause, BTreeMap<&TopicPartition, u64>> = BTreeMap::new();
-    for (_, skip) in group.history.anomalies.iter().flatten().filter(|(at, one)| one.kind == AnomalyKind::Skipped && keep(*at)) {
+    for (_, skip) in group.history.anomalies.iter().flatten().filter(|(at, anomaly)| anomaly.kind == AnomalyKind::Skipped && keep(*at)) {
         let owners = group.history.owners.get(&skip.partition).map_or(&[][..], Vec::as_slice);
         let left_us = owners.iter().map(|(_, during)| during.end).filter(|end_us| *end_us <= skip.at_us).max();
         let is_commit_ahead = |(source, sample): &(Source, Sample)| {
@@ -26,7 +26,7 @@ pub(in crate::analyze::incident) fn of(analysis: &Analysis, group: &ConsumerGrou
                 && sample.committed_lag.is_some_and(|committed_lag| Some(committed_lag) < sample.lag)
         };
         let in_log = (skip.last_offset + 1).saturating_sub(analysis.audit.log_start_offset(&skip.partition).unwrap_or(0)).min(skip.records);
-        // The offset that a first owner finds, or moves on to, is nobody's commit.
+        // Without an earlier owner, no member can have committed the offset, so it came from an offset reset.
         let cause = match left_us {
             None => DamageCause::OffsetReset,
             Some(_) if group.history.samples.iter().any(is_commit_ahead) => DamageCause::CommittedBeforeProcessing,
@@ -34,8 +34,8 @@ pub(in crate::analyze::incident) fn of(analysis: &Analysis, group: &ConsumerGrou
         };
         // The start of the log is known only at the end, so retention may have come after a skip with another cause.
         let is_ambiguous = cause == DamageCause::CommittedBeforeProcessing || skip.first_offset == 0;
-        let of_removed = if is_ambiguous { DamageCause::Unknown } else { DamageCause::Retention };
-        for (cause, records) in [(cause, in_log), (of_removed, skip.records - in_log)].into_iter().filter(|(_, records)| *records > 0) {
+        let removed_cause = if is_ambiguous { DamageCause::Unknown } else { DamageCause::Retention };
+        for (cause, records) in [(cause, in_log), (removed_cause, skip.records - in_log)].into_iter().filter(|(_, records)| *records > 0) {
             *sums.entry(cause).or_default().entry(&skip.partition).or_default() += records;
         }
     }

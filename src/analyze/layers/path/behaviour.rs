@@ -23,17 +23,18 @@ pub struct AppBehaviour {
     pub topics: BTreeSet<TopicName>,
     /// Periods that explain both reads and writes.
     pub common: Periods,
-    pub of_writes: Periods,
+    /// Periods that explain the writes of all instances.
+    pub writes: Periods,
     /// Periods in which its group could not commit.
-    pub of_commits: Periods,
+    pub commits: Periods,
     /// Periods that explain one instance's writes.
-    pub of_instances: BTreeMap<u32, Periods>,
+    pub writes_by_instance: BTreeMap<u32, Periods>,
     /// By instance: since when it has had no process, if it never had one again.
     pub ended_us: BTreeMap<u32, i64>,
     /// The same for all of its instances.
     pub all_ended_us: Option<i64>,
-    /// By topic and partition.
-    pub of_reads: BTreeMap<(String, i32), Periods>,
+    /// Periods that explain reads, by topic and partition.
+    pub reads: BTreeMap<(String, i32), Periods>,
     /// Periods that explain only otherwise unexplained time.
     pub while_idle: Periods,
     /// When it was losing connections, or had lost all contact.
@@ -56,44 +57,58 @@ impl OutageExplainer<'_> {
         match subject {
             Subject::Topic { name, .. } => Some(behaviour.topics.contains(name)),
             Subject::Protocol { group: Some(name) } => Some(name == client),
-            other => Some(other.group()? == client),
+            subject => Some(subject.group()? == client),
         }
     }
 
-    pub(super) fn of_application(&self, interval: &OutageInterval, outage: &Range<i64>) -> Vec<CandidateReason> {
+    pub(super) fn application_candidates(&self, interval: &OutageInterval, outage: &Range<i64>) -> Vec<CandidateReason> {
         let group = self.intervals.groups.name(interval.pair.group);
         let Some(behaviour) = self.behaviours.get(owner_of(group)) else { return Vec::new() };
         let partition = (self.intervals.topics.name(interval.pair.topic).to_owned(), interval.pair.partition);
         let (ended_us, why, first, specific) = match app_of_reader(group) {
-            Some(_) => (behaviour.all_ended_us, Why::OfGroup, Some(&behaviour.of_commits), behaviour.of_reads.get(&partition)),
+            Some(_) => (behaviour.all_ended_us, Why::OfGroup, Some(&behaviour.commits), behaviour.reads.get(&partition)),
             None => {
                 let instance = &interval.pair.producer;
                 (
                     behaviour.ended_us.get(instance).copied(),
                     Why::WriterDown,
-                    behaviour.of_instances.get(instance),
-                    Some(&behaviour.of_writes),
+                    behaviour.writes_by_instance.get(instance),
+                    Some(&behaviour.writes),
                 )
             }
         };
-        let ended = ended_us.filter(|_| interval.first_ok_us.is_none());
-        let ended = ended.map(|at_us| (Rank::Ended, at_us..i64::MAX, reason(Cause::MemberDown, Layer::Delivery, None, why)));
-        let own = [first, Some(&behaviour.common), specific].into_iter().flatten().flatten().map(|(during, reason)| {
+
+        let mut candidates = Vec::new();
+        let mut add = |rank, during: &Range<i64>, reason| candidates.extend(CandidateReason::during(rank, during, reason, outage));
+        // A process that never ran again explains only an outage that never ended.
+        if let Some(ended_us) = ended_us
+            && interval.first_ok_us.is_none()
+        {
+            add(Rank::Ended, &(ended_us..i64::MAX), reason(Cause::MemberDown, Layer::Delivery, None, why));
+        }
+        for (during, reason) in [first, Some(&behaviour.common), specific].into_iter().flatten().flatten() {
             let rank = match reason.why {
                 Why::InTransaction => Rank::InTransaction,
                 Why::Loop(_) | Why::NoResponse(_) | Why::LateResponse(_) | Why::NoCoordinator | Why::OfGroup => Rank::ApplicationState,
                 _ => Rank::ApplicationCause,
             };
-            (rank, during.clone(), *reason)
-        });
-        let all = (ended.into_iter().chain(own))
-            .chain(behaviour.leader_waits.iter().map(|(during, reason)| (Rank::WaitingForLeader, during.clone(), *reason)))
-            .chain(behaviour.lost_contact.iter().map(|during| (Rank::LostContact, during.clone(), UNOBSERVED)))
-            .chain(behaviour.while_idle.iter().map(|(during, reason)| (Rank::Starting, during.clone(), *reason)))
-            .chain([(Rank::NotAsking, outage.clone(), IDLE)]);
-        let own = all.filter_map(|(rank, during, reason)| CandidateReason::during(rank, &during, reason, outage));
-        own.chain(self.other_blocks(group, outage).into_iter().filter_map(|block| CandidateReason::of(Rank::OtherPartition, block, outage)))
-            .collect()
+            add(rank, during, *reason);
+        }
+        for (during, reason) in &behaviour.leader_waits {
+            add(Rank::WaitingForLeader, during, *reason);
+        }
+        for during in &behaviour.lost_contact {
+            add(Rank::LostContact, during, UNOBSERVED);
+        }
+        for (during, reason) in &behaviour.while_idle {
+            add(Rank::Starting, during, *reason);
+        }
+        // This has almost the lowest rank, so it gets only the time in which the application did nothing else.
+        add(Rank::NotAsking, outage, IDLE);
+        for block in self.other_blocks(group, outage) {
+            candidates.extend(CandidateReason::from_segment(Rank::OtherPartition, block, outage));
+        }
+        candidates
     }
 
     /// Whether the segment's reason is that of the outage's own partition.
@@ -105,16 +120,19 @@ impl OutageExplainer<'_> {
 
     /// One blocked partition can stop a whole application, as when it is part of a transaction.
     fn other_blocks(&self, group: &str, outage: &Range<i64>) -> Vec<OutageSegment> {
-        let mut all = Vec::new();
+        let mut segments = Vec::new();
         for (producer_key, waits) in &self.waits {
-            let other = self.layers.index.group_name(producer_key.group);
+            let waiting_group = self.layers.index.group_name(producer_key.group);
+            if owner_of(waiting_group) != owner_of(group) {
+                continue;
+            }
             let is_concurrent =
                 |wait: &&super::Wait| wait.from_us < outage.end && wait.until_us.is_none_or(|until_us| outage.start < until_us);
-            for wait in waits.iter().filter(|_| owner_of(other) == owner_of(group)).filter(is_concurrent) {
-                let blocks = self.blocks(wait.partition, self.needs_followers(other));
-                all.extend(blocks.iter().filter_map(|block| block.clipped(outage.start, outage.end)));
+            for wait in waits.iter().filter(is_concurrent) {
+                let blocks = self.blocks(wait.partition, self.needs_followers(waiting_group));
+                segments.extend(blocks.iter().filter_map(|block| block.clipped(outage.start, outage.end)));
             }
         }
-        all
+        segments
     }
 }

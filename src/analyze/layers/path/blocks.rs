@@ -28,7 +28,7 @@ struct PartitionHealth<'a> {
 }
 
 /// The blocks of a partition, in order. Followers only block clients that wait for them.
-pub(super) fn of(explainer: &OutageExplainer<'_>, partition: PartitionKey, needs_followers: bool) -> Vec<OutageSegment> {
+pub(super) fn partition_blocks(explainer: &OutageExplainer<'_>, partition: PartitionKey, needs_followers: bool) -> Vec<OutageSegment> {
     let (layers, settings) = (explainer.layers, explainer.settings);
     let (log, topic) = (&layers.log, layers.index.topic_name(partition));
     let offline_us = settings.timeout_us(REPLICA_LAG) * 3 / 2 + REQUEST_TIMEOUT.default * 1_000;
@@ -40,11 +40,12 @@ pub(super) fn of(explainer: &OutageExplainer<'_>, partition: PartitionKey, needs
         partition,
         topic,
         needs_followers,
-        failures: failures::of(explainer, partition),
+        failures: failures::replica_failures(explainer, partition),
         offline: offline.collect(),
         replicas: states.map(|state| layers.index.nodes(state.isr).len()).max().unwrap_or(0),
         configured_min_isr: settings.of_topic(topic, MIN_ISR),
     };
+    // The state of the partition is constant between two of these edges.
     let intervals = (health.failures.iter().map(|failure| &failure.during))
         .chain(health.offline.iter().map(|(_, during)| during))
         .chain(explainer.controller_gaps.iter().map(|gap| &gap.during));
@@ -93,8 +94,14 @@ impl PartitionHealth<'_> {
         if let Some(origin) = self.below_min_isr(live, latest, time_us) {
             return Some((reason(Cause::NotEnoughReplicas, Layer::Delivery, origin.node, Why::BelowMinIsr), origin));
         }
-        let storage = || self.offline.iter().find(|(_, during)| during.contains(&time_us)).map(storage_error);
-        failed.first().copied().map(waiting_for).or_else(storage).or_else(|| slow.into_iter().find(matters).map(waiting_for))
+        let offline = self.offline.iter().find(|(_, during)| during.contains(&time_us));
+        if let Some(failure) = failed.first() {
+            return Some(waiting_for(failure));
+        }
+        if let Some(replica) = offline {
+            return Some(storage_error(replica));
+        }
+        slow.into_iter().find(matters).map(waiting_for)
     }
 
     /// The partition has no leader, or its leader has failed and no replica can take over.
@@ -107,12 +114,15 @@ impl PartitionHealth<'_> {
             }
             None => self.last_removal(time_us),
             Some(leader) => {
-                let of_leader = failed.iter().find(|failure| failure.node == leader)?;
+                let leader_failure = failed.iter().find(|failure| failure.node == leader)?;
                 let isr = layers.index.nodes(state.isr);
-                let is_lost = |failure: &ReplicaFailure| failure.is_down || of_leader.left_no_leader;
+                let is_lost = |failure: &ReplicaFailure| failure.is_down || leader_failure.left_no_leader;
                 let are_all_lost = isr.iter().all(|node| failed.iter().any(|failure| failure.node == *node && is_lost(failure)));
-                let is_replaced_uncleanly = isr.len() == 1 && of_leader.evidence == FailureEvidence::Fenced && !of_leader.left_no_leader;
-                (are_all_lost && !is_replaced_uncleanly).then_some(())?;
+                let is_replaced_uncleanly =
+                    isr.len() == 1 && leader_failure.evidence == FailureEvidence::Fenced && !leader_failure.left_no_leader;
+                if !are_all_lost || is_replaced_uncleanly {
+                    return None;
+                }
                 failed.iter().max_by_key(|failure| failure.during.start)?.origin()
             }
         };

@@ -54,7 +54,7 @@ impl Walk<'_> {
             let mut rejected = rejection(leader, error.code);
             let mut origin = self.settling(update).map_or(Origin::at(None, self.at_us), |update| update.origin);
             if error.code == OUT_OF_ORDER {
-                // A few of these follow any other error, for the batches behind the rejected one.
+                // After any other error, the batches behind the rejected one get a few sequence errors. Only a retry loop is a cause.
                 let Some(retries) = loops.iter().find(|retries| retries.during.contains(&error.time_us)) else { continue };
                 (rejected, origin) = (retries.reason(), Origin::at(None, *retries.during.start()));
             }
@@ -81,14 +81,14 @@ impl Walk<'_> {
     /// Only the client's timeout and the leader's log say anything about this time.
     fn without_response(&mut self, leader: BrokerId, update: Option<Update<'_>>, to_us: i64) {
         let (layers, wait) = (self.layers, self.wait);
-        let state = layers.log.state_at(wait.partition, self.at_us).filter(|_| self.needs_followers);
+        let state = if self.needs_followers { layers.log.state_at(wait.partition, self.at_us) } else { None };
         let isr = state.map_or(&[][..], |state| layers.index.nodes(state.isr));
         let followers: Vec<BrokerId> = isr.iter().copied().filter(|node| *node != leader).collect();
         let is_sampled = to_us - self.at_us > SAMPLED_MIN_US;
         let flow = layers.ends.flow(wait.partition, leader, self.at_us, to_us);
         // The replica that the samples of this time found behind.
         let slow = || match self.explainer.replication.slow_replicas(&(self.at_us..to_us))[..] {
-            [one] => Some(one.broker).filter(|broker| isr.contains(broker)),
+            [replica] => Some(replica.broker).filter(|broker| isr.contains(broker)),
             _ => None,
         };
         if flow == AppendProgress::Uncommitted && is_sampled && !followers.is_empty() {
@@ -103,11 +103,16 @@ impl Walk<'_> {
         if let Some(timeout) = ended.filter(|ended| ended.node == leader && ended.is_timeout).last() {
             self.blame(reason(Cause::UnreachableLeader, Layer::Route, Some(leader), Why::TimedOut), timeout.time_us);
         }
-        let unknown = match flow == AppendProgress::Idle && is_sampled {
-            true => reason(Cause::Unknown, Layer::Route, Some(leader), Why::NotAppended),
-            false => Reason { node: Some(leader), ..UNOBSERVED },
+        let unknown = if flow == AppendProgress::Idle && is_sampled {
+            reason(Cause::Unknown, Layer::Route, Some(leader), Why::NotAppended)
+        } else {
+            Reason { node: Some(leader), ..UNOBSERVED }
         };
         let earlier = self.settling(update).map(|update| update.origin).or(self.segments.last().map(|last| last.origin));
-        self.advance(unknown, earlier.filter(|_| !is_sampled).unwrap_or(Origin::at(Some(leader), self.at_us)), to_us);
+        let origin = match earlier {
+            Some(origin) if !is_sampled => origin,
+            _ => Origin::at(Some(leader), self.at_us),
+        };
+        self.advance(unknown, origin, to_us);
     }
 }

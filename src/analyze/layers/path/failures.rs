@@ -81,7 +81,7 @@ pub(super) fn controller_gaps(layers: &Layers, settings: &Settings, steps: &Step
 }
 
 /// The failures of all brokers that were ever in the partition's ISR.
-pub(super) fn of(explainer: &OutageExplainer<'_>, partition: PartitionKey) -> Vec<ReplicaFailure> {
+pub(super) fn replica_failures(explainer: &OutageExplainer<'_>, partition: PartitionKey) -> Vec<ReplicaFailure> {
     let Layers { log, index, health, .. } = explainer.layers;
     let states = log.state_at(partition, i64::MIN).into_iter().chain(log.changes_of(partition).map(|change| change.after));
     let members: BTreeSet<BrokerId> = states.flat_map(|state| index.nodes(state.isr)).copied().collect_tree();

@@ -14,7 +14,7 @@ use crate::model::EngineKind;
 use crate::record::apps::owner_of;
 use crate::record::layer_events::Layer;
 
-/// A broker that is starting closes fewer connections of one client.
+/// A broker that is starting also closes a few of a client's connections, so fewer than this are no evidence.
 const CLOSED_MIN: usize = 5;
 
 impl OutageExplainer<'_> {
@@ -28,32 +28,42 @@ impl OutageExplainer<'_> {
 
     /// The segments of an application's stall that belongs to no partition.
     pub fn explain_by_observations(&self, app: &str, stall: &Range<i64>) -> Vec<Proof> {
-        Proof::of(stall, self.observed(app, stall, None))
+        Proof::from_candidates(stall, self.client_candidates(app, stall, None))
     }
 
-    pub(super) fn observed(&self, group: &str, outage: &Range<i64>, leader: Option<BrokerId>) -> Vec<CandidateReason> {
+    pub(super) fn client_candidates(&self, group: &str, outage: &Range<i64>, leader: Option<BrokerId>) -> Vec<CandidateReason> {
         let (evidence, built_in) = (self.evidence(group), self.settings.group(group));
-        // One broker can hold up an application on every partition.
-        let only = leader.filter(|_| built_in.is_some() || !self.behaviours.contains_key(owner_of(group)));
-        let mut causes = evidence.causes(outage, only);
-        // The native producer reports the errors of each producer and partition, which `delivery` has used. These can be another's.
-        if built_in.is_some_and(|of| of.engine == EngineKind::Native) {
+        // One broker can stall an application on every partition. For any other client, only the leader's evidence counts.
+        let is_application = built_in.is_none() && self.behaviours.contains_key(owner_of(group));
+        let relevant_node = if is_application { None } else { leader };
+        let mut causes = evidence.causes(outage, relevant_node);
+        // `delivery` has already used the native producer's errors for this producer and partition. The errors here are those of the
+        // whole group, so they can belong to another producer or partition.
+        if built_in.is_some_and(|spec| spec.engine == EngineKind::Native) {
             causes.retain(|period| !(matches!(period.reason.why, Why::Observed(Observed::Error(_))) && period.reason.node.is_some()));
         }
-        let applies = |period: &&Period| period.is_within(outage) && only.zip(period.reason.node).is_none_or(|(only, node)| only == node);
-        let failure = |period: &Period| match leader.filter(|_| period.reason.layer == Layer::Route && period.reason.node == leader) {
-            Some(_) => (Rank::FailingToConnect, reason(Cause::UnreachableLeader, Layer::Route, leader, Why::ConnectionsFailed)),
-            None => (Rank::GettingErrors, period.reason),
+        let applies = |period: &&Period| {
+            period.is_within(outage) && relevant_node.zip(period.reason.node).is_none_or(|(wanted, node)| wanted == node)
         };
-        let causes = causes.into_iter().map(|period| (period, (Rank::ClientCause, period.reason)));
-        let waits = evidence.waits.iter().filter(applies).map(|period| (period, (Rank::Waiting, period.reason)));
-        let all = causes.chain(waits).chain(evidence.failures.iter().filter(applies).map(|period| (period, failure(period))));
-        // The connections to a leader may have worked until the second in which one failed.
-        let start = |period: &Period, rank| if rank == Rank::FailingToConnect { period.seen_us.start } else { period.during_us.start };
-        all.filter_map(|(period, (rank, reason))| {
-            CandidateReason::during(rank, &(start(period, rank)..period.during_us.end), reason, outage)
-        })
-        .collect()
+
+        let mut candidates = Vec::new();
+        for period in causes {
+            candidates.extend(CandidateReason::during(Rank::ClientCause, &period.during_us, period.reason, outage));
+        }
+        for period in evidence.waits.iter().filter(applies) {
+            candidates.extend(CandidateReason::during(Rank::Waiting, &period.during_us, period.reason, outage));
+        }
+        for period in evidence.failures.iter().filter(applies) {
+            if leader.is_some() && period.reason.layer == Layer::Route && period.reason.node == leader {
+                // The connections to a leader may have worked until the second in which one failed.
+                let during = period.seen_us.start..period.during_us.end;
+                let unreachable = reason(Cause::UnreachableLeader, Layer::Route, leader, Why::ConnectionsFailed);
+                candidates.extend(CandidateReason::during(Rank::FailingToConnect, &during, unreachable, outage));
+            } else {
+                candidates.extend(CandidateReason::during(Rank::GettingErrors, &period.during_us, period.reason, outage));
+            }
+        }
+        candidates
     }
 
     /// A running leader closed the client's new connections before their first response, as a broker does at its connection limit.
@@ -63,8 +73,9 @@ impl OutageExplainer<'_> {
         // A client that has returned to its bootstrap servers knows no IDs, and those servers may be down.
         let log = &self.layers.log;
         let is_fenced = |node: &BrokerId, at_us: i64| {
-            let own = log.events().iter().filter(|event| event.node == Some(*node) && event.written.earliest_us() <= at_us);
-            own.rev()
+            let events = log.events().iter().filter(|event| event.node == Some(*node) && event.written.earliest_us() <= at_us);
+            events
+                .rev()
                 .find(|event| matches!(event.kind, EventKind::Fenced | EventKind::Unfenced))
                 .is_some_and(|last| last.kind == EventKind::Fenced)
         };
@@ -75,7 +86,10 @@ impl OutageExplainer<'_> {
         closed.retain(|at_us| log.is_read && !log.brokers.keys().any(|node| is_fenced(node, *at_us)));
         closed.extend(closed_by(&|node| node == leader));
         closed.sort_unstable();
-        let period = *closed.first().filter(|_| closed.len() >= CLOSED_MIN)?..closed.last()? + super::delivery::BACKOFF_US;
+        if closed.len() < CLOSED_MIN {
+            return None;
+        }
+        let period = *closed.first()?..closed.last()? + super::delivery::BACKOFF_US;
         CandidateReason::during(
             Rank::ClosedConnections,
             &period,

@@ -138,7 +138,8 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// A leader that returns is no news to a producer that never learned of its absence. A consumer also needs its new epoch.
+    /// Whether the client had to learn of the change. If the same leader returns, a producer that never learned of its absence still has
+    /// the right one. A consumer also needs the new leader epoch.
     fn had_another_leader(&self, update: Update<'_>, client: ProducerKey, learned: Discovery) -> bool {
         let (layers, partition) = (self.layers, self.wait.partition);
         let cached =
@@ -216,7 +217,11 @@ impl<'a> Walk<'a> {
     /// An idempotent producer's batches wait behind those in flight to the former leader. The evidence is that broker's late response, a
     /// connection that ends with requests in flight, or sequence errors from the new leader.
     fn until_earlier_batches_end(&mut self, update: Update<'_>, client: ProducerKey, learned: Discovery) {
-        let Some(former) = update.former_leader().filter(|_| self.wait.from_us <= learned.time_us) else { return };
+        let Some(former) = update.former_leader() else { return };
+        // A wait that began after the client had learned of the change sent nothing to the former leader.
+        if self.wait.from_us > learned.time_us {
+            return;
+        }
         let clients = &self.layers.clients;
         let ended = clients.connections_ended(client, self.wait.from_us..=self.end_us).find(|ended| ended.node == former);
         let errors = clients.errors(self.wait.partition, self.wait.producer_key, self.at_us..=self.end_us);
@@ -234,10 +239,13 @@ impl<'a> Walk<'a> {
     fn until_leader_serves(&mut self, update: Update<'_>, leader: BrokerId) {
         let layers = self.layers;
         self.until_leader_applied(update, leader);
-        let state = layers.log.state_at(self.wait.partition, self.at_us).filter(|_| self.needs_followers);
-        for follower in state.into_iter().flat_map(|state| layers.index.nodes(state.isr)) {
-            if self.is_stale(*follower, update) {
-                self.until_applied(*follower, update, (Cause::StaleBroker, Why::NotApplied), self.limit_us);
+        if self.needs_followers
+            && let Some(state) = layers.log.state_at(self.wait.partition, self.at_us)
+        {
+            for follower in layers.index.nodes(state.isr) {
+                if self.is_stale(*follower, update) {
+                    self.until_applied(*follower, update, (Cause::StaleBroker, Why::NotApplied), self.limit_us);
+                }
             }
         }
         let (code, to_us) = match layers.caches.serving(update.change) {

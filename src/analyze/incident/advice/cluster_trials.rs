@@ -80,12 +80,15 @@ pub(super) fn spare_replica(case: &Case<'_>) -> Option<Trial> {
         }
     });
     let brokers = plan.cluster.layout.brokers().len();
-    trial.changes.extend((factor >= brokers).then(|| match plan.cluster.layout {
-        // The next odd number, so that the quorum also survives one more failure.
-        Layout::Combined { .. } => change("cluster.nodes", brokers, (brokers + 1) | 1),
-        Layout::Dedicated { .. } if !settings.counts_roles() => change("cluster.nodes", brokers, brokers + 1),
-        Layout::Dedicated { .. } => change("cluster.brokers", brokers, brokers + 1),
-    }));
+    // A further replica needs a further broker.
+    if factor >= brokers {
+        trial.changes.push(match plan.cluster.layout {
+            // The next odd number, so that the quorum also survives one more failure.
+            Layout::Combined { .. } => change("cluster.nodes", brokers, (brokers + 1) | 1),
+            Layout::Dedicated { .. } if !settings.counts_roles() => change("cluster.nodes", brokers, brokers + 1),
+            Layout::Dedicated { .. } => change("cluster.brokers", brokers, brokers + 1),
+        });
+    }
     Some(trial)
 }
 
@@ -98,7 +101,10 @@ pub(super) fn offsets_replicas(case: &Case<'_>) -> Option<Trial> {
 }
 
 pub(super) fn session_timeout(case: &Case<'_>) -> Option<Trial> {
-    let settings = Some(&case.analysis.settings).filter(|settings| !settings.uses_zookeeper())?;
+    let settings = &case.analysis.settings;
+    if settings.uses_zookeeper() {
+        return None;
+    }
     let halved = |now: i64| (now / 2).max(2_000);
     let mut trial = if_lower(case.on_brokers(settings.session_timeout(), halved))?;
     if let Some(session) = settings.of_brokers(settings.session_timeout()).map(halved) {
@@ -118,7 +124,10 @@ pub(super) fn controlled_shutdown(case: &Case<'_>) -> Option<Trial> {
 
 /// In ZooKeeper mode no setting governs the election: the first broker to create `/controller` wins.
 pub(super) fn quorum_fetch_timeout(case: &Case<'_>) -> Option<Trial> {
-    if_lower(case.on_brokers(QUORUM_FETCH_TIMEOUT, |now| (now / 2).max(1_000))).filter(|_| !case.analysis.settings.uses_zookeeper())
+    if case.analysis.settings.uses_zookeeper() {
+        return None;
+    }
+    if_lower(case.on_brokers(QUORUM_FETCH_TIMEOUT, |now| (now / 2).max(1_000)))
 }
 
 pub(super) fn more_controllers(case: &Case<'_>) -> Option<Trial> {
@@ -136,7 +145,10 @@ pub(super) fn replica_lag(case: &Case<'_>) -> Option<Trial> {
     // Without a replica to spare, the removal only turns the wait into errors.
     let replicas = case.analysis.layers.replicas_of(case.partition.as_ref()?).len();
     let has_spare = settings.of_topic(case.topic(), MIN_ISR).is_none_or(|min_isr| replicas as i64 > min_isr);
-    if_lower(case.on_brokers(REPLICA_LAG, third)).filter(|_| has_spare)
+    if !has_spare {
+        return None;
+    }
+    if_lower(case.on_brokers(REPLICA_LAG, third))
 }
 
 pub(super) fn more_cpu(case: &Case<'_>) -> Option<Trial> {
@@ -161,7 +173,10 @@ pub(super) fn group_session_timeout(case: &Case<'_>) -> Option<Trial> {
     const TIMEOUT: Property = property("group.consumer.session.timeout.ms", 45_000);
     const MINIMUM: Property = property("group.consumer.min.session.timeout.ms", 45_000);
     const HEARTBEAT: Property = property("group.consumer.heartbeat.interval.ms", 5_000);
-    let settings = Some(&case.analysis.settings).filter(|_| case.protocol() == Some(GroupProtocol::Consumer) && case.has_lost_member())?;
+    if case.protocol() != Some(GroupProtocol::Consumer) || !case.has_lost_member() {
+        return None;
+    }
+    let settings = &case.analysis.settings;
     let lower = |now: i64| (now / 3_000 * 1_000).max(settings.of_brokers(HEARTBEAT).map_or(now, |ms| 2 * ms));
     let mut trial = if_lower(case.on_brokers(TIMEOUT, lower))?;
     trial.changes.extend(case.on_brokers(MINIMUM, |minimum| settings.of_brokers(TIMEOUT).map_or(minimum, lower)).changes);

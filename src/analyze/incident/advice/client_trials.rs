@@ -22,7 +22,7 @@ impl Case<'_> {
         self.analysis.apps.process(self.client)
     }
 
-    fn group_of_app(&self) -> Option<&GroupUse> {
+    fn app_group(&self) -> Option<&GroupUse> {
         self.app()?.work.as_ref()?.group.as_ref()
     }
 
@@ -33,56 +33,56 @@ impl Case<'_> {
     pub(super) fn protocol(&self) -> Option<GroupProtocol> {
         match self.members() {
             Some(spec) => Some(if spec.uses_consumer_protocol() { GroupProtocol::Consumer } else { GroupProtocol::Classic }),
-            None => self.group_of_app()?.protocol,
+            None => self.app_group()?.protocol,
         }
     }
 
-    /// A shorter timeout would only hide a crash, or expel a running member sooner.
+    /// Whether the plan took the member down. Otherwise a shorter timeout would only hide a crash, or expel a running member sooner.
     pub(super) fn has_lost_member(&self) -> bool {
         self.app().is_none_or(|app| {
-            let mut earlier = app.exits.iter().filter(|one| one.at_ms * 1_000 < self.during_us.end);
-            earlier.next_back().is_some_and(|one| one.what.exit.is_planned)
+            let mut earlier = app.exits.iter().filter(|timed| timed.at_ms * 1_000 < self.during_us.end);
+            earlier.next_back().is_some_and(|timed| timed.what.exit.is_planned)
         })
     }
 
-    fn lower_of_producers(&self, property: Property, lower: impl Fn(i64) -> i64) -> Option<Trial> {
+    fn lower_producer_property(&self, property: Property, lower: impl Fn(i64) -> i64) -> Option<Trial> {
         if_lower(lowered(&entry("producers", self.client), property, self.analysis.settings.of_group(self.client, property), lower))
     }
 
     /// `default` is the value where the plan sets none.
-    fn set_of_producers(&self, setting: &'static str, default: Option<&str>, to: &str) -> Trial {
+    fn set_producer_property(&self, setting: &'static str, default: Option<&str>, to: &str) -> Trial {
         let value = self.analysis.settings.group(self.client).and_then(|spec| spec.config.get(setting).map(String::as_str).or(default));
         let path = format!("{}.config.\"{setting}\"", entry("producers", self.client));
         let changes = value.filter(|value| *value != to).map(|value| change(&path, value, to));
         Trial::new(setting, value.map(str::to_owned), changes.into_iter().collect())
     }
 
-    fn of_members(&self, property: Property) -> Option<i64> {
+    fn member_property(&self, property: Property) -> Option<i64> {
         self.members()?.property(property.name).map_or(Some(property.default), |text| text.parse().ok())
     }
 
-    fn lower_of_members(&self, property: Property, lower: impl Fn(i64) -> i64) -> Option<Trial> {
-        if_lower(lowered(&entry("consumer-groups", self.client), property, self.of_members(property), lower))
+    fn lower_member_property(&self, property: Property, lower: impl Fn(i64) -> i64) -> Option<Trial> {
+        if_lower(lowered(&entry("consumer-groups", self.client), property, self.member_property(property), lower))
     }
 
     /// `key` is below the group's entry in the plan.
-    fn set_of_members(&self, setting: &'static str, key: &str, from: &str, to: &str) -> Option<Trial> {
+    fn set_group_key(&self, setting: &'static str, key: &str, from: &str, to: &str) -> Option<Trial> {
         let path = format!("{}.{key}", entry("consumer-groups", self.client));
         (from != to).then(|| Trial::new(setting, Some(from.to_owned()), vec![change(&path, from, to)]))
     }
 
-    fn set_property_of_members(&self, property: &'static str, from: &str, to: &str) -> Option<Trial> {
-        self.set_of_members(property, &format!("config.\"{property}\""), from, to)
+    fn set_member_property(&self, property: &'static str, from: &str, to: &str) -> Option<Trial> {
+        self.set_group_key(property, &format!("config.\"{property}\""), from, to)
     }
 
     /// The plan's entry and the transactions of the slowest writer of the group's topics, and whether their duration explains the pause.
     fn slowest_transactions(&self) -> Option<(String, TransactionSpec, bool)> {
         let (settings, topics) = (&self.analysis.settings, &self.members()?.topics);
-        let copiers = settings.consumer_groups().iter().filter(|other| other.output.iter().any(|topic| topics.contains(topic)));
+        let copiers = settings.consumer_groups().iter().filter(|group| group.output.iter().any(|topic| topics.contains(topic)));
         let writes = |name| settings.group(name).is_some_and(|group| group.topics.iter().any(|topic| topics.contains(topic)));
         let producers = settings.plan.iter().flat_map(|plan| plan.transactions()).filter(|(group, _)| writes(&group.name));
         let writers = copiers
-            .filter_map(|other| Some((entry("consumer-groups", &other.name), other.transaction?)))
+            .filter_map(|group| Some((entry("consumer-groups", &group.name), group.transaction?)))
             .chain(producers.map(|(group, spec)| (entry("producers", &group.name), spec)));
         let (owner, spec) = writers.max_by_key(|(_, spec)| (spec.duration, spec.timeout))?;
         // A pause can reach into the next incident, which then owns the blocked time.
@@ -96,109 +96,122 @@ fn shortened(owner: &str, setting: &'static str, now: Duration, then: Duration) 
 }
 
 pub(super) fn all_acks(case: &Case<'_>) -> Option<Trial> {
-    (case.app().is_some() || !case.analysis.settings.waits_for_followers(case.client)).then(|| case.set_of_producers("acks", None, "all"))
+    (case.app().is_some() || !case.analysis.settings.waits_for_followers(case.client))
+        .then(|| case.set_producer_property("acks", None, "all"))
 }
 
 /// Also changes the settings that conflict with it.
 pub(super) fn idempotence(case: &Case<'_>) -> Option<Trial> {
-    case.analysis.settings.group(case.client).is_none_or(|spec| !spec.is_idempotent()).then_some(())?;
-    let mut trial = case.set_of_producers("enable.idempotence", Some("false"), "true");
+    if case.analysis.settings.group(case.client).is_some_and(|spec| spec.is_idempotent()) {
+        return None;
+    }
+    let mut trial = case.set_producer_property("enable.idempotence", Some("false"), "true");
     let number = |name: &str| case.analysis.settings.group(case.client)?.config.get(name)?.trim().parse::<i64>().ok();
     for (setting, conflicts, to) in [
         ("acks", number("acks") >= Some(0), "all"),
         ("retries", number("retries") == Some(0), "2147483647"),
         (MAX_IN_FLIGHT.name, number(MAX_IN_FLIGHT.name) > Some(5), "5"),
     ] {
-        trial.changes.extend(case.set_of_producers(setting, None, to).changes.into_iter().filter(|_| conflicts));
+        if conflicts {
+            trial.changes.extend(case.set_producer_property(setting, None, to).changes);
+        }
     }
     Some(trial)
 }
 
 pub(super) fn one_request_in_flight(case: &Case<'_>) -> Option<Trial> {
-    case.lower_of_producers(MAX_IN_FLIGHT, |_| 1)
+    case.lower_producer_property(MAX_IN_FLIGHT, |_| 1)
 }
 
 pub(super) fn request_timeout(case: &Case<'_>) -> Option<Trial> {
-    case.lower_of_producers(REQUEST_TIMEOUT, third)
+    case.lower_producer_property(REQUEST_TIMEOUT, third)
 }
 
 pub(super) fn rebootstrap(case: &Case<'_>) -> Option<Trial> {
-    let trial = case.set_of_producers("metadata.recovery.strategy", None, "rebootstrap");
+    let trial = case.set_producer_property("metadata.recovery.strategy", None, "rebootstrap");
     (trial.value.as_deref() == Some("none") && !case.has_resumed).then_some(trial)
 }
 
 pub(super) fn metadata_age(case: &Case<'_>) -> Option<Trial> {
-    case.lower_of_producers(MAX_AGE, |now| (now / 2).clamp(1_000, 5_000))
+    case.lower_producer_property(MAX_AGE, |now| (now / 2).clamp(1_000, 5_000))
 }
 
 /// Only an application that has resumed shows that a refresh cures it.
 pub(super) fn member_metadata_age(case: &Case<'_>) -> Option<Trial> {
     let is_librdkafka = case.members().is_some_and(|spec| spec.engine == EngineKind::Librdkafka);
     let name = if is_librdkafka { "topic.metadata.refresh.interval.ms" } else { MAX_AGE.name };
-    let now = case.members().and_then(|spec| spec.property(name)?.parse().ok()).or(case.of_members(MAX_AGE));
+    let now = case.members().and_then(|spec| spec.property(name)?.parse().ok()).or(case.member_property(MAX_AGE));
     let trial =
         if_lower(lowered(&entry("consumer-groups", case.client), Property { name, ..MAX_AGE }, now, |now| (now / 4).clamp(1_000, 5_000)));
-    trial.filter(|_| case.protocol() == Some(GroupProtocol::Classic) && (case.has_resumed || case.app().is_none()))
+    let applies = case.protocol() == Some(GroupProtocol::Classic) && (case.has_resumed || case.app().is_none());
+    if applies { trial } else { None }
 }
 
 pub(super) fn commit_after_processing(case: &Case<'_>) -> Option<Trial> {
     match case.members() {
-        Some(spec) => case.set_of_members("commit", "commit", spec.commit.name(), "sync"),
+        Some(spec) => case.set_group_key("commit", "commit", spec.commit.name(), "sync"),
         None => Some(Trial::new("commit", None, Vec::new())),
     }
 }
 
 pub(super) fn commit_each_batch(case: &Case<'_>) -> Option<Trial> {
     let spec = case.members().filter(|spec| spec.commit == Commit::Auto)?;
-    case.set_of_members("commit", "commit", spec.commit.name(), "sync")
+    case.set_group_key("commit", "commit", spec.commit.name(), "sync")
 }
 
 pub(super) fn reset_to_earliest(case: &Case<'_>) -> Option<Trial> {
     const RESET: &str = "auto.offset.reset";
-    case.members()?.property(RESET).is_none_or(|reset| reset.eq_ignore_ascii_case("latest")).then_some(())?;
-    case.set_property_of_members(RESET, "latest", "earliest")
+    if case.members()?.property(RESET).is_some_and(|reset| !reset.eq_ignore_ascii_case("latest")) {
+        return None;
+    }
+    case.set_member_property(RESET, "latest", "earliest")
 }
 
 pub(super) fn smaller_polls(case: &Case<'_>) -> Option<Trial> {
-    let interval_us = case.of_members(property("max.poll.interval.ms", 300_000))? * 1_000;
+    let interval_us = case.member_property(property("max.poll.interval.ms", 300_000))? * 1_000;
     let fitting = interval_us.checked_div(4 * case.members()?.process.as_micros() as i64)?.max(1);
-    case.lower_of_members(property("max.poll.records", 500), |_| fitting)
+    case.lower_member_property(property("max.poll.records", 500), |_| fitting)
 }
 
 /// A session must hold two heartbeats.
 pub(super) fn member_session_timeout(case: &Case<'_>) -> Option<Trial> {
-    (case.protocol()? == GroupProtocol::Classic && case.has_lost_member()).then_some(())?;
-    let minimum = case.of_members(HEARTBEAT_INTERVAL).map(|ms| 2 * ms).max(case.analysis.settings.of_brokers(MIN_SESSION_TIMEOUT));
-    match case.group_of_app().map(|group| group.session_timeout_ms) {
+    if case.protocol()? != GroupProtocol::Classic || !case.has_lost_member() {
+        return None;
+    }
+    let minimum = case.member_property(HEARTBEAT_INTERVAL).map(|ms| 2 * ms).max(case.analysis.settings.of_brokers(MIN_SESSION_TIMEOUT));
+    match case.app_group().map(|group| group.session_timeout_ms) {
         Some(now) if now.map(u64::cast_signed).zip(minimum).is_some_and(|(now, minimum)| now <= minimum) => None,
         Some(now) => Some(Trial::new(SESSION_TIMEOUT.name, now.map(|ms| ms.to_string()), Vec::new())),
-        None => case.lower_of_members(SESSION_TIMEOUT, |now| (now / 3_000 * 1_000).max(minimum.unwrap_or(now))),
+        None => case.lower_member_property(SESSION_TIMEOUT, |now| (now / 3_000 * 1_000).max(minimum.unwrap_or(now))),
     }
 }
 
 pub(super) fn heartbeat_interval(case: &Case<'_>) -> Option<Trial> {
-    let interval_ms = case.of_members(HEARTBEAT_INTERVAL).unwrap_or(HEARTBEAT_INTERVAL.default);
+    let interval_ms = case.member_property(HEARTBEAT_INTERVAL).unwrap_or(HEARTBEAT_INTERVAL.default);
     let learns_by_heartbeat = case.app().is_none_or(|app| app.counts.errors.contains_key("Heartbeat REBALANCE_IN_PROGRESS"));
     let applies = case.protocol()? == GroupProtocol::Classic && learns_by_heartbeat && case.cause_ms <= REBALANCE_HEARTBEATS * interval_ms;
-    case.lower_of_members(HEARTBEAT_INTERVAL, |now| (now / 5).max(500)).filter(|_| applies)
+    if !applies {
+        return None;
+    }
+    case.lower_member_property(HEARTBEAT_INTERVAL, |now| (now / 5).max(500))
 }
 
 pub(super) fn dynamic_membership(case: &Case<'_>) -> Option<Trial> {
     const ID: &str = "group.instance.id";
-    case.set_property_of_members(ID, case.members().filter(|spec| spec.count > 1)?.property(ID)?, "\"\"")
+    case.set_member_property(ID, case.members().filter(|spec| spec.count > 1)?.property(ID)?, "\"\"")
 }
 
 pub(super) fn cooperative_assignor(case: &Case<'_>) -> Option<Trial> {
     const STRATEGY: &str = "partition.assignment.strategy";
     let (totals, _) = case.group?;
     let spec = case.members().filter(|spec| totals.revoked > totals.moved && !spec.uses_consumer_protocol())?;
-    case.set_property_of_members(STRATEGY, spec.property(STRATEGY).unwrap_or("range").split(',').next()?, "cooperative-sticky")
+    case.set_member_property(STRATEGY, spec.property(STRATEGY).unwrap_or("range").split(',').next()?, "cooperative-sticky")
 }
 
 pub(super) fn more_members(case: &Case<'_>) -> Option<Trial> {
     let (_, partitions) = case.group?;
     let count = Some(case.members()?.count).filter(|count| u64::from(*count) < partitions)?;
-    case.set_of_members("count", "count", &count.to_string(), &(2 * count.max(1)).to_string())
+    case.set_group_key("count", "count", &count.to_string(), &(2 * count.max(1)).to_string())
 }
 
 pub(super) fn shorter_transactions(case: &Case<'_>) -> Option<Trial> {
