@@ -12,14 +12,17 @@ use std::path::{Path, PathBuf};
 use self::paths::{code_of, paths_of};
 
 /// Modules that every module may use.
-const COMMON: [&str; 9] = ["bounded", "clock", "ids", "digits", "gzip", "masking", "ordering", "sorted_map", "varint"];
+const COMMON: [&str; 11] =
+    ["bounded", "clock", "ids", "digits", "files", "subprocess", "gzip", "masking", "ordering", "sorted_map", "varint"];
 
 /// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below it. A module uses only earlier ones.
-const ALLOWED: [(&str, &[&str]); 34] = [
+const ALLOWED: [(&str, &[&str]); 36] = [
     ("bounded", &[]),
     ("clock", &[]),
     ("ids", &[]),
     ("digits", &[]),
+    ("files", &[]),
+    ("subprocess", &[]),
     ("gzip", &[]),
     ("masking", &[]),
     ("ordering", &[]),
@@ -169,7 +172,22 @@ fn modules_import_only_what_the_table_allows() {
     assert!(violations.is_empty(), "imports that docs/architecture.md does not allow:\n{}", violations.join("\n"));
 }
 
-/// With the test above, this rejects every cycle.
+#[test]
+fn the_diagnosis_imports_in_one_direction() {
+    let order = ["explanation", "evidence", "layers", "incident"];
+    let mut checked = 0;
+    for (file, text) in sources().iter().filter(|(file, _)| !is_test(file)) {
+        let Some(position) = order.iter().position(|name| file.starts_with(format!("analyze/{name}"))) else { continue };
+        checked += 1;
+        for path in paths_of(&code_of(text), false) {
+            let is_upward = order[position + 1..].iter().any(|later| is_below(&path, &format!("analyze::{later}")));
+            assert!(!is_upward, "{} uses {path}", file.display());
+        }
+    }
+    assert!(checked > order.len());
+}
+
+/// With the first test, this rejects every cycle.
 #[test]
 fn the_table_is_a_stack_of_layers() {
     assert_eq!(upward_edges(&ALLOWED), Vec::<String>::new());
