@@ -9,7 +9,7 @@ use crate::plan::{self, PlanError, Scenario};
 #[derive(Debug, clap::Args)]
 pub(super) struct AppArgs {
     /// Also create this topic, with 6 partitions and up to 3 replicas; repeat for more
-    #[arg(long = "create-topic", alias = "topic", value_name = "NAME", value_parser = topic_name)]
+    #[arg(long = "create-topic", value_name = "NAME", value_parser = topic_name)]
     topics: Vec<String>,
     /// Allow the plan to run its own commands and images on this machine
     #[arg(long)]

@@ -84,7 +84,7 @@ struct UpArgs {
     #[arg(long, value_enum, default_value = "bridge", conflicts_with = "plan")]
     network: NetworkArgument,
     /// Set a Kafka property on every node; can be repeated
-    #[arg(long = "broker-config", alias = "set", value_name = "NAME=VALUE", value_parser = property, conflicts_with = "plan")]
+    #[arg(long = "broker-config", value_name = "NAME=VALUE", value_parser = property, conflicts_with = "plan")]
     config: Vec<(String, String)>,
     /// Allow the plan to run its own Kafka image on this machine
     #[arg(long)]

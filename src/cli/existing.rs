@@ -55,7 +55,7 @@ pub(super) struct ExistingArgs {
     #[arg(long, value_name = "PROJECT", requires = "bootstrap")]
     compose: Option<String>,
     /// Apply node faults through the [[node]] tables in this TOML file
-    #[arg(long = "node-map", alias = "nodes", value_name = "FILE", requires = "bootstrap")]
+    #[arg(long = "node-map", value_name = "FILE", requires = "bootstrap")]
     nodes: Option<PathBuf>,
     /// Apply node faults to the Kubernetes pods that match this label selector
     #[arg(long, value_name = "SELECTOR", requires = "bootstrap", conflicts_with_all = ["compose", "nodes"])]

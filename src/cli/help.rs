@@ -136,9 +136,10 @@ mod tests {
     }
 
     #[test]
-    fn the_released_spellings_still_work() {
+    fn a_former_name_of_an_option_is_rejected() {
         for line in [
-            "run p --topic t --bootstrap a:1 --nodes f",
+            "run p --topic t",
+            "run p --bootstrap a:1 --nodes f",
             "suite --topic t -- app",
             "hunt --topic t -- app",
             "compare --cell a=b",
@@ -146,9 +147,8 @@ mod tests {
             "plan new --from roll",
             "bench --duration 5s",
         ] {
-            command_line()
-                .try_get_matches_from(["chaos"].into_iter().chain(line.split(' ')))
-                .unwrap_or_else(|error| panic!("{line}: {error}"));
+            let error = command_line().try_get_matches_from(["chaos"].into_iter().chain(line.split(' '))).unwrap_err();
+            assert_eq!(error.kind(), clap::error::ErrorKind::UnknownArgument, "{line}");
         }
     }
 }

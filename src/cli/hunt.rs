@@ -43,7 +43,7 @@ With --bootstrap, no fault changes the cluster, and the proxy keeps the applicat
 Ctrl-C reports the findings so far and exits with code 130.")]
 pub(super) struct Arguments {
     /// Create this topic; repeatable [default: orders]
-    #[arg(long = "create-topic", alias = "topic", value_name = "NAME", value_parser = super::apps::topic_name)]
+    #[arg(long = "create-topic", value_name = "NAME", value_parser = super::apps::topic_name)]
     topic: Vec<String>,
     #[command(flatten)]
     flows: FlowArgs,

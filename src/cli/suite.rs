@@ -41,7 +41,7 @@ about 6 minutes for one application, and up to 8 if its consumer has a session t
 Ctrl-C reports the finished runs and exits with code 130.")]
 pub(super) struct Arguments {
     /// Create this topic; repeatable [default with a command: orders]
-    #[arg(long = "create-topic", alias = "topic", value_name = "NAME", value_parser = super::apps::topic_name)]
+    #[arg(long = "create-topic", value_name = "NAME", value_parser = super::apps::topic_name)]
     topic: Vec<String>,
     #[command(flatten)]
     flows: FlowArgs,

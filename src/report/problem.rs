@@ -155,8 +155,7 @@ pub(in crate::report) fn command_lines(label: &str, command: &str, width: usize)
     let (options, application) = changes.split_at(changes.find(" -- ").unwrap_or(changes.len()));
     let next = format!(" \\\n{:width$}  ", "");
     let continued = |text: String, option: &&str| text.replace(&format!(" {option} "), &format!("{next}{option} "));
-    let options = ["--along", "--bootstrap", "--controller", "--compose", "--nodes", "--node-map", "--broker-pods"]
-        .iter()
-        .fold(options.to_owned(), continued);
+    let options =
+        ["--along", "--bootstrap", "--controller", "--compose", "--node-map", "--broker-pods"].iter().fold(options.to_owned(), continued);
     format!("{start}{next}--vary {options}{application}").lines().map(str::to_owned).collect()
 }

@@ -40,7 +40,7 @@ fn commands_accept_the_name_of_a_built_in_plan() {
         &["run", "rolling-restart", "--dry-run"][..],
         &["compare", "broker-kill", "--vary", "cluster.kafka=3.9.2,4.3.0", "--dry-run"],
         &["plan", "show", "rolling-restart"],
-        &["plan", "new", "mine", "--from", "rolling-restart"],
+        &["plan", "new", "mine", "--template", "rolling-restart"],
         &["plan", "check", "mine.toml"],
     ] {
         let (code, output) = run(folder.path(), arguments);

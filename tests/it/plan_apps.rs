@@ -39,7 +39,8 @@ fn a_plan_file_runs_commands_only_with_permission() {
 #[test]
 fn a_dry_run_shows_the_command_without_its_secrets() {
     let steps = "[[step]]\nat = '0s'\nkill = { member = 'app/0' }\n[[step]]\nat = '1s'\nadd-partitions = { topic = 'events', to = 9 }\n";
-    let (exit, output) = outcome("run", steps, &["--dry-run", "--topic", "events", "--", "sh", "it's \"so\"\n", "--password", "hunter2"]);
+    let (exit, output) =
+        outcome("run", steps, &["--dry-run", "--create-topic", "events", "--", "sh", "it's \"so\"\n", "--password", "hunter2"]);
     assert_eq!(exit, Some(0), "{output}");
     assert!(output.contains(r#"["sh", "it's \"so\"\n", "--password", "********"]"#) && !output.contains("hunter2"), "{output}");
 }
@@ -49,12 +50,12 @@ fn the_command_line_extends_inline_lists_and_may_repeat_a_topic() {
     let plan = "name = 'p'\ntopic = [\n  { name = 'orders', partitions = 1, replication = 1, config = { 'retention.ms' = 9 } },\n] # one\n\
                 apps = [{ name = 'a', command = ['sleep', '1'], env = { A = 'b' } }]\n[[step]]\nat = '0s'\n\
                 add-partitions = { topic = 'events', to = 9 }\n";
-    let more = ["--dry-run", "--topic", "events", "--topic", "events", "--topic", "orders", "--", "sleep", "2"];
+    let more = ["--dry-run", "--create-topic", "events", "--create-topic", "events", "--create-topic", "orders", "--", "sleep", "2"];
     let (exit, output) = outcome_of_whole("run", plan, &more);
     assert!(exit == Some(0) && output.contains(r#"["sleep", "1"]"#) && output.contains(r#"["sleep", "2"]"#), "{output}");
     let (exit, output) = outcome_of_whole("run", &plan.replace("events", "other"), &more);
     assert!(exit == Some(2) && output.contains("p.toml:8:"), "{output}");
-    let (exit, output) = outcome("run", APP, &["--dry-run", "--topic", "a b"]);
+    let (exit, output) = outcome("run", APP, &["--dry-run", "--create-topic", "a b"]);
     assert!(exit == Some(2) && output.contains("--create-topic") && !output.contains("p.toml"), "{output}");
 }
 

@@ -130,7 +130,7 @@ fn program_in(folder: &Path, arguments: &[&str]) -> (Option<i32>, String, String
 fn a_new_plan_is_valid_and_named() {
     for template in template::ALL {
         let folder = tempfile::tempdir().unwrap();
-        let (code, message, _) = program_in(folder.path(), &["plan", "new", "mine", "--from", template.name]);
+        let (code, message, _) = program_in(folder.path(), &["plan", "new", "mine", "--template", template.name]);
         assert_eq!((code, message.lines().next()), (Some(0), Some("Created mine.toml. Next steps:")), "{message}");
         let file = folder.path().join("mine.toml");
         assert_eq!(chaos_plan(&["check", file.to_str().unwrap()]), (0, format!("{}: ok\n", file.display())));
@@ -143,13 +143,13 @@ fn a_new_plan_may_come_from_a_plan_and_names_the_schema_beside_it() {
     let folder = tempfile::tempdir().unwrap();
     let old = format!("{}{VALID}# the end\n", template::SCHEMA_LINE);
     write_file(folder.path(), "old.toml", &old);
-    assert_eq!(program_in(folder.path(), &["plan", "new", "mine", "--from", "old.toml"]).0, Some(0));
+    assert_eq!(program_in(folder.path(), &["plan", "new", "mine", "--template", "old.toml"]).0, Some(0));
     let new = VALID.replace("\"sound\"", "\"mine\"") + "# the end\n";
     assert_eq!(std::fs::read_to_string(folder.path().join("mine.toml")).unwrap(), new);
     write_file(folder.path(), "plan.schema.json", "{}");
-    assert_eq!(program_in(folder.path(), &["plan", "new", "beside", "--from", "mine.toml", "--out", "./beside.toml"]).0, Some(0));
+    assert_eq!(program_in(folder.path(), &["plan", "new", "beside", "--template", "mine.toml", "--out", "./beside.toml"]).0, Some(0));
     assert!(std::fs::read_to_string(folder.path().join("beside.toml")).unwrap().starts_with(template::SCHEMA_LINE));
-    let (code, printed, _) = program_in(folder.path(), &["plan", "new", "mine", "--from", "old.toml", "--out", "-"]);
+    let (code, printed, _) = program_in(folder.path(), &["plan", "new", "mine", "--template", "old.toml", "--out", "-"]);
     assert_eq!((code, printed), (Some(0), new));
 }
 
@@ -169,8 +169,8 @@ fn a_failed_plan_new_gives_the_reason_and_leaves_nothing() {
     let rows: [(&[&str], &str); 5] = [
         (&["my plan"], "try `my-plan`"),
         (&["plans/mine"], "use --out to choose a directory"),
-        (&["mine", "--from", "rol"], "did you mean `roll`?"),
-        (&["mine", "--from", "broken.toml"], "`name` must be a name in quotes"),
+        (&["mine", "--template", "rol"], "did you mean `roll`?"),
+        (&["mine", "--template", "broken.toml"], "`name` must be a name in quotes"),
         (&["mine", "--out", "no/such/mine.toml"], "directory no/such does not exist"),
     ];
     for (arguments, expected) in rows {

@@ -24,7 +24,7 @@ pub(super) struct WorkloadArgs {
     #[arg(long, value_parser = rate)]
     rate: Option<TotalRate>,
     /// How long the result is held, such as 1h for a soak test; with --rate, the measured time
-    #[arg(long = "for", alias = "duration", value_parser = duration)]
+    #[arg(long = "for", value_parser = duration)]
     duration: Option<Duration>,
     /// Send this many records, without a warm-up
     #[arg(long, value_name = "N", value_parser = count::between(1, i64::MAX.unsigned_abs()))]

@@ -73,7 +73,7 @@ pub(super) struct Arguments {
     #[arg(long)]
     again: bool,
     /// Name a variant and its run directories; repeat for each variant, starting with the baseline
-    #[arg(long = "variant", alias = "cell", value_name = "NAME=DIR,DIR", conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "dry_run"])]
+    #[arg(long = "variant", value_name = "NAME=DIR,DIR", conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "dry_run"])]
     cells: Vec<CellOfFolders>,
     #[command(flatten)]
     gate: GateArgs,

@@ -31,7 +31,7 @@ pub(super) struct NewArgs {
     #[arg(value_name = "NAME")]
     name: Option<String>,
     /// Template, built-in plan or plan file to copy
-    #[arg(long = "template", alias = "from", value_name = "PLAN", default_value = "kill")]
+    #[arg(long = "template", value_name = "PLAN", default_value = "kill")]
     from: String,
     /// The file to write; `-` is standard output [default: NAME.toml]
     #[arg(long, value_name = "FILE")]

@@ -16,7 +16,7 @@ pub(super) fn read(root: &Fields<'_>, cluster: &mut Cluster) -> Option<ExistingS
     let fields = root.table("existing")?;
     let text = |key| fields.text(key).map(|text| text.value.to_owned()).unwrap_or_default();
     let ids = |key| fields.ids_or_all(key).into_iter().flatten().filter_map(|id| id.value.try_into().ok().map(BrokerId)).collect();
-    let options: Vec<String> = fields.texts("options").into_iter().flatten().map(|word| word.value.to_owned()).collect();
+    let options: Vec<String> = fields.texts("options").into_iter().flatten().map(|word| current_option(word.value).to_owned()).collect();
     let existing = ExistingSpec {
         cluster_id: text("cluster-id"),
         brokers: ids("brokers"),
@@ -136,4 +136,9 @@ pub(super) fn linked_groups(proxied: [&[Fields<'_>]; 2], direct: [&[Fields<'_>];
         names.push(name.value.to_owned());
     }
     names
+}
+
+/// Early releases stored `--node-map` under its former name. The commands that a report suggests repeat these options.
+fn current_option(word: &str) -> &str {
+    if word == "--nodes" { "--node-map" } else { word }
 }

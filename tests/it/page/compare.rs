@@ -25,7 +25,8 @@ fn compared(folder: &Path) -> std::path::PathBuf {
     };
     let variants = [variant("plain", Shape { groups: HOSTILE.groups, ..ORDINARY }), variant(MARKUP, Shape { producers: 8, ..HOSTILE })];
     let out = folder.join("out");
-    let output = chaos(&["compare", "--cell", &variants[0], "--cell", &variants[1], "--out", out.to_str().unwrap()]).output().unwrap();
+    let output =
+        chaos(&["compare", "--variant", &variants[0], "--variant", &variants[1], "--out", out.to_str().unwrap()]).output().unwrap();
     assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
     out.join("compare.html")
 }

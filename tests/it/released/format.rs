@@ -62,7 +62,7 @@ fn a_newer_run_is_rejected() {
         &["report", RUN, "--junit", "junit.xml"],
         &["report", "--json", RUN],
         &["compare", RUN, other],
-        &["compare", "--cell", &format!("a={RUN}"), "--cell", &format!("b={other}")],
+        &["compare", "--variant", &format!("a={RUN}"), "--variant", &format!("b={other}")],
         &["compare", "."],
         &["compare", "--resume", ".", "--again"],
         &["compare", "--resume", ".", "--dry-run"],

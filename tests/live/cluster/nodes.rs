@@ -101,7 +101,7 @@ mod full {
         let _turn = support::turn(3).await;
         let spec = cluster_spec(KAFKA, THREE_NODES);
         // Another process creates it, because a cluster that this process owns counts as in use.
-        let settings = spec.config.iter().map(|(name, value)| format!("--set={name}={value}"));
+        let settings = spec.config.iter().map(|(name, value)| format!("--broker-config={name}={value}"));
         let output = chaos(&["cluster", "up", "--kafka", KAFKA, "--nodes", "3"]).args(settings).output().unwrap();
         assert!(output.status.success(), "{output:?}");
         let cluster = DockerCluster::find_kept(&spec, &up_options()).await.unwrap().expect("the kept cluster fits");

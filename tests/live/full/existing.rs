@@ -25,7 +25,7 @@ async fn the_demo_has_three_incidents_and_interruptions_are_undone() {
     project.write("stop.toml", &plan("[[step]]\nat = '0s'\nstop = { broker = 1 }\n[[step]]\nat = '0s'\nwait = { for = '10m' }"));
     // Both signals arrive while the stop is in progress.
     for signal in ["INT", "KILL"] {
-        let mut running = project.spawn("run stop.toml --allow-faults --allow-exec --nodes nodes.toml");
+        let mut running = project.spawn("run stop.toml --allow-faults --allow-exec --node-map nodes.toml");
         running.wait_for("stop node 1");
         let is_journalled = |state: String| state.contains("\"stop\"");
         // A temporary file is not yet the journal.

@@ -157,7 +157,7 @@ async fn no_command_for_one_cluster_changes_another_with_the_same_ids() {
     let (kill, start, shell) = (command("'kill'"), command("'start'"), command("'exec', '-i'"));
     own.write("commands.toml", &format!("[[node]]\nid = 0\nkill = {kill}]\nstart = {start}]\nshell = {shell}, 'sh']\n"));
     own.write("container.toml", &format!("[[node]]\nid = 0\ncontainer = '{}'\n", other.container(0)));
-    for mapping in [&format!("--compose {}", other.name), "--nodes container.toml", "--nodes commands.toml --allow-exec"] {
+    for mapping in [&format!("--compose {}", other.name), "--node-map container.toml", "--node-map commands.toml --allow-exec"] {
         own.assert_run_rejected(&format!("run kill.toml --allow-faults {mapping}"), 2, "belongs to another cluster with the same ID");
     }
     own.assert_state(&own_before).await;

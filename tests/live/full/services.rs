@@ -103,7 +103,7 @@ async fn faults_on_a_distant_broker_are_confirmed() {
     for (out, kill, expected) in [("killed", "kill", "done"), ("alive", "inspect", "not_observed")] {
         project.write("nodes.toml", &format!("[[node]]\nid = 0\nkill = ['docker', '{kill}', '{}']\n{start}\n", project.container(0)));
         let results =
-            project.results(project.spawn(&format!("run plan.toml --out {out} --nodes nodes.toml --allow-faults --allow-exec")), out);
+            project.results(project.spawn(&format!("run plan.toml --out {out} --node-map nodes.toml --allow-faults --allow-exec")), out);
         assert_eq!(results.step("kill")["outcome"], expected, "{}", results.stdout);
         assert!(results.rows_with("steps.csv", "action", "start").iter().all(|start| start["outcome"] == "done"), "{}", results.stdout);
     }
