@@ -5,8 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Kind, OBSERVATIONS_MAX, Problem, ProblemObservation};
 use crate::analyze::apps::model::App;
 use crate::analyze::errors::{ClientError, Counted};
+use crate::analyze::explanation::model::LogLines;
 use crate::analyze::explanation::model::{Change, ChangeKind};
 use crate::analyze::findings::Findings;
+use crate::analyze::incident::model::Incident;
 use crate::digits::{counted, grouped};
 
 /// `problems` are ranked.
@@ -20,8 +22,8 @@ pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
     }
     for app in &findings.apps {
         add_failed_requests(problems, app);
-        add_log(problems, app, Kind::LoggedErrors);
-        add_log(problems, app, Kind::Warnings);
+        add_log(problems, app, Kind::LoggedErrors, &findings.incidents);
+        add_log(problems, app, Kind::Warnings, &findings.incidents);
     }
     for change in retried_errors(findings) {
         match change.client.as_ref().and_then(|client| worst_of(problems, client, Kind::Warnings)) {
@@ -112,29 +114,46 @@ fn add_failed_requests(problems: &mut Vec<Problem>, app: &App) {
 }
 
 /// `kind` selects its errors or its warnings.
-fn add_log(problems: &mut Vec<Problem>, app: &App, kind: Kind) {
+fn add_log(problems: &mut Vec<Problem>, app: &App, kind: Kind, incidents: &[Incident]) {
     let name = &app.name;
     let is_error = kind == Kind::LoggedErrors;
-    let mut count = 0_u64;
-    let mut observations = Vec::new();
-    for lines in app.logged.iter().filter(|lines| lines.is_error == is_error) {
-        count = count.saturating_add(lines.count);
-        let times = if lines.count > 1 { format!(" at least {} times", grouped(lines.count)) } else { String::new() };
-        observations.push(ProblemObservation::quoting(Some(lines.start_ms), &format!("`{name}` logged{times}"), &lines.message));
+    let mut all = Vec::from_iter(app.logged.iter().filter(|lines| lines.is_error == is_error));
+    if let Some(worst) = worst_of(problems, name, kind) {
+        let (related, unrelated): (Vec<_>, Vec<_>) = all.into_iter().partition(|lines| is_during(lines, worst, incidents));
+        // A brief block has one line of the log beside what the wire shows: its first error, or else its first warning.
+        let position = match is_error {
+            true => 0,
+            false if app.logged.iter().any(|lines| lines.is_error) => usize::MAX,
+            false => OBSERVATIONS_MAX - 1,
+        };
+        insert(worst, position, related.into_iter().map(|lines| log_observation(name, lines)).collect());
+        all = unrelated;
     }
-    if observations.is_empty() {
+    if all.is_empty() {
         return;
     }
-    match worst_of(problems, name, kind) {
-        // A brief block has one line of the log beside what the wire shows: its first error, or else its first warning.
-        Some(worst) if is_error => insert(worst, 0, observations),
-        Some(worst) if app.logged.iter().any(|lines| lines.is_error) => insert(worst, usize::MAX, observations),
-        Some(worst) => insert(worst, OBSERVATIONS_MAX - 1, observations),
-        None => {
-            let effect = format!("`{name}` logged at least {}", counted(count as usize, if is_error { "error" } else { "warning" }));
-            problems.push(Problem { observations, ..Problem::of_client(kind, name, effect) });
-        }
+    let count = all.iter().fold(0_u64, |sum, lines| sum.saturating_add(lines.count));
+    let effect = format!("`{name}` logged at least {}", counted(count as usize, if is_error { "error" } else { "warning" }));
+    let observations = all.into_iter().map(|lines| log_observation(name, lines)).collect();
+    problems.push(Problem { observations, ..Problem::of_client(kind, name, effect) });
+}
+
+fn log_observation(app: &str, lines: &LogLines) -> ProblemObservation {
+    let times = if lines.count > 1 { format!(" at least {} times", grouped(lines.count)) } else { String::new() };
+    ProblemObservation::quoting(Some(lines.start_ms), &format!("`{app}` logged{times}"), &lines.message)
+}
+
+/// Records were harmed during known incidents, and what was logged only during others says nothing about them.
+fn is_during(lines: &LogLines, problem: &Problem, incidents: &[Incident]) -> bool {
+    if problem.records.is_none() || problem.incidents.is_empty() {
+        return true;
     }
+    incidents.iter().filter(|incident| problem.incidents.iter().any(|share| share.incident == incident.incident)).any(|incident| {
+        let later_faults = incidents.iter().filter(|later| !later.steps.is_empty() && later.start_ms > incident.start_ms);
+        let until_ms = later_faults.map(|later| later.start_ms).min().unwrap_or(i64::MAX);
+        // The log's times are those of whole seconds.
+        lines.start_ms < until_ms && lines.end_ms + 1_000 >= incident.start_ms
+    })
 }
 
 /// The lasting errors of clients that did not stall.
