@@ -5,7 +5,8 @@ use std::ops::Range;
 
 use crate::analyze::coverage::Coverage;
 use crate::analyze::findings::ConsumerFinding;
-use crate::analyze::load::{merge, quantiles};
+use crate::analyze::histograms::merge;
+use crate::analyze::load::quantiles;
 use crate::analyze::parts::{RunPart, RunParts};
 use crate::analyze::window::Window;
 use crate::kafka::wire::error::ErrorCode;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::analyze::findings::GeneratorFinding;
 use crate::analyze::histograms::Histograms;
-use crate::analyze::load::{add, quantiles};
+use crate::analyze::histograms::add;
+use crate::analyze::load::quantiles;
 use crate::analyze::window::Window;
 use crate::analyze::workers::Usage;
 use crate::clock::SECOND_US;

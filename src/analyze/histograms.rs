@@ -1,7 +1,9 @@
-//! The histograms of one event, decoded once for all folds because decoding dominates the cost of a per-second event.
+//! The histograms of one event, decoded once for all folds because decoding dominates the cost of a per-second event, and their sums.
+
+use std::borrow::Cow;
 
 use crate::record::event::{Event, GeneratorSecond, GroupSecond};
-use crate::record::histogram::LatencyHistogram;
+use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 /// A histogram is `None` if the event does not have it.
 #[derive(Clone, Debug, Default)]
@@ -42,4 +44,40 @@ impl Histograms {
             Err(_) => Self { is_unreadable: true, ..Self::default() },
         }
     }
+}
+
+/// Merges an optional histogram into a sum that is created on first use.
+pub fn merge(sum: &mut Option<LatencyHistogram>, more: Option<LatencyHistogram>) -> Result<(), HistogramError> {
+    match (sum.as_mut(), more) {
+        (_, None) => Ok(()),
+        (None, Some(more)) => {
+            *sum = Some(more);
+            Ok(())
+        }
+        (Some(sum), Some(more)) => sum.merge(&more),
+    }
+}
+
+/// Like `merge`, for a borrowed histogram.
+pub fn add(sum: &mut Option<LatencyHistogram>, more: &LatencyHistogram) -> Result<(), HistogramError> {
+    match sum {
+        Some(sum) => sum.merge(more),
+        None => {
+            *sum = Some(more.clone());
+            Ok(())
+        }
+    }
+}
+
+/// Several histograms as one; `None` without any.
+pub fn merged<'a>(histograms: impl IntoIterator<Item = &'a LatencyHistogram>) -> Option<Cow<'a, LatencyHistogram>> {
+    let mut sum: Option<Cow<'a, LatencyHistogram>> = None;
+    for histogram in histograms {
+        match &mut sum {
+            None => sum = Some(Cow::Borrowed(histogram)),
+            // This cannot fail: a histogram with another bound would not have been decoded.
+            Some(sum) => sum.to_mut().merge(histogram).ok()?,
+        }
+    }
+    sum
 }

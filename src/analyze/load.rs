@@ -1,11 +1,11 @@
 //! Each group's record counts and latencies, from its per-second events and its producers' totals.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use crate::analyze::coverage::Coverage;
 use crate::analyze::findings::{LatencyFinding, Quantiles, WindowFinding};
 use crate::analyze::histograms::Histograms;
+use crate::analyze::histograms::{merge, merged};
 use crate::analyze::known::Known;
 use crate::analyze::outage::USUAL_LATENCY_MAX_US;
 use crate::analyze::parts::{RunPart, RunParts};
@@ -195,42 +195,6 @@ impl Totals {
         self.failed += other.failed;
         self.indeterminate += other.indeterminate;
     }
-}
-
-/// Merges an optional histogram into a sum that is created on first use.
-pub fn merge(sum: &mut Option<LatencyHistogram>, more: Option<LatencyHistogram>) -> Result<(), HistogramError> {
-    match (sum.as_mut(), more) {
-        (_, None) => Ok(()),
-        (None, Some(more)) => {
-            *sum = Some(more);
-            Ok(())
-        }
-        (Some(sum), Some(more)) => sum.merge(&more),
-    }
-}
-
-/// Like `merge`, for a borrowed histogram.
-pub fn add(sum: &mut Option<LatencyHistogram>, more: &LatencyHistogram) -> Result<(), HistogramError> {
-    match sum {
-        Some(sum) => sum.merge(more),
-        None => {
-            *sum = Some(more.clone());
-            Ok(())
-        }
-    }
-}
-
-/// Several histograms as one; `None` without any.
-pub fn merged<'a>(histograms: impl IntoIterator<Item = &'a LatencyHistogram>) -> Option<Cow<'a, LatencyHistogram>> {
-    let mut sum: Option<Cow<'a, LatencyHistogram>> = None;
-    for histogram in histograms {
-        match &mut sum {
-            None => sum = Some(Cow::Borrowed(histogram)),
-            // This cannot fail: a histogram with another bound would not have been decoded.
-            Some(sum) => sum.to_mut().merge(histogram).ok()?,
-        }
-    }
-    sum
 }
 
 impl Quantiles {

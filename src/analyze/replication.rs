@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::histograms::Histograms;
-use super::load::add;
 use super::parts::STEPS_MAX;
+use crate::analyze::histograms::add;
 use crate::clock::SECOND_US;
 use crate::ids::{BrokerId, TopicPartition};
 use crate::record::course::{FollowerSample, RunEvent};

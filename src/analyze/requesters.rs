@@ -1,7 +1,8 @@
 //! Totals for each requester group over the whole run.
 
 use crate::analyze::findings::RequesterFinding;
-use crate::analyze::load::{merge, quantiles};
+use crate::analyze::histograms::merge;
+use crate::analyze::load::quantiles;
 use crate::analyze::peak::PeakSecond;
 use crate::analyze::window::Window;
 use crate::record::counts::add_all;

@@ -119,7 +119,7 @@ impl Analysis {
 
     /// A quantile of a consumer's end-to-end latency.
     pub fn end_to_end_us(&self, name: &str, quantile: f64) -> Option<u64> {
-        super::load::merged(self.consumers.named(Some(name)).flat_map(|consumer| consumer.times(&Window::Run)))?.quantile_us(quantile)
+        super::histograms::merged(self.consumers.named(Some(name)).flat_map(|consumer| consumer.times(&Window::Run)))?.quantile_us(quantile)
     }
 }
 

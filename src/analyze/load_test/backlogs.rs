@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use super::model::{Backlog, Drained, ProducerEffect};
 use crate::analyze::histograms::Histograms;
-use crate::analyze::load::{add, quantiles};
+use crate::analyze::histograms::add;
+use crate::analyze::load::quantiles;
 use crate::analyze::parts::RunParts;
 use crate::clock::SECOND_US;
 use crate::plan::Scenario;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::analyze::histograms::Histograms;
-use crate::analyze::load::add;
+use crate::analyze::histograms::add;
 use crate::ids::BrokerId;
 use crate::record::event::{Event, TimedEvent};
 use crate::record::histogram::LatencyHistogram;

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::Unknown;
 use super::load::quantile_ms;
 use super::scope::{Scope, count, ms, seconds};
-use crate::analyze::load::merged;
+use crate::analyze::histograms::merged;
 use crate::model::{BacklogMetric, Quantile};
 use crate::record::histogram::LatencyHistogram;
 

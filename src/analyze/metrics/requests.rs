@@ -4,7 +4,7 @@ use super::load::quantile_ms;
 use super::scope::{Scope, count, float, seconds};
 use super::{Selection, Unknown};
 use crate::analyze::findings::{RequestFinding, RequesterFinding};
-use crate::analyze::load::merged;
+use crate::analyze::histograms::merged;
 use crate::analyze::spread::Spread;
 use crate::analyze::storm::aggregate::{RequestStats, spread};
 use crate::model::{RequestMeasure, RequestSource};

@@ -1,7 +1,8 @@
 //! Latency percentile curves for the baseline and the time after it.
 
 use super::charts::PercentileCurve;
-use crate::analyze::load::{GroupLoad, merged};
+use crate::analyze::histograms::merged;
+use crate::analyze::load::GroupLoad;
 use crate::analyze::parts::RunPart;
 use crate::record::histogram::LatencyHistogram;
 

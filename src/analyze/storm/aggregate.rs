@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::clients::{ClientTraffic, GroupTraffic, Sent, Sums};
-use crate::analyze::load::merged;
+use crate::analyze::histograms::merged;
 use crate::analyze::parts::RunPart;
 use crate::analyze::spread::Spread;
 use crate::record::counts::add_all;
