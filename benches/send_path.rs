@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use kafka_chaos::clock::{Clock, Moment};
-use kafka_chaos::engine::{BURSTS_PER_TURN, RECORDS_PER_LOOK};
+use kafka_chaos::engine::{BURSTS_PER_TURN, RECORDS_PER_BURST};
 use kafka_chaos::kafka::core::accumulator::{Accumulator, Append, Appended};
 use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::core::partitioner::partition_of_key;
@@ -87,7 +87,7 @@ async fn send(producer: &Producer, clock: &Clock) {
     let mut bursts = 0_usize;
     while sequence < RECORDS {
         let now = clock.now();
-        let end = RECORDS.min(sequence + RECORDS_PER_LOOK as u64);
+        let end = RECORDS.min(sequence + RECORDS_PER_BURST as u64);
         producer.fill_open_batch(now, &topic, VALUE.len(), |mut batch| {
             while sequence < end && batch.has_room() {
                 batch.append(1, &VALUE, RecordTag { mark: sequence, number: sequence, sent_at: now });

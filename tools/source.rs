@@ -3,7 +3,7 @@
 use std::process::Command;
 
 /// A program's trimmed standard output, if it succeeded.
-pub(crate) fn said(program: &str, arguments: &[&str]) -> Option<String> {
+pub(crate) fn output(program: &str, arguments: &[&str]) -> Option<String> {
     let output = Command::new(program).args(arguments).output().ok().filter(|output| output.status.success())?;
     Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
@@ -11,14 +11,14 @@ pub(crate) fn said(program: &str, arguments: &[&str]) -> Option<String> {
 /// The commit of this checkout, with `+` if tracked files outside `results` have changed.
 pub(crate) fn commit() -> Option<String> {
     let mark = if is_changed(&[".", ":(exclude)results"])? { "+" } else { "" };
-    said("git", &["rev-parse", "--short=12", "HEAD"]).map(|commit| format!("{commit}{mark}"))
+    output("git", &["rev-parse", "--short=12", "HEAD"]).map(|commit| format!("{commit}{mark}"))
 }
 
 /// Whether tracked files at these paths have uncommitted changes; `None` if git fails.
 pub(crate) fn is_changed(paths: &[&str]) -> Option<bool> {
     let mut arguments = vec!["status", "--porcelain", "--untracked-files=no", "--"];
     arguments.extend(paths);
-    said("git", &arguments).map(|changes| !changes.is_empty())
+    output("git", &arguments).map(|changes| !changes.is_empty())
 }
 
 #[cfg(test)]
@@ -27,8 +27,8 @@ mod tests {
 
     #[test]
     fn a_failed_program_has_no_output() {
-        assert_eq!(said("echo", &["a", "b"]).as_deref(), Some("a b"));
-        assert_eq!(said("false", &[]), None);
-        assert_eq!(said("no-such-program-here", &[]), None);
+        assert_eq!(output("echo", &["a", "b"]).as_deref(), Some("a b"));
+        assert_eq!(output("false", &[]), None);
+        assert_eq!(output("no-such-program-here", &[]), None);
     }
 }

@@ -54,7 +54,8 @@ pub(crate) struct Row {
     pub(crate) count: u64,
     pub(crate) swaps: u64,
     /// The achieved swap rate; `None` for other kinds of rows.
-    pub(crate) swaps_per_second_made: Option<f64>,
+    #[serde(rename = "swaps_per_second_made")]
+    pub(crate) swaps_per_second_achieved: Option<f64>,
     /// The writer's time per swap; `None` without swaps.
     pub(crate) swap_ns: Option<f64>,
 }
@@ -63,6 +64,6 @@ impl Row {
     /// Whether the achieved swap rate is close enough to the requested one for the row to be valid.
     pub(crate) fn reached_swap_rate(&self) -> bool {
         let requested = f64::from(self.swaps_per_second);
-        requested == 0.0 || self.swaps_per_second_made.is_some_and(|achieved| achieved >= requested * ACHIEVED_FRACTION_MIN)
+        requested == 0.0 || self.swaps_per_second_achieved.is_some_and(|achieved| achieved >= requested * ACHIEVED_FRACTION_MIN)
     }
 }

@@ -83,7 +83,7 @@ fn reads_row(case: Case, reads: Reads) -> Row {
         cpu_ns: Some(per(reads.cpu_ns, reads.reads)),
         count: reads.reads,
         swaps: reads.swaps,
-        swaps_per_second_made: Some(per(reads.swaps, reads.length_ns) * 1e9),
+        swaps_per_second_achieved: Some(per(reads.swaps, reads.length_ns) * 1e9),
         swap_ns: (reads.swaps > 0).then(|| per(reads.swap_ns, reads.swaps)),
         ..row(READS, case, per(reads.wall_ns, reads.reads))
     }
@@ -102,7 +102,7 @@ fn row(what: &str, case: Case, wall_ns: f64) -> Row {
         wall_ns,
         count: 1,
         swaps: 0,
-        swaps_per_second_made: None,
+        swaps_per_second_achieved: None,
         swap_ns: None,
     }
 }
@@ -126,7 +126,7 @@ fn show(rows: &[Row]) {
         let cpu = text(of(|row| row.cpu_ns));
         let wall = text(of(|row| Some(row.wall_ns)));
         let swap = text(of(|row| row.swap_ns));
-        let achieved = of(|row| row.swaps_per_second_made).map_or_else(|| "-".to_owned(), |achieved| format!("{achieved:.0}"));
+        let achieved = of(|row| row.swaps_per_second_achieved).map_or_else(|| "-".to_owned(), |achieved| format!("{achieved:.0}"));
         let times = of(|row| row.cpu_ns).zip(of(|row| Some(row.wall_ns)));
         let remark = if times.is_some_and(|(cpu, wall)| swap_rows::took_turns(row.readers, cpu, wall)) { "  not in parallel" } else { "" };
         println!(

@@ -64,7 +64,7 @@ mod tests {
             RunEvent::Stopped { cause: EndCause::AbortIf }.into_event(),
             Event::RunEnded { interrupted: Some("x".to_owned()), cause: EndCause::AbortIf },
         ] {
-            analysis.fold(&TimedEvent { time_us: 0, worker: 0, fact: event });
+            analysis.fold(&TimedEvent { time_us: 0, worker: 0, event });
         }
         assert_eq!((analysis.finish().verdict, analysis.findings().reason_codes[0].name), (Verdict::Fail, "aborted"));
     }

@@ -56,7 +56,7 @@ pub struct Consumer {
 
 impl Consumers {
     pub fn fold(&mut self, timed: &TimedEvent, parts: &RunParts) {
-        match &timed.fact {
+        match &timed.event {
             Event::RunStarted(run) => {
                 self.steady_us = run.phases_us[1];
                 self.all.extend(run.consumers.iter().map(Consumer::new));

@@ -15,7 +15,7 @@ pub(super) enum Ending {
 
 impl Ending {
     pub(super) fn fold(&mut self, timed: &TimedEvent) {
-        if let Event::RunEnded { interrupted, cause } = &timed.fact {
+        if let Event::RunEnded { interrupted, cause } = &timed.event {
             *self = Self::Ended { time_us: timed.time_us, early: interrupted.as_ref().map(|text| (*cause, text.clone())) };
         }
     }

@@ -114,9 +114,11 @@ pub struct Findings {
     /// Nodes found in a state that no step caused.
     pub unplanned: Vec<UnplannedFinding>,
     /// Events dropped because the event stream was full.
-    pub facts_lost: u64,
+    #[serde(rename = "facts_lost")]
+    pub events_lost: u64,
     /// Client connections that the proxy could not accept or forward because of the open-file limit.
-    pub relay_refused: u64,
+    #[serde(rename = "relay_refused")]
+    pub proxy_refused: u64,
     /// Warnings that do not change the verdict.
     pub warnings: Vec<String>,
     /// End of the run in milliseconds since the start of `steady`; `None`: it was cut off.

@@ -16,7 +16,7 @@ pub struct FirstAcks {
 
 impl FirstAcks {
     pub fn fold(&mut self, timed: &TimedEvent) {
-        if let Event::FirstAck { group, connected_us, ready_us, metadata_us, producer_id_us, ack_us, .. } = &timed.fact {
+        if let Event::FirstAck { group, connected_us, ready_us, metadata_us, producer_id_us, ack_us, .. } = &timed.event {
             let stages = self.times_us.entry(group.clone()).or_default();
             let mut add = |stage, us: Option<u64>| stages.entry(stage).or_default().extend(us);
             add(Stage::Connected, *connected_us);

@@ -46,7 +46,7 @@ pub struct Generator {
 
 impl Generator {
     pub fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms) {
-        match &timed.fact {
+        match &timed.event {
             Event::RunStarted(run) => self.steady_us = run.phases_us[1],
             Event::Generator(second) => self.second(timed.worker, second, histograms),
             _ => {}
@@ -139,7 +139,7 @@ impl WorkerHealth {
 /// How long the process stalled after the end of a second, excluding the warm-up. A stall that begins there may reach into the baseline.
 fn stall_us(second: &GeneratorSecond) -> u64 {
     let end_us = (second.second + 1) * SECOND_US;
-    second.told_late_us.saturating_sub(u64::try_from(-end_us).unwrap_or(0))
+    second.reported_late_us.saturating_sub(u64::try_from(-end_us).unwrap_or(0))
 }
 
 fn seconds(us: u64) -> f64 {

@@ -40,7 +40,7 @@ pub struct Growth {
 
 impl Growth {
     pub fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
-        match &timed.fact {
+        match &timed.event {
             Event::StepRequested { step, .. } => {
                 self.begun |= steps.get(*step).is_some_and(|step| TopicGrowth::of(&step.subject).is_some());
             }

@@ -93,7 +93,7 @@ pub struct Recovered {
 impl Live {
     /// Applies an event, and returns a recovery if the event shows one.
     pub fn fold(&mut self, timed: &TimedEvent) -> Option<Recovered> {
-        match &timed.fact {
+        match &timed.event {
             Event::RunStarted(run) => {
                 let (apps, producers): (Vec<_>, Vec<_>) = run.groups.iter().partition(|group| group.engine == APP_ENGINE);
                 apps.iter().for_each(|app| self.group(&app.name).role = LiveRole::App(None));

@@ -57,7 +57,7 @@ pub struct Loads {
 impl Loads {
     /// Applies an event with its histograms. `parts` must have applied it already.
     pub fn fold(&mut self, timed: &TimedEvent, histograms: Histograms, parts: &RunParts) {
-        match &timed.fact {
+        match &timed.event {
             Event::RunStarted(run) => {
                 self.groups.extend(run.groups.iter().map(|group| (group.name.clone(), GroupLoad::default())));
             }

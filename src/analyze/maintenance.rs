@@ -57,7 +57,7 @@ pub struct Detector {
 
 impl Detector {
     /// Applies an event, and returns the events of any steps that it confirms.
-    pub fn fold(&mut self, TimedEvent { time_us, fact: event, .. }: &TimedEvent) -> Vec<TimedEvent> {
+    pub fn fold(&mut self, TimedEvent { time_us, event, .. }: &TimedEvent) -> Vec<TimedEvent> {
         match event {
             Event::PhaseStarted { phase: Phase::Steps } => {
                 (self.is_watching, self.last_us) = (true, *time_us);
@@ -67,7 +67,7 @@ impl Detector {
                 self.report_moves(i64::MAX);
                 self.is_watching = false;
             }
-            Event::BrokerShows { node, not_before_us, shows } => self.observe(*node, *not_before_us, *time_us, shows),
+            Event::BrokerReported { node, not_before_us, report } => self.observe(*node, *not_before_us, *time_us, report),
             _ => {}
         }
         if self.is_watching {
@@ -78,8 +78,8 @@ impl Detector {
         std::mem::take(&mut self.found)
     }
 
-    fn observe(&mut self, node: BrokerId, not_before_us: Option<i64>, time_us: i64, shows: &BrokerReport) {
-        if let BrokerReport::Nothing { why, is_timeout } = shows {
+    fn observe(&mut self, node: BrokerId, not_before_us: Option<i64>, time_us: i64, report: &BrokerReport) {
+        if let BrokerReport::Nothing { why, is_timeout } = report {
             let since_us = not_before_us.unwrap_or(time_us).max(time_us - REPORTED_WITHIN_US);
             let (kind, due_us) = match is_timeout {
                 true => (Detected::Unresponsive, since_us + UNRESPONSIVE_AFTER_US),
@@ -95,7 +95,7 @@ impl Detector {
             self.report_moves(time_us);
             self.report(Detected::Up, node.to_string(), vec![node], time_us, "it responds again".to_owned());
         }
-        let BrokerReport::Partition { topic, partition, leader, leader_epoch: Some(epoch), .. } = shows else { return };
+        let BrokerReport::Partition { topic, partition, leader, leader_epoch: Some(epoch), .. } = report else { return };
         let known = self.leaders.entry((topic.clone(), *partition)).or_insert((*epoch, *leader));
         if *epoch > known.0
             && let ((_, Some(from)), Some(to)) = (std::mem::replace(known, (*epoch, *leader)), *leader)
@@ -154,7 +154,7 @@ impl Detector {
             Event::StepObserved { step, detail: String::new() },
             Event::StepFinished { step, outcome: StepOutcome::Done, detail },
         ];
-        self.found.extend(events.map(|event| TimedEvent { time_us: self.last_us, worker: 0, fact: event }));
+        self.found.extend(events.map(|event| TimedEvent { time_us: self.last_us, worker: 0, event }));
     }
 }
 
@@ -176,26 +176,26 @@ mod tests {
 
     /// The steps detected in a watch from second 10 to second 100, with an unrelated event every second.
     fn detected(seen: &[(i64, Seen)]) -> Vec<String> {
-        let shows = |node, shows| Event::BrokerShows { node: BrokerId(node), not_before_us: None, shows };
+        let report = |node, report| Event::BrokerReported { node: BrokerId(node), not_before_us: None, report };
         let event = |seen| match seen {
             RefusesConnection(node) | TimesOut(node) => {
-                shows(node, BrokerReport::Nothing { why: String::new(), is_timeout: matches!(seen, TimesOut(_)) })
+                report(node, BrokerReport::Nothing { why: String::new(), is_timeout: matches!(seen, TimesOut(_)) })
             }
-            Responds(node) => shows(node, BrokerReport::Brokers { brokers: Vec::new() }),
+            Responds(node) => report(node, BrokerReport::Brokers { brokers: Vec::new() }),
             Leader(epoch, leader) => {
-                Sample { events: Vec::new() }.shows_partition(9, PartitionSpec(0, leader, epoch, &[]), 0).events.remove(0).fact
+                Sample { events: Vec::new() }.reports_partition(9, PartitionSpec(0, leader, epoch, &[]), 0).events.remove(0).event
             }
         };
         let mut events = vec![(0, event(Leader(0, 1)))];
         events.extend([(10_000, Phase::Steps), (100_000, Phase::Drain)].map(|(ms, phase)| (ms, Event::PhaseStarted { phase })));
-        events.extend((0..100).map(|second| (second * 1_000, Event::FactsLost { count: 0 })));
+        events.extend((0..100).map(|second| (second * 1_000, Event::EventsLost { count: 0 })));
         for &(ms, seen) in seen {
             events.push((ms, event(seen)));
         }
         events.sort_by_key(|(ms, _)| *ms);
         let mut detector = Detector::default();
-        let steps = events.into_iter().flat_map(|(ms, event)| detector.fold(&TimedEvent { time_us: ms * 1_000, worker: 0, fact: event }));
-        let line = |step: TimedEvent| match step.fact {
+        let steps = events.into_iter().flat_map(|(ms, event)| detector.fold(&TimedEvent { time_us: ms * 1_000, worker: 0, event }));
+        let line = |step: TimedEvent| match step.event {
             Event::StepRequested { action, target, .. } => Some(format!("{} {action} {target}", step.time_us / 1_000)),
             _ => None,
         };

@@ -53,7 +53,7 @@ pub struct Meters {
     /// The load generator.
     pub generator: GeneratorMeters,
     /// Events dropped because the event stream was full.
-    pub facts_lost: u64,
+    pub events_lost: u64,
     /// Histograms that could not be decoded.
     pub unreadable: u64,
 }
@@ -146,7 +146,7 @@ impl Classes {
 impl Meters {
     /// Applies an event.
     pub fn fold(&mut self, timed: &TimedEvent) {
-        match &timed.fact {
+        match &timed.event {
             Event::RunStarted(run) => {
                 let version = |of: &str| run.versions.get(of).cloned().unwrap_or_default();
                 let labels = [
@@ -174,7 +174,7 @@ impl Meters {
             Event::Second(second) => self.second(second),
             Event::RequesterSecond(second) => self.requester_second(timed.worker, second),
             Event::Generator(second) => self.generator_second(timed.worker, second),
-            Event::FactsLost { count } => self.facts_lost += count,
+            Event::EventsLost { count } => self.events_lost += count,
             _ => {}
         }
     }

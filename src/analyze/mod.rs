@@ -124,8 +124,8 @@ pub struct Analysis {
     watched: Option<Watched>,
     /// A kill of these nodes begins with SIGTERM.
     unkillable: Vec<BrokerId>,
-    facts_lost: u64,
-    relay_refused: u64,
+    events_lost: u64,
+    proxy_refused: u64,
     last_us: i64,
     /// The time after which no record was awaited any more.
     load_ended_us: Option<i64>,
@@ -149,7 +149,7 @@ impl Analysis {
         self.attribution.take();
         self.results.take();
         self.group_results.take();
-        let histograms = histograms::Histograms::of(&timed.fact);
+        let histograms = histograms::Histograms::of(&timed.event);
         self.series.fold(timed, &histograms);
         self.generator.fold(timed, &histograms);
         // This must precede the folds that look up a requested step.
@@ -158,7 +158,7 @@ impl Analysis {
         self.load_test.fold(timed, &histograms, &self.parts);
         self.replication.fold(timed, &histograms);
         self.loads.fold(timed, histograms, &self.parts);
-        if !self.apps.is_unmeasured_gap(&timed.fact) {
+        if !self.apps.is_unmeasured_gap(&timed.event) {
             self.intervals.fold(timed);
         }
         self.errors.fold(timed);
@@ -177,11 +177,11 @@ impl Analysis {
         self.audit.fold(timed);
         self.unplanned.fold(timed, &self.steps);
         self.ending.fold(timed);
-        self.effects.fold(&timed.fact);
-        self.labels.fold(&timed.fact);
-        self.expected.extend(Expected::from_event(&timed.fact));
+        self.effects.fold(&timed.event);
+        self.labels.fold(&timed.event);
+        self.expected.extend(Expected::from_event(&timed.event));
         self.last_us = self.last_us.max(timed.time_us);
-        match &timed.fact {
+        match &timed.event {
             Event::RunStarted(run) => {
                 (self.run, self.settings) = (Some(run.clone()), settings::Settings::of(run));
                 self.load_test = self.settings.plan.as_deref().map(load_test::LoadTestFold::of).unwrap_or_default();
@@ -199,8 +199,8 @@ impl Analysis {
                 RunEvent::ProgramWarning { text } => self.program_warnings.push(text.to_string()),
                 _ => {}
             },
-            Event::FactsLost { count } => self.facts_lost += count,
-            Event::RelayRefused { connections } => self.relay_refused += connections,
+            Event::EventsLost { count } => self.events_lost += count,
+            Event::ProxyRefused { connections } => self.proxy_refused += connections,
             Event::PhaseStarted { phase: Phase::End } => self.load_ended_us = Some(timed.time_us),
             _ => {}
         }
@@ -255,8 +255,8 @@ impl Analysis {
             generator: self.generator.finding(),
             stretches_not_kept: self.intervals.dropped + self.groups.dropped() + self.apps.dropped(),
             unplanned: self.unplanned.findings(),
-            facts_lost: self.facts_lost,
-            relay_refused: self.relay_refused,
+            events_lost: self.events_lost,
+            proxy_refused: self.proxy_refused,
             ended_ms: self.ending.time_us().map(millis),
             groups,
             ..Findings::default()

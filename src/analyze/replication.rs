@@ -72,7 +72,7 @@ pub(super) struct Replication {
 }
 
 impl Replication {
-    pub(super) fn fold(&mut self, TimedEvent { time_us, fact: event, .. }: &TimedEvent, histograms: &Histograms) {
+    pub(super) fn fold(&mut self, TimedEvent { time_us, event, .. }: &TimedEvent, histograms: &Histograms) {
         let copy = self.copies.last_mut();
         match (event, RunEvent::of(event)) {
             (Event::ControllerImage(image), _) => image.partitions.iter().for_each(|state| self.partition(*time_us, state)),
@@ -104,7 +104,7 @@ impl Replication {
 
     fn record(&mut self, at_us: i64, change: &ControllerChange) {
         match change {
-            ControllerChange::PartitionMade(state) | ControllerChange::PartitionChanged(state) => self.partition(at_us, state),
+            ControllerChange::PartitionCreated(state) | ControllerChange::PartitionChanged(state) => self.partition(at_us, state),
             ControllerChange::TopicRemoved { topic, .. } => {
                 self.partitions.retain(|name, _| name.topic != *topic);
                 self.pending.retain(|(name, _)| name.topic != *topic);

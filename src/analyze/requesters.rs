@@ -29,7 +29,7 @@ struct RequesterTotals {
 
 impl Requesters {
     pub fn fold(&mut self, timed: &TimedEvent) {
-        match &timed.fact {
+        match &timed.event {
             Event::RunStarted(run) => {
                 self.steady_us = run.phases_us[1];
                 self.groups.extend(run.requesters.iter().map(RequesterTotals::new));
@@ -77,7 +77,7 @@ impl RequesterTotals {
     fn finding(&self) -> RequesterFinding {
         let [warmup, baseline, after] = self.round_trips.each_ref().map(|histogram| quantiles(histogram.as_ref()));
         RequesterFinding {
-            response_bytes_per_answer: self.finding.response_bytes.checked_div(self.finding.ok),
+            bytes_per_response: self.finding.response_bytes.checked_div(self.finding.ok),
             sent_per_second_max: self.sent.max(),
             warmup_round_trip: warmup,
             baseline_round_trip: baseline,
@@ -105,7 +105,7 @@ mod tests {
         sample.events.iter().for_each(|event| requesters.fold(event));
         let [storm] = &requesters.findings()[..] else { panic!() };
         assert_eq!((storm.due, storm.sent, storm.ok, storm.failed), (1_300, 1_400, 1_380, 20));
-        assert_eq!((storm.sent_per_second_max, storm.response_bytes_per_answer), (150, Some(13 * 500_000 / 1_380)));
+        assert_eq!((storm.sent_per_second_max, storm.bytes_per_response), (150, Some(13 * 500_000 / 1_380)));
         assert_eq!((storm.topics_max, storm.partitions_max), (Some(10), Some(100)));
         assert_eq!(storm.errors, [("disconnected".to_owned(), 20)].into());
         let counts = [storm.warmup_round_trip, storm.baseline_round_trip, storm.after_round_trip].map(|window| window.unwrap().count);

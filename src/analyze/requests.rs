@@ -41,7 +41,7 @@ pub struct Requests {
 
 impl Requests {
     pub fn fold(&mut self, timed: &TimedEvent) {
-        match &timed.fact {
+        match &timed.event {
             Event::RunStarted(run) => {
                 for GroupInfo { name, share, .. } in &run.groups {
                     self.groups.entry(name.clone()).or_default().share = *share;

@@ -40,8 +40,8 @@ const ENDED: &str =
 
 #[test]
 fn verdicts_and_their_first_reasons() {
-    let lost = |stream: Sample| stream.at(15_000, Event::FactsLost { count: 3 });
-    let refused = |stream: Sample| stream.at(15_000, Event::RelayRefused { connections: 2 });
+    let lost = |stream: Sample| stream.at(15_000, Event::EventsLost { count: 3 });
+    let refused = |stream: Sample| stream.at(15_000, Event::ProxyRefused { connections: 2 });
     let hang = |stream: Sample| stream.gap(Pair("steady", 0, 0), 12_000, None);
     let unmet = |stream: Sample| stream.expect("records.ok", ">=", 1e9);
     let stopped = |stream: Sample| stream.at(16_000, Event::RunEnded { interrupted: Some("SIGINT".to_owned()), cause: Default::default() });
@@ -75,10 +75,10 @@ fn verdicts_and_their_first_reasons() {
         (hang(killed()).generator(11, 12, 501_000).end(20_000), Verdict::Hang, HANGS),
         (unmet(killed()).generator(11, 12, 501_000).end(20_000), Verdict::Unknown, STALLED),
         (killed().generator(11, 12, 500_000).end(20_000), Verdict::Pass, ""),
-        (killed().generator_second(18, |reported| reported.told_late_us = 501_000).end(20_000), Verdict::Unknown, STALLED),
+        (killed().generator_second(18, |reported| reported.reported_late_us = 501_000).end(20_000), Verdict::Unknown, STALLED),
         // A stall in the warm-up counts only as far as it extends into the baseline.
-        (killed().generator_second(-2, |reported| reported.told_late_us = 1_501_000).end(20_000), Verdict::Unknown, STALLED),
-        (killed().generator_second(-2, |reported| reported.told_late_us = 1_500_000).end(20_000), Verdict::Pass, ""),
+        (killed().generator_second(-2, |reported| reported.reported_late_us = 1_501_000).end(20_000), Verdict::Unknown, STALLED),
+        (killed().generator_second(-2, |reported| reported.reported_late_us = 1_500_000).end(20_000), Verdict::Pass, ""),
         (
             out_of_files(15, 3, out_of_files(3, 2, killed())).end(20_000),
             Verdict::Unknown,
@@ -147,7 +147,7 @@ fn a_clock_jump_causes_a_warning_but_drift_does_not() {
 
 /// A second in which nothing is acknowledged.
 fn unacknowledged(stream: Sample, second: i64) -> Sample {
-    let group = stream.events.iter().find_map(|timed| match &timed.fact {
+    let group = stream.events.iter().find_map(|timed| match &timed.event {
         Event::RunStarted(run) => Some(run.groups[0].name.clone()),
         _ => None,
     });
@@ -158,14 +158,14 @@ fn unacknowledged(stream: Sample, second: i64) -> Sample {
 }
 
 fn of_group(name: &str, mut stream: Sample) -> Sample {
-    if let Some(Event::Expected { group, .. }) = stream.events.last_mut().map(|timed| &mut timed.fact) {
+    if let Some(Event::Expected { group, .. }) = stream.events.last_mut().map(|timed| &mut timed.event) {
         *group = Some(name.to_owned());
     }
     stream
 }
 
 fn over(name: &str, mut stream: Sample) -> Sample {
-    if let Some(Event::Expected { window, .. }) = stream.events.last_mut().map(|timed| &mut timed.fact) {
+    if let Some(Event::Expected { window, .. }) = stream.events.last_mut().map(|timed| &mut timed.event) {
         *window = Some(name.to_owned());
     }
     stream
@@ -294,7 +294,7 @@ fn an_unreported_metric_is_unknown_and_never_zero() {
 #[test]
 fn a_terminated_external_client_has_the_sum_of_its_per_second_counts() {
     let mut stream = foreign();
-    stream.events.retain(|timed| !matches!(timed.fact, Event::ProducerTotals { .. }));
+    stream.events.retain(|timed| !matches!(timed.event, Event::ProducerTotals { .. }));
     let findings = findings(&stream);
     let totals: Vec<Option<u64>> = findings.groups.iter().map(|group| group.metadata_requests.total).collect();
     assert_eq!(totals, [Some(12), None]);

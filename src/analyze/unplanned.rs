@@ -37,7 +37,7 @@ pub struct Unplanned {
 impl Unplanned {
     /// A step's request is recorded before it executes, so its effect is never observed first.
     pub fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
-        match &timed.fact {
+        match &timed.event {
             Event::StepRequested { step, nodes, .. } => {
                 let effect = steps.get(*step).map(|step| step.effect.on_nodes());
                 let Some(state @ (NodeEffect::Exited | NodeEffect::Paused | NodeEffect::Running)) = effect else { return };

@@ -36,7 +36,7 @@ pub(super) fn of(analysis: &Analysis) -> Vec<String> {
             warnings.push(format!("group `{name}`: {} latencies exceed the histogram limit of 600 s", load.out_of_range));
         }
         let disagreeing = analysis.requests.disagreeing(name);
-        if disagreeing > 0 && analysis.facts_lost == 0 {
+        if disagreeing > 0 && analysis.events_lost == 0 {
             warnings
                 .push(format!("group `{name}`: the Metadata request totals of {disagreeing} producers differ from their recorded events"));
         }

@@ -57,7 +57,7 @@ impl Worker {
 pub(super) struct Workers(BTreeMap<u32, Worker>);
 
 impl Workers {
-    pub(super) fn fold(&mut self, TimedEvent { time_us, worker, fact: event }: &TimedEvent) {
+    pub(super) fn fold(&mut self, TimedEvent { time_us, worker, event }: &TimedEvent) {
         match event {
             Event::Second(second) => self.0.get_mut(worker).into_iter().for_each(|known| known.totals.add(&second.counts)),
             Event::Worker(event) => {
@@ -99,7 +99,7 @@ mod tests {
     fn analysed(end: WorkerEvent, clock_error_us: u64) -> Analysis {
         let started = WorkerEvent::Started { name: "pod w".to_owned(), producers: 2, requesters: 0, members: 0, system_clock_offset_us: 0 };
         let of_worker =
-            |event| TimedEvent { time_us: 4_200_000, worker: 1, fact: Event::Worker(Box::new(WorkerEnvelope { event, clock_error_us })) };
+            |event| TimedEvent { time_us: 4_200_000, worker: 1, event: Event::Worker(Box::new(WorkerEnvelope { event, clock_error_us })) };
         let run = Sample::new(&[("g", 1)]).expect("records.failed", "==", 0.0).load("g", -2, 20).generator(-2, 20, 1_000);
         let mut events = run.end(20_000).events;
         events.splice(1..1, [of_worker(started), of_worker(end)]);

@@ -60,7 +60,7 @@ pub struct PartitionFindings {
     /// Ranges of lost records, up to the requested limit.
     pub lost: Vec<LostRecords>,
     /// Number of lost records outside those ranges.
-    pub lost_untold: u64,
+    pub lost_unlisted: u64,
     /// `None` unless a consumer group or a transaction is audited against the partition.
     pub(super) shape: Option<LogShape>,
 }
@@ -224,7 +224,7 @@ impl PartitionCheck {
         }
         pairs.shrink_to_fit();
         pairs.order_by(|left, right| (&left.group, left.producer).cmp(&(&right.group, right.producer)));
-        PartitionFindings { partition: self.summary, pairs, lost, lost_untold: lost_unlisted, shape }
+        PartitionFindings { partition: self.summary, pairs, lost, lost_unlisted, shape }
     }
 
     /// Finishes the audit of a partition that no longer exists.
@@ -252,7 +252,7 @@ impl PartitionCheck {
             failed_found,
             indeterminate: outcomes.indeterminate().len(),
             indeterminate_found,
-            untold_found: found.sequences.len().saturating_sub(in_any),
+            unreported_found: found.sequences.len().saturating_sub(in_any),
         };
         let TopicPartition { topic, partition } = self.partition.clone();
         AuditPair { group: producer.group.clone(), producer: producer.producer, topic, partition, counts }

@@ -84,7 +84,7 @@ impl CommittedReader {
         mut hidden: Option<&mut Visit<'_>>,
     ) -> Result<Extent, String> {
         let admin = Admin::new(self.brokers.values().cloned().collect(), self.security.named(CLIENT_ID), self.clock.clone());
-        let admin = admin.with_patience(self.stall_timeout);
+        let admin = admin.with_retry_timeout(self.stall_timeout);
         let Some(view) = describe(&admin, topic).await.map_err(|why| format!("{topic} could not be read: {why}"))? else {
             return Ok(Extent::NoTopic);
         };

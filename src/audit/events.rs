@@ -39,7 +39,7 @@ pub fn events(mut reading: Reading, index: &Index, context: AuditContext) -> imp
         refused: context.refused,
         unidentified: context.unidentified,
         records: reading.read.values().map(|findings| findings.partition.records).sum(),
-        lost_untold: reading.read.values().map(|findings| findings.lost_untold).sum(),
+        lost_unlisted: reading.read.values().map(|findings| findings.lost_unlisted).sum(),
         sent: index.producers().map(|producer| producer.sent).sum(),
         outcomes: pairs().map(|(_, pair)| pair.outcomes.len()).sum(),
     };

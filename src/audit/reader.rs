@@ -92,7 +92,7 @@ pub async fn read(job: &Job, index: &Arc<Index>, progress: &Arc<Progress>) -> Re
         Brokers::Known(addresses) => Admin::new(addresses.values().cloned().collect(), identity, job.clock.clone()),
         Brokers::Advertised { cluster_id, servers } => Admin::new(servers.clone(), identity, job.clock.clone()).in_cluster(cluster_id),
     };
-    let admin = admin.with_traffic(traffic.clone()).with_patience(job.within);
+    let admin = admin.with_traffic(traffic.clone()).with_retry_timeout(job.within);
     let deadline = job.clock.now() + job.within;
     let context = CheckContext { index: Arc::clone(index), progress: Arc::clone(progress), admin: Arc::new(admin) };
     let mut audit = AuditRead { job, context: &context, traffic: &traffic, deadline, reading: Reading::default() };

@@ -124,7 +124,7 @@ fn a_clean_history_passes() {
     let log = &findings.partition;
     assert_eq!((log.records, log.control_records, log.missing_offsets, log.foreign, log.corrupt), (103, 1, 0, 0, 0));
     assert_eq!(log.end_offset, 104);
-    assert!(findings.lost.is_empty() && findings.lost_untold == 0);
+    assert!(findings.lost.is_empty() && findings.lost_unlisted == 0);
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn failed_and_indeterminate_records_are_compared_with_the_log() {
         failed_found: 2,
         indeterminate: 3,
         indeterminate_found: 2,
-        untold_found: 1,
+        unreported_found: 1,
         ..AuditCounts::default()
     };
     assert_eq!(counts(&findings, 0), expected);
@@ -244,7 +244,7 @@ fn lost_ranges_beyond_the_limit_are_counted() {
     let mut bytes = Log::default().batch(0, (0..100).step_by(2)).bytes.freeze();
     check.batch(&next_unpacked(&mut bytes).unwrap().unwrap(), &index);
     let findings = check.finish(50, &index, 3);
-    assert_eq!((counts(&findings, 0).lost, findings.lost.len(), findings.lost_untold), (50, 3, 47));
+    assert_eq!((counts(&findings, 0).lost, findings.lost.len(), findings.lost_unlisted), (50, 3, 47));
 }
 
 #[test]

@@ -156,7 +156,7 @@ fn show_started(cluster: &DockerCluster, out: &mut dyn Write) -> anyhow::Result<
     writeln!(out, "bootstrap    {}", joined(cluster.bootstrap(), ","))?;
     let label = if cluster.zookeeper().is_empty() { "controllers" } else { "zookeeper" };
     writeln!(out, "{label:<12} {}", joined(controllers, ","))?;
-    if cluster.relay().is_some() {
+    if cluster.link_proxy().is_some() {
         writeln!(out, "the brokers advertise a proxy that is only available while `chaos run --reuse` is using the cluster")?;
     }
     writeln!(out, "remove it with: chaos cluster down {}", cluster.run_id())?;

@@ -51,20 +51,21 @@ struct Check {
     /// The observed state.
     found: String,
     /// The command that fixes the problem or installs an optional component, if any.
-    mend: Option<String>,
+    #[serde(rename = "mend")]
+    fix: Option<String>,
 }
 
 impl Check {
     fn good(name: &'static str, found: impl Into<String>) -> Self {
-        Self { name, ok: true, found: found.into(), mend: None }
+        Self { name, ok: true, found: found.into(), fix: None }
     }
 
     fn optional(name: &'static str, found: impl Into<String>, fix: impl Into<String>) -> Self {
-        Self { name, ok: true, found: found.into(), mend: Some(fix.into()) }
+        Self { name, ok: true, found: found.into(), fix: Some(fix.into()) }
     }
 
     fn bad(name: &'static str, found: impl Into<String>, fix: impl Into<String>) -> Self {
-        Self { name, ok: false, found: found.into(), mend: Some(fix.into()) }
+        Self { name, ok: false, found: found.into(), fix: Some(fix.into()) }
     }
 }
 
@@ -84,7 +85,7 @@ fn show(checks: &[Check], out: &mut dyn Write, painter: Painter) -> std::io::Res
     for check in checks {
         let mark = if check.ok { painter.paint(Tone::Good, "ok     ") } else { painter.paint(Tone::Bad, "missing") };
         writeln!(out, "{mark} {:<12} {}", check.name, check.found)?;
-        if let Some(fix) = &check.mend {
+        if let Some(fix) = &check.fix {
             writeln!(out, "{:21}{}", "", painter.paint(Tone::Warning, fix))?;
         }
     }
@@ -177,7 +178,7 @@ fn image(kafka: &str, found: Result<Option<String>, ClusterError>) -> Check {
 
 /// Checks the Java engine's image. It is optional, because only some plans need it.
 fn java(kafka: &str, found: Result<JavaImage, ClusterError>) -> Check {
-    let fix = format!("{}     (only plans with engine = \"java\" need it)", JavaImage::mend(kafka));
+    let fix = format!("{}     (only plans with engine = \"java\" need it)", JavaImage::fix(kafka));
     match found {
         Ok(JavaImage::Ready(image)) => Check::good("java engine", image),
         Ok(JavaImage::Stale(image)) => Check::optional("java engine", format!("{image} was built for a different version of chaos"), fix),
@@ -257,7 +258,7 @@ mod tests {
     fn a_missing_image_names_the_command_that_builds_it() {
         assert!(image("4.3.0", Ok(Some("chaos-kafka:4.3.0".into()))).ok);
         let check = image("4.3.0", Ok(None));
-        assert!(!check.ok && check.mend.unwrap().starts_with("chaos setup --kafka 4.3.0"));
+        assert!(!check.ok && check.fix.unwrap().starts_with("chaos setup --kafka 4.3.0"));
     }
 
     #[test]
@@ -268,14 +269,14 @@ mod tests {
             [(JavaImage::Stale(image()), "for a different version"), (JavaImage::Missing(image()), "chaos-java-client:4.3.0 not found")]
         {
             let check = java("4.3.0", Ok(found));
-            assert!(check.ok && check.found.contains(expected) && check.mend.unwrap().starts_with("chaos setup --kafka 4.3.0"));
+            assert!(check.ok && check.found.contains(expected) && check.fix.unwrap().starts_with("chaos setup --kafka 4.3.0"));
         }
     }
 
     #[test]
     fn the_hard_limit_of_open_files_counts() {
         assert!(open_files(Some(20_000)).ok && open_files(None).ok);
-        assert!(open_files(Some(1024)).mend.unwrap().starts_with("sudo prlimit"));
+        assert!(open_files(Some(1024)).fix.unwrap().starts_with("sudo prlimit"));
     }
 
     #[test]

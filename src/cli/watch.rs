@@ -21,7 +21,7 @@ The first Ctrl-C ends the watch with a normal verdict. A second one interrupts i
 pub(super) struct Arguments {
     /// How long to watch, from 1s to 24h [default: until Ctrl-C]
     #[arg(long = "for", value_name = "DURATION", value_parser = length)]
-    lasts: Option<Duration>,
+    duration: Option<Duration>,
     /// Make the checks and print the timeline, without starting anything
     #[arg(long, conflicts_with_all = ["details", "markdown", "junit"])]
     dry_run: bool,
@@ -38,7 +38,7 @@ fn length(text: &str) -> Result<Duration, &'static str> {
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let prepare = async {
         let existing = arguments.cluster.connect().await?.ok_or_else(|| UsageError("--bootstrap is required".to_owned()))?;
-        let text = canary::text(existing.survey.brokers.len(), arguments.lasts);
+        let text = canary::text(existing.survey.brokers.len(), arguments.duration);
         let checked = plan::read(canary::PATH, &existing.additions.apply(&text)).map_err(PlanError::from)?;
         anyhow::Ok(Prepared { checked, existing: Some(existing.for_one_run()), permissions: Permissions::default() })
     };

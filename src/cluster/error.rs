@@ -68,7 +68,7 @@ pub enum ClusterError {
         because: String,
     },
     /// A command in a node's network namespace failed.
-    #[error("`{command}` failed in the network namespace of node {node} with exit code {code}: {}", said.trim())]
+    #[error("`{command}` failed in the network namespace of node {node} with exit code {code}: {}", output.trim())]
     CommandFailed {
         /// Node ID.
         node: BrokerId,
@@ -77,7 +77,7 @@ pub enum ClusterError {
         /// Its exit code.
         code: i64,
         /// Its output.
-        said: String,
+        output: String,
     },
     /// No image of this Kafka version exists locally or can be pulled.
     #[error(
@@ -126,7 +126,7 @@ pub enum ClusterError {
     },
     /// The proxy between clients and brokers could not be started.
     #[error("cannot start the proxy between clients and brokers: {source}")]
-    Relay {
+    LinkProxy {
         /// The I/O error.
         source: std::io::Error,
     },

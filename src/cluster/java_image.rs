@@ -34,7 +34,7 @@ impl JavaImage {
 
     /// The command that builds the image.
     #[must_use]
-    pub fn mend(kafka: &str) -> String {
+    pub fn fix(kafka: &str) -> String {
         format!("chaos setup --kafka {kafka}")
     }
 }

@@ -28,7 +28,7 @@ pub const CLIENT_PORT: &str = "io.kafka-chaos.client-port";
 /// The controller listener's port on 127.0.0.1, on controller containers.
 pub const CONTROLLER_PORT: &str = "io.kafka-chaos.controller-port";
 /// The proxy's port on 127.0.0.1, on containers of brokers that advertise it.
-pub const RELAY_PORT: &str = "io.kafka-chaos.relay-port";
+pub const PROXY_PORT: &str = "io.kafka-chaos.relay-port";
 /// The producer group whose clients run in the container.
 pub const CLIENTS_OF: &str = "io.kafka-chaos.clients-of";
 /// All ports of 127.0.0.1 that the container needs, joined by commas.
@@ -146,7 +146,7 @@ pub fn digest(spec: &ClusterConfig, request_log: bool) -> String {
 fn security_text(SecuritySpec { tls, login, valid }: &SecuritySpec) -> String {
     let login = optional(login.as_ref().map(|Login { mechanism, user, password }| {
         let password = match password {
-            PasswordSource::MadeUp => "MadeUp".to_owned(),
+            PasswordSource::Generated => "MadeUp".to_owned(),
             PasswordSource::Env(name) => format!("Env({name:?})"),
             PasswordSource::File(path) => format!("File({path:?})"),
         };

@@ -80,7 +80,7 @@ pub struct Node {
     /// The listener that clients on this machine use; `None` for a dedicated controller.
     pub client_listener: Option<HostPort>,
     /// The proxy listener for load clients, if there is a proxy. The broker advertises it at the start.
-    pub relay_listener: Option<HostPort>,
+    pub proxy_listener: Option<HostPort>,
     /// The controller's listener as published to this machine; `None` for a node that is broker only.
     pub controller_listener: Option<SocketAddr>,
     /// The node is not part of the cluster until a step adds it ([`NodeState::NotStarted`]).
@@ -95,12 +95,12 @@ impl Node {
     /// A node that exists from the start and has no proxy. It is a broker if it has a listener.
     fn of(id: BrokerId, client_listener: Option<HostPort>, is_controller: bool) -> Self {
         let is_broker = client_listener.is_some();
-        Self { id, is_broker, is_controller, client_listener, relay_listener: None, controller_listener: None, joins_later: false }
+        Self { id, is_broker, is_controller, client_listener, proxy_listener: None, controller_listener: None, joins_later: false }
     }
 
     /// The listener for load clients: the proxy's if there is one, else the broker's own.
     pub fn load_listener(&self) -> Option<HostPort> {
-        self.relay_listener.clone().or_else(|| self.client_listener.clone())
+        self.proxy_listener.clone().or_else(|| self.client_listener.clone())
     }
 }
 
@@ -201,11 +201,11 @@ pub trait Cluster: Debug + Send + Sync {
     /// Drops all packets from `from` to the nodes in `to`, also on open connections.
     fn cut_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>>;
     /// Restores the links from `from` to the nodes in `to`. Links that are not cut are ignored.
-    fn mend_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>>;
+    fn restore_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>>;
     /// The nodes to which `from` drops all packets, according to its kernel.
     fn links_cut(&self, from: BrokerId) -> BoxFuture<'_, Result<Vec<BrokerId>, ClusterError>>;
     /// The proxy between clients and brokers, if any.
-    fn relay(&self) -> Option<&LinkProxy>;
+    fn link_proxy(&self) -> Option<&LinkProxy>;
     /// The security settings for clients on this machine.
     fn access(&self) -> Access {
         Access::default()

@@ -66,7 +66,7 @@ impl Wiring {
             is_broker: self.client.is_some(),
             is_controller: self.controller.is_some(),
             client_listener: self.client.map(|port| HostPort::new("127.0.0.1", port)),
-            relay_listener: self.proxy.map(|port| HostPort::new("127.0.0.1", port)),
+            proxy_listener: self.proxy.map(|port| HostPort::new("127.0.0.1", port)),
             controller_listener: self.controller.map(|port| (Ipv4Addr::LOCALHOST, port).into()),
             joins_later: self.joins_later,
         }

@@ -37,7 +37,7 @@ pub async fn create_user(cluster: &DockerCluster, user: &Credentials, clock: &Cl
     let controllers = cluster.nodes().iter().filter_map(|node| node.controller_listener);
     let controllers = controllers.map(HostPort::from).collect();
     let client = cluster.access().controllers.named("chaos-admin");
-    let admin = Admin::new(controllers, client, clock.clone()).with_call_timeout(RESPONSE_TIMEOUT).with_patience(within);
+    let admin = Admin::new(controllers, client, clock.clone()).with_call_timeout(RESPONSE_TIMEOUT).with_retry_timeout(within);
     let Err(error) = admin.enrol(user).await else { return Ok(()) };
     let missing = format!("could not create user {}: {error}", user.user);
     Err(ClusterError::NotReady { within, missing, log: all_log_excerpts(cluster).await })
@@ -50,7 +50,7 @@ pub async fn create_user(cluster: &DockerCluster, user: &Credentials, clock: &Cl
 pub async fn wait(cluster: &DockerCluster, clock: &Clock, within: Duration, progress: &ProgressFn) -> Result<(), ClusterError> {
     let admin = Admin::new(cluster.bootstrap(), cluster.access().clients.named("chaos-admin"), clock.clone())
         .with_call_timeout(RESPONSE_TIMEOUT)
-        .with_patience(Duration::ZERO);
+        .with_retry_timeout(Duration::ZERO);
     let deadline = clock.now() + within;
     let mut target = None;
     let mut reported = String::new();

@@ -25,7 +25,7 @@ mod tests {
     fn brokers_become_their_advertised_addresses_and_the_order_is_kept() {
         let local = |port| HostPort::new("127.0.0.1", port);
         let broker = |id| BootstrapServer::Broker(BrokerId(id));
-        let nodes = [node(1, Some(local(1))), Node { relay_listener: Some(local(22)), ..node(2, Some(local(2))) }];
+        let nodes = [node(1, Some(local(1))), Node { proxy_listener: Some(local(22)), ..node(2, Some(local(2))) }];
         assert_eq!(resolve(&[broker(2), BootstrapServer::Address(local(9)), broker(1)], &nodes).unwrap(), [22, 9, 1].map(local));
         assert!(matches!(resolve(&[broker(3)], &nodes), Err(ClusterError::NoSuchNode(BrokerId(3)))));
     }

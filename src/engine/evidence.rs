@@ -56,7 +56,7 @@ pub(super) fn sum_of(events: impl IntoIterator<Item = crate::record::event::Time
     use crate::record::evidence::Source;
     let mut sum = Observations::default();
     for event in events {
-        if let Some(RunEvent::Evidence(evidence)) = RunEvent::of(&event.fact) {
+        if let Some(RunEvent::Evidence(evidence)) = RunEvent::of(&event.event) {
             assert_eq!(evidence.source, Source::Client(name.to_owned()));
             sum.add_all(evidence.observations.clone());
         }

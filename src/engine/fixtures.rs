@@ -42,7 +42,7 @@ pub fn context(clock: &Clock, load_start: Moment, events: EventSink) -> EngineCo
         load_start,
         steady,
         seed: 7,
-        facts: events,
+        events,
         ledger,
         worker: 0,
         generator,
@@ -87,7 +87,7 @@ impl Workload for Local<'_> {
                 Self::Producers(plan, group, worker, share) => {
                     let generator = Arc::new(Generator::new());
                     let context = EngineContext {
-                        facts: context.facts.of_worker(*worker),
+                        events: context.events.of_worker(*worker),
                         worker: *worker,
                         generator,
                         share: share.clone(),

@@ -50,7 +50,7 @@ use crate::model::ProducerSpec;
 use crate::record::channel::EventSink;
 
 /// Records sent per clock reading. Each takes at most a microsecond, so their timestamps stay accurate to a few microseconds.
-pub const RECORDS_PER_LOOK: usize = 16;
+pub const RECORDS_PER_BURST: usize = 16;
 
 /// Bursts that a sender sends before it yields: about 100 us, so that yielding (two system calls) costs little.
 pub const BURSTS_PER_TURN: usize = 32;
@@ -71,7 +71,7 @@ pub struct EngineContext {
     /// The plan's seed.
     pub seed: u64,
     /// Receives the events.
-    pub facts: EventSink,
+    pub events: EventSink,
     /// Receives each record's outcome when its producer has ended.
     pub ledger: Arc<Ledger>,
     /// Which load-generating process this is: 0 for the coordinator, and workers from 1.
@@ -176,7 +176,7 @@ pub enum EngineError {
         hint: &'static str,
     },
     /// The Java driver's image is missing or was built from other sources. An environment error (exit code 3).
-    #[error("group `{group}`: the Java driver image {image} {state}; build it with: {mend}")]
+    #[error("group `{group}`: the Java driver image {image} {state}; build it with: {fix}")]
     ImageMissing {
         /// The group's name.
         group: String,
@@ -185,7 +185,7 @@ pub enum EngineError {
         /// The problem, worded to follow the image's name.
         state: &'static str,
         /// The command that builds it.
-        mend: String,
+        fix: String,
     },
     /// The container engine failed. An environment error (exit code 3).
     #[error("producers `{group}`: {source}")]

@@ -66,7 +66,7 @@ impl FakeCluster {
         let legs: Vec<ProxiedBroker> =
             self.nodes.iter().map(|node| ProxiedBroker { broker: node.id, port: 0, target: target(node) }).collect();
         let (proxy, work) = LinkProxy::split(None, &legs, &Clock::real(), 7).unwrap();
-        self.nodes.iter_mut().for_each(|node| node.relay_listener = proxy.listener(node.id));
+        self.nodes.iter_mut().for_each(|node| node.proxy_listener = proxy.listener(node.id));
         self.proxy = Some(proxy);
         (Arc::new(self), work())
     }
@@ -213,7 +213,7 @@ impl Cluster for FakeCluster {
         Box::pin(async move { Ok(state) })
     }
 
-    fn relay(&self) -> Option<&LinkProxy> {
+    fn link_proxy(&self) -> Option<&LinkProxy> {
         self.proxy.as_ref()
     }
 
@@ -223,7 +223,7 @@ impl Cluster for FakeCluster {
         Box::pin(async { Ok(()) })
     }
 
-    fn mend_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>> {
+    fn restore_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>> {
         self.calls.lock().unwrap().push(format!("restore {from} -> {}", crate::model::describe::join(to)));
         self.cut.lock().unwrap().retain(|(cut_from, cut_to)| *cut_from != from || !to.contains(cut_to));
         Box::pin(async { Ok(()) })

@@ -163,8 +163,8 @@ impl Operation {
 
 impl Work {
     /// A fault and, a while later, its repair.
-    pub fn temporary(fault: Operation, lasts: Duration, repair: Operation) -> Self {
-        let parts = [(None, fault), (Some(lasts), repair)].map(|(after, operation)| Part { after, round: None, operation });
+    pub fn temporary(fault: Operation, duration: Duration, repair: Operation) -> Self {
+        let parts = [(None, fault), (Some(duration), repair)].map(|(after, operation)| Part { after, round: None, operation });
         Self::Parts(Arc::new(move |_| parts.to_vec()))
     }
 }

@@ -97,10 +97,10 @@ impl StepRunner {
             .filter_map(|node| node.client_listener.clone())
             .collect();
         let security = cluster.access().clients;
-        let admin = Admin::new(listeners.clone(), security.named(ADMIN_CLIENT_ID), clock.clone()).with_patience(CHANGE_RETRY_TIMEOUT);
+        let admin = Admin::new(listeners.clone(), security.named(ADMIN_CLIENT_ID), clock.clone()).with_retry_timeout(CHANGE_RETRY_TIMEOUT);
         let [probe, controller_probe] = [security, cluster.access().controllers].map(|security| {
             let probe = Admin::new(listeners.clone(), security.named(PROBE_CLIENT_ID), clock.clone());
-            Arc::new(probe.with_call_timeout(probe_timeout).with_patience(Duration::ZERO))
+            Arc::new(probe.with_call_timeout(probe_timeout).with_retry_timeout(Duration::ZERO))
         });
         let poller = Poller { cluster: Arc::clone(&cluster), probe, controller_probe, clock: clock.clone() };
         let (admin, ledger) = (Arc::new(admin), Arc::new(Ledger::new(0)));

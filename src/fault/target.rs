@@ -43,7 +43,7 @@ pub enum TargetError {
     NoSuchNode(BrokerId),
     /// No running broker responded.
     #[error("cannot resolve {0}: no running broker responded")]
-    NobodyAnswered(String),
+    NoResponse(String),
     /// The partition does not exist.
     #[error("partition {0} does not exist")]
     NoSuchPartition(TopicPartition),
@@ -114,7 +114,7 @@ fn brokers_in(rack: &Rack, snapshot: &Sight) -> Result<Vec<BrokerId>, TargetErro
 }
 
 fn partition_of<'a>(partition: &TopicPartition, snapshot: &'a Sight) -> Result<&'a PartitionView, TargetError> {
-    let view = snapshot.view.as_ref().ok_or_else(|| TargetError::NobodyAnswered(partition.to_string()))?;
+    let view = snapshot.view.as_ref().ok_or_else(|| TargetError::NoResponse(partition.to_string()))?;
     view.partition(partition).ok_or_else(|| TargetError::NoSuchPartition(partition.clone()))
 }
 
@@ -191,7 +191,7 @@ mod tests {
             (Target::LeaderOf(orders(7)), &full, TargetError::NoSuchPartition(orders(7))),
             (Target::LeaderOf(orders(1)), &full, TargetError::NoLeader(orders(1))),
             (Target::FollowerOf(orders(2)), &full, TargetError::NoFollower(orders(2))),
-            (Target::LeaderOf(orders(0)), &empty, TargetError::NobodyAnswered("orders/0".to_owned())),
+            (Target::LeaderOf(orders(0)), &empty, TargetError::NoResponse("orders/0".to_owned())),
             (Target::Controller, &empty, TargetError::NoController),
             (Target::Random, &empty, TargetError::NobodyRuns),
             (Target::All, &empty, TargetError::NobodyRuns),

@@ -120,7 +120,7 @@ impl Profile {
                 _ => 0,
             };
             let wait = if request.phase >= Some(ClientPhase::Transaction) { self.interval(&request.api) * 3 / 4 } else { Duration::ZERO };
-            (wait + Duration::from_secs(action) + request.delay().unwrap_or_default() + request.lasts()) * request.times as u32
+            (wait + Duration::from_secs(action) + request.delay().unwrap_or_default() + request.duration()) * request.times as u32
         };
         let of_steps = match &fault.0[..] {
             [Injection::Steps { steps }] => steps.seconds().iter().sum(),
@@ -304,7 +304,7 @@ fn at_point(point: &Point, errors: &[&BrokerError]) -> Vec<(u32, RequestFault)> 
         // A consumer that gives up its position skips only the records that have arrived meanwhile.
         let delay_ms = (is_fatal && POSITIONING.contains(&api)).then_some(DELAY_MS);
         let with = |action| RequestFault { error: Some(error.name.to_owned()), ..at(point, action, delay_ms) };
-        let for_ms = (error.lasts() && point.nth == 1 && point.phase != ClientPhase::Retry).then_some(ERROR_MS);
+        let for_ms = (error.duration() && point.nth == 1 && point.phase != ClientPhase::Retry).then_some(ERROR_MS);
         // The name of one such error says that the records were appended.
         faults.extend((!error.name.ends_with("AFTER_APPEND")).then(|| (rank, RequestFault { for_ms, ..with(RuleAction::Error) })));
         faults.extend((error.effect == Effect::Unknown).then(|| (rank + u32::from(!is_data), with(RuleAction::ErrorAfter))));

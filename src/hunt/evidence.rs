@@ -60,8 +60,8 @@ fn sequence(app: &App) -> Vec<Message> {
     }
     for exchange in &app.trace.exchanges {
         let (at_ms, one) = (exchange.at_ms, &exchange.what);
-        let response = if one.is_answered { one.error.as_deref().unwrap_or("OK") } else { "no response" }.to_owned();
-        let is_success = one.is_answered && one.error.is_none();
+        let response = if one.has_response { one.error.as_deref().unwrap_or("OK") } else { "no response" }.to_owned();
+        let is_success = one.has_response && one.error.is_none();
         let (instance, broker, api) = (one.instance, one.node.0, one.api.clone());
         timed.push((at_ms, Message::Exchange { at_ms, instance, broker, api, response, is_success, count: 1 }));
     }

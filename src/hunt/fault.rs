@@ -59,8 +59,8 @@ impl Injection {
     }
 
     /// It can use up the retries of a correct client.
-    pub(super) fn lasts(&self) -> bool {
-        matches!(self, Self::Steps { steps } if steps.lasts()) || self.request().is_some_and(|request| request.for_ms.is_some())
+    pub(super) fn duration(&self) -> bool {
+        matches!(self, Self::Steps { steps } if steps.duration()) || self.request().is_some_and(|request| request.for_ms.is_some())
     }
 
     /// Each firing then waits for the recovery from the one before, so more of them do not use up the client's retries.
@@ -297,7 +297,7 @@ impl Trial {
             ("action", Some(request.action.name().to_owned())),
             ("error", request.error.clone()),
             ("delay", request.delay().map(show_duration)),
-            ("for", request.for_ms.map(|_| show_duration(request.lasts()))),
+            ("for", request.for_ms.map(|_| show_duration(request.duration()))),
             ("within", (self.grace.is_some() || self.purpose == Purpose::Search).then(|| show_duration(self.within))),
         ];
         let mut text = "\n[[rule]]\n".to_owned();

@@ -37,7 +37,7 @@ impl Profile {
     /// The likeliest retriable error of an API that it sends all the time.
     fn failing_api(&self, api: &str) -> Option<RequestFault> {
         let point = self.routine(api)?;
-        let error = self.errors_in_clean_run(point).into_iter().find(|error| error.origin == Origin::Injected && error.lasts())?;
+        let error = self.errors_in_clean_run(point).into_iter().find(|error| error.origin == Origin::Injected && error.duration())?;
         Some(RequestFault { error: Some(error.name.to_owned()), ..at(point, RuleAction::Error, None) })
     }
 

@@ -58,7 +58,7 @@ impl StepFault {
     }
 
     /// It can use up the retries of a correct client.
-    pub(super) fn lasts(&self) -> bool {
+    pub(super) fn duration(&self) -> bool {
         matches!(self, Self::RepeatedOutage | Self::DnsMove | Self::DnsFailure | Self::DnsDeadFirst | Self::AuthFailure)
     }
 

@@ -291,7 +291,7 @@ impl Suspect {
 /// A client may stop after a fatal error. It may also give up when failures in a row have used its retries, but it may not hang then.
 pub(super) fn is_excused(&Symptom { kind, nature, .. }: &Symptom, faults: &[&HuntFault]) -> bool {
     let injections = || faults.iter().flat_map(|fault| &fault.0);
-    let is_repeated = injections().any(Injection::lasts) || faults.iter().filter(|fault| fault.needs_first_start()).count() > 1;
+    let is_repeated = injections().any(Injection::duration) || faults.iter().filter(|fault| fault.needs_first_start()).count() > 1;
     match nature {
         Nature::InstanceIdRefused | Nature::RejectedByProxy => true,
         Nature::RuntimeError | Nature::Load => false,

@@ -73,7 +73,7 @@ impl Tracker {
                 (OnWire::Response(_, bytes, reply), Some(call)) => self.response(at, index, &mut connection, (&call, reply), *bytes),
                 (OnWire::Unanswered(_), Some(call)) => self.unanswered(at, index, &mut connection, &call),
                 (OnWire::Closed { by_client }, _) => self.closed(at, index, &connection, *by_client),
-                (OnWire::Injected(lasts), _) => self.injected(at, index, *lasts),
+                (OnWire::Injected(duration), _) => self.injected(at, index, *duration),
                 (OnWire::Fired(rule), _) => self.fired(at, (index, connection.node), *rule),
                 (OnWire::Violation(detail), _) => self.emit_once(at, AppEvent::Violation { instance: index, detail: detail.clone() }),
                 (OnWire::TlsFailed(detail), _) => self.report_problem(at, (index, connection.node), ConnectionProblem::Tls(detail.clone())),

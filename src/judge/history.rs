@@ -75,8 +75,8 @@ impl Rejudged {
             let is_last = is_finished && matches!(input, Input::Second { .. });
             is_finished |= matches!(input, Input::Finished);
             tracker.apply(Moment(at), input);
-            let events = tracker.outbox.take().into_iter().filter(|(_, event)| !matches!(event, Event::FactsLost { .. }));
-            this.events.extend(events.map(|(time_us, fact)| (tracker.history.inputs, TimedEvent { time_us, worker: 0, fact })));
+            let events = tracker.outbox.take().into_iter().filter(|(_, event)| !matches!(event, Event::EventsLost { .. }));
+            this.events.extend(events.map(|(time_us, event)| (tracker.history.inputs, TimedEvent { time_us, worker: 0, event })));
             if is_last {
                 return Ok(Some(this));
             }

@@ -166,7 +166,7 @@ impl Input {
             ProxyEvent::Response { call, reply, bytes } => OnWire::Response(call.correlation_id, bytes, reply.clone()),
             ProxyEvent::Unanswered(call) => OnWire::Unanswered(call.correlation_id),
             ProxyEvent::Closed { by_client } => OnWire::Closed { by_client },
-            ProxyEvent::Injected(lasts) => OnWire::Injected(lasts),
+            ProxyEvent::Injected(duration) => OnWire::Injected(duration),
             ProxyEvent::Fired { rule, .. } => OnWire::Fired(rule),
             ProxyEvent::Violation(detail) => OnWire::Violation(detail.to_owned()),
             ProxyEvent::TlsFailed(detail) => OnWire::TlsFailed(detail.to_owned()),

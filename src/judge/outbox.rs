@@ -123,7 +123,7 @@ impl Outbox {
         }
         let last_us = events.last().map_or(in_run(0), |(at_us, _)| *at_us);
         let count = std::mem::take(&mut self.lost);
-        events.extend((count > 0).then_some((last_us, Event::FactsLost { count })));
+        events.extend((count > 0).then_some((last_us, Event::EventsLost { count })));
         events
     }
 }

@@ -217,7 +217,7 @@ impl Tracker {
         let ends = match (spec.action, spec.delay()) {
             (RuleAction::Hold | RuleAction::Delay, Some(time)) => at + time,
             (RuleAction::LoseRequest | RuleAction::LoseResponse, Some(silence)) if silence <= UNNOTICED_SILENCE => at + silence,
-            _ => at + spec.error_delay() + spec.lasts(),
+            _ => at + spec.error_delay() + spec.duration(),
         };
         rules.last = Some((rule, rules.last.map_or(ends, |(_, ended)| ended.max(ends))));
         rules.is_interrupted = self.closed_at.is_none();
@@ -249,7 +249,7 @@ impl Tracker {
             node,
             api: api_name(call.api),
             took_us: at.micros_from(call.sent_at),
-            is_answered: response.is_some(),
+            has_response: response.is_some(),
             error: response.flatten().map(ErrorCode::name),
             earlier_us: 0,
         };

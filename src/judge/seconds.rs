@@ -89,14 +89,14 @@ impl Tracker {
         }
     }
 
-    pub(super) fn injected(&mut self, at: Moment, index: u32, lasts: Duration) {
+    pub(super) fn injected(&mut self, at: Moment, index: u32, duration: Duration) {
         self.instance(index).counts.injected_faults += 1;
-        self.instance(index).counts.short_delays += u64::from(!lasts.is_zero() && lasts < SHORT_DELAY);
+        self.instance(index).counts.short_delays += u64::from(!duration.is_zero() && duration < SHORT_DELAY);
         self.instance(index).interrupt(at);
-        self.reads.profile.disturbed_at = at + lasts;
-        if at + lasts > self.metrics.injected_until + INJECTION_INTERVAL {
-            self.metrics.injected_until = at + lasts;
-            self.outbox.event(at, AppEvent::Injected { for_us: lasts.as_micros() as i64, error: None });
+        self.reads.profile.disturbed_at = at + duration;
+        if at + duration > self.metrics.injected_until + INJECTION_INTERVAL {
+            self.metrics.injected_until = at + duration;
+            self.outbox.event(at, AppEvent::Injected { for_us: duration.as_micros() as i64, error: None });
         }
     }
 

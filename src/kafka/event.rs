@@ -259,7 +259,7 @@ pub enum ClientEvent {
         update_version: UpdateVersion,
     },
     /// An InitProducerId response arrived.
-    ProducerIdAnswered {
+    ProducerIdResponse {
         /// The node that responded.
         node: BrokerId,
         /// The assigned id and epoch, or the error code.

@@ -133,7 +133,7 @@ fn constant_us(rate_per_second: f64, phase: f64, index: u64) -> u64 {
 
 /// The inverse of [`seconds_at_full_rate`]. The Java driver does the same operations in the same order.
 fn stretched_us(schedule: &[RatePeriod], at_full_rate_us: u64) -> u64 {
-    let length = |period: &RatePeriod| period.lasts.as_micros() as f64;
+    let length = |period: &RatePeriod| period.duration.as_micros() as f64;
     let integral = |period: &RatePeriod| (period.from + period.to) / 2.0 * length(period);
     let of_cycle: f64 = schedule.iter().map(integral).sum();
     let cycles = (at_full_rate_us as f64 / of_cycle).floor();
@@ -165,7 +165,7 @@ impl Poisson {
 mod tests {
     /// At 1,000 records/s: a ramp from nothing over 2 s, a pause of 1 s, and half the rate for 1 s.
     fn scheduled(records: u64) -> DueTimes {
-        let period = |seconds, from, to| RatePeriod { lasts: std::time::Duration::from_secs(seconds), from, to };
+        let period = |seconds, from, to| RatePeriod { duration: std::time::Duration::from_secs(seconds), from, to };
         DueTimes::constant(1_000.0, ProducerIndex(1), 2).limited(&[period(2, 0.0, 1.0), period(1, 0.0, 0.0), period(1, 0.5, 0.5)], records)
     }
 

@@ -44,7 +44,7 @@ fn lines() -> String {
                 let value = Payload::new(size, group, producer, seed).write(77, -5).to_vec();
                 line("value", &hex(&value));
             }
-            let period = |millis, from, to| RatePeriod { lasts: Duration::from_millis(millis), from, to };
+            let period = |millis, from, to| RatePeriod { duration: Duration::from_millis(millis), from, to };
             let schedule = [period(2_500, 0.0, 0.9), period(700, 0.0, 0.0), period(1_000, 1.0, 0.3)];
             line("scheduled", &times(DueTimes::constant(37.0, producer, 10).limited(&schedule, u64::MAX)));
             let mut keys = keys.with_hot_key(0.7);

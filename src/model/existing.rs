@@ -98,5 +98,5 @@ impl NodeAction {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WatchSpec {
     /// `None` means until the first signal.
-    pub lasts: Option<Duration>,
+    pub duration: Option<Duration>,
 }

@@ -18,7 +18,7 @@ pub enum LinkAct {
     /// All packets are dropped.
     Cut,
     /// The link is restored.
-    Mend,
+    Restore,
 }
 
 impl LinkAct {
@@ -27,7 +27,7 @@ impl LinkAct {
     pub fn name(self) -> &'static str {
         match self {
             Self::Cut => "black-hole",
-            Self::Mend => "none",
+            Self::Restore => "none",
         }
     }
 }

@@ -23,7 +23,7 @@ pub struct LoadProfile {
 /// A time in which the rate changes linearly. Both ends are shares of the group's `rate`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct RatePeriod {
-    pub lasts: Duration,
+    pub duration: Duration,
     pub from: f64,
     pub to: f64,
 }
@@ -53,7 +53,7 @@ impl LoadProfile {
 impl RatePeriod {
     /// The integral of the rate over the first `seconds` of the period.
     pub fn integral(self, seconds: f64) -> f64 {
-        (2.0 * self.from + (self.to - self.from) * (seconds / self.lasts.as_secs_f64())) / 2.0 * seconds
+        (2.0 * self.from + (self.to - self.from) * (seconds / self.duration.as_secs_f64())) / 2.0 * seconds
     }
 }
 
@@ -62,11 +62,11 @@ pub fn seconds_at_full_rate(schedule: &[RatePeriod], seconds: f64) -> f64 {
     if schedule.is_empty() {
         return seconds;
     }
-    let cycle: f64 = schedule.iter().map(|period| period.lasts.as_secs_f64()).sum();
+    let cycle: f64 = schedule.iter().map(|period| period.duration.as_secs_f64()).sum();
     let cycles = (seconds / cycle).floor();
     let (mut rest, mut sum) = (seconds - cycles * cycle, 0.0);
     for period in schedule {
-        let length = period.lasts.as_secs_f64();
+        let length = period.duration.as_secs_f64();
         sum += cycles * period.integral(length) + period.integral(rest.clamp(0.0, length));
         rest -= length;
     }

@@ -99,7 +99,7 @@ impl RequestFault {
         self.delay_ms.map(Duration::from_millis)
     }
 
-    pub fn lasts(&self) -> Duration {
+    pub fn duration(&self) -> Duration {
         Duration::from_millis(self.for_ms.unwrap_or(0))
     }
 
@@ -162,7 +162,7 @@ impl fmt::Display for RequestFault {
             write!(f, " after {delay}")?;
         }
         if self.for_ms.is_some() {
-            write!(f, ", which lasts {}", show_duration(self.lasts()))?;
+            write!(f, ", which lasts {}", show_duration(self.duration()))?;
         }
         if self.wait_ms.is_some() {
             write!(f, ", {} later", show_duration(self.wait()))?;

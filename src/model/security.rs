@@ -34,7 +34,7 @@ pub struct Login {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PasswordSource {
     /// A password is generated for each run.
-    MadeUp,
+    Generated,
     /// In this environment variable.
     Env(String),
     /// In this file.

@@ -55,7 +55,7 @@ mod tests {
     #[test]
     fn there_is_a_partition_for_every_broker() {
         let plan = crate::plan::read(PATH, &text(2, Some(Duration::from_secs(90)))).unwrap().plan;
-        assert_eq!(plan.watch.unwrap().lasts, Some(Duration::from_secs(90)));
+        assert_eq!(plan.watch.unwrap().duration, Some(Duration::from_secs(90)));
         assert_eq!((plan.topics[0].partitions, plan.topics[0].replication.count()), (2, 2));
         assert!(is_its_plan(&plan));
     }

@@ -11,9 +11,9 @@ use crate::model::units::{show_duration, show_size};
 use crate::model::{ConsumerEngine, ConsumerSpec, LoadProfile, RatePeriod};
 
 pub(super) fn profile_text(profile: &LoadProfile) -> Vec<String> {
-    let period = |RatePeriod { lasts, from, to }: &RatePeriod| {
+    let period = |RatePeriod { duration, from, to }: &RatePeriod| {
         let level = if from == to { from.to_string() } else { format!("{from} to {to}") };
-        format!("{level} for {}", show_duration(*lasts))
+        format!("{level} for {}", show_duration(*duration))
     };
     let schedule = profile.schedule.iter().map(period).reduce(|first, second| format!("{first}, {second}"));
     let lines = [
@@ -42,7 +42,7 @@ pub(super) fn options_text(consumer: &ConsumerSpec) -> String {
 pub(super) fn add_json(plan: &Scenario, value: &mut Value) {
     for (at, group) in plan.producers.iter().enumerate() {
         let profile = &group.profile;
-        let period = |period: &RatePeriod| json!({ "for_ms": millis(period.lasts), "level": period.from, "to": period.to });
+        let period = |period: &RatePeriod| json!({ "for_ms": millis(period.duration), "level": period.from, "to": period.to });
         if *profile != LoadProfile::default() {
             value["producers"][at]["profile"] = json!({
                 "per_topic": profile.per_topic,

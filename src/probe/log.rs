@@ -25,8 +25,8 @@ impl TailObserver for ProbeState {
             }
             TailEvent::Record(record) => {
                 match &record.change {
-                    Change::TopicMade { topic, .. } => self.adopt(topic),
-                    Change::PartitionMade { key, after } => self.internal_isr(at, &key.topic, key.partition, after),
+                    Change::TopicCreated { topic, .. } => self.adopt(topic),
+                    Change::PartitionCreated { key, after } => self.internal_isr(at, &key.topic, key.partition, after),
                     Change::PartitionChanged(step) => self.internal_isr(at, &step.key.topic, step.key.partition, &step.after),
                     _ => {}
                 }
@@ -121,13 +121,13 @@ fn changes_of(change: &Change, watched: &BTreeSet<TopicName>) -> Vec<ControllerC
         Change::BrokerRegistered { after, .. } => Some(ControllerChange::BrokerRegistered(broker_of(after))),
         Change::BrokerChanged { after, .. } => Some(ControllerChange::BrokerChanged(broker_of(after))),
         Change::BrokerUnregistered { before } => Some(ControllerChange::BrokerUnregistered { broker: before.id }),
-        Change::TopicMade { topic, topic_id } => {
-            watched.contains(topic).then(|| ControllerChange::TopicMade { topic: topic.clone(), topic_id: *topic_id })
+        Change::TopicCreated { topic, topic_id } => {
+            watched.contains(topic).then(|| ControllerChange::TopicCreated { topic: topic.clone(), topic_id: *topic_id })
         }
         Change::TopicRemoved { topic, topic_id } => {
             watched.contains(topic).then(|| ControllerChange::TopicRemoved { topic: topic.clone(), topic_id: *topic_id })
         }
-        Change::PartitionMade { key, after } => is_watched(key).then(|| ControllerChange::PartitionMade(partition_of(key, after))),
+        Change::PartitionCreated { key, after } => is_watched(key).then(|| ControllerChange::PartitionCreated(partition_of(key, after))),
         Change::PartitionChanged(step) => {
             is_watched(&step.key).then(|| ControllerChange::PartitionChanged(partition_of(&step.key, &step.after)))
         }
@@ -251,7 +251,7 @@ mod tests {
 
     #[test]
     fn only_changes_visible_in_lower_layers_are_emitted() {
-        let topic = |name: &str| Change::TopicMade { topic: name.into(), topic_id: topic_id(7) };
+        let topic = |name: &str| Change::TopicCreated { topic: name.into(), topic_id: topic_id(7) };
         let rows = [
             (Change::BrokerRegistered { before: None, after: broker(true) }, 1),
             (Change::BrokerChanged { before: broker(true), after: broker(false) }, 1),
@@ -262,7 +262,7 @@ mod tests {
             (Change::TopicRemoved { topic: "others".into(), topic_id: topic_id(7) }, 0),
             (Change::PartitionChanged(step("orders")), 1),
             (Change::PartitionChanged(step("others")), 0),
-            (Change::PartitionMade { key: step("orders").key, after: partition(Some(1)) }, 1),
+            (Change::PartitionCreated { key: step("orders").key, after: partition(Some(1)) }, 1),
             (Change::ElrCleared { partitions: vec![step("orders"), step("others"), step("orders")] }, 2),
             (config(ConfigKind::Topic, "orders"), 1),
             (config(ConfigKind::Topic, "others"), 0),
@@ -312,7 +312,7 @@ mod tests {
         let (shared, mut source) = probe_state();
         let event = TailEvent::Image { image: &image, offset: 33, controller: BrokerId(3), why: ImageReason::First };
         shared.event(shared.clock.now(), &event);
-        let Some(Event::ControllerImage(emitted)) = source.try_next().map(|timed| timed.fact) else { panic!("no image") };
+        let Some(Event::ControllerImage(emitted)) = source.try_next().map(|timed| timed.event) else { panic!("no image") };
         assert_eq!((emitted.offset, emitted.controller, emitted.brokers.len()), (33, Some(BrokerId(3)), 0));
         let partitions: Vec<_> = emitted.partitions.iter().map(|state| (state.topic.as_str(), state.leader)).collect();
         assert_eq!(partitions, [("orders", Some(BrokerId(1)))]);
@@ -343,7 +343,7 @@ mod tests {
             shared.event(now, event);
         }
         assert_eq!(shared.controller(), Some(BrokerId(3)));
-        let mut emitted = std::iter::from_fn(|| source.try_next()).map(|timed| timed.fact);
+        let mut emitted = std::iter::from_fn(|| source.try_next()).map(|timed| timed.event);
         let Some(Event::ControllerFollowed { node: Some(BrokerId(3)), detail, .. }) = emitted.next() else { panic!("not followed") };
         assert_eq!(detail, "it claims leadership");
         let Some(Event::ControllerRecord(first)) = emitted.next() else { panic!("no record") };

@@ -73,7 +73,7 @@ mod tests {
     }
 
     fn describe(before: Option<&ClusterView>, now: &ClusterView) -> Vec<String> {
-        let short = |shows: BrokerReport| match shows {
+        let short = |report: BrokerReport| match report {
             BrokerReport::Brokers { brokers } => format!("brokers {brokers:?}"),
             BrokerReport::Topic { topic, partition_count, error, .. } => format!("{topic} has {partition_count} {error:?}"),
             BrokerReport::Partition { topic, partition, leader, leader_epoch, .. } => {

@@ -50,7 +50,7 @@ pub struct ProbeConfig {
     /// The security settings of the controllers' listeners.
     pub controllers: Security,
     /// Receives the probes' events.
-    pub facts: EventSink,
+    pub events: EventSink,
     /// If there are servers, the controller's layers are read from them, and controller listeners are ignored.
     pub zookeeper: Vec<HostPort>,
     /// Topics in the metadata log whose names begin with this are probed too.
@@ -97,7 +97,7 @@ impl Prober {
 
     /// The handle, and the future that runs the probes.
     pub(super) fn split(config: ProbeConfig, clock: &Clock) -> (Self, impl Future<Output = ()> + use<>) {
-        let mut shared = ProbeState::new(config.topics.clone(), clock.clone(), config.facts.clone());
+        let mut shared = ProbeState::new(config.topics.clone(), clock.clone(), config.events.clone());
         shared.adopted_prefix.clone_from(&config.adopted_prefix);
         let shared = Arc::new(shared);
         let stop = CancellationToken::new();
@@ -149,7 +149,7 @@ async fn run(shared: Arc<ProbeState>, config: ProbeConfig, traffic: Traffic, unt
     let clock = &shared.clock;
     let tail = (!controllers.is_empty()).then(|| {
         let controllers = controllers.values().cloned().collect();
-        let config = TailConfig { controllers, client: controller_identity.clone(), tells_history: false };
+        let config = TailConfig { controllers, client: controller_identity.clone(), reports_history: false };
         Tail::start(config, clock.clone(), traffic.clone(), Arc::<ProbeState>::clone(&shared))
     });
     tasks.spawn(quorum::watch(Arc::clone(&shared), controllers, controller_identity, traffic.clone()));

@@ -74,8 +74,8 @@ impl LayerSnapshot {
             }
             ControllerChange::BrokerUnregistered { broker } => _ = image.brokers.remove(broker),
             ControllerChange::TopicRemoved { topic, .. } => _ = image.topics.remove(topic),
-            ControllerChange::PartitionMade(partition) | ControllerChange::PartitionChanged(partition) => image.put(partition),
-            ControllerChange::TopicMade { .. }
+            ControllerChange::PartitionCreated(partition) | ControllerChange::PartitionChanged(partition) => image.put(partition),
+            ControllerChange::TopicCreated { .. }
             | ControllerChange::Config { .. }
             | ControllerChange::FeatureLevel { .. }
             | ControllerChange::ControllerElected { .. }
@@ -400,7 +400,7 @@ mod tests {
         let mut snapshot = settled();
         let removed = ControllerChange::TopicRemoved { topic: "orders".into(), topic_id: sample::topic_id(7) };
         let created = sample::partitions(&[("orders", 8, &[(1, 0)])]).remove(0);
-        for (offset, change) in [(120, removed), (121, ControllerChange::PartitionMade(created))] {
+        for (offset, change) in [(120, removed), (121, ControllerChange::PartitionCreated(created))] {
             snapshot.apply(&record(offset, change));
         }
         snapshot.committed(122);

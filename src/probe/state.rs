@@ -151,8 +151,8 @@ impl ProbeState {
         if changes.is_empty() {
             return false;
         }
-        for shows in changes {
-            self.emit_metadata(now, node, not_before, shows);
+        for report in changes {
+            self.emit_metadata(now, node, not_before, report);
         }
         state.snapshot.set_metadata(node, Some(view));
         state.compare(now);
@@ -179,9 +179,9 @@ impl ProbeState {
         state.compare(now);
     }
 
-    fn emit_metadata(&self, now: Moment, node: BrokerId, not_before: Option<Moment>, shows: BrokerReport) {
+    fn emit_metadata(&self, now: Moment, node: BrokerId, not_before: Option<Moment>, report: BrokerReport) {
         let not_before_us = not_before.map(|moment| self.events.time_us(moment));
-        self.events.emit(now, Event::BrokerShows { node, not_before_us, shows });
+        self.events.emit(now, Event::BrokerReported { node, not_before_us, report });
     }
 
     pub(super) fn on_list_offsets(

@@ -19,7 +19,7 @@ fn config(nodes: Vec<ProbedNode>, events: EventSink) -> ProbeConfig {
         topics: vec!["orders".into()],
         clients: Security::plaintext(),
         controllers: Security::plaintext(),
-        facts: events,
+        events,
         zookeeper: Vec::new(),
         adopted_prefix: None,
     }
@@ -48,8 +48,8 @@ fn node(id: i32, client_listener: Option<HostPort>) -> ProbedNode {
 /// A layer event as a short string, which notes whether the event has a lower time bound.
 fn short(event: &Event) -> Option<String> {
     match event {
-        Event::BrokerShows { node, not_before_us, shows } => {
-            let what = match shows {
+        Event::BrokerReported { node, not_before_us, report } => {
+            let what = match report {
                 BrokerReport::Nothing { .. } => "nothing".to_owned(),
                 BrokerReport::Brokers { brokers } => format!("{} brokers", brokers.len()),
                 BrokerReport::Topic { topic, partition_count, .. } => format!("{topic} with {partition_count}"),
@@ -82,7 +82,7 @@ async fn assert_events(source: &mut EventSource, expected: &[&str]) {
     while events.len() < expected.len() {
         let next = tokio::time::timeout(Duration::from_secs(20), source.next()).await;
         let Ok(next) = next else { panic!("expected {expected:?}, but no event follows {events:?}") };
-        events.extend(short(&next.unwrap().fact));
+        events.extend(short(&next.unwrap().event));
     }
     events.sort();
     assert_eq!(events, expected);
@@ -119,7 +119,7 @@ async fn each_broker_is_polled_for_its_own_metadata() {
     assert_events(&mut source, &["1 shows nothing, not before"]).await;
     prober.finish().await;
     let last = std::iter::from_fn(|| source.try_next()).last();
-    let Some(Event::ProbeSecond(cost)) = last.map(|timed| timed.fact) else { panic!("the cost comes last") };
+    let Some(Event::ProbeSecond(cost)) = last.map(|timed| timed.event) else { panic!("the cost comes last") };
     let ProbeSecond { request_bytes, response_bytes, fast_ms, .. } = *cost;
     assert!(cost.requests.contains_key("Metadata") && request_bytes > 0 && response_bytes > 0 && fast_ms > 0, "{cost:?}");
     assert!(state.lock().unwrap().requests.iter().all(|(client_id, ..)| client_id == CLIENT_ID));
@@ -144,7 +144,7 @@ async fn a_probe_without_a_token_does_not_report_the_broker_as_down() {
         tokio::spawn(work);
         tokio::time::sleep(Duration::from_secs(6)).await;
         prober.finish().await;
-        let reports = Vec::from_iter(std::iter::from_fn(|| source.try_next()).filter_map(|timed| short(&timed.fact)));
+        let reports = Vec::from_iter(std::iter::from_fn(|| source.try_next()).filter_map(|timed| short(&timed.event)));
         assert!(reports.is_empty(), "{url}: {reports:?}");
     }
 }

@@ -98,7 +98,7 @@ mod tests {
         for reading in [Ok(&healthy), Ok(&expired), Ok(&elected), Err(&ReadError::Disconnected), Err(&ReadError::NoQuorum), Ok(&elected)] {
             recorder.observe(&shared, reading);
         }
-        let events: Vec<String> = std::iter::from_fn(|| source.try_next()).map(|timed| summary(timed.fact)).collect();
+        let events: Vec<String> = std::iter::from_fn(|| source.try_next()).map(|timed| summary(timed.event)).collect();
         let expected = [
             "Some(1): owns /controller",
             "3 brokers, 3 partitions",

@@ -394,7 +394,8 @@ pub struct Exchange {
     pub node: BrokerId,
     pub api: String,
     pub took_us: i64,
-    pub is_answered: bool,
+    #[serde(rename = "is_answered")]
+    pub has_response: bool,
     pub error: Option<String>,
     /// See [`Firing::earlier_us`].
     #[serde(default, skip_serializing_if = "is_default")]

@@ -102,7 +102,8 @@ pub struct AuditCounts {
     /// Indeterminate records that are in the log.
     pub indeterminate_found: u64,
     /// Records in the log for which the client reported no outcome on this partition.
-    pub untold_found: u64,
+    #[serde(rename = "untold_found")]
+    pub unreported_found: u64,
 }
 
 impl AuditCounts {
@@ -119,7 +120,7 @@ impl AuditCounts {
             self.failed_found,
             self.indeterminate,
             self.indeterminate_found,
-            self.untold_found,
+            self.unreported_found,
         ]
     }
 
@@ -134,7 +135,7 @@ impl AuditCounts {
         self.failed_found += other.failed_found;
         self.indeterminate += other.indeterminate;
         self.indeterminate_found += other.indeterminate_found;
-        self.untold_found += other.untold_found;
+        self.unreported_found += other.unreported_found;
     }
 }
 
@@ -220,7 +221,8 @@ pub struct AuditEnded {
     /// Records whose outcomes were dropped because of the audit's tracking limit.
     pub refused: u64,
     /// Lost records that are counted but not listed, because there were too many ranges.
-    pub lost_untold: u64,
+    #[serde(rename = "lost_untold")]
+    pub lost_unlisted: u64,
     /// Groups whose records are too short to identify their producer, and so were not audited.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unidentified: Vec<String>,

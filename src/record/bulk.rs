@@ -69,7 +69,7 @@ mod tests {
         let writer = async {
             let mut seen = 0;
             while let Some(event) = source.next().await {
-                assert!(matches!(event.fact, Event::RunEnded { .. }), "{event:?}");
+                assert!(matches!(event.event, Event::RunEnded { .. }), "{event:?}");
                 seen += 1;
                 sleep(POLL_INTERVAL).await;
             }
@@ -82,13 +82,13 @@ mod tests {
     async fn a_stuck_writer_loses_events_and_they_are_counted() {
         let (events, mut source) = channel::channel(Moment(0), 0, CAPACITY);
         emit_many(events).await;
-        assert_eq!(source.try_next().unwrap().fact, Event::FactsLost { count: (ALL - CAPACITY) as u64 });
+        assert_eq!(source.try_next().unwrap().event, Event::EventsLost { count: (ALL - CAPACITY) as u64 });
     }
 
     #[tokio::test(start_paused = true)]
     async fn events_that_an_interruption_cuts_off_are_counted() {
         let (events, mut source) = channel::channel(Moment(0), 0, CAPACITY);
         assert!(timeout(WRITER_TIMEOUT / 2, emit_many(events)).await.is_err());
-        assert_eq!(source.try_next().unwrap().fact, Event::FactsLost { count: (ALL - CAPACITY) as u64 });
+        assert_eq!(source.try_next().unwrap().event, Event::EventsLost { count: (ALL - CAPACITY) as u64 });
     }
 }

@@ -93,7 +93,7 @@ impl EventSink {
 
     /// Emits an event whose time is already relative to the start of `steady`.
     pub fn emit_us(&self, time_us: i64, event: Event) {
-        self.push(TimedEvent { time_us, worker: self.worker, fact: event });
+        self.push(TimedEvent { time_us, worker: self.worker, event });
     }
 
     /// The writer gets the event first, so that it is recorded before anything that the other reader does about it.
@@ -155,7 +155,7 @@ impl EventSource {
     fn take_loss(&self) -> Option<TimedEvent> {
         let count = self.lost.count.swap(0, Ordering::Acquire);
         let time_us = self.lost.last_us.load(Ordering::Relaxed);
-        (count > 0).then_some(TimedEvent { time_us, worker: self.worker, fact: Event::FactsLost { count } })
+        (count > 0).then_some(TimedEvent { time_us, worker: self.worker, event: Event::EventsLost { count } })
     }
 }
 
@@ -188,7 +188,7 @@ mod tests {
             sink.emit_us(time_us, phase());
         }
         let event = source.next().await.unwrap();
-        assert_eq!((event.time_us, event.fact), (4, Event::FactsLost { count: 3 }));
+        assert_eq!((event.time_us, event.event), (4, Event::EventsLost { count: 3 }));
         assert_eq!(source.next().await.unwrap().time_us, 0);
         assert_eq!(source.next().await.unwrap().time_us, 1);
         drop(sink);

@@ -42,7 +42,7 @@ pub enum RecordError {
     },
     /// A line of `facts.jsonl`, other than the last, is not a valid event.
     #[error("{} line {line}: invalid event ({source})", path.display())]
-    BadFact {
+    BadEvent {
         /// The file.
         path: PathBuf,
         /// The line, from 1.

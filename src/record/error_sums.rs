@@ -60,7 +60,7 @@ pub struct ErrorLedger {
 impl ErrorLedger {
     /// Adds an event. Returns whether it was an error.
     pub fn fold(&mut self, timed: &TimedEvent) -> bool {
-        match &timed.fact {
+        match &timed.event {
             Event::RecordErrors { group, outcome, kind, code, text, count, first_us, last_us } => {
                 let key = ErrorKey { group: group.clone(), outcome: outcome.clone(), kind: kind.clone(), code: *code };
                 let text = format!("{outcome}: {text}");

@@ -33,7 +33,7 @@ pub struct TimedEvent {
     pub worker: u32,
     /// The event itself.
     #[serde(flatten)]
-    pub fact: Event,
+    pub event: Event,
 }
 
 /// An event of a run.
@@ -426,13 +426,15 @@ pub enum Event {
         not_before_us: Option<i64>,
     },
     /// A broker's Metadata response has changed.
-    BrokerShows {
+    #[serde(rename = "broker_shows")]
+    BrokerReported {
         /// The broker that was polled.
         node: BrokerId,
         /// The send time of the previous request, which returned the old state or failed. `None` if this is the first.
         not_before_us: Option<i64>,
         /// The part of its metadata that changed.
-        shows: BrokerReport,
+        #[serde(rename = "shows")]
+        report: BrokerReport,
     },
     /// A leader's ListOffsets result has changed, for a request that carries the leader epoch.
     Servable {
@@ -455,7 +457,8 @@ pub enum Event {
     ProbeSecond(Box<ProbeSecond>),
     /// The proxy could not accept or forward client connections, because this process ran out of file descriptors. The brokers are not at
     /// fault.
-    RelayRefused {
+    #[serde(rename = "relay_refused")]
+    ProxyRefused {
         /// The number of connections.
         connections: u64,
     },
@@ -473,7 +476,8 @@ pub enum Event {
     /// The audit has finished.
     AuditEnded(Box<AuditEnded>),
     /// Events were dropped because the stream was full.
-    FactsLost {
+    #[serde(rename = "facts_lost")]
+    EventsLost {
         /// The number of dropped events.
         count: u64,
     },

@@ -8,7 +8,7 @@ use flate2::read::MultiGzDecoder;
 
 use crate::record::error::{RecordError, Result};
 use crate::record::event::TimedEvent;
-use crate::record::files::{EVENTS_GZIP, FACTS};
+use crate::record::files::{EVENTS, EVENTS_GZIP};
 use crate::record::join::PendingDetails;
 
 /// The decompressed text of a run's events.
@@ -29,8 +29,8 @@ impl Read for EventText {
 
 /// Opens `facts.jsonl`, or `facts.jsonl.gz` if only that exists.
 pub(super) fn open_events(folder: &Path) -> Result<(PathBuf, BufReader<EventText>)> {
-    let gzip = !folder.join(FACTS).exists() && folder.join(EVENTS_GZIP).exists();
-    let path = folder.join(if gzip { EVENTS_GZIP } else { FACTS });
+    let gzip = !folder.join(EVENTS).exists() && folder.join(EVENTS_GZIP).exists();
+    let path = folder.join(if gzip { EVENTS_GZIP } else { EVENTS });
     let file = File::open(&path).map_err(RecordError::io("open", &path))?;
     Ok((path, BufReader::new(if gzip { EventText::Gzip(Box::new(MultiGzDecoder::new(file))) } else { EventText::Plain(file) })))
 }
@@ -77,14 +77,14 @@ impl EventReader {
         self.line += 1;
         match serde_json::from_slice::<TimedEvent>(&text) {
             Ok(mut timed) => {
-                self.details.complete(&mut timed.fact);
+                self.details.complete(&mut timed.event);
                 Ok(Some(timed))
             }
             Err(_) if text.last() != Some(&b'\n') => {
                 self.cut = true;
                 Ok(None)
             }
-            Err(source) => Err(RecordError::BadFact { path: self.path.clone(), line: self.line, source }),
+            Err(source) => Err(RecordError::BadEvent { path: self.path.clone(), line: self.line, source }),
         }
     }
 }
@@ -105,7 +105,7 @@ mod tests {
 
     fn read(text: &str) -> (Vec<Result<TimedEvent>>, bool) {
         let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join(FACTS), text).unwrap();
+        std::fs::write(folder.path().join(EVENTS), text).unwrap();
         let mut reader = EventReader::open(folder.path()).unwrap();
         (reader.by_ref().collect(), reader.was_cut())
     }
@@ -135,7 +135,7 @@ mod tests {
             assert_eq!(read(), (total, false));
             sizes.push(path.metadata().unwrap().len());
         }
-        assert!(sizes[0] < 1_000 && !folder.path().join(FACTS).exists(), "{sizes:?}");
+        assert!(sizes[0] < 1_000 && !folder.path().join(EVENTS).exists(), "{sizes:?}");
         File::options().write(true).open(&path).unwrap().set_len(sizes[0] + 12).unwrap();
         assert_eq!(read(), (1_000, true));
     }

@@ -37,7 +37,7 @@ impl PendingDetails {
             Event::RunEnded { interrupted: Some(text), cause } => {
                 *cause = self.end_cause.take().unwrap_or_else(|| migrate::end_cause(text));
             }
-            Event::BrokerShows { node, shows: BrokerReport::Nothing { is_timeout, .. }, .. } => {
+            Event::BrokerReported { node, report: BrokerReport::Nothing { is_timeout, .. }, .. } => {
                 *is_timeout = self.timed_out.remove(node);
             }
             _ => {}
@@ -80,11 +80,13 @@ mod tests {
 
     #[test]
     fn only_the_broker_that_timed_out_has_a_timeout() {
-        let shows = BrokerReport::Nothing { why: String::new(), is_timeout: false };
-        let line = serde_json::to_string(&Event::BrokerShows { node: BrokerId(2), not_before_us: None, shows }).unwrap();
+        let report = BrokerReport::Nothing { why: String::new(), is_timeout: false };
+        let line = serde_json::to_string(&Event::BrokerReported { node: BrokerId(2), not_before_us: None, report }).unwrap();
         for (node, expected) in [(2, true), (3, false)] {
             let event = last_of(Some(RunEvent::BrokerTimedOut { node: BrokerId(node) }), &line);
-            assert!(matches!(event, Event::BrokerShows { shows: BrokerReport::Nothing { is_timeout, .. }, .. } if is_timeout == expected));
+            assert!(
+                matches!(event, Event::BrokerReported { report: BrokerReport::Nothing { is_timeout, .. }, .. } if is_timeout == expected)
+            );
         }
     }
 }

@@ -80,7 +80,8 @@ pub enum ControllerChange {
         broker: BrokerId,
     },
     /// A topic was created. Its partitions follow.
-    TopicMade {
+    #[serde(rename = "topic_made")]
+    TopicCreated {
         /// Its name.
         topic: TopicName,
         /// Its id.
@@ -94,7 +95,8 @@ pub enum ControllerChange {
         topic_id: TopicId,
     },
     /// A partition was created, with its topic or later.
-    PartitionMade(PartitionState),
+    #[serde(rename = "partition_made")]
+    PartitionCreated(PartitionState),
     /// A partition's leader, ISR or replicas have changed.
     PartitionChanged(PartitionState),
     /// A property of a topic or a broker was set or removed.

@@ -30,7 +30,8 @@ pub struct GeneratorSecond {
     pub lateness_max_us: u64,
     /// How late this second was reported, in microseconds. It reveals stalls of the whole process, even if no record was scheduled.
     #[serde(default)]
-    pub told_late_us: u64,
+    #[serde(rename = "told_late_us")]
+    pub reported_late_us: u64,
     /// How far the machine's wall clock has been adjusted since the start, in microseconds.
     #[serde(default)]
     pub wall_set_by_us: i64,

@@ -64,7 +64,7 @@ pub struct StepLedger {
 impl StepLedger {
     /// Applies an event and returns whether it concerned a step.
     pub fn fold(&mut self, timed: &TimedEvent) -> bool {
-        if let Event::StepRequested { step, parent, round, action, target, nodes, was_controller, effect, subject } = &timed.fact {
+        if let Event::StepRequested { step, parent, round, action, target, nodes, was_controller, effect, subject } = &timed.event {
             let record = StepRecord {
                 step: *step,
                 parent: *parent,
@@ -84,7 +84,7 @@ impl StepLedger {
             self.steps.insert(*step, record);
             return true;
         }
-        match &timed.fact {
+        match &timed.event {
             Event::StepAcknowledged { step } => self.change(*step, |row| row.acknowledged_us = Some(timed.time_us)),
             Event::StepObserved { step, detail } => self.change(*step, |row| {
                 row.observed_us = Some(timed.time_us);

@@ -11,7 +11,7 @@ use crate::record::apps::AppEvent;
 use crate::record::error::RecordError;
 use crate::record::event::{Event, TimedEvent};
 use crate::record::event_reader::EventReader;
-use crate::record::files::{FACTS, LayerRows, RUN, RowBudget, replace};
+use crate::record::files::{EVENTS, LayerRows, RUN, RowBudget, replace};
 use crate::record::run::RunStarted;
 use crate::report::html::REPORT;
 use crate::report::incidents;
@@ -26,14 +26,14 @@ use crate::report::text::Place;
 pub enum ReplayError {
     /// The events cannot be read.
     #[error("{} is not the folder of a run: {source}", folder.display())]
-    NoFacts {
+    NoEvents {
         /// The run's directory.
         folder: PathBuf,
         /// The read error.
         source: RecordError,
     },
     /// The `run_started` event is missing.
-    #[error("{} does not begin with a run_started event, which run.json and report.html need", folder.join(FACTS).display())]
+    #[error("{} does not begin with a run_started event, which run.json and report.html need", folder.join(EVENTS).display())]
     NoRun {
         /// The run's directory.
         folder: PathBuf,
@@ -98,14 +98,14 @@ impl Replay {
     pub fn read(folder: &Path) -> Result<Self, ReplayError> {
         let no_events = |source| match source {
             RecordError::Format { .. } => ReplayError::Format(source),
-            _ => ReplayError::NoFacts { folder: folder.to_path_buf(), source },
+            _ => ReplayError::NoEvents { folder: folder.to_path_buf(), source },
         };
         let mut events = EventReader::open(folder).map_err(no_events)?;
         let mut analysis = Analysis::new();
         let mut budget = RowBudget::default();
         let mut layers = LayerRows::default();
         let mut fold = |timed: TimedEvent| {
-            if let Event::MetadataRequest { group, .. } = &timed.fact {
+            if let Event::MetadataRequest { group, .. } = &timed.event {
                 budget.admits(group, timed.time_us);
             }
             layers.of(&timed);
@@ -114,7 +114,7 @@ impl Replay {
         let mut histories = Histories::default();
         for timed in events.by_ref() {
             let timed = timed.map_err(no_events)?;
-            match histories.replace(folder, &timed.fact) {
+            match histories.replace(folder, &timed.event) {
                 Some(derived) => derived.into_iter().for_each(&mut fold),
                 None => fold(timed),
             }
@@ -122,7 +122,7 @@ impl Replay {
         let mut findings = analysis.finish();
         findings.warnings.append(&mut histories.warnings);
         if events.was_cut() {
-            findings.warnings.push(format!("the last line of {FACTS} is cut off: chaos was killed or the disk was full"));
+            findings.warnings.push(format!("the last line of {EVENTS} is cut off: chaos was killed or the disk was full"));
         }
         let left_out = LeftOut { metadata_rows_left_out: budget.left_out(), layer_rows_left_out: layers.left_out() };
         Ok(Self { folder: folder.to_path_buf(), analysis, findings, left_out })
@@ -246,7 +246,7 @@ mod tests {
     fn damaged(remaining: fn(&str) -> &str) -> Replay {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
-        let path = root.path().join(FACTS);
+        let path = root.path().join(EVENTS);
         fs::write(&path, remaining(&fs::read_to_string(&path).unwrap())).unwrap();
         Replay::read(root.path()).unwrap()
     }

@@ -51,7 +51,7 @@ impl Results {
     pub fn write(&mut self, timed: &TimedEvent) -> Result<()> {
         self.files.write(timed)?;
         self.analysis.fold(timed);
-        if matches!(timed.fact, Event::RunStarted(_)) {
+        if matches!(timed.event, Event::RunStarted(_)) {
             self.write_run(&self.analysis.finish())?;
         }
         Ok(())
@@ -173,7 +173,7 @@ mod tests {
         let mut results = Results::create(RunFolder::exactly(path).unwrap()).unwrap();
         for event in events {
             results.write(event).unwrap();
-            if matches!(event.fact, Event::Second(_)) {
+            if matches!(event.event, Event::Second(_)) {
                 results.tick().unwrap();
             }
         }

@@ -73,7 +73,7 @@ impl Summary<'_> {
     }
 
     fn text(self, problems: &[Problem], style: Style) -> Paragraphs {
-        let (rest, is_first_told) = self.first_line();
+        let (rest, is_first_stated) = self.first_line();
         let (name, verdict) = (self.name(), self.findings.verdict);
         let width = WIDTH.saturating_sub(measure_text_width(name) + verdict.word().len() + 2).max(WIDTH / 2);
         let (start, rest) = rest.split_at(rest.find(' ').unwrap_or(0) + 1);
@@ -102,7 +102,7 @@ impl Summary<'_> {
         attempts.extend((1..OBSERVATIONS_MAX).rev().map(|observations| (Figures, detail.with_observations(observations))));
         let mut shortest = Vec::new();
         for (omitted, detail) in attempts {
-            let blocks = blocks(&top, problems, is_first_told, detail, style);
+            let blocks = blocks(&top, problems, is_first_stated, detail, style);
             let below = self.below(problems, omitted, style);
             for count in (needed..=problems.len().min(available)).rev() {
                 shortest = [&blocks[..=count], &[self.others(&problems[count..])], &below[..]].concat();
@@ -152,10 +152,10 @@ impl Summary<'_> {
     }
 
     fn markdown(self, problems: &[Problem]) -> Paragraphs {
-        let (rest, is_first_told) = self.first_line();
+        let (rest, is_first_stated) = self.first_line();
         let mut paragraphs = vec![vec![format!("## {}: {}{}", escape(self.name()), self.findings.verdict.word(), escape(&rest))]];
         for (at, problem) in problems.iter().enumerate().take(INCIDENTS_MAX) {
-            paragraphs.extend((at > 0 || !is_first_told).then(|| vec![format!("### {}", escape(&capitalize(&problem.effect)))]));
+            paragraphs.extend((at > 0 || !is_first_stated).then(|| vec![format!("### {}", escape(&capitalize(&problem.effect)))]));
             paragraphs.extend(problem.markdown());
         }
         paragraphs.push(Vec::from_iter(
@@ -249,11 +249,11 @@ impl Summary<'_> {
     fn listed(&self, problems: &[Problem]) -> (Vec<&Incident>, Vec<String>) {
         let is_subject = |row: &Incident| !row.is_of_app && !row.is_feeder && row.longest_outage_ms > 0;
         let has_apps = !self.applications(problems).rows().is_empty();
-        let is_told = match &self.findings.incidents[..] {
+        let is_stated = match &self.findings.incidents[..] {
             [only] if only.is_of_group() => !problems.is_empty(),
             all => has_apps && !all.iter().any(is_subject),
         };
-        if self.view != View::Details && is_told {
+        if self.view != View::Details && is_stated {
             return (Vec::new(), Vec::new());
         }
         let mut listed = self.findings.by_severity();
@@ -281,11 +281,11 @@ impl Summary<'_> {
 }
 
 /// The first line, and a block for each problem. If the first line is the effect of the first problem, that block joins it.
-fn blocks(top: &[String], problems: &[Problem], is_first_told: bool, detail: Detail, style: Style) -> Paragraphs {
+fn blocks(top: &[String], problems: &[Problem], is_first_stated: bool, detail: Detail, style: Style) -> Paragraphs {
     let mut blocks = vec![top.to_vec()];
     for (position, problem) in problems.iter().enumerate() {
         let lines = problem.lines(detail);
-        if position == 0 && is_first_told {
+        if position == 0 && is_first_stated {
             blocks[0].extend(lines);
             blocks.push(Vec::new());
         } else {

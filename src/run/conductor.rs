@@ -369,7 +369,7 @@ impl Run<'_> {
             self.screen.note(Tone::Warning, &unapplied.to_string());
         }
         self.screen.stage("preparing clients");
-        if let Some(proxy) = cluster.relay() {
+        if let Some(proxy) = cluster.link_proxy() {
             proxy.set_consumers(plan.consumers.iter().map(|consumer| consumer.name.clone()));
         }
         let members = self.fleet.as_ref().map(Fleet::members);

@@ -209,7 +209,7 @@ impl IntakeThread {
             self.attempt(|results| results.write(&earlier));
         }
         self.attempt(|results| results.write(event));
-        if matches!(event.fact, Event::PhaseStarted { phase: Phase::Drain }) {
+        if matches!(event.event, Event::PhaseStarted { phase: Phase::Drain }) {
             self.completed.cancel();
             self.load_on_links.send_replace(self.results.analysis().load_on_links());
         }

@@ -28,7 +28,7 @@ pub(super) fn start_prober(cluster: &dyn Deployment, plan: &Scenario, clock: &Cl
         topics: super::scope::traced(plan).0,
         clients,
         controllers,
-        facts: events,
+        events,
         zookeeper: cluster.zookeeper(),
         adopted_prefix: (!plan.apps.is_empty()).then(|| plan.prefix()),
     };

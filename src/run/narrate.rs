@@ -29,7 +29,7 @@ struct KnownStep {
 impl Narrator {
     pub(super) fn line(&mut self, timed: &TimedEvent) -> Option<(Tone, String)> {
         let time_us = timed.time_us;
-        match &timed.fact {
+        match &timed.event {
             Event::StepRequested { step, action, target, nodes, was_controller, .. } => {
                 if let Some(kind) = Detected::named(action) {
                     return Some((Tone::Step, at(time_us, &kind.describe(target))));
@@ -71,7 +71,7 @@ impl Narrator {
                 WorkerEvent::Lost { reason } => Some((Tone::Bad, at(time_us, &format!("worker {} was lost: {reason}", timed.worker)))),
                 _ => None,
             },
-            Event::FactsLost { count } => {
+            Event::EventsLost { count } => {
                 Some((Tone::Bad, at(time_us, &format!("{count} events were dropped because the event queue was full"))))
             }
             _ => None,
@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     fn line_of(narrator: &mut Narrator, time_ms: i64, event: Event) -> Option<String> {
-        narrator.line(&TimedEvent { time_us: time_ms * 1_000, worker: 0, fact: event }).map(|(_, line)| line.trim_start().to_owned())
+        narrator.line(&TimedEvent { time_us: time_ms * 1_000, worker: 0, event }).map(|(_, line)| line.trim_start().to_owned())
     }
 
     fn request(step: u32, action: &str, target: &str, node: i32, was_controller: Option<bool>) -> Event {

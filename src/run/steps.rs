@@ -131,7 +131,7 @@ mod tests {
         events.cancel_open(Moment(3_000_000));
         let events: Vec<_> = std::iter::from_fn(|| source.try_next()).collect();
         let declared = RunEvent::Step { step: StepNumber(1), effect: Effect::Fault(NodeEffect::Exited), subject: Subject::Cluster };
-        assert_eq!(events[0].fact, declared.into_event());
+        assert_eq!(events[0].event, declared.into_event());
         assert_eq!(events.iter().map(|event| event.time_us / 1_000).collect::<Vec<_>>(), [500, 500, 500, 500, 500, 2_000]);
         let mut ledger = StepLedger::default();
         events.iter().for_each(|event| _ = ledger.fold(event));

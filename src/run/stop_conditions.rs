@@ -40,9 +40,9 @@ impl Conditions {
     fn fold(&mut self, timed: &TimedEvent) {
         self.analysis.fold(timed);
         self.live.fold(timed);
-        match timed.fact {
+        match timed.event {
             Event::PhaseStarted { phase } => self.phase = Some(phase),
-            Event::FactsLost { count } => self.lost_events += count,
+            Event::EventsLost { count } => self.lost_events += count,
             _ => {}
         }
         for detected in self.detector.as_mut().map(|detector| detector.fold(timed)).unwrap_or_default() {
@@ -150,7 +150,7 @@ mod tests {
         let (stop, screen) = (Stop::default(), Screen::new(Style::Quiet, false, Clock::real()));
         let _checking = start(&plan(), &mut events, CancellationToken::new(), stop.clone(), screen).unwrap();
         for timed in load(3) {
-            events.emit_us(timed.time_us, timed.fact);
+            events.emit_us(timed.time_us, timed.event);
         }
         stop.requested().await;
         assert_eq!(stop.end_cause(), Some((EndCause::AbortIf, "aborted by abort-if records.ok > 250; it was 300".to_owned())));
@@ -162,10 +162,10 @@ mod tests {
             (2, Event::PhaseStarted { phase: Phase::Recovery }, None),
             (3, Event::PhaseStarted { phase: Phase::Recovery }, Some(EndCause::AbortIf)),
             (3, Event::PhaseStarted { phase: Phase::Drain }, None),
-            (2, Event::FactsLost { count: 1 }, Some(EndCause::Error)),
+            (2, Event::EventsLost { count: 1 }, Some(EndCause::Error)),
         ] {
             let mut conditions = Conditions { abort_if: plan().abort_if, ..Conditions::default() };
-            for timed in load(seconds).into_iter().chain([TimedEvent { time_us: 3_000_000, worker: 0, fact: last }]) {
+            for timed in load(seconds).into_iter().chain([TimedEvent { time_us: 3_000_000, worker: 0, event: last }]) {
                 conditions.fold(&timed);
             }
             assert_eq!(conditions.abort_reason().map(|(cause, _)| cause), expected);

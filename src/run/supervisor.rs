@@ -46,12 +46,12 @@ impl Supervisor {
         Some(TimedEvent {
             time_us: timed.time_us,
             worker: 0,
-            fact: LoadEvent::Window { from: window.start, until: window.end }.into_event(),
+            event: LoadEvent::Window { from: window.start, until: window.end }.into_event(),
         })
     }
 
     pub(super) fn fold(&mut self, timed: &TimedEvent) -> Vec<TimedEvent> {
-        if let Event::App(event) = &timed.fact
+        if let Event::App(event) = &timed.event
             && let AppEvent::Exit(exit) = &event.event
             && exit.is_crash()
             && timed.time_us <= 0

@@ -37,7 +37,7 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let revokes = arguments.has("revoke");
-    let lasts = super::link::duration(arguments, scene);
+    let duration = super::link::duration(arguments, scene);
     let verb = if revokes { "revoke" } else { "grant" };
     let word = arguments.choice(verb);
     let principal = principal(arguments, scene);
@@ -47,7 +47,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let operation = if word.filter(|_| exists)? == "read" { AclOperation::Read } else { AclOperation::Write };
     let permission = format!("{} on {noun} {}", word?, name.value);
     let was_revoked =
-        if revokes && lasts.is_none() { !scene.revoked.insert(permission.clone()) } else { scene.revoked.remove(&permission) };
+        if revokes && duration.is_none() { !scene.revoked.insert(permission.clone()) } else { scene.revoked.remove(&permission) };
     let (state, first) = if revokes { ("already", "grant") } else { ("not", "revoke") };
     let problem = if (resource, operation) == (AclResource::Group, AclOperation::Write) {
         Problem::error(arguments.span_of(verb), "a group has no `write` permission").hint("members need \"read\" to join and commit")
@@ -60,7 +60,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         let deny = Acl { resource, name: name.value.to_owned(), principal: principal?, operation, permission: AclPermission::Deny };
         let subject = Subject::Permission { operation: word?.to_owned(), resource: noun.to_owned(), name: name.value.to_owned() };
         let change = |revokes| change(&permission, &deny, revokes).about(subject.clone());
-        return Some(lasts.map_or_else(|| change(revokes), |lasts| change(true).for_a_time(lasts, change(false))));
+        return Some(duration.map_or_else(|| change(revokes), |duration| change(true).for_a_time(duration, change(false))));
     };
     scene.report(problem);
     None
@@ -140,7 +140,8 @@ fn undo(acl: &Acl) -> Undo {
 
 async fn delete(cluster: &dyn Cluster, clock: &Clock, acl: Acl) -> Result<(), AdminError> {
     let brokers = crate::cluster::bootstrap(cluster.nodes());
-    let admin = Admin::new(brokers.clone(), cluster.access().clients.named(ADMIN_CLIENT_ID), clock.clone()).with_patience(RETRY_TIMEOUT);
+    let admin =
+        Admin::new(brokers.clone(), cluster.access().clients.named(ADMIN_CLIENT_ID), clock.clone()).with_retry_timeout(RETRY_TIMEOUT);
     admin.delete_acl(&acl).await?;
     // Brokers apply the deletion a moment later. One that does not respond cannot be audited either.
     let deadline = clock.now() + RETRY_TIMEOUT;

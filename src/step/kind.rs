@@ -42,12 +42,12 @@ impl Definition {
 
 impl Operation {
     /// This fault, and its repair a while later.
-    pub(super) fn for_a_time(self, lasts: Duration, repair: Self) -> Self {
-        let summary = format!("{} for {}", self.summary, show_duration(lasts));
-        let work = Work::temporary(self.clone(), lasts, repair);
+    pub(super) fn for_a_time(self, duration: Duration, repair: Self) -> Self {
+        let summary = format!("{} for {}", self.summary, show_duration(duration));
+        let work = Work::temporary(self.clone(), duration, repair);
         Self { summary, work, ..self }
-            .details(format!("(for {})", text::duration(lasts)))
-            .takes(StepDuration::both(Estimate::exactly(lasts)))
+            .details(format!("(for {})", text::duration(duration)))
+            .takes(StepDuration::both(Estimate::exactly(duration)))
     }
 }
 

@@ -33,14 +33,14 @@ const NONE: Quotas = [None, None];
 const UNDO_TIMEOUT: Duration = Duration::from_secs(15);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let lasts = super::link::duration(arguments, scene);
+    let duration = super::link::duration(arguments, scene);
     let quotas = ["produce", "fetch"].map(|key| arguments.byte_rate(key).map(std::num::NonZeroU64::get));
     if !arguments.has("produce") && !arguments.has("fetch") {
         let problem = Problem::error(arguments.span.clone(), "`quota` requires `produce`, `fetch` or both");
         scene.report(problem.hint("for example `produce = \"1 MB/s\"`").absent());
     }
     let set = (quotas != NONE).then(|| operation(quotas))?;
-    Some(if let Some(lasts) = lasts { set.for_a_time(lasts, operation(NONE)) } else { set })
+    Some(if let Some(duration) = duration { set.for_a_time(duration, operation(NONE)) } else { set })
 }
 
 fn describe(quotas: Quotas) -> String {
@@ -78,5 +78,5 @@ async fn in_force(poller: &Poller) -> Result<Vec<(BrokerId, Quotas)>, String> {
 
 async fn remove(cluster: &dyn Cluster, clock: &Clock) -> Result<(), AdminError> {
     let admin = Admin::new(crate::cluster::bootstrap(cluster.nodes()), cluster.access().clients.named(ADMIN_CLIENT_ID), clock.clone());
-    admin.with_patience(UNDO_TIMEOUT).set_default_quotas(NONE).await
+    admin.with_retry_timeout(UNDO_TIMEOUT).set_default_quotas(NONE).await
 }

@@ -81,7 +81,7 @@ fn operation(target: &Target, replacement: Replacement, how: Down, down: Duratio
 }
 
 async fn perform(step: Attempt, (node, replacement): (BrokerId, Replacement)) -> Confirmed {
-    let advertised = || step.cluster().relay().and_then(|proxy| proxy.listener(node));
+    let advertised = || step.cluster().link_proxy().and_then(|proxy| proxy.listener(node));
     let old = advertised().filter(|_| replacement.has_new_address);
     let has_moved = async |detail| {
         let Some((old, new)) = old.as_ref().zip(advertised()) else { return PollResult::Met(detail) };

@@ -231,15 +231,15 @@ async fn a_wait_that_times_out_names_the_unmet_condition() {
     assert!(run.log.times(1)[2].is_some(), "the first wait came true");
 }
 
-fn node_link(from: Target, to: Target, act: LinkAct, lasts: Option<Duration>) -> Operation {
-    link::nodes::operation(&from, &to, act, lasts)
+fn node_link(from: Target, to: Target, act: LinkAct, duration: Option<Duration>) -> Operation {
+    link::nodes::operation(&from, &to, act, duration)
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_link_that_is_cut_stays_so_and_is_healed_by_its_guard() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     let run =
-        succeed(&cluster, [node_link(node(2), Target::All, LinkAct::Cut, None), node_link(node(2), node(1), LinkAct::Mend, None)]).await;
+        succeed(&cluster, [node_link(node(2), Target::All, LinkAct::Cut, None), node_link(node(2), node(1), LinkAct::Restore, None)]).await;
     assert_eq!(cluster.calls(), ["cut 2 -> 1, 3", "restore 2 -> 1"]);
     assert_eq!(run.guards.in_force(), [UndoKey::Link { from: BrokerId(2), to: BrokerId(3) }]);
     assert!(run.guards.undo_all(&*cluster, &Clock::real(), true).await.is_empty());
@@ -249,11 +249,11 @@ async fn a_link_that_is_cut_stays_so_and_is_healed_by_its_guard() {
 #[tokio::test(start_paused = true)]
 async fn a_temporary_link_fault_is_repaired_between_the_same_two_nodes() {
     let cluster = with_orders(2, &[&[2, 1]]).await;
-    let lasts = Duration::from_millis(40);
-    let run = succeed(&cluster, [node_link(Target::LeaderOf(orders(0)), Target::Controller, LinkAct::Cut, Some(lasts))]).await;
+    let duration = Duration::from_millis(40);
+    let run = succeed(&cluster, [node_link(Target::LeaderOf(orders(0)), Target::Controller, LinkAct::Cut, Some(duration))]).await;
     assert_eq!(cluster.calls(), ["cut 2 -> 1", "restore 2 -> 1"]);
     let [[_, cut, _], [restored, ..]] = [run.log.times(2), run.log.times(3)];
-    assert!(restored.unwrap().since(cut.unwrap()) >= lasts);
+    assert!(restored.unwrap().since(cut.unwrap()) >= duration);
     assert_eq!(run.guards.in_force(), []);
 }
 
@@ -264,14 +264,14 @@ async fn an_unchanged_link_is_a_no_op_and_a_link_to_itself_fails() {
     let twice = run(&cluster, [cut(), cut()]).await;
     assert_eq!(twice.only_failure(), Outcome::NoOp("node 2 is already cut off from node 1".to_owned()));
     let cluster = Arc::new(FakeCluster::start(2).await);
-    let restore = run(&cluster, [node_link(node(2), node(1), LinkAct::Mend, None)]).await;
+    let restore = run(&cluster, [node_link(node(2), node(1), LinkAct::Restore, None)]).await;
     assert_eq!(restore.only_failure(), Outcome::NoOp("node 2 can already reach node 1".to_owned()));
     let itself = run(&cluster, [node_link(node(1), Target::Controller, LinkAct::Cut, None)]).await;
     assert_eq!(itself.only_failure(), Outcome::Failed("node 1 has no link to itself".to_owned()));
 }
 
-fn client_link(to: Target, group: Option<&str>, fault: ClientFault, lasts: Option<Duration>) -> Operation {
-    link::clients::operation(&to, group.map(str::to_owned), fault, lasts)
+fn client_link(to: Target, group: Option<&str>, fault: ClientFault, duration: Option<Duration>) -> Operation {
+    link::clients::operation(&to, group.map(str::to_owned), fault, duration)
 }
 
 #[tokio::test(start_paused = true)]
@@ -295,7 +295,7 @@ async fn client_link_faults_are_injected_confirmed_and_undone() {
     assert_eq!(details[4], "connections to broker 1 are reset");
     assert!(details[5].contains("the proxy reports"), "{details:?}");
     assert_eq!(run.guards.in_force(), [UndoKey::ClientLinks]);
-    let proxy = cluster.relay().unwrap();
+    let proxy = cluster.link_proxy().unwrap();
     assert!(!proxy.is_whole());
     assert!(run.guards.undo_all(&*cluster, &Clock::real(), false).await.is_empty());
     assert!(proxy.is_whole(), "also of a cluster that is about to go");

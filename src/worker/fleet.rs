@@ -143,7 +143,7 @@ impl Workload for Fleet {
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
         for link in self.links.0.iter() {
-            link.begin(&context.facts, &context.ledger);
+            link.begin(&context.events, &context.ledger);
             let [load_start, steady] = [context.load_start, context.steady].map(|moment| link.offset().remote(moment));
             link.send(Command::Load(LoadCommand::Start { load_start, steady }));
             // Reports a worker that was lost while the other workloads were being prepared.

@@ -73,7 +73,7 @@ impl Pipes {
 }
 
 /// Runs one member on the worker until it exits.
-pub(super) async fn relay(
+pub(super) async fn link_proxy(
     id: u64,
     member: u32,
     settings: Box<Settings>,

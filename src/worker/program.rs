@@ -155,7 +155,7 @@ impl Worker {
                     }
                     let (sender, receiver) = mpsc::unbounded_channel();
                     signals.insert(id, sender);
-                    proxies.spawn(members::relay(id, member, settings, receiver, self.urgent.clone()));
+                    proxies.spawn(members::link_proxy(id, member, settings, receiver, self.urgent.clone()));
                 }
                 // A member that has exited needs no signal.
                 Command::Signal { id, signal } => _ = signals.get(&id).map(|member| member.send(signal_named(&signal))),
@@ -194,7 +194,7 @@ impl Worker {
         let _ = self.urgent.send(WorkerReport::Ready).await;
 
         let Some(LoadCommand::Start { load_start, steady }) = commands.recv().await else { return Err(unexpected()) };
-        let (facts, events) = channel::channel(Moment(steady), worker, EVENTS_MAX);
+        let (events, source) = channel::channel(Moment(steady), worker, EVENTS_MAX);
         let ledger = Arc::new(Ledger::new(if plan.audit.is_on { RECORDS_MAX } else { 0 }));
         let context = EngineContext {
             clock: self.clock.clone(),
@@ -203,7 +203,7 @@ impl Worker {
             load_start: Moment(load_start),
             steady: Moment(steady),
             seed,
-            facts: facts.clone(),
+            events: events.clone(),
             ledger: Arc::clone(&ledger),
             worker,
             generator: Arc::new(Generator::new()),
@@ -211,7 +211,7 @@ impl Worker {
             contents,
             is_load_test: plan.is_load_test(),
         };
-        let watch = context.generator.watch(self.clock.clone(), facts);
+        let watch = context.generator.watch(self.clock.clone(), events);
         let handles = clients.start(&brokers, &context).await.map_err(|error| error.to_string())?;
         let closed = CancellationToken::new();
         let drive = async {
@@ -229,7 +229,7 @@ impl Worker {
             closed.cancel();
             Ok(())
         };
-        tokio::try_join!(drive, self.forward(events, &ledger, &closed))?;
+        tokio::try_join!(drive, self.forward(source, &ledger, &closed))?;
         for entry in ledger.take_producers() {
             let _ = self.results.send(WorkerReport::Producer(ProducerReport::of(entry))).await;
         }
@@ -240,7 +240,7 @@ impl Worker {
     /// Returns after the last event of the closed clients.
     async fn forward(&self, mut events: EventSource, ledger: &Ledger, closed: &CancellationToken) -> Result<(), String> {
         while let Some(event) = closed.run_until_cancelled(events.next()).await.unwrap_or_else(|| events.try_next()) {
-            if let TimedEvent { fact: Event::Second(second), .. } = &event {
+            if let TimedEvent { event: Event::Second(second), .. } = &event {
                 let GroupService { at, is_idle, stalled_pairs, overdue, sent_after } = ledger.service.of(&second.group);
                 let (group, at, sent_after) = (second.group.clone(), at.map(|at| at.0), sent_after.map(|at| at.0));
                 let _ = self.urgent.send(WorkerReport::Service { group, at, is_idle, stalled_pairs, overdue, sent_after }).await;

@@ -43,13 +43,15 @@ fn credentials_carry_their_stores_and_are_never_shown() {
 
 #[tokio::test(start_paused = true)]
 async fn a_worker_exits_when_its_coordinator_is_silent_or_gone() {
-    for (is_closed, expected, lasts) in [(false, "no message for 15 s", SILENCE_MAX), (true, "the connection was closed", Duration::ZERO)] {
+    for (is_closed, expected, duration) in
+        [(false, "no message for 15 s", SILENCE_MAX), (true, "the connection was closed", Duration::ZERO)]
+    {
         let ((ours, theirs), clock) = (duplex(1_024), Clock::real());
         let began = clock.now();
         let worker = tokio::spawn(serve(Box::new(theirs), None, clock.clone()));
         let _open = Some(Connection::open(String::new(), Box::new(ours)).await.unwrap()).filter(|_| !is_closed);
         let error = worker.await.unwrap().unwrap_err().to_string();
-        assert_eq!((error, clock.now().since(began)), (format!("the coordinator is gone: {expected}"), lasts));
+        assert_eq!((error, clock.now().since(began)), (format!("the coordinator is gone: {expected}"), duration));
     }
 }
 

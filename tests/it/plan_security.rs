@@ -70,7 +70,7 @@ fn a_plan_names_the_source_of_the_password() {
     let of = |lines: &str| plan::read("plan.toml", &secured(lines)).unwrap().plan.cluster.security.unwrap();
     let login = "protocol = \"SASL_SSL\"\nmechanism = \"SCRAM-SHA-256\"";
     let rows = [
-        ("", PasswordSource::MadeUp),
+        ("", PasswordSource::Generated),
         ("password = { env = \"SECRET\" }", PasswordSource::Env("SECRET".into())),
         ("password = { file = \"/run/x\" }", PasswordSource::File("/run/x".into())),
     ];

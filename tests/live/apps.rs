@@ -118,9 +118,9 @@ mod full {
         }
         // A request that is written to a closing connection may never reach the proxy.
         let is_request = |event: &Value| event["fact"] == "metadata_request" && event["group"] == "native";
-        let is_answered = |event: &Value| is_request(event) && event["outcome"] != "disconnected";
-        let answered = results.events(&["metadata_request"]).into_iter().filter(is_answered).count();
-        assert_eq!(results.events(&["app"]).iter().filter(|event| is_answered(&event["observed"])).count(), answered);
+        let has_response = |event: &Value| is_request(event) && event["outcome"] != "disconnected";
+        let answered = results.events(&["metadata_request"]).into_iter().filter(has_response).count();
+        assert_eq!(results.events(&["app"]).iter().filter(|event| has_response(&event["observed"])).count(), answered);
         let sent = results.group("native")["metadata_requests"]["total"].as_u64().unwrap();
         assert!((answered as u64..=sent).contains(&app(run, "native")["metadata_requests"].as_u64().unwrap()));
         let wire = outages(results.events(&["app"]).into_iter().map(|mut event| event["observed"].take()));

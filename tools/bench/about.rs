@@ -42,7 +42,7 @@ impl Environment {
             command: command.to_owned(),
             began_at: format!("{began_at:.0}"),
             commit: source::commit().unwrap_or_else(unknown),
-            rustc: source::said("rustc", &["--version"]).unwrap_or_else(unknown),
+            rustc: source::output("rustc", &["--version"]).unwrap_or_else(unknown),
             kernel: read("/proc/sys/kernel/osrelease").map_or_else(unknown, |text| format!("Linux {}", text.trim())),
             processor: field("/proc/cpuinfo", "model name").unwrap_or_else(unknown),
             cores: std::thread::available_parallelism()?.get(),

@@ -7,7 +7,7 @@ use std::time::SystemTime;
 use anyhow::{Context as _, bail};
 use sha2::{Digest, Sha256};
 
-use crate::source::{is_changed, said};
+use crate::source::{is_changed, output};
 
 /// The paths that affect a measurement: the program's sources, the plans, and the contents of containers.
 const MEASURED: [&str; 6] = ["src", "clients", "images", "plans", "Cargo.toml", "Cargo.lock"];
@@ -55,7 +55,7 @@ fn contents() -> Option<String> {
     let objects = MEASURED.map(|path| format!("HEAD:{path}"));
     let mut arguments = vec!["rev-parse"];
     arguments.extend(objects.iter().map(String::as_str));
-    said("git", &arguments)
+    output("git", &arguments)
 }
 
 #[cfg(test)]

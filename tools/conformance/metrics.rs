@@ -16,7 +16,8 @@ pub(crate) struct RunFile {
     pub(crate) verdict: String,
     reasons: Vec<String>,
     started_at: String,
-    facts_lost: u64,
+    #[serde(rename = "facts_lost")]
+    events_lost: u64,
     versions: BTreeMap<String, String>,
     machine: BTreeMap<String, String>,
     groups: Vec<Group>,
@@ -76,7 +77,7 @@ enum Event {
 struct Line {
     time_us: i64,
     #[serde(flatten)]
-    fact: Event,
+    event: Event,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -155,8 +156,8 @@ pub(crate) fn run_row(run_key: &RunKey, run: &RunFile, variant: &Variant, (build
 /// Reasons, other than generator lateness, why the metrics are unreliable. The verdict is not one: an unmet expectation is a valid result.
 fn unreliable_reasons(run: &RunFile, variant: &Variant) -> Vec<String> {
     let mut reasons = Vec::new();
-    if run.facts_lost > 0 {
-        reasons.push(format!("{} events were dropped", run.facts_lost));
+    if run.events_lost > 0 {
+        reasons.push(format!("{} events were dropped", run.events_lost));
     }
     if variant.has_due_times && run.generator.baseline_lateness.is_none() {
         reasons.push("the load generator's lateness is unknown".to_owned());
@@ -257,7 +258,7 @@ impl ClientMetrics {
     }
 
     fn fold(&mut self, line: Line) {
-        match line.fact {
+        match line.event {
             Event::ProducerTotals { group, producer, totals, metadata_requests } => {
                 self.totals.insert((group, producer), (totals, metadata_requests.map(|counts| counts.values().sum())));
             }

@@ -355,9 +355,9 @@ fn verdict(comparison: &Comparison) -> &'static str {
 /// How many producers had a value: native, then both Java groups.
 fn had_a_value(comparison: &Comparison) -> String {
     let of = |client: &str| comparison.value_counts.get(client).copied().unwrap_or_default();
-    let text = |said: ValueCounts| {
-        let nevers = if said.nevers == 0 { String::new() } else { format!(", {} never", said.nevers) };
-        format!("{} of {}{nevers}", said.known(), said.known() + said.unknown)
+    let text = |output: ValueCounts| {
+        let nevers = if output.nevers == 0 { String::new() } else { format!(", {} never", output.nevers) };
+        format!("{} of {}{nevers}", output.known(), output.known() + output.unknown)
     };
     format!("{}; {}", text(of(NATIVE)), text(of(REFERENCE).and(of(CONTROL))))
 }

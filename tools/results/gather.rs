@@ -82,7 +82,7 @@ pub(crate) fn run(folder: &Path) -> anyhow::Result<Run> {
     let mut requests = BTreeMap::new();
     for stamped in EventReader::open(folder)? {
         let stamped = stamped?;
-        if let Event::Second(second) = &stamped.fact {
+        if let Event::Second(second) = &stamped.event {
             let by_reason = second.metadata_requests.as_ref().context("a group does not count its Metadata requests")?;
             *requests.entry((second.group.clone(), second.second)).or_default() += by_reason.values().sum::<u64>();
         }

@@ -194,12 +194,12 @@ pub(super) fn hangs(
 ) -> Vec<AppHang> {
     let hang = |(at_us, stall): &(i64, Stall)| {
         let during = at_us - stall.for_us..*at_us;
-        let lasts = |other: &Range<i64>| other.end >= during.end && other.end - other.start > stall.for_us / 2;
+        let duration = |other: &Range<i64>| other.end >= during.end && other.end - other.start > stall.for_us / 2;
         let waiting =
-            waits.unanswered.iter().filter(|one| lasts(&one.during)).take(2).map(|Unanswered { during: other, api, node, .. }| {
+            waits.unanswered.iter().filter(|one| duration(&one.during)).take(2).map(|Unanswered { during: other, api, node, .. }| {
                 format!("its {api} request to broker {node} has had no response since {} s", seconds(other.start))
             });
-        let lost = waits.lost_coordinators.iter().filter(|(other, _)| lasts(other)).take(1).map(|(other, node)| {
+        let lost = waits.lost_coordinators.iter().filter(|(other, _)| duration(other)).take(1).map(|(other, node)| {
             format!("it lost its transaction coordinator, broker {node}, at {} s and has reached none since", seconds(other.start))
         });
         let output = stall.instance.map_or(waits.last_output.values().next(), |instance| waits.last_output.get(&instance));

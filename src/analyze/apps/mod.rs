@@ -62,7 +62,7 @@ pub struct Apps {
 }
 
 impl Apps {
-    pub(super) fn fold(&mut self, TimedEvent { time_us, fact: event, .. }: &TimedEvent) {
+    pub(super) fn fold(&mut self, TimedEvent { time_us, event, .. }: &TimedEvent) {
         if matches!(event, Event::PhaseStarted { phase: Phase::Drain | Phase::End }) {
             self.drain_us.get_or_insert(*time_us);
         }

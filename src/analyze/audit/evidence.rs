@@ -34,7 +34,7 @@ impl Audit {
 
     /// Lost records beyond the ranges that the audit keeps.
     pub(in crate::analyze) fn lost_without_position(&self) -> u64 {
-        self.ended.as_ref().map_or(0, |ended| ended.lost_untold)
+        self.ended.as_ref().map_or(0, |ended| ended.lost_unlisted)
     }
 
     pub(in crate::analyze) fn damaged(&self) -> &BTreeMap<String, BTreeMap<TopicPartition, AuditCounts>> {

@@ -40,7 +40,8 @@ pub struct AuditFinding {
     /// Where acknowledged records were lost, largest loss first.
     pub lost: Vec<LostFinding>,
     /// Lost records that are not listed in `lost` because there were too many ranges.
-    pub lost_untold: u64,
+    #[serde(rename = "lost_untold")]
+    pub lost_unlisted: u64,
 }
 
 /// The audit counts of one group.
@@ -107,7 +108,7 @@ impl AuditFinding {
     /// How many indeterminate records are not in the log. `None` if one could be among the records that were not read or not identified.
     pub fn indeterminate_absent(&self, group: Option<&str>) -> Option<u64> {
         let counts = self.counts(group);
-        let is_known = self.is_complete(group) && self.corrupt == 0 && counts.untold_found == 0;
+        let is_known = self.is_complete(group) && self.corrupt == 0 && counts.unreported_found == 0;
         is_known.then(|| counts.indeterminate.saturating_sub(counts.indeterminate_found))
     }
 

@@ -48,7 +48,7 @@ pub(super) struct Elections {
 
 impl Elections {
     pub(super) fn fold(&mut self, timed: &TimedEvent) {
-        let record = match &timed.fact {
+        let record = match &timed.event {
             Event::ControllerRecord(record) => record,
             Event::ControllerTruncated { end_offset, .. } => return self.truncated(*end_offset),
             other => {
@@ -62,7 +62,7 @@ impl Elections {
             ControllerChange::BrokerRegistered(state) if self.restarts.len() < ELECTIONS_MAX => {
                 self.restarts.push(Restart { at_us: timed.time_us, node: state.broker, lost_whole_disk: None });
             }
-            ControllerChange::PartitionMade(state) | ControllerChange::PartitionChanged(state) => {
+            ControllerChange::PartitionCreated(state) | ControllerChange::PartitionChanged(state) => {
                 self.add_election(timed.time_us, record.offset, state);
             }
             ControllerChange::TopicRemoved { topic, .. } => {

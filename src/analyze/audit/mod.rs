@@ -43,7 +43,7 @@ pub struct Audit {
 impl Audit {
     pub fn fold(&mut self, timed: &TimedEvent) {
         self.elections.fold(timed);
-        match &timed.fact {
+        match &timed.event {
             Event::AuditPartition(partition) => {
                 let key = TopicPartition { topic: partition.topic.clone(), partition: partition.partition };
                 self.partitions.insert(key, (**partition).clone());
@@ -98,7 +98,7 @@ impl Audit {
             unidentified: ended.unidentified.clone(),
             unread: self.partitions.values().filter_map(unread).collect(),
             lost: self.elections.explain(&self.lost, steps),
-            lost_untold: ended.lost_untold,
+            lost_unlisted: ended.lost_unlisted,
         })
     }
 

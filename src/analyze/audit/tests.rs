@@ -159,5 +159,5 @@ fn an_indeterminate_record_is_reported_as_absent_only_after_a_complete_audit() {
     let present = "2 indeterminate records are in the log";
     assert_eq!(remarks(read(counts)), [present, "1 indeterminate record is not in the log"]);
     assert_eq!(remarks(read(counts).unread(21_000, 1, "it has no leader")), [present]);
-    assert_eq!(remarks(read(AuditCounts { found: 13, untold_found: 1, ..counts })), [present]);
+    assert_eq!(remarks(read(AuditCounts { found: 13, unreported_found: 1, ..counts })), [present]);
 }

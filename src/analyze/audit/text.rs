@@ -67,7 +67,7 @@ pub fn remarks(audit: &AuditFinding) -> Vec<String> {
             remarks.push(format!("{} {} {text}", grouped(count), if count == 1 { one } else { many }));
         }
     };
-    let not_acknowledged = totals.failed_found + totals.indeterminate_found + totals.untold_found;
+    let not_acknowledged = totals.failed_found + totals.indeterminate_found + totals.unreported_found;
     let deleted = (totals.acknowledged + not_acknowledged).saturating_sub(totals.found + totals.lost);
     let how = if audit.missing_offsets > 0 { "compacted, or deleted by the plan" } else { "deleted by the plan" };
     remark(deleted, "acknowledged record was", "acknowledged records were", &format!("{how} (not counted as lost)"));
@@ -80,7 +80,7 @@ pub fn remarks(audit: &AuditFinding) -> Vec<String> {
     remark(totals.failed_found, "record is", "records are", "in the log although the producer reported a definite failure");
     remark(audit.corrupt, "record is", "records are", "corrupt (checksum mismatch)");
     remark(audit.foreign, "record was", "records were", "not written by a producer of this run");
-    remark(totals.untold_found, "record is", "records are", "in the log without a reported outcome for that partition");
+    remark(totals.unreported_found, "record is", "records are", "in the log without a reported outcome for that partition");
     remark(audit.missing_offsets, "offset has", "offsets have", "no record, because of compaction or a gap");
     remark(audit.refused, "record was", "records were", "not audited because the audit reached its record limit");
     let unread = audit.unread.len();

@@ -63,7 +63,7 @@ pub fn alerts(variants: &[VariantRuns]) -> Vec<String> {
     ];
     let mut alerts = Vec::from_iter(integrity(variants, "skipped", |run| Some(run.skipped as f64)));
     for (metric, what) in kinds {
-        let count = |run: &RunMetrics| run.figures.iter().find(|found| found.name.metric == metric && found.name.group.is_none())?.value;
+        let count = |run: &RunMetrics| run.metrics.iter().find(|found| found.name.metric == metric && found.name.group.is_none())?.value;
         alerts.extend(integrity(variants, what, count));
     }
     alerts

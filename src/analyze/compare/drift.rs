@@ -27,7 +27,7 @@ pub(super) fn drift(variants: &[UsableVariant<'_>], controls: &UsableVariant<'_>
         if metric.is_main {
             metric.drift = test.detected();
         }
-        metric.cells.iter_mut().zip(trends).for_each(|(variant, trend)| variant.trend = trend);
+        metric.variants.iter_mut().zip(trends).for_each(|(variant, trend)| variant.trend = trend);
         let detected = metric.drift.iter().cloned();
         all.extend(detected.map(|detected| DriftFinding { name: metric.name.clone(), unit: metric.unit, seen: detected }));
     }
@@ -105,7 +105,7 @@ impl DriftTest<'_> {
     fn significant_trend_of(&self, variant: &UsableVariant<'_>) -> Option<Drift> {
         let line = LinearFit::fit(&[variant.in_sequence(self.name)])?;
         let change = self.trend_of(variant).filter(|_| line.is_significant(self.floor(), self.significance))?;
-        Some(Drift::TrendOfCell { cell: variant.name.to_owned(), change })
+        Some(Drift::TrendOfVariant { variant: variant.name.to_owned(), change })
     }
 
     /// The variance due to measurement resolution alone.

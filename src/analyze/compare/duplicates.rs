@@ -69,7 +69,7 @@ mod tests {
         };
         let runs: Vec<RunMetrics> = vec![run(1, Some(1.0)), run(2, Some(2.0)), run(3, None)];
         let variants = [UsableVariant { name: "x", runs: runs.iter().collect() }];
-        let found = distinct(&variants, runs[0].figures.iter().collect());
+        let found = distinct(&variants, runs[0].metrics.iter().collect());
         let names: Vec<(&str, usize)> = found.iter().map(|merged| (merged.metric.name.metric.as_str(), merged.aliases.len())).collect();
         assert_eq!(names, [("a", 2), ("in another unit", 0), ("once another", 0), ("never differs", 0), ("nor does this", 0)]);
         assert_eq!(found[0].aliases.iter().map(|name| name.metric.as_str()).collect::<Vec<_>>(), ["b", "c"]);

@@ -21,7 +21,7 @@ pub(super) struct UsableVariant<'a> {
 
 impl UsableVariant<'_> {
     pub(super) fn values(&self, name: &MetricName) -> Vec<Option<f64>> {
-        self.runs.iter().map(|run| run.figures.iter().find(|metric| metric.name == *name)?.value).collect()
+        self.runs.iter().map(|run| run.metrics.iter().find(|metric| metric.name == *name)?.value).collect()
     }
 
     pub(super) fn known_values(&self, name: &MetricName) -> Vec<f64> {
@@ -76,7 +76,7 @@ pub(super) fn metrics(variants: &[UsableVariant<'_>], basis: Basis, options: Opt
     let permutations = if basis == Basis::Runs { permutation_test(variants, &mut metrics, &tests, options) } else { None };
     let all: f64 = tests.iter().map(weight).sum();
     for test in &tests {
-        let sizes = [0, test.pair + 1].map(|variant| metrics[test.metric].cells[variant].runs);
+        let sizes = [0, test.pair + 1].map(|variant| metrics[test.metric].variants[variant].runs);
         let cost = if basis == Basis::Runs { power_penalty(sizes, variants.len() - 1) } else { 1.0 };
         let smallest_detectable = cost * test.welch.detectable(SIGNIFICANCE * weight(test) / all);
         let difference = difference_of(&mut metrics, test);
@@ -88,7 +88,7 @@ pub(super) fn metrics(variants: &[UsableVariant<'_>], basis: Basis, options: Opt
 /// The metrics of all runs: main metrics first, then in order of first appearance.
 fn names<'a>(variants: &[UsableVariant<'a>]) -> Vec<&'a RunMetric> {
     let mut seen = BTreeMap::new();
-    for metric in variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.figures) {
+    for metric in variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.metrics) {
         let next = seen.len();
         seen.entry(&metric.name).or_insert((next, metric));
     }
@@ -109,7 +109,7 @@ fn summarise(variants: &[UsableVariant<'_>], DistinctMetric { metric, aliases: a
         unit: metric.unit,
         is_main: metric.is_main,
         about: metric.about.clone(),
-        cells: variants.iter().map(of_variant).collect(),
+        variants: variants.iter().map(of_variant).collect(),
         differences: Vec::new(),
         drift: Vec::new(),
     }
@@ -166,10 +166,10 @@ fn of_seconds(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &Me
 
 /// A difference before the multiple-comparison correction.
 fn unadjusted(variant: &str, basis: Basis, metric: &MetricFinding, pair: usize, tested: TestOutcome) -> (DifferenceFinding, Option<Welch>) {
-    let means = metric.cells[0].mean.zip(metric.cells[pair].mean);
+    let means = metric.variants[0].mean.zip(metric.variants[pair].mean);
     let welch = tested.ok();
     let finding = DifferenceFinding {
-        cell: variant.to_owned(),
+        variant: variant.to_owned(),
         basis,
         difference: welch.map(|welch| welch.difference).or_else(|| means.map(|(from, to)| to - from)),
         interval: welch.and_then(|welch| welch.interval()),
@@ -206,7 +206,7 @@ fn permutation_test(
         let result = p_values(&samples, first, first + second, permutations_max(options.permutations, pairs), options.seed);
         let permutations = Permutations {
             ways: combinations(first, second),
-            looked_at: result.permutations,
+            evaluated: result.permutations,
             p_min: (float(pairs) / result.permutations).min(1.0),
         };
         largest = largest.filter(|largest| largest.ways >= permutations.ways).or(Some(permutations));

@@ -108,11 +108,11 @@ pub fn compare(variants: &[VariantRuns], options: Options) -> ComparisonFindings
         tests,
         deals: permutations,
         runs_suggested: suggested_runs(basis, &metrics),
-        cells: findings,
+        variants: findings,
         runs: runs(variants),
         is_interleaved,
         drift,
-        figures: metrics,
+        metrics,
     };
     found.summary = text::summary(&found);
     found
@@ -178,7 +178,7 @@ fn runs(variants: &[VariantRuns]) -> Vec<RunFinding> {
     let of_variant = |variant: &VariantRuns, run: &RunMetrics| RunFinding {
         order: run.order,
         name: run.name.clone(),
-        cell: variant.name.clone(),
+        variant: variant.name.clone(),
         is_control: variant.is_control,
         started_at: run.started_at.clone(),
         verdict: run.verdict,

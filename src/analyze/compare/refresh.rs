@@ -150,11 +150,11 @@ pub fn annotate(findings: &mut ComparisonFindings, cells: &[VariantRuns], schedu
     if !used.iter().any(Schedule::is_too_short) {
         return;
     }
-    for metric in findings.figures.iter_mut().filter(|metric| WINDOW_RATES.contains(&metric.name.metric.as_str())) {
+    for metric in findings.metrics.iter_mut().filter(|metric| WINDOW_RATES.contains(&metric.name.metric.as_str())) {
         metric.about.push_str("; valid for this window only, not a long-run rate");
     }
     let metric = long_run_metric(findings, &variants);
-    findings.figures.push(metric);
+    findings.metrics.push(metric);
     findings.summary = text::summary(findings);
 }
 
@@ -166,8 +166,8 @@ fn long_run_metric(findings: &ComparisonFindings, variants: &[Vec<Option<&Schedu
         VariantMetric { interval: None, ..summary_statistics(rates, unknown, Unit::PerSecond) }
     };
     let cells: Vec<VariantMetric> = variants.iter().map(of_variant).collect();
-    let differences = findings.cells.iter().zip(&cells).skip(1).map(|(variant, rate)| DifferenceFinding {
-        cell: variant.name.clone(),
+    let differences = findings.variants.iter().zip(&cells).skip(1).map(|(variant, rate)| DifferenceFinding {
+        variant: variant.name.clone(),
         basis: findings.basis,
         difference: rate.median.zip(cells[0].median).map(|(to, from)| to - from),
         interval: None,
@@ -183,7 +183,7 @@ fn long_run_metric(findings: &ComparisonFindings, variants: &[Vec<Option<&Schedu
         is_main: false,
         about: "periodic Metadata requests per second per 1,000 clients, calculated from metadata.max.age.ms".to_owned(),
         differences: differences.collect(),
-        cells,
+        variants: cells,
         drift: Vec::new(),
     }
 }

@@ -29,7 +29,8 @@ pub struct ComparisonFindings {
     /// metric was compared across runs.
     pub runs_suggested: Option<usize>,
     /// The variants in order, baseline first, without controls.
-    pub cells: Vec<VariantFinding>,
+    #[serde(rename = "cells")]
+    pub variants: Vec<VariantFinding>,
     /// All runs, in the order in which they ran.
     pub runs: Vec<RunFinding>,
     /// Whether the variants' runs alternate, so that machine drift affects them all equally.
@@ -37,26 +38,27 @@ pub struct ComparisonFindings {
     /// The metrics that drifted. Also empty if there were too few runs to test.
     pub drift: Vec<DriftFinding>,
     /// The metrics in the order in which the runs list them, main metrics first.
-    pub figures: Vec<MetricFinding>,
+    #[serde(rename = "figures")]
+    pub metrics: Vec<MetricFinding>,
 }
 
 impl ComparisonFindings {
     /// A metric over all groups, under any of its names.
     pub fn metric(&self, metric: &str, window: &str) -> Option<&MetricFinding> {
-        self.figures.iter().find(|found| found.is_called(|name| name.metric == metric && name.window == window && name.group.is_none()))
+        self.metrics.iter().find(|found| found.is_called(|name| name.metric == metric && name.window == window && name.group.is_none()))
     }
 
     /// The keys that have more than one value.
     pub fn varied_keys(&self) -> Vec<&str> {
-        let settings = self.cells.first().into_iter().flat_map(|baseline| &baseline.settings);
-        let varied = settings.filter(|setting| self.cells.iter().any(|variant| !variant.settings.contains(setting)));
+        let settings = self.variants.first().into_iter().flat_map(|baseline| &baseline.settings);
+        let varied = settings.filter(|setting| self.variants.iter().any(|variant| !variant.settings.contains(setting)));
         varied.map(|(key, _)| key.as_str()).collect()
     }
 
     /// Whether any variant has a usable run.
     #[must_use]
     pub fn has_usable_runs(&self) -> bool {
-        self.cells.iter().any(|variant| variant.runs > 0)
+        self.variants.iter().any(|variant| variant.runs > 0)
     }
 }
 
@@ -66,7 +68,8 @@ pub struct Permutations {
     /// The number of possible permutations.
     pub ways: f64,
     /// The number evaluated: all of them, or a random sample.
-    pub looked_at: f64,
+    #[serde(rename = "looked_at")]
+    pub evaluated: f64,
     /// The smallest p-value that the test can give, however large the difference.
     pub p_min: f64,
 }
@@ -89,7 +92,8 @@ pub struct RunFinding {
     /// The name of its directory.
     pub name: String,
     /// The name of its variant.
-    pub cell: String,
+    #[serde(rename = "cell")]
+    pub variant: String,
     /// Whether it is a control run. Controls do not contribute to any variant's metrics.
     pub is_control: bool,
     /// Start of its baseline, RFC 3339 in UTC.
@@ -151,7 +155,8 @@ pub struct MetricFinding {
     /// A short description.
     pub about: String,
     /// Its statistics in each variant, in order.
-    pub cells: Vec<VariantMetric>,
+    #[serde(rename = "cells")]
+    pub variants: Vec<VariantMetric>,
     /// Each later variant compared with the first, in order.
     pub differences: Vec<DifferenceFinding>,
     /// The drift detected. Also empty for a secondary metric, or with too few runs to test.
@@ -218,7 +223,8 @@ pub enum Statistic {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct DifferenceFinding {
     /// The variant's name.
-    pub cell: String,
+    #[serde(rename = "cell")]
+    pub variant: String,
     /// What counts as one observation.
     pub basis: Basis,
     /// The variant's mean minus the baseline's. `None` if either is unknown.
@@ -301,9 +307,11 @@ pub enum Drift {
         change: f64,
     },
     /// One variant has a trend, but there is no trend common to all variants.
-    TrendOfCell {
+    #[serde(rename = "trend-of-cell")]
+    TrendOfVariant {
         /// The variant's name.
-        cell: String,
+        #[serde(rename = "cell")]
+        variant: String,
         /// The change from the variant's first run to its last.
         change: f64,
     },

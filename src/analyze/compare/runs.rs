@@ -59,7 +59,8 @@ pub struct RunMetrics {
     #[serde(skip)]
     pub skipped: u64,
     /// Every metric, most important first. Names are unique.
-    pub figures: Vec<RunMetric>,
+    #[serde(rename = "figures")]
+    pub metrics: Vec<RunMetric>,
     /// Per-second series, used when a variant has a single run. May be empty.
     pub series: Vec<RunSeries>,
     /// Latency by percentile, for charts. May be empty.
@@ -191,7 +192,7 @@ impl RunMetrics {
             is_variant_unapplied: false,
             lacks_only_audit: false,
             skipped: 0,
-            figures: metrics,
+            metrics,
             series: Vec::new(),
             latencies: Vec::new(),
         }

@@ -15,7 +15,7 @@ const NAMED_MAX: usize = 8;
 /// All sentences, starting with differences in main metrics.
 pub(super) fn summary(findings: &ComparisonFindings) -> Vec<String> {
     let mut sentences = Vec::new();
-    if findings.basis == Basis::Seconds && findings.cells.len() > 1 {
+    if findings.basis == Basis::Seconds && findings.variants.len() > 1 {
         sentences.push(
             "Each variant has one run, so per-second samples are compared and run-to-run variation is unknown. A \
              difference applies to these runs and may not be caused by the settings."
@@ -23,7 +23,7 @@ pub(super) fn summary(findings: &ComparisonFindings) -> Vec<String> {
         );
     }
     sentences.extend(long_run(findings));
-    let main = || findings.figures.iter().filter(|metric| metric.is_main && !is_superseded(findings, metric));
+    let main = || findings.metrics.iter().filter(|metric| metric.is_main && !is_superseded(findings, metric));
     sentences.extend(main().filter_map(|metric| differences(findings, metric)));
     sentences.extend(main().filter_map(|metric| not_significant(findings, metric)));
     sentences.extend(too_few(findings));
@@ -35,7 +35,7 @@ pub(super) fn summary(findings: &ComparisonFindings) -> Vec<String> {
 
 fn long_run(findings: &ComparisonFindings) -> Option<String> {
     let metric = findings.metric(LONG_RUN_RATE, "run")?;
-    let variants = metric.cells.iter().zip(&findings.cells);
+    let variants = metric.variants.iter().zip(&findings.variants);
     let rates: Vec<String> =
         variants.filter_map(|(rate, variant)| Some(format!("{} for {}", value(metric.unit, rate.median?), variant.name))).collect();
     Some(format!("Long-run Metadata rate per 1,000 clients, calculated from metadata.max.age.ms: {}.", rates.join(", ")))
@@ -46,12 +46,12 @@ fn with_judgement<'a>(
     metric: &'a MetricFinding,
     predicate: impl Fn(&Judgement) -> bool + 'a,
 ) -> impl Iterator<Item = (&'a DifferenceFinding, &'a VariantMetric)> {
-    metric.differences.iter().zip(&metric.cells[1..]).filter(move |(difference, _)| predicate(&difference.judgement))
+    metric.differences.iter().zip(&metric.variants[1..]).filter(move |(difference, _)| predicate(&difference.judgement))
 }
 
 /// `outage.max: 10s is lower than 2s by 3.1 s on average (2.0 s to 4.2 s), median 9.1 s against 12.2 s.`
 fn differences(findings: &ComparisonFindings, metric: &MetricFinding) -> Option<String> {
-    let first = metric.cells.first()?;
+    let first = metric.variants.first()?;
     let first = with_known(metric.unit, first.median?, first);
     let mut parts = Vec::new();
     for (difference, variant) in with_judgement(metric, |judgement| *judgement == Judgement::Difference) {
@@ -60,7 +60,8 @@ fn differences(findings: &ComparisonFindings, metric: &MetricFinding) -> Option<
         let median = variant.median?;
         let (direction, low, high) =
             if by > 0.0 { ("higher", interval.low, interval.high) } else { ("lower", -interval.high, -interval.low) };
-        let than = format!("{} is {direction} than {} by {}", difference.cell, findings.cells.first()?.name, value(metric.unit, by.abs()));
+        let than =
+            format!("{} is {direction} than {} by {}", difference.variant, findings.variants.first()?.name, value(metric.unit, by.abs()));
         let range = format!("{} to {}", value(metric.unit, low), value(metric.unit, high));
         parts.push(format!("{than} on average ({range}), median {} against {}", with_known(metric.unit, median, variant), first));
     }
@@ -69,12 +70,12 @@ fn differences(findings: &ComparisonFindings, metric: &MetricFinding) -> Option<
 
 /// `outage.max: no significant difference between 600s and 5s: median 12.6 s against 12.4 s; a difference of 2.1 s would have been detected.`
 fn not_significant(findings: &ComparisonFindings, metric: &MetricFinding) -> Option<String> {
-    let first = metric.cells.first()?;
+    let first = metric.variants.first()?;
     let first = with_known(metric.unit, first.median?, first);
     let (mut names, mut medians, mut detectable): (Vec<&str>, Vec<String>, f64) = (Vec::new(), Vec::new(), 0.0);
     for (difference, variant) in with_judgement(metric, |judgement| matches!(judgement, Judgement::NoDifferenceShown { .. })) {
         let Judgement::NoDifferenceShown { smallest_detectable } = difference.judgement else { continue };
-        names.push(&difference.cell);
+        names.push(&difference.variant);
         medians.push(with_known(metric.unit, variant.median?, variant));
         detectable = detectable.max(smallest_detectable);
     }
@@ -83,7 +84,7 @@ fn not_significant(findings: &ComparisonFindings, metric: &MetricFinding) -> Opt
     }
     let names = listed(&names);
     let medians = medians.join(", ");
-    let base = &findings.cells.first()?.name;
+    let base = &findings.variants.first()?.name;
     let seen = format!("a difference of {} would have been detected", value(metric.unit, detectable));
     Some(format!("{}: no significant difference between {names} and {base}: median {medians} against {first}; {seen}.", metric.name))
 }
@@ -98,7 +99,7 @@ fn with_known(unit: Unit, median: f64, variant: &VariantMetric) -> String {
 /// Says that there are too few runs, and lists the main metrics whose ranges do not overlap.
 fn too_few(findings: &ComparisonFindings) -> Option<String> {
     let (mut needed, mut names) = (None, Vec::new());
-    for metric in &findings.figures {
+    for metric in &findings.metrics {
         for difference in &metric.differences {
             let Judgement::TooFewRuns { needed: runs, is_apart } = difference.judgement else { continue };
             needed = needed.max(Some(runs));
@@ -116,7 +117,7 @@ fn too_few(findings: &ComparisonFindings) -> Option<String> {
 }
 
 fn others(findings: &ComparisonFindings) -> Option<String> {
-    let others: Vec<&MetricFinding> = findings.figures.iter().filter(|metric| !metric.is_main).collect();
+    let others: Vec<&MetricFinding> = findings.metrics.iter().filter(|metric| !metric.is_main).collect();
     let is_tested = |metric: &&&MetricFinding| metric.differences.iter().any(|difference| difference.p_adjusted.is_some());
     let tested = others.iter().filter(is_tested).count();
     let differs = |metric: &&&MetricFinding| with_judgement(metric, |judgement| *judgement == Judgement::Difference).next().is_some();
@@ -131,7 +132,7 @@ fn others(findings: &ComparisonFindings) -> Option<String> {
 /// Lists the main metrics that were not tested, by reason.
 fn not_compared(findings: &ComparisonFindings) -> impl Iterator<Item = String> {
     let sentence = |what: &str, predicate: fn(&Judgement) -> bool| {
-        let main = findings.figures.iter().filter(|metric| metric.is_main && with_judgement(metric, predicate).next().is_some());
+        let main = findings.metrics.iter().filter(|metric| metric.is_main && with_judgement(metric, predicate).next().is_some());
         let names = Vec::from_iter(main.map(|metric| &metric.name));
         (!names.is_empty()).then(|| format!("{what}: {}.", list_names(&names)))
     };
@@ -148,7 +149,7 @@ fn not_compared(findings: &ComparisonFindings) -> impl Iterator<Item = String> {
 
 /// Suggests a number of runs, if there were fewer.
 pub fn repeat(findings: &ComparisonFindings) -> Option<String> {
-    let runs = findings.cells.iter().map(|variant| variant.runs).min()?;
+    let runs = findings.variants.iter().map(|variant| variant.runs).min()?;
     let needed = findings.runs_suggested?;
     let what = "a difference of two standard deviations in a main metric";
     (runs < needed).then(|| format!("Detecting {what} with 95 % power takes {needed} runs per variant (--repeat {needed})."))
@@ -170,7 +171,7 @@ pub fn drift(name: &MetricName, unit: Unit, seen: &Drift, is_interleaved: bool) 
             )
         }
         Drift::Trend { change } => format!("{name} drifted: {} from the first run to the last; {effect}", changed(*change)),
-        Drift::TrendOfCell { cell: variant, change } => {
+        Drift::TrendOfVariant { variant, change } => {
             format!("{name} drifted in {variant}: {} from that variant's first run to its last", changed(*change))
         }
     }
@@ -183,7 +184,7 @@ pub fn drift_tags(metric: &MetricFinding, variants: &[&str]) -> String {
         Drift::Trend { .. } => Some("trend"),
         // A control is compared with the first variant, which is the baseline of all others.
         Drift::Control { .. } => Some("control"),
-        Drift::TrendOfCell { cell: variant, .. } => variants.contains(&variant.as_str()).then_some("trend-of-cell"),
+        Drift::TrendOfVariant { variant, .. } => variants.contains(&variant.as_str()).then_some("trend-of-cell"),
     };
     let mut tags: Vec<&str> = metric.drift.iter().filter_map(tag).collect();
     tags.dedup();

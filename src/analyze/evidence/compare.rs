@@ -227,14 +227,14 @@ impl Comparison<'_> {
             vec![series.text_at(first.second).to_owned()]
         };
         // A wait began before the second that reports it, and a throttle lasts beyond it.
-        let lasts_us =
+        let duration_us =
             |wanted: ChangeKind, sample: &Sample| if kind == wanted { sample.max_us.min(i32::MAX as u64).cast_signed() } else { 0 };
         let began_us = |sample: &Sample| {
-            sample.second * SECOND_US - (lasts_us(ChangeKind::Slowed, sample) + lasts_us(ChangeKind::Late, sample) - SECOND_US).max(0)
+            sample.second * SECOND_US - (duration_us(ChangeKind::Slowed, sample) + duration_us(ChangeKind::Late, sample) - SECOND_US).max(0)
         };
         let from_us = samples.iter().map(began_us).min()?.max(self.load_us.start);
         let is_moment = first.second == last.second && from_us == first.second * SECOND_US && kind != ChangeKind::Throttled;
-        let until_us = if is_moment { from_us } else { (last.second + 1) * SECOND_US + lasts_us(ChangeKind::Throttled, last) };
+        let until_us = if is_moment { from_us } else { (last.second + 1) * SECOND_US + duration_us(ChangeKind::Throttled, last) };
         let found =
             Difference { texts, ..Difference::from_samples(kind, key, from_us..until_us.min(self.load_us.end).max(from_us), &samples) };
         (from_us <= self.during_us.end).then_some(found)

@@ -38,7 +38,7 @@ fn stage(cause: &str) -> Option<Stage> {
 }
 
 impl Signals {
-    pub(super) fn derive(&mut self, TimedEvent { time_us, fact: event, .. }: &TimedEvent) {
+    pub(super) fn derive(&mut self, TimedEvent { time_us, event, .. }: &TimedEvent) {
         let once = Sample { second: time_us.div_euclid(SECOND_US), count: 1, max_us: 0 };
         match event {
             Event::PhaseStarted { phase: Phase::Drain | Phase::End } => {

@@ -173,7 +173,7 @@ pub struct Signals {
 
 impl Signals {
     pub(super) fn fold(&mut self, timed: &TimedEvent) {
-        match RunEvent::of(&timed.fact) {
+        match RunEvent::of(&timed.event) {
             Some(RunEvent::Evidence(evidence)) => self.report(evidence),
             _ => self.derive(timed),
         }

@@ -93,7 +93,8 @@ pub struct RequesterFinding {
     /// Bytes received.
     pub response_bytes: u64,
     /// The mean response size in bytes. `None` without responses.
-    pub response_bytes_per_answer: Option<u64>,
+    #[serde(rename = "response_bytes_per_answer")]
+    pub bytes_per_response: Option<u64>,
     /// The most topics in a response. `None` without responses.
     #[serde(default)]
     pub topics_max: Option<u32>,

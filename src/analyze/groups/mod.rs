@@ -62,10 +62,10 @@ impl CauseOrigin {
 
 impl Groups {
     pub(super) fn fold(&mut self, timed: &TimedEvent) {
-        let Event::ConsumerGroup(fact) = &timed.fact else { return };
-        match fact.event.clone() {
-            GroupEvent::Transactions(counts) => _ = self.transactions.insert(fact.group.clone(), counts),
-            event => self.timelines.entry(fact.group.clone()).or_default().fold(timed.time_us, event),
+        let Event::ConsumerGroup(envelope) = &timed.event else { return };
+        match envelope.event.clone() {
+            GroupEvent::Transactions(counts) => _ = self.transactions.insert(envelope.group.clone(), counts),
+            event => self.timelines.entry(envelope.group.clone()).or_default().fold(timed.time_us, event),
         }
     }
 

@@ -183,7 +183,7 @@ impl IncidentBuilder<'_> {
         self.measure(&mut incident, shares, episode.start_us(), until_us);
         // The bottleneck of a step is mentioned only if no outage describes its impact.
         let finding = if shares.is_empty() { self.layers.iter().find(|finding| finding.step == episode.first.step.0) } else { None };
-        match finding.and_then(|finding| finding.held.as_ref()) {
+        match finding.and_then(|finding| finding.bottleneck.as_ref()) {
             // Nothing stalls, but the producers do not use the new partitions.
             Some(bottleneck) if bottleneck.layer == Layer::ClientCache => {
                 incident.group.clone_from(&bottleneck.group);

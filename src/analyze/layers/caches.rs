@@ -63,17 +63,17 @@ pub struct BrokerCaches {
 
 impl BrokerCaches {
     pub fn fold(&mut self, timed: &TimedEvent, index: &mut Index) {
-        match &timed.fact {
-            Event::BrokerShows { node, not_before_us, shows } => {
-                self.record_silence(*node, timed.time_us, shows);
-                if let BrokerReport::Topic { topic, topic_id, .. } = shows
+        match &timed.event {
+            Event::BrokerReported { node, not_before_us, report } => {
+                self.record_silence(*node, timed.time_us, report);
+                if let BrokerReport::Topic { topic, topic_id, .. } = report
                     && self.quota.take()
                 {
                     let topic_id = topic_id.as_ref().map(|id| index.topic_ids.intern(id));
                     let cached = (TimeBounds { not_before_us: *not_before_us, time_us: timed.time_us }, topic_id);
                     self.topics.entry(index.topics.intern(topic)).or_default().entry(*node).or_default().push(cached);
                 }
-                let BrokerReport::Partition { topic, topic_id, partition, leader, leader_epoch, isr, .. } = shows else { return };
+                let BrokerReport::Partition { topic, topic_id, partition, leader, leader_epoch, isr, .. } = report else { return };
                 if !self.quota.take() {
                     return;
                 }
@@ -155,8 +155,8 @@ impl BrokerCaches {
         Some((*time_us, why.as_deref()?))
     }
 
-    fn record_silence(&mut self, broker: BrokerId, time_us: i64, shows: &BrokerReport) {
-        let why = match shows {
+    fn record_silence(&mut self, broker: BrokerId, time_us: i64, report: &BrokerReport) {
+        let why = match report {
             BrokerReport::Nothing { why, .. } => Some(why.clone()),
             _ => None,
         };
@@ -208,7 +208,7 @@ mod tests {
     fn moved() -> Sample {
         let (old, new) = (Partition(0, 2, 4, &[1, 2, 3]), Partition(0, 3, 5, &[1, 3]));
         (1..=2)
-            .fold(Sample::new(&[]).image(&[old], -1_000), |stream, node| stream.shows_partition(node, old, -900))
+            .fold(Sample::new(&[]).image(&[old], -1_000), |stream, node| stream.reports_partition(node, old, -900))
             .record(501, new.changed(), 9_000)
             .serves(3, new, Some(74), 9_005)
     }
@@ -216,10 +216,10 @@ mod tests {
     #[test]
     fn a_broker_reports_a_change_or_a_later_state() {
         let (new, later) = (Partition(0, 3, 5, &[1, 3]), Partition(0, 2, 7, &[1, 2, 3]));
-        let (caches, log) = folded(&moved().shows_partition(1, new, 9_020).shows_partition(2, later, 30_000));
+        let (caches, log) = folded(&moved().reports_partition(1, new, 9_020).reports_partition(2, later, 30_000));
         let change = &log.changes()[0];
-        let shows = |node: i32| caches.first_reported(BrokerId(node), change).map(|bounds| bounds.time_us / 1000);
-        assert_eq!([1, 2, 3].map(shows), [Some(9_020), Some(30_000), None]);
+        let report = |node: i32| caches.first_reported(BrokerId(node), change).map(|bounds| bounds.time_us / 1000);
+        assert_eq!([1, 2, 3].map(report), [Some(9_020), Some(30_000), None]);
         let epoch_at = |ms: i64| caches.at(BrokerId(1), 0, ms * 1000).and_then(|cached| cached.epoch).map(|epoch| epoch.0);
         assert_eq!([-950, 9_000, 9_020].map(epoch_at), [None, Some(4), Some(5)]);
     }
@@ -229,9 +229,9 @@ mod tests {
         let (old, new) = (Partition(0, 1, 4, &[1, 2, 3]), Partition(0, 1, 4, &[1, 3]));
         let stream = Sample::new(&[])
             .image(&[old], -1_000)
-            .shows_partition(1, old, -900)
+            .reports_partition(1, old, -900)
             .record(501, new.changed(), 9_000)
-            .shows_partition(1, new, 9_015);
+            .reports_partition(1, new, 9_015);
         let (caches, log) = folded(&stream);
         assert_eq!(caches.first_reported(BrokerId(1), &log.changes()[0]).map(|bounds| bounds.time_us), Some(9_015_000));
     }
@@ -239,14 +239,14 @@ mod tests {
     #[test]
     fn a_broker_that_missed_an_isr_shrink_already_reports_the_expansion() {
         let (full, small) = (Partition(0, 1, 4, &[1, 2, 3]), Partition(0, 1, 4, &[1, 3]));
-        let stream = Sample::new(&[]).image(&[full], -1_000).shows_partition(2, full, -900).record(501, small.changed(), 9_000).record(
+        let stream = Sample::new(&[]).image(&[full], -1_000).reports_partition(2, full, -900).record(501, small.changed(), 9_000).record(
             502,
             full.changed(),
             20_000,
         );
         let (caches, log) = folded(&stream);
-        let shows: Vec<_> = log.changes().iter().map(|change| caches.first_reported(BrokerId(2), change)).collect();
-        assert_eq!(shows, [None, Some(TimeBounds { not_before_us: None, time_us: 20_000_000 })]);
+        let report: Vec<_> = log.changes().iter().map(|change| caches.first_reported(BrokerId(2), change)).collect();
+        assert_eq!(report, [None, Some(TimeBounds { not_before_us: None, time_us: 20_000_000 })]);
     }
 
     #[test]
@@ -264,11 +264,11 @@ mod tests {
     fn probes_of_a_deleted_topic_do_not_count_for_the_recreated_one() {
         let spec = Partition(0, 3, 0, &[1, 2, 3]);
         let again = |stream: Sample| {
-            let ControllerChange::PartitionMade(mut state) = spec.created() else { unreachable!("the change creates a partition") };
+            let ControllerChange::PartitionCreated(mut state) = spec.created() else { unreachable!("the change creates a partition") };
             state.topic_id = TopicId(uuid::Uuid::from_u128(8));
-            stream.record(501, ControllerChange::PartitionMade(state), 9_000)
+            stream.record(501, ControllerChange::PartitionCreated(state), 9_000)
         };
-        let before = || Sample::new(&[]).image(&[spec], -1_000).shows_partition(3, spec, -900).serves(3, spec, None, -800);
+        let before = || Sample::new(&[]).image(&[spec], -1_000).reports_partition(3, spec, -900).serves(3, spec, None, -800);
         let (caches, log) = folded(&again(before()));
         assert_eq!(caches.serving(&log.changes()[0]), Serving::NotProbed);
         let (caches, log) = folded(&again(before()).serves(3, spec, Some(3), 9_010).serves(3, spec, None, 9_200));
@@ -278,10 +278,10 @@ mod tests {
 
     #[test]
     fn a_broker_is_silent_until_it_responds_again() {
-        let silent = |stream: Sample| stream.shows(2, BrokerReport::Nothing { why: "timed out".to_owned(), is_timeout: false }, 9_100);
+        let silent = |stream: Sample| stream.report(2, BrokerReport::Nothing { why: "timed out".to_owned(), is_timeout: false }, 9_100);
         let (caches, _) = folded(&silent(moved()));
         assert_eq!(caches.silent(BrokerId(2), i64::MAX), Some((9_100_000, "timed out")));
-        let (caches, _) = folded(&silent(moved()).shows_partition(2, Partition(0, 3, 5, &[1, 3]), 9_900));
+        let (caches, _) = folded(&silent(moved()).reports_partition(2, Partition(0, 3, 5, &[1, 3]), 9_900));
         assert_eq!((caches.silent(BrokerId(2), i64::MAX), caches.brokers(i64::MAX).count()), (None, 2));
     }
 }

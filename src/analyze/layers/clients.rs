@@ -143,7 +143,7 @@ pub struct ClientHistory {
 impl ClientHistory {
     pub fn fold(&mut self, timed: &TimedEvent, index: &mut Index) {
         let time_us = timed.time_us;
-        match &timed.fact {
+        match &timed.event {
             Event::StepRequested { .. } => self.has_begun = true,
             Event::PartitionCount { group, producer, topic, topic_id, to, node, reason, .. } if self.quota.take() => {
                 let producer_key = index.producer_key(group, *producer);
@@ -212,7 +212,7 @@ impl ClientHistory {
 
     fn fold_partition(&mut self, timed: &TimedEvent, index: &mut Index) {
         let time_us = timed.time_us;
-        let (group, producer, topic, partition, node, due_us) = match &timed.fact {
+        let (group, producer, topic, partition, node, due_us) = match &timed.event {
             Event::RouteChanged { group, producer, topic, partition, to, .. } => (group, producer, topic, partition, Some(*to), time_us),
             Event::BatchError { group, producer, topic, partition, node, code, .. } if *code != NETWORK_EXCEPTION => {
                 (group, producer, topic, partition, Some(*node), time_us)
@@ -228,7 +228,7 @@ impl ClientHistory {
         }
         let at = FirstAck { time_us, producer_key: index.producer_key(group, *producer), node, due_us };
         let history = self.partitions.entry(index.partition_key(topic, *partition)).or_default();
-        match &timed.fact {
+        match &timed.event {
             Event::RouteChanged { to, .. } => history.routed.push(at.producer_key, (time_us, *to)),
             Event::BatchError { node, code, .. } => {
                 let errors = history.errors.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1));

@@ -81,7 +81,7 @@ mod tests {
         let mut cost = ProbeCost::default();
         assert_eq!(cost.finding(), None);
         for timed in &stream.events {
-            if let Event::ProbeSecond(second) = &timed.fact {
+            if let Event::ProbeSecond(second) = &timed.event {
                 cost.fold(second);
             }
         }

@@ -40,14 +40,14 @@ pub struct Health {
 }
 
 impl Health {
-    pub(super) fn responded(&mut self, id: BrokerId, not_before_us: Option<i64>, time_us: i64, shows: &BrokerReport, index: &mut Index) {
+    pub(super) fn responded(&mut self, id: BrokerId, not_before_us: Option<i64>, time_us: i64, report: &BrokerReport, index: &mut Index) {
         let node = self.nodes.entry(id).or_default();
-        match (node.silent.last_mut().filter(|last| last.end == i64::MAX), matches!(shows, BrokerReport::Nothing { .. })) {
+        match (node.silent.last_mut().filter(|last| last.end == i64::MAX), matches!(report, BrokerReport::Nothing { .. })) {
             (None, true) => node.silent.push(not_before_us.unwrap_or(time_us).max(time_us - REPORTED_WITHIN_US)..i64::MAX),
             (Some(open), false) => open.end = time_us,
             _ => {}
         }
-        match shows {
+        match report {
             BrokerReport::Brokers { brokers } => node.lists.clone_from(brokers),
             // The replicas of a fenced broker are offline too, but such a broker is not listed.
             BrokerReport::Partition { topic, partition, offline, .. } if offline.contains(&id) && node.lists.contains(&id) => {

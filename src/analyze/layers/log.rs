@@ -158,7 +158,7 @@ impl MetadataLog {
         let written = TimeBounds { not_before_us: is_same_clock.then_some(record.controller_time_us), time_us };
         let event = |node, kind| Some(LogEvent { offset: record.offset, written, node, kind });
         let event = match &record.change {
-            ControllerChange::PartitionMade(state) | ControllerChange::PartitionChanged(state) => {
+            ControllerChange::PartitionCreated(state) | ControllerChange::PartitionChanged(state) => {
                 let partition = index.partition_key(&state.topic, state.partition);
                 let state = state_of(state, index);
                 self.changed(record.offset, written, partition, state, index);
@@ -171,7 +171,7 @@ impl MetadataLog {
             ControllerChange::BrokerChanged(state) => self.broker_changed(state).and_then(|kind| event(Some(state.broker), kind)),
             ControllerChange::BrokerUnregistered { broker } => event(Some(*broker), EventKind::Unregistered),
             ControllerChange::ControllerElected { node } => event(Some(*node), EventKind::Elected),
-            ControllerChange::TopicMade { topic, .. } => event(None, EventKind::Other(format!("topic {topic} created"))),
+            ControllerChange::TopicCreated { topic, .. } => event(None, EventKind::Other(format!("topic {topic} created"))),
             ControllerChange::TopicRemoved { topic, topic_id } => {
                 event(None, EventKind::TopicRemoved { topic: topic.clone(), topic_id: index.topic_ids.intern(topic_id) })
             }

@@ -92,7 +92,7 @@ pub(super) fn step_findings(analysis: &Analysis, explainer: &path::OutageExplain
 
 impl Layers {
     pub fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
-        match &timed.fact {
+        match &timed.event {
             Event::ControllerImage(image) => self.log.image(timed.time_us, image, &mut self.index),
             Event::ControllerRecord(record) => {
                 // Only in ZooKeeper mode is a broker in service as soon as it registers.
@@ -106,10 +106,10 @@ impl Layers {
             }
             Event::ControllerTruncated { end_offset, .. } => self.log.truncated(*end_offset),
             Event::ControllerCommitted { .. } | Event::ControllerFollowed { .. } | Event::NodeFetched { .. } => self.quorum.fold(timed),
-            Event::BrokerShows { node, not_before_us, shows } => {
-                self.health.responded(*node, *not_before_us, timed.time_us, shows, &mut self.index);
+            Event::BrokerReported { node, not_before_us, report } => {
+                self.health.responded(*node, *not_before_us, timed.time_us, report, &mut self.index);
                 if self.infers_log {
-                    self.log.infer(*node, timed.time_us, shows, &self.health, &mut self.index);
+                    self.log.infer(*node, timed.time_us, report, &self.health, &mut self.index);
                 }
                 self.caches.fold(timed, &mut self.index);
             }
@@ -128,7 +128,7 @@ impl Layers {
                     self.index.groups.intern(&group.name);
                 }
             }
-            Event::Run(_) => self.internal.fold(timed.time_us, RunEvent::of(&timed.fact)),
+            Event::Run(_) => self.internal.fold(timed.time_us, RunEvent::of(&timed.event)),
             Event::App(event) => self.interruptions.fold(timed.time_us, event),
             Event::Second(second) => self.ends.fold_clients(second),
             Event::ProbeSecond(second) => self.cost.fold(second),

@@ -30,7 +30,7 @@ pub struct NodeStates {
 
 impl NodeStates {
     pub fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
-        match &timed.fact {
+        match &timed.event {
             Event::StepRequested { step, nodes, .. } => {
                 let is_up = match steps.get(*step).map_or(NodeEffect::Unchanged, |step| step.effect.on_nodes()) {
                     NodeEffect::Exited | NodeEffect::Paused | NodeEffect::Disconnected => false,

@@ -27,7 +27,7 @@ impl Quorum {
         if !self.quota.take() {
             return;
         }
-        match &timed.fact {
+        match &timed.event {
             Event::ControllerCommitted { high_watermark, not_before_us } => {
                 self.committed.push((*high_watermark, TimeBounds { not_before_us: *not_before_us, time_us }));
             }

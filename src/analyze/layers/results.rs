@@ -25,9 +25,11 @@ pub struct LayerFinding {
     /// Those that cannot be explained because their partition was not probed.
     pub unexplained: u64,
     /// The bottleneck on the path to the latest first acknowledgement. `None` if no layer took unusually long.
-    pub held: Option<Bottleneck>,
+    #[serde(rename = "held")]
+    pub bottleneck: Option<Bottleneck>,
     /// The bottleneck on the path to the median first acknowledgement of the stalled pairs.
-    pub held_median: Option<Bottleneck>,
+    #[serde(rename = "held_median")]
+    pub bottleneck_median: Option<Bottleneck>,
     /// The layers of the partition that was served last.
     pub waterfall: Option<Waterfall>,
     /// Each layer's delay since the fault, over all partitions and, for client layers, all producers.

@@ -15,7 +15,7 @@ fn finding(stream: &Sample, step: u32) -> LayerFinding {
 
 fn bottleneck(stream: &Sample, step: u32) -> Bottleneck {
     let finding = finding(stream, step);
-    finding.held.unwrap_or_else(|| panic!("nothing is held up: {:?}", finding.waterfall))
+    finding.bottleneck.unwrap_or_else(|| panic!("nothing is held up: {:?}", finding.waterfall))
 }
 
 /// The layer, node, group, whether it is stuck, and the description.
@@ -31,7 +31,7 @@ fn elected(nodes: &[i32]) -> Sample {
 /// All brokers have applied the election, but the new leader returns this error.
 fn rejecting(code: i16) -> Sample {
     let mut stream = elected(&[1, 2, 3]);
-    stream.events.retain(|timed| !matches!(timed.fact, Event::Servable { .. }));
+    stream.events.retain(|timed| !matches!(timed.event, Event::Servable { .. }));
     stream.serves(3, MOVED, Some(code), 10_050)
 }
 
@@ -41,12 +41,12 @@ mod zookeeper;
 #[test]
 fn the_bottleneck_of_a_kill_is_the_session_timeout() {
     let finding = finding(&killed().end(40_000), 1);
-    let bottleneck = finding.held.as_ref().unwrap();
+    let bottleneck = finding.bottleneck.as_ref().unwrap();
     let text = "orders/0: 9.0 of 9.3 s because broker 2 stayed in the ISR until its session expired and the controller fenced it";
     assert_eq!(outline(bottleneck), (Layer::Detected, Some(2), None, false, text));
     assert_eq!((bottleneck.since_ms, bottleneck.for_ms, bottleneck.of_ms), (10_020, 8_976, 9_280));
     assert_eq!((finding.partitions, finding.leaders_changed, finding.waits), (2, 1, 2));
-    let median = finding.held_median.unwrap();
+    let median = finding.bottleneck_median.unwrap();
     assert_eq!((median.layer, median.partition.as_deref()), (Layer::Detected, Some("orders/1")));
 }
 
@@ -104,7 +104,7 @@ fn a_killed_controller_adds_an_election_before_detection() {
         segments.iter().filter(|segment| segment.layer == layer).map(|segment| segment.for_ms).sum::<i64>()
     };
     assert_eq!((sum(Layer::Committed), sum(Layer::Detected)), (2_950 + 16, 9_000 - 24 - 2_950));
-    assert_eq!(finding.held.unwrap().layer, Layer::Detected);
+    assert_eq!(finding.bottleneck.unwrap().layer, Layer::Detected);
 }
 
 #[test]
@@ -118,11 +118,11 @@ fn a_start_without_leader_changes_or_waits_has_no_bottleneck() {
         .record(512, unfenced(2), 31_000)
         .record(513, PartitionSpec(0, 3, 5, &[1, 2, 3]).changed(), 31_500)
         .committed(513, 31_520);
-    let stream = [1, 2, 3]
-        .iter()
-        .fold(stream, |stream, node| stream.fetched(*node, 513, 31_520).shows_partition(*node, PartitionSpec(0, 3, 5, &[1, 2, 3]), 31_530));
+    let stream = [1, 2, 3].iter().fold(stream, |stream, node| {
+        stream.fetched(*node, 513, 31_520).reports_partition(*node, PartitionSpec(0, 3, 5, &[1, 2, 3]), 31_530)
+    });
     let finding = finding(&stream.end(40_000), 2);
-    assert_eq!(finding.held, None);
+    assert_eq!(finding.bottleneck, None);
     let waterfall = finding.waterfall.unwrap();
     let detected: Vec<_> =
         waterfall.stages.iter().filter(|stage| stage.layer == Layer::Detected).map(|stage| stage.what.as_str()).collect();
@@ -132,7 +132,7 @@ fn a_start_without_leader_changes_or_waits_has_no_bottleneck() {
 #[test]
 fn a_wait_on_an_unprobed_partition_counts_as_unexplained() {
     let finding = finding(&cluster().step(1, "kill", "2", 10_000).gap(Pair("steady", 0, 7), 10_020, Some(19_000)).end(40_000), 1);
-    assert_eq!((finding.held, finding.waits, finding.unexplained), (None, 1, 1));
+    assert_eq!((finding.bottleneck, finding.waits, finding.unexplained), (None, 1, 1));
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn a_controlled_shutdown_has_no_bottleneck() {
         .routed(STEADY, 3, 10_405)
         .gap(STEADY, 10_215, Some(10_800))
         .end(40_000);
-    assert_eq!(finding(&stream, 1).held, None);
+    assert_eq!(finding(&stream, 1).bottleneck, None);
 }
 
 #[test]
@@ -159,10 +159,10 @@ fn a_wait_that_a_later_step_ends_is_explained_by_that_steps_records() {
     let stream = propagated(stream, &[1, 3], 17_010).gap(STEADY, 10_020, Some(17_300)).end(40_000);
     let kill = finding(&stream, 1);
     let text = "orders/0: 7.0 of 7.3 s because broker 2 stayed in the ISR until its session expired and the controller fenced it";
-    assert_eq!(outline(kill.held.as_ref().unwrap()), (Layer::Detected, Some(2), None, false, text));
+    assert_eq!(outline(kill.bottleneck.as_ref().unwrap()), (Layer::Detected, Some(2), None, false, text));
     let waterfall = kill.waterfall.unwrap();
     assert_eq!((waterfall.partition.as_deref(), waterfall.offset, waterfall.last_ack_ms), (Some("orders/0"), 502, Some(17_300)));
-    assert_eq!((kill.partitions, finding(&stream, 2).held), (0, None));
+    assert_eq!((kill.partitions, finding(&stream, 2).bottleneck), (0, None));
 }
 
 #[test]
@@ -190,11 +190,11 @@ fn a_topic_deletion_propagates_to_brokers_and_clients() {
     let gone = || BrokerReport::Topic { topic: "orders".into(), topic_id: None, partition_count: 0, error: Some(3) };
     let stream = cluster().step(1, "delete-topic", "orders", 10_000).record(501, removed, 10_020).committed(501, 10_030);
     let stream =
-        [1, 2, 3].iter().fold(stream, |stream, node| stream.fetched(*node, 501, 10_032).shows(*node, gone(), 10_040 + i64::from(*node)));
+        [1, 2, 3].iter().fold(stream, |stream, node| stream.fetched(*node, 501, 10_032).report(*node, gone(), 10_040 + i64::from(*node)));
     let stream = stream.counted(STEADY, (3, 0), "metadata_error", 3, 10_100).end(40_000);
     let finding = finding(&stream, 1);
     let text = "1 of 2 producers of `steady` had not discovered the change after 30.0 s";
-    assert_eq!(outline(finding.held.as_ref().unwrap()), (Layer::ClientCache, None, Some("steady"), true, text));
+    assert_eq!(outline(finding.bottleneck.as_ref().unwrap()), (Layer::ClientCache, None, Some("steady"), true, text));
     let waterfall = finding.waterfall.unwrap();
     let seen: Vec<_> = waterfall.stages.iter().map(|stage| (stage.layer.name(), stage.time_ms)).collect();
     let fetched = [("fetched", Some(10_032)); 3];
@@ -234,7 +234,7 @@ fn a_client_that_waited_for_its_only_bootstrap_address_is_not_said_to_lack_a_ref
         let bootstrapped = |node| crate::record::apps::AppEvent::Bootstrapped { node: crate::ids::BrokerId(node) }.of("steady");
         let stream = propagated(detected_kill(), &[1, 3], 19_012)
             .at(-1_400, bootstrapped(first_address))
-            .shows_partition(2, MOVED, 39_900)
+            .reports_partition(2, MOVED, 39_900)
             .at(40_030, bootstrapped(2))
             .requested(STEADY, succeeded(2, "disconnect", 4), 40_040)
             .learned(STEADY, MOVED, 2, 4, 40_040)
@@ -251,7 +251,7 @@ fn a_client_that_waited_for_its_only_bootstrap_address_is_not_said_to_lack_a_ref
 fn a_client_that_waits_for_a_paused_leader_has_stale_metadata() {
     let mut stream = propagated(detected_kill(), &[1, 3], 19_012);
     for timed in &mut stream.events {
-        if let Event::StepRequested { action, effect, .. } = &mut timed.fact {
+        if let Event::StepRequested { action, effect, .. } = &mut timed.event {
             *effect = Effect::Fault(NodeEffect::Paused);
             *action = "pause".to_owned();
         }
@@ -268,7 +268,7 @@ fn a_client_that_waits_for_a_paused_leader_has_stale_metadata() {
 
 #[test]
 fn the_bottleneck_of_an_unfenced_failure_is_detection() {
-    let stream = cluster().step(1, "pause", "2", 10_000).silent(2, 10_100).step(2, "unpause", "2", 16_000).shows_count(2, 3, 16_050);
+    let stream = cluster().step(1, "pause", "2", 10_000).silent(2, 10_100).step(2, "unpause", "2", 16_000).reports_count(2, 3, 16_050);
     let found = bottleneck(&stream.gap(STEADY, 10_020, Some(16_100)).end(40_000), 1);
     let text = "orders/0: 6.0 of 6.1 s because broker 2 was down, but the controller had not fenced it";
     assert_eq!(outline(&found), (Layer::Detected, Some(2), None, false, text));
@@ -296,14 +296,14 @@ fn a_leader_hint_does_not_depend_on_a_broker_cache() {
     assert_eq!(stage(Layer::ClientCache, None).by_reason, [("leader_hint".to_owned(), 1)].into());
     // The broker cache stage is not pulled in to the hint.
     assert_eq!(stage(Layer::BrokerCache, Some(2)).time_ms, Some(10_038));
-    assert_eq!(finding.held, None);
+    assert_eq!(finding.bottleneck, None);
 }
 
 #[test]
 fn a_late_observation_is_bounded_by_its_dependent_stages() {
     // The log reader sees the record and its commit only after it has found the new controller.
     let stream = cluster().step(1, "kill", "2", 10_000).late_record(502, MOVED.changed(), 19_000, 21_000).committed(503, 21_000);
-    let stream = (1..=3).step_by(2).fold(stream, |stream, node| stream.shows_partition(node, MOVED, 19_030));
+    let stream = (1..=3).step_by(2).fold(stream, |stream, node| stream.reports_partition(node, MOVED, 19_030));
     let stages = finding(&stream.end(40_000), 1).waterfall.unwrap().stages;
     let seen: Vec<_> = stages
         .iter()
@@ -330,9 +330,9 @@ fn flaps_skipped_and_unclean_elections_and_ignored_responses_are_reported() {
         .record(502, back.changed(), 10_040)
         .record(503, ControllerChange::PartitionChanged(unclean), 10_041)
         .committed(503, 10_050)
-        .shows_partition(1, back, 10_060)
-        .shows_partition(2, back, 10_900)
-        .shows_partition(3, back, 10_100)
+        .reports_partition(1, back, 10_060)
+        .reports_partition(2, back, 10_900)
+        .reports_partition(3, back, 10_100)
         .end(40_000);
     let remarks = finding(&stream, 1).remarks;
     let expected = [
@@ -350,15 +350,15 @@ fn flaps_skipped_and_unclean_elections_and_ignored_responses_are_reported() {
 fn a_broker_that_missed_a_reverted_change_is_not_stuck() {
     let (full, small) = (PartitionSpec(2, 1, 4, &[1, 2, 3]), PartitionSpec(2, 1, 4, &[1, 3]));
     let away = || {
-        let stream = cluster().shows_partition(2, full, 9_000).step(1, "pause", "2", 10_000).record(501, small.changed(), 19_000);
+        let stream = cluster().reports_partition(2, full, 9_000).step(1, "pause", "2", 10_000).record(501, small.changed(), 19_000);
         let stream = [1, 3]
             .iter()
-            .fold(stream.committed(501, 19_010), |stream, node| stream.fetched(*node, 501, 19_011).shows_partition(*node, small, 19_020));
+            .fold(stream.committed(501, 19_010), |stream, node| stream.fetched(*node, 501, 19_011).reports_partition(*node, small, 19_020));
         stream.step(2, "unpause", "2", 40_000).record(502, unfenced(2), 40_300).fetched(2, 502, 40_600)
     };
     let grown = away().record(503, full.changed(), 40_400).committed(503, 40_410);
     let back = [1, 2, 3].iter().fold(grown, |stream, node| stream.fetched(*node, 503, 40_610));
-    assert_eq!(finding(&back.end(60_000), 1).held, None);
+    assert_eq!(finding(&back.end(60_000), 1).bottleneck, None);
     let bottleneck = bottleneck(&away().end(60_000), 1);
     let text = "broker 2 fetched offset 501 at 40.6 s but never applied it; it still reported leader 1, epoch 4 for orders/2";
     assert_eq!(outline(&bottleneck), (Layer::BrokerCache, Some(2), None, true, text));

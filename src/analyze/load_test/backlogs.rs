@@ -42,7 +42,7 @@ impl Backlogs {
 
     pub(super) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms, parts: &RunParts) {
         for course in &mut self.0 {
-            match (&timed.fact, LoadEvent::of(&timed.fact)) {
+            match (&timed.event, LoadEvent::of(&timed.event)) {
                 (_, Some(LoadEvent::BacklogStarted { consumer, records })) if *consumer == course.consumer => {
                     course.started = Some((timed.time_us, *records));
                 }

@@ -40,21 +40,21 @@ pub(super) struct LostBrokers {
 }
 
 impl LostBrokers {
-    pub(super) fn fold(&mut self, TimedEvent { time_us, fact: event, .. }: &TimedEvent) {
+    pub(super) fn fold(&mut self, TimedEvent { time_us, event, .. }: &TimedEvent) {
         for (broker, since_us) in self.refusing_since_us.iter().filter(|(_, since_us)| time_us - **since_us >= DOWN_AFTER_US) {
             self.found.entry(*broker).or_insert(LostBroker { broker: *broker, at_ms: millis(*since_us), has_left: false });
         }
         match event {
             Event::StepRequested { nodes, .. } => self.planned.extend(nodes),
-            Event::BrokerShows { node, shows: BrokerReport::Nothing { is_timeout, .. }, .. } => {
+            Event::BrokerReported { node, report: BrokerReport::Nothing { is_timeout, .. }, .. } => {
                 // A busy broker can be slow to respond, so a timeout alone is no failure.
                 if !is_timeout && self.listed.contains_key(node) {
                     self.refusing_since_us.insert(*node, *time_us);
                 }
             }
-            Event::BrokerShows { node, shows, .. } => {
+            Event::BrokerReported { node, report, .. } => {
                 self.refusing_since_us.remove(node);
-                let BrokerReport::Brokers { brokers } = shows else { return };
+                let BrokerReport::Brokers { brokers } = report else { return };
                 for broker in self.listed.insert(*node, brokers.clone()).into_iter().flatten().filter(|broker| !brokers.contains(broker)) {
                     self.found.entry(broker).or_insert(LostBroker { broker, at_ms: millis(*time_us), has_left: true }).has_left = true;
                 }
@@ -72,29 +72,29 @@ impl LostBrokers {
 mod tests {
     use super::*;
 
-    fn shows(node: i32, listed: Option<&[i32]>) -> Event {
+    fn report(node: i32, listed: Option<&[i32]>) -> Event {
         let brokers = listed.map(|listed| BrokerReport::Brokers { brokers: listed.iter().copied().map(BrokerId).collect() });
-        Event::BrokerShows {
+        Event::BrokerReported {
             node: BrokerId(node),
             not_before_us: None,
-            shows: brokers.unwrap_or(BrokerReport::Nothing { why: String::new(), is_timeout: false }),
+            report: brokers.unwrap_or(BrokerReport::Nothing { why: String::new(), is_timeout: false }),
         }
     }
 
     fn lost(events: impl IntoIterator<Item = (i64, Event)>) -> Vec<String> {
         let mut fold = LostBrokers::default();
         let all =
-            [1, 3].map(|node| (0, shows(node, Some(&[1, 3])))).into_iter().chain(events).chain([(20_000, Event::FactsLost { count: 0 })]);
-        all.for_each(|(ms, fact)| fold.fold(&TimedEvent { time_us: ms * 1_000, worker: 0, fact }));
+            [1, 3].map(|node| (0, report(node, Some(&[1, 3])))).into_iter().chain(events).chain([(20_000, Event::EventsLost { count: 0 })]);
+        all.for_each(|(ms, event)| fold.fold(&TimedEvent { time_us: ms * 1_000, worker: 0, event }));
         fold.findings().iter().map(LostBroker::describe).collect()
     }
 
     #[test]
     fn a_broker_is_lost_if_it_refuses_connections_or_is_no_longer_listed() {
-        assert_eq!(lost([(8_000, shows(3, None))]), ["broker 3 stopped accepting connections at 8.0 s"]);
-        assert_eq!(lost([(8_000, shows(3, None)), (17_000, shows(1, Some(&[1])))]), ["broker 3 went down or was fenced at 8.0 s"]);
-        assert_eq!(lost([(8_000, shows(3, None)), (8_500, shows(3, Some(&[1, 3])))]), [""; 0]);
+        assert_eq!(lost([(8_000, report(3, None))]), ["broker 3 stopped accepting connections at 8.0 s"]);
+        assert_eq!(lost([(8_000, report(3, None)), (17_000, report(1, Some(&[1])))]), ["broker 3 went down or was fenced at 8.0 s"]);
+        assert_eq!(lost([(8_000, report(3, None)), (8_500, report(3, Some(&[1, 3])))]), [""; 0]);
         let timeout = BrokerReport::Nothing { why: String::new(), is_timeout: true };
-        assert_eq!(lost([(8_000, Event::BrokerShows { node: BrokerId(3), not_before_us: None, shows: timeout })]), [""; 0]);
+        assert_eq!(lost([(8_000, Event::BrokerReported { node: BrokerId(3), not_before_us: None, report: timeout })]), [""; 0]);
     }
 }

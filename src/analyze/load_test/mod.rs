@@ -97,10 +97,10 @@ impl LoadTestFold {
     pub(super) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms, parts: &RunParts) {
         self.backlogs.fold(timed, histograms, parts);
         self.lost_brokers.fold(timed);
-        if let Some(LoadEvent::Produce { throttle_ms, .. } | LoadEvent::Fetch { throttle_ms, .. }) = LoadEvent::of(&timed.fact) {
+        if let Some(LoadEvent::Produce { throttle_ms, .. } | LoadEvent::Fetch { throttle_ms, .. }) = LoadEvent::of(&timed.event) {
             self.was_throttled |= *throttle_ms > 0;
         }
-        match (&timed.fact, LoadEvent::of(&timed.fact)) {
+        match (&timed.event, LoadEvent::of(&timed.event)) {
             (_, Some(LoadEvent::Started)) => self.is_load_test = true,
             (_, Some(LoadEvent::Window { from, until })) => {
                 if *from != self.window.start {
@@ -126,12 +126,12 @@ impl LoadTestFold {
             }
             _ => {}
         }
-        let Some(second) = second_of(&timed.fact).filter(|second| parts.is_under_load(*second)) else { return };
+        let Some(second) = second_of(&timed.event).filter(|second| parts.is_under_load(*second)) else { return };
         if !self.has_window() && !self.baseline.contains(&second) {
             return;
         }
         let mut end_to_end = None;
-        match &timed.fact {
+        match &timed.event {
             // The consumers need not read what an application writes.
             Event::Second(of_group) if self.is_load_test || self.producers.contains(&of_group.group) => {
                 let sum = self.seconds.entry(second).or_default();

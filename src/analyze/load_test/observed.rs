@@ -58,7 +58,7 @@ impl Observed {
         // Other folds count a histogram that cannot be merged.
         histograms.response_ok.iter().for_each(|more| _ = add(&mut self.latencies, more));
         end_to_end.iter().for_each(|more| _ = add(&mut self.end_to_end, more));
-        match (&timed.fact, LoadEvent::of(&timed.fact)) {
+        match (&timed.event, LoadEvent::of(&timed.event)) {
             (Event::Second(second), _) => {
                 second.blocked_memory.iter().for_each(|sends| *self.is_blocked.entry(second.second).or_default() |= *sends > 0);
             }

@@ -52,11 +52,11 @@ fn measure_with(
         }
         events.extend([requests.into_event(), row].map(|event| (1_000_000 * (second + 1), event)));
     }
-    for (time_us, fact) in events {
-        let timed = TimedEvent { time_us, worker: 0, fact };
+    for (time_us, event) in events {
+        let timed = TimedEvent { time_us, worker: 0, event };
         match choice.before(&timed, &analysis) {
             Some(Decision::Measure(window)) => {
-                analysis.fold(&TimedEvent { fact: LoadEvent::Window { from: window.start, until: window.end }.into_event(), ..timed });
+                analysis.fold(&TimedEvent { event: LoadEvent::Window { from: window.start, until: window.end }.into_event(), ..timed });
             }
             Some(Decision::Done) => {
                 let test = analysis.load_test().unwrap();

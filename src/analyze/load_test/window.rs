@@ -76,7 +76,7 @@ impl WindowChoice {
         let (fold, plan) = (&analysis.load_test, analysis.settings.plan.as_ref()?);
         let (window, now) = (fold.window.clone(), timed.time_us / SECOND_US);
         let Some(began) = self.began else {
-            let from = match (&timed.fact, self.measurement) {
+            let from = match (&timed.event, self.measurement) {
                 (Event::StepFinished { outcome: StepOutcome::Done, .. }, Measurement::WithoutBroker(_)) => now + ADAPTING_SECONDS,
                 (_, Measurement::WithoutBroker(_)) => return None,
                 (Event::PhaseStarted { phase: Phase::Steady }, _) if plan.steps.is_empty() => 0,
@@ -89,10 +89,10 @@ impl WindowChoice {
                 Measurement::Maximum(seconds) | Measurement::WithoutBroker(seconds) => from..from + seconds,
             }));
         };
-        if matches!(&timed.fact, Event::StepRequested { action, .. } if action == "start") && now < window.end {
+        if matches!(&timed.event, Event::StepRequested { action, .. } if action == "start") && now < window.end {
             return Some(Decision::Measure(window.start..now));
         }
-        second_of(&timed.fact).filter(|second| *second >= window.end && analysis.parts.is_under_load(*second))?;
+        second_of(&timed.event).filter(|second| *second >= window.end && analysis.parts.is_under_load(*second))?;
         let has_errors = || analysis.signals.most_frequent_error(&(window.start * SECOND_US..window.end * SECOND_US)).is_some();
         let next = match self.measurement {
             // More time would not help, and the next trials need it.

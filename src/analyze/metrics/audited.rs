@@ -92,6 +92,6 @@ impl Scope<'_> {
             };
             (sum, is_counted) = (sum + count.unwrap_or(0), is_counted || count.is_some());
         }
-        if is_counted { Ok(sum) } else { Err(Unknown::NotTold) }
+        if is_counted { Ok(sum) } else { Err(Unknown::NotReported) }
     }
 }

@@ -16,12 +16,12 @@ impl Scope<'_> {
     /// Picks a value from each group's minimum and maximum cached partition count.
     pub(super) fn cached(&self, pick: fn(&mut dyn Iterator<Item = (u32, u32)>) -> Option<u32>) -> Result<f64, Unknown> {
         let counts: Option<Vec<(u32, u32)>> = self.groups().map(|group| group.cached_partitions).collect();
-        pick(&mut counts.ok_or(Unknown::NotTold)?.into_iter()).map(f64::from).ok_or(Unknown::NotTold)
+        pick(&mut counts.ok_or(Unknown::NotReported)?.into_iter()).map(f64::from).ok_or(Unknown::NotReported)
     }
 
     pub(super) fn blocked(&self, of: fn(&GroupFinding) -> Option<u64>) -> Result<f64, Unknown> {
         let sum: Option<u64> = self.groups().map(of).sum();
-        sum.map(count).ok_or(Unknown::NotTold)
+        sum.map(count).ok_or(Unknown::NotReported)
     }
 
     /// CPU usage: the mean over nodes, and the peak second.

@@ -47,7 +47,9 @@ impl Scope<'_> {
     fn failed(&self) -> Result<u64, Unknown> {
         let (absent, dropped, is_whole_run) = (self.indeterminate_absent(), self.dropped_by_apps(), self.is_whole_run()?);
         let reported = match self.totals(Fate::Failed) {
-            Err(Unknown::NotTold) if is_whole_run => return Err(Unknown::AtLeast { count: dropped, why: Unknown::NotTold.to_string() }),
+            Err(Unknown::NotReported) if is_whole_run => {
+                return Err(Unknown::AtLeast { count: dropped, why: Unknown::NotReported.to_string() });
+            }
             reported => reported?,
         };
         if is_whole_run {
@@ -140,7 +142,11 @@ impl Scope<'_> {
     fn groups_counting(&self, outcome: Fate) -> Result<Vec<&GroupFinding>, Unknown> {
         let counts = |app: &App| outcome == Fate::Ok || (outcome == Fate::Failed && app.is_verifiable());
         let groups: Vec<_> = self.groups().filter(|group| self.measured.analysis.apps.process(&group.name).is_none_or(counts)).collect();
-        if groups.is_empty() { Err(if self.groups().next().is_some() { Unknown::NotTold } else { Unknown::NotSeen }) } else { Ok(groups) }
+        if groups.is_empty() {
+            Err(if self.groups().next().is_some() { Unknown::NotReported } else { Unknown::NotSeen })
+        } else {
+            Ok(groups)
+        }
     }
 
     fn totals(&self, outcome: Fate) -> Result<Totals, Unknown> {

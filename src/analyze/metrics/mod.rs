@@ -67,7 +67,7 @@ pub enum Unknown {
     NothingLeft,
     /// The client does not report it.
     #[error("the client does not report it")]
-    NotTold,
+    NotReported,
     /// A part of the count is proven, and the rest is unknown.
     #[error("{why}")]
     AtLeast {
@@ -87,7 +87,7 @@ pub enum Unknown {
     NotWhole(String),
     /// No probe read the metadata log.
     #[error("the metadata log was not read")]
-    NotLooked,
+    NotProbed,
     /// The event that ends the measured time did not happen.
     #[error("{0}")]
     Never(&'static str),

@@ -48,7 +48,7 @@ impl Scope<'_> {
         } else {
             self.stats(RequestSource::Producers)?.iter().map(|stats| stats.per_client.clone()).collect()
         };
-        spread(counts.ok_or(Unknown::NotTold)?.into_iter().flatten()).ok_or(Unknown::NotTold)
+        spread(counts.ok_or(Unknown::NotReported)?.into_iter().flatten()).ok_or(Unknown::NotReported)
     }
 
     pub(super) fn by_age_per_producer(&self) -> Result<f64, Unknown> {
@@ -56,7 +56,7 @@ impl Scope<'_> {
             return self.max_over_groups(RequestSource::Producers, |stats| stats.by_age_per_client_max);
         }
         let spreads: Option<Vec<Spread>> = self.groups().map(|group| group.metadata_requests.by_age_per_producer).collect();
-        spreads.and_then(|spreads| spreads.into_iter().map(|spread| spread.max).max()).map(float).ok_or(Unknown::NotTold)
+        spreads.and_then(|spreads| spreads.into_iter().map(|spread| spread.max).max()).map(float).ok_or(Unknown::NotReported)
     }
 
     /// A count of requesters over the whole run.
@@ -68,7 +68,7 @@ impl Scope<'_> {
 
     pub(super) fn max_over_groups(&self, client_kind: RequestSource, of: fn(&RequestStats) -> Option<u64>) -> Result<f64, Unknown> {
         let values: Option<Vec<u64>> = self.stats(client_kind)?.iter().map(of).collect();
-        values.and_then(|values| values.into_iter().max()).map(count).ok_or(Unknown::NotTold)
+        values.and_then(|values| values.into_iter().max()).map(count).ok_or(Unknown::NotReported)
     }
 
     /// The sum over groups, from producers' lifetime totals for the whole run and from per-second counts otherwise.
@@ -82,12 +82,12 @@ impl Scope<'_> {
             return self.sum(client_kind, of_window);
         }
         let values: Option<Vec<u64>> = self.groups().map(|group| of_run(&group.metadata_requests)).collect();
-        values.filter(|values| !values.is_empty()).map(|values| count(values.iter().sum())).ok_or(Unknown::NotTold)
+        values.filter(|values| !values.is_empty()).map(|values| count(values.iter().sum())).ok_or(Unknown::NotReported)
     }
 
     fn sum(&self, client_kind: RequestSource, of: impl Fn(&RequestStats) -> Option<u64>) -> Result<f64, Unknown> {
         let sum: Option<u64> = self.stats(client_kind)?.iter().map(of).sum();
-        sum.map(count).ok_or(Unknown::NotTold)
+        sum.map(count).ok_or(Unknown::NotReported)
     }
 
     /// How long these clients ran in the window. Other clients may have taken longer to drain.

@@ -18,7 +18,7 @@ impl Scope<'_> {
         let selection = self.selection()?;
         let layers = &self.measured.findings.layers;
         if layers.is_empty() {
-            return Err(Unknown::NotLooked);
+            return Err(Unknown::NotProbed);
         }
         let of_steps = layers.iter().filter(|finding| selection.contains(StepNumber(finding.step)));
         slowest(of_steps.flat_map(|finding| self.times(finding, layer)), point)

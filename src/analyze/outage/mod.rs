@@ -123,7 +123,7 @@ impl Default for OutageIntervals {
 
 impl OutageIntervals {
     pub fn fold(&mut self, timed: &TimedEvent) {
-        match &timed.fact {
+        match &timed.event {
             Event::RunStarted(run) => {
                 for group in &run.groups {
                     self.groups.intern(&group.name);

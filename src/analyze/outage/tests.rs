@@ -116,7 +116,7 @@ fn a_stall_that_began_in_the_warm_up_is_reported_separately() {
 #[test]
 fn the_time_to_the_first_ack_is_not_a_stall() {
     let mut stream = quiet().gap(Pair("steady", 1, 1), -1_900, Some(-900));
-    if let Some(Event::Gap { last_ok_us, .. }) = stream.events.last_mut().map(|timed| &mut timed.fact) {
+    if let Some(Event::Gap { last_ok_us, .. }) = stream.events.last_mut().map(|timed| &mut timed.event) {
         *last_ok_us = None;
     }
     let findings = findings(&stream.end(40_000));

@@ -70,7 +70,7 @@ pub(super) type Outage<'a> = &'a dyn Fn(&str, u32, &str, i32) -> i64;
 impl CacheSeries {
     pub(super) fn fold(&mut self, timed: &TimedEvent) {
         let time_ms = millis(timed.time_us);
-        match &timed.fact {
+        match &timed.event {
             Event::RunStarted(run) => {
                 self.clients = run.groups.iter().map(|group| (self.groups.intern(&group.name), group.clients())).collect();
             }
@@ -109,7 +109,7 @@ impl CacheSeries {
             leaders: leaders.into_iter().map(|(key, lane)| self.leader_lane(*key, lane)).collect(),
             leaders_left_out,
             leaders_refused: self.leaders.dropped,
-            untold: self.unreported(),
+            unreported: self.unreported(),
         }
     }
 

@@ -215,7 +215,8 @@ pub struct Caches {
     /// Number of leader events dropped because their lane was not stored.
     pub leaders_refused: u64,
     /// Groups in which some producers never reported their cache, in plan order.
-    pub untold: Vec<UnreportedCaches>,
+    #[serde(rename = "untold")]
+    pub unreported: Vec<UnreportedCaches>,
 }
 
 /// The clients of a group that never reported their cache.

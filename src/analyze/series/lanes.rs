@@ -64,12 +64,12 @@ pub(super) struct PartitionLanes {
 impl PartitionLanes {
     pub(super) fn fold(&mut self, timed: &TimedEvent) {
         let time_ms = millis(timed.time_us);
-        match &timed.fact {
+        match &timed.event {
             Event::ControllerImage(image) => self.image(time_ms, image),
             Event::ControllerRecord(record) => {
                 self.unfollowed_since_ms = None;
                 match &record.change {
-                    ControllerChange::PartitionMade(state) | ControllerChange::PartitionChanged(state) => self.state(time_ms, state),
+                    ControllerChange::PartitionCreated(state) | ControllerChange::PartitionChanged(state) => self.state(time_ms, state),
                     ControllerChange::TopicRemoved { topic, .. } => self.deleted(time_ms, topic),
                     _ => {}
                 }

@@ -48,7 +48,7 @@ pub struct Series {
 impl Series {
     pub fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms) {
         let worker = timed.worker;
-        match &timed.fact {
+        match &timed.event {
             Event::RunStarted(run) => {
                 // Register the groups in plan order, regardless of which reports first.
                 for group in &run.groups {

@@ -102,7 +102,7 @@ mod tests {
             .broker(2, 5, at(5, 7_000));
         let mut cpus = Cpus::default();
         for timed in &stream.events {
-            if let Event::Broker(seen) = &timed.fact {
+            if let Event::Broker(seen) = &timed.event {
                 let part = if seen.second < 4 { RunPart::Baseline } else { RunPart::After };
                 cpus.fold(part, seen);
             }

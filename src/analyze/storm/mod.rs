@@ -31,7 +31,7 @@ pub struct Storm {
 impl Storm {
     /// `parts` must already have processed the event.
     pub fn fold(&mut self, timed: &TimedEvent, parts: &RunParts) {
-        match &timed.fact {
+        match &timed.event {
             Event::RunStarted(run) => self.clients.begin(run),
             Event::Second(second) => self.unreadable += u64::from(self.clients.producers(parts, timed.time_us, second).is_err()),
             Event::RequesterSecond(second) => self.unreadable += u64::from(self.clients.requesters(parts, timed.time_us, second).is_err()),

@@ -48,7 +48,7 @@ fn producers(findings: &Findings) -> Option<String> {
 
 fn sizes(requesters: &[RequesterFinding]) -> Option<String> {
     let mut distinct: Vec<_> =
-        requesters.iter().filter_map(|group| Some((group.topics_max?, group.partitions_max?, group.response_bytes_per_answer?))).collect();
+        requesters.iter().filter_map(|group| Some((group.topics_max?, group.partitions_max?, group.bytes_per_response?))).collect();
     distinct.sort_unstable_by(|a, b| b.cmp(a));
     distinct.dedup_by_key(|(topics, partitions, _)| (*topics, *partitions));
     let describe = |(topics, partitions, bytes): &(u32, u32, u64)| {

@@ -199,14 +199,14 @@ fn plan_unreadable(run: &Evidence<'_>) -> Vec<String> {
 }
 
 fn events_lost(run: &Evidence<'_>) -> Vec<String> {
-    let count = run.findings.facts_lost;
+    let count = run.findings.events_lost;
     reason_if(count > 0, format!("{count} events were lost: the writer could not keep up"))
 }
 
 const FILE_LIMIT: &str = "too many open files (`chaos doctor` shows the limit)";
 
 fn proxy_file_limit(run: &Evidence<'_>) -> Vec<String> {
-    let count = run.findings.relay_refused;
+    let count = run.findings.proxy_refused;
     reason_if(count > 0, format!("the proxy could not accept or forward {count} connections: {FILE_LIMIT}"))
 }
 

@@ -16,7 +16,7 @@ const MAIN_METRICS: f64 = 15.0;
 pub(super) fn text(manifest: &Manifest, variants: &[Variant], states: &[State], rerun: bool) -> String {
     let loads: Vec<Duration> = variants.iter().map(|variant| variant.checked.plan.timeline().end_at.expected).collect();
     let is_remaining = |run: &RunEntry| states.get(run.number as usize - 1).is_none_or(|state| state.is_missing(rerun));
-    let remaining: Vec<Duration> = manifest.runs.iter().filter(|run| is_remaining(run)).map(|run| loads[run.cell]).collect();
+    let remaining: Vec<Duration> = manifest.runs.iter().filter(|run| is_remaining(run)).map(|run| loads[run.variant]).collect();
     let time = if remaining.is_empty() { Duration::ZERO } else { Pace::new(manifest.one_cluster).expects(remaining.iter().copied(), true) };
     let controls = match manifest.runs.iter().filter(|run| run.role == Role::Control).count() {
         0 => String::new(),
@@ -51,7 +51,7 @@ pub(super) fn text(manifest: &Manifest, variants: &[Variant], states: &[State], 
             Role::Control => "control".to_owned(),
             Role::Round(round) => format!("round {round}"),
         };
-        let name = |run: &RunEntry| name_of(&variants[run.cell].name).to_owned();
+        let name = |run: &RunEntry| name_of(&variants[run.variant].name).to_owned();
         let names: Vec<String> = block.iter().map(|run| if is_remaining(run) { name(run) } else { format!("[{}]", name(run)) }).collect();
         lines.push(format!("  {role:<9} {}", names.join("  ")));
     }

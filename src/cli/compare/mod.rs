@@ -26,7 +26,7 @@ use crate::analyze::compare::runs::VariantRuns;
 use crate::clock::Clock;
 use crate::plan::vary::{self, Change, Variant};
 use crate::plan::{self, PlanError, config_files};
-use crate::run::compare::{self, CellOfFolders, CompareError, ComparisonRunner, Manifest, Opened, State};
+use crate::run::compare::{self, CompareError, ComparisonRunner, Manifest, Opened, State, VariantFolders};
 use crate::run::{Existing, Permissions, Series, Site};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
@@ -74,7 +74,7 @@ pub(super) struct Arguments {
     again: bool,
     /// Name a variant and its run directories; repeat for each variant, starting with the baseline
     #[arg(long = "variant", value_name = "NAME=DIR,DIR", conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "dry_run"])]
-    cells: Vec<CellOfFolders>,
+    variants: Vec<VariantFolders>,
     #[command(flatten)]
     gate: GateArgs,
     /// Print the variants, run order and estimated duration without starting anything
@@ -111,7 +111,7 @@ const REPEATS: u32 = 6;
 const REPEATS_MAX: u32 = 1_000;
 
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let named = arguments.resume.as_ref().or(arguments.cells.first().and_then(|variant| variant.folders.first()));
+    let named = arguments.resume.as_ref().or(arguments.variants.first().and_then(|variant| variant.folders.first()));
     let options = [
         (arguments.kafka.is_explicit() && named.is_some()).then_some("--kafka"),
         arguments.apps.addition(),
@@ -135,7 +135,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         _ if arguments.gate.is_given() => {
             return Err(UsageError("--baseline needs a plan or the directory of a comparison, not those of runs".to_owned()).into());
         }
-        (None, []) => (report_recorded(&compare::of_cells(&arguments.cells)?, &arguments, globals, None, Destination::None)?, None),
+        (None, []) => (report_recorded(&compare::from_variants(&arguments.variants)?, &arguments, globals, None, Destination::None)?, None),
         (None, folders) => (compare_folders(folders, &arguments, globals)?, None),
     };
     let judge = |(baseline, folder): (Baseline, PathBuf)| baseline.judge(&stored_subjects(&folder)?, arguments.json, arguments.markdown);
@@ -281,7 +281,7 @@ async fn execute(
     let loaded = compare::load(&opened.path, &opened.manifest)?;
     screen.clear();
     let exit = if loaded.finished > 0 {
-        report_variants(&loaded.cells, arguments, globals, Some((&opened.path, &opened.manifest)), Destination::WithRuns(&opened.path))?
+        report_variants(&loaded.variants, arguments, globals, Some((&opened.path, &opened.manifest)), Destination::WithRuns(&opened.path))?
     } else {
         Exit::Unknown
     };
@@ -364,7 +364,7 @@ fn compare_folders(folders: &[PathBuf], arguments: &Arguments, globals: Globals)
         }
         warn_of_unusable(folder, &manifest, globals)?;
         let again = if loaded.finished > 0 && !arguments.json { Destination::Rewrite(folder) } else { Destination::None };
-        return report_recorded(&loaded.cells, arguments, globals, Some((folder, &manifest)), again);
+        return report_recorded(&loaded.variants, arguments, globals, Some((folder, &manifest)), again);
     }
     report_recorded(&compare::of_folders(folders)?, arguments, globals, None, Destination::None)
 }
@@ -390,7 +390,7 @@ fn report_variants(
 ) -> anyhow::Result<Exit> {
     let runs: Vec<PathBuf> = match stored {
         Some((folder, manifest)) => manifest.runs.iter().map(|run| folder.join(compare::RUNS).join(&run.folder)).collect(),
-        None => arguments.targets.iter().chain(arguments.cells.iter().flat_map(|variant| &variant.folders)).cloned().collect(),
+        None => arguments.targets.iter().chain(arguments.variants.iter().flat_map(|variant| &variant.folders)).cloned().collect(),
     };
     let format = match (arguments.json, arguments.markdown) {
         (true, _) => Format::Json,

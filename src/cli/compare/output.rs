@@ -89,7 +89,7 @@ fn errors(variants: &[VariantRuns], folders: &[PathBuf]) -> anyhow::Result<Vec<S
         |metric: &RunMetric| ["records.failed", "records.indeterminate"].contains(&metric.name.metric.as_str()) && metric.value > Some(0.0);
     let mut all = Vec::new();
     for variant in variants.iter().filter(|variant| !variant.is_control) {
-        let Some(run) = variant.runs.iter().find(|run| run.figures.iter().any(counts_failures)) else { continue };
+        let Some(run) = variant.runs.iter().find(|run| run.metrics.iter().any(counts_failures)) else { continue };
         for folder in folders.iter().filter(|folder| folder.ends_with(&run.name)) {
             let replay = Replay::read(folder)?;
             // Runs in different directories can have one name.

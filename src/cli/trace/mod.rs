@@ -158,7 +158,8 @@ struct Printer {
 #[derive(Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 enum WatchLine<'a> {
-    Picture(&'a ClusterSnapshot),
+    #[serde(rename = "picture")]
+    Snapshot(&'a ClusterSnapshot),
     Change {
         time_ms: u64,
         #[serde(flatten)]
@@ -216,7 +217,7 @@ async fn pipe_closed(reader: Option<&pipe::Sender>) {
 impl Printer {
     fn first(self, report: &ClusterSnapshot, out: &mut impl Write) -> anyhow::Result<()> {
         match self.as_json {
-            true => writeln!(out, "{}", serde_json::to_string(&WatchLine::Picture(report))?)?,
+            true => writeln!(out, "{}", serde_json::to_string(&WatchLine::Snapshot(report))?)?,
             false => writeln!(out, "{}\nWatching for changes; press Ctrl-C to stop.", page::render(report, self.painter.enabled))?,
         }
         Ok(())
@@ -239,7 +240,7 @@ impl Printer {
             }
         }
         if self.as_json && changed.iter().any(|change| change.about == Subject::Diagnosis) {
-            writeln!(out, "{}", serde_json::to_string(&WatchLine::Picture(&ClusterSnapshot::of(observation, diagnosis)))?)?;
+            writeln!(out, "{}", serde_json::to_string(&WatchLine::Snapshot(&ClusterSnapshot::of(observation, diagnosis)))?)?;
         }
         Ok(())
     }

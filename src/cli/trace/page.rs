@@ -359,9 +359,9 @@ mod tests {
     fn long_addresses_are_shown_whole_in_every_table() {
         let long = |name: &str| crate::ids::HostPort::new(&format!("{name}.{}example.com", "kafka-brokers.".repeat(8)), 9092);
         let mut observation = with_every_row_kind();
-        (observation.voices[3].address, observation.controllers[0].0) = (long("lb"), long("controller"));
+        (observation.responses[3].address, observation.controllers[0].0) = (long("lb"), long("controller"));
         fixture::view_of(&mut observation, 1).brokers[2].listener = long("b3");
-        observation.voices[2].address = long("b3");
+        observation.responses[2].address = long("b3");
         let text = page(&observation);
         let (_, tables) = text.split_once("\nNodes\n").unwrap();
         assert!(["b3", "lb", "controller"].iter().all(|name| tables.contains(&long(name).to_string())), "{text}");

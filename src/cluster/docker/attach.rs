@@ -39,13 +39,13 @@ impl DockerCluster {
             return Err(ClusterError::NotAsStarted(self.run.to_string()));
         }
         self.restore_nodes(&inventory::of_run(&self.daemon, self.run.as_str()).await?, options).await?;
-        if let Some(proxy) = self.relay() {
+        if let Some(proxy) = self.link_proxy() {
             proxy.heal();
         }
         for node in self.nodes().iter().filter(|_| spec.links.nodes) {
             let cut = self.links_cut(node.id).await?;
             if !cut.is_empty() {
-                self.mend_links(node.id, &cut).await?;
+                self.restore_links(node.id, &cut).await?;
             }
         }
         self.ready(options).await
@@ -63,7 +63,7 @@ impl DockerCluster {
         // The cluster was kept on purpose, so this process must not remove it.
         cleanup.0.disarm();
         let nodes = objects.nodes().map(|container| node_of(&run, container)).collect::<Result<Vec<_>, _>>()?;
-        let proxy = LinkProxy::before(&nodes, &options.clock, options.seed).map_err(|source| ClusterError::Relay { source })?;
+        let proxy = LinkProxy::before(&nodes, &options.clock, options.seed).map_err(|source| ClusterError::LinkProxy { source })?;
         let image = objects.label(labels::IMAGE).unwrap_or_default().to_owned();
         let network = RunNetwork::default();
         Ok(Self {
@@ -122,7 +122,7 @@ fn node_of(run: &RunId, container: &Container) -> Result<Node, ClusterError> {
     let bad = |label| ClusterError::BadLabels { run: run.to_string(), container: container.name.clone(), label };
     let id = BrokerId(number(container, labels::NODE).ok_or_else(|| bad(labels::NODE))?);
     let [client, controller, proxy] =
-        [labels::CLIENT_PORT, labels::CONTROLLER_PORT, labels::RELAY_PORT].map(|port| number(container, port));
+        [labels::CLIENT_PORT, labels::CONTROLLER_PORT, labels::PROXY_PORT].map(|port| number(container, port));
     if client.is_none() && controller.is_none() {
         return Err(bad(labels::CLIENT_PORT));
     }

@@ -116,7 +116,7 @@ fn labels_of(node: &Wiring) -> Vec<(&'static str, String)> {
     let ports = joined(node.ports(), ",");
     let mut labels = vec![(labels::NODE, node.id.to_string()), (labels::ROLES, node.roles().to_owned()), (labels::PORTS, ports)];
     labels.extend(node.client.map(|port| (labels::CLIENT_PORT, port.to_string())));
-    labels.extend(node.proxy.map(|port| (labels::RELAY_PORT, port.to_string())));
+    labels.extend(node.proxy.map(|port| (labels::PROXY_PORT, port.to_string())));
     labels.extend(node.controller.map(|port| (labels::CONTROLLER_PORT, port.to_string())));
     labels
 }

@@ -38,7 +38,7 @@ impl DockerCluster {
         if code == 0 {
             Ok(())
         } else {
-            Err(ClusterError::CommandFailed { node, command, code, said: String::from_utf8_lossy(&output).into() })
+            Err(ClusterError::CommandFailed { node, command, code, output: String::from_utf8_lossy(&output).into() })
         }
     }
 }

@@ -43,7 +43,7 @@ impl DockerCluster {
         // Some images run as a user who may not change routes.
         let (code, output) = self.daemon.shell(&self.run.anchor_name(from), Some("0"), &script).await?;
         let text = String::from_utf8_lossy(&output).into_owned();
-        if code == 0 { Ok(text) } else { Err(ClusterError::CommandFailed { node: from, command: command.to_owned(), code, said: text }) }
+        if code == 0 { Ok(text) } else { Err(ClusterError::CommandFailed { node: from, command: command.to_owned(), code, output: text }) }
     }
 }
 

@@ -213,7 +213,7 @@ impl Cluster for DockerCluster {
         self.read_usage(node).boxed()
     }
 
-    fn relay(&self) -> Option<&LinkProxy> {
+    fn link_proxy(&self) -> Option<&LinkProxy> {
         self.proxy.as_ref()
     }
 
@@ -230,7 +230,7 @@ impl Cluster for DockerCluster {
         self.add_black_holes(from, to).boxed()
     }
 
-    fn mend_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>> {
+    fn restore_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>> {
         self.remove_black_holes(from, to).boxed()
     }
 

@@ -63,7 +63,7 @@ impl DockerCluster {
         let started = LinkProxy::start_in(AppSubnet::parse(&subnet.to_string(), None), &legs, &options.clock, options.seed);
         let proxy = started.map_err(|error| {
             let hint = "slow links between brokers need a container engine that shares this machine's network";
-            ClusterError::Relay { source: std::io::Error::other(format!("{error}; {hint}")) }
+            ClusterError::LinkProxy { source: std::io::Error::other(format!("{error}; {hint}")) }
         })?;
         for node in wirings {
             node.replication_proxy = proxy.listener(node.id).map(|listener| (subnet.address_of(BrokerId(0)), listener.port).into());

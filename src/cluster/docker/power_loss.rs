@@ -51,7 +51,7 @@ impl DockerCluster {
     async fn truncate_with_helper(&self, helper: &str, node: BrokerId, flushed: &BTreeSet<TopicName>) -> Result<Truncation, ClusterError> {
         let failed = |command: &str, code, output: &[u8]| {
             let text = String::from_utf8_lossy(output).into_owned();
-            ClusterError::CommandFailed { node, command: command.to_owned(), code, said: text }
+            ClusterError::CommandFailed { node, command: command.to_owned(), code, output: text }
         };
         let run =
             async |command: &str, script: &str| match self.daemon.shell(helper, ROOT, &format!("cd {LOG_DIR} || exit; {script}")).await? {

@@ -63,8 +63,8 @@ impl DockerCluster {
         }
         if replacement.has_new_address {
             let proxy =
-                self.relay().ok_or_else(|| ClusterError::refused(node, "moved", "the cluster was started without a client proxy"))?;
-            let client = proxy.move_listener(node).map_err(|source| ClusterError::Relay { source })?;
+                self.link_proxy().ok_or_else(|| ClusterError::refused(node, "moved", "the cluster was started without a client proxy"))?;
+            let client = proxy.move_listener(node).map_err(|source| ClusterError::LinkProxy { source })?;
             request.env.iter_mut().flatten().for_each(|variable| *variable = moved(variable, &client));
         }
         Ok(request)

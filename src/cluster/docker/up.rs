@@ -110,7 +110,7 @@ impl DockerCluster {
                     last = error.to_string();
                     continue;
                 }
-                Err(source) => return Err(ClusterError::Relay { source }),
+                Err(source) => return Err(ClusterError::LinkProxy { source }),
             };
             let cluster = Self {
                 daemon: daemon.clone(),

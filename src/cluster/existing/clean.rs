@@ -134,7 +134,7 @@ async fn running_holders(
     scope: CleanScope<'_>,
     report: Report<'_>,
 ) -> Result<Vec<String>, ClusterError> {
-    let admin = endpoint.admin(endpoint.bootstrap.clone()).with_patience(RETRY_TIMEOUT);
+    let admin = endpoint.admin(endpoint.bootstrap.clone()).with_retry_timeout(RETRY_TIMEOUT);
     let leases = Lease::all_in(view);
     let mut asked = Vec::new();
     for lease in leases.iter().filter(|lease| scope.accepts_doubt() && scope.selects(lease.run())) {

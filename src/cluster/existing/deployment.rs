@@ -282,7 +282,7 @@ impl Cluster for ExistingCluster {
         })
     }
 
-    fn relay(&self) -> Option<&LinkProxy> {
+    fn link_proxy(&self) -> Option<&LinkProxy> {
         self.proxy.as_ref()
     }
 
@@ -327,7 +327,7 @@ impl Cluster for ExistingCluster {
         unsupported(Capability::NodeLinks)
     }
 
-    fn mend_links(&self, _: BrokerId, _: &[BrokerId]) -> Operation<'_, ()> {
+    fn restore_links(&self, _: BrokerId, _: &[BrokerId]) -> Operation<'_, ()> {
         unsupported(Capability::NodeLinks)
     }
 
@@ -364,7 +364,7 @@ impl Deployment for ExistingCluster {
     fn take_lease(&self) -> Operation<'_, ()> {
         Box::pin(async {
             let Some(claim) = &self.admission.claim else { return Ok(()) };
-            let admin = self.endpoint.admin(self.survey.listeners()).with_patience(RETRY_TIMEOUT);
+            let admin = self.endpoint.admin(self.survey.listeners()).with_retry_timeout(RETRY_TIMEOUT);
             let answering = AbortOnDropHandle::new(tokio::spawn(answer_pings(admin, claim.clone())));
             *self.answering.lock() = Some(answering);
             let journals = self.shared.state().journal.folder();

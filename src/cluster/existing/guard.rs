@@ -113,7 +113,7 @@ async fn health(SafetyCheck { endpoint, survey, prefix }: SafetyCheck<'_>, down:
     if survey.cluster_id.starts_with(REDPANDA) && !is_only_broker {
         return Err(Blocker::Final("Redpanda reports every replica as in sync, so a replica that lags cannot be seen".to_owned()));
     }
-    let admin = endpoint.admin(up.iter().map(|broker| broker.listener.clone()).collect()).with_patience(RETRY_TIMEOUT);
+    let admin = endpoint.admin(up.iter().map(|broker| broker.listener.clone()).collect()).with_retry_timeout(RETRY_TIMEOUT);
     let mut view = admin.metadata(None).await.map_err(failed("list the topics"))?;
     if view.cluster_id.as_ref() != Some(&survey.cluster_id) {
         return Err(Blocker::Final("another cluster now responds at the brokers' addresses".to_owned()));

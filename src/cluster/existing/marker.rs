@@ -41,7 +41,7 @@ impl Marker<'_> {
     }
 
     fn admin(self) -> Admin {
-        self.endpoint.admin(self.survey.listeners()).with_patience(MARKER_TIMEOUT)
+        self.endpoint.admin(self.survey.listeners()).with_retry_timeout(MARKER_TIMEOUT)
     }
 
     fn failed(self, doing: &str, error: &AdminError) -> ClusterError {

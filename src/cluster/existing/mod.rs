@@ -257,7 +257,7 @@ impl ExistingRuntime<'_> {
                 "the cluster lacks what this plan needs:\n  {lines}\n  remove those parts of the plan"
             )));
         }
-        let admin = self.endpoint.admin(survey.listeners()).with_patience(RETRY_TIMEOUT);
+        let admin = self.endpoint.admin(survey.listeners()).with_retry_timeout(RETRY_TIMEOUT);
         survey.is_deletion_disabled = needs.creates_topics() && deletion::is_disabled(&admin, run).await?;
         let mut warnings = Vec::new();
         if survey.is_deletion_disabled {
@@ -320,7 +320,7 @@ impl ExistingRuntime<'_> {
         }
         self.check_faults(&survey, &mapping, run, Some(&|missing| (options.progress)(Progress::Waiting { missing }))).await?;
         let proxy = spec.links.clients.then(|| LinkProxy::start(&[], &endpoint.clock, options.seed)).transpose();
-        let proxy = proxy.map_err(|source| ClusterError::Relay { source })?;
+        let proxy = proxy.map_err(|source| ClusterError::LinkProxy { source })?;
         let addresses = [endpoint.bootstrap.clone(), survey.listeners()].concat();
         let mut journal = Journal::begin(journals, run, &survey.cluster_id, &addresses, needs.has_groups())?;
         if let Some(claim) = &admission.claim {

@@ -60,10 +60,10 @@ struct NodeRepair {
 impl NodeRepair {
     fn of(journal: &Journal, node: BrokerId, now: Moment) -> Self {
         let faults: Vec<NodeFault> = journal.faults.iter().rev().filter(|fault| fault.node == node).cloned().collect();
-        let lasts = |fault: &NodeFault| {
+        let duration = |fault: &NodeFault| {
             fault.grace + if matches!(fault.control, NodeControl::Commands { .. }) { COMMAND_TIMEOUT } else { EXIT_TIMEOUT }
         };
-        let in_progress = faults.iter().filter(|fault| fault.stage == FaultStage::Begun).map(lasts).max().unwrap_or_default();
+        let in_progress = faults.iter().filter(|fault| fault.stage == FaultStage::Begun).map(duration).max().unwrap_or_default();
         Self { node, faults, settled_at: now + in_progress.saturating_sub(journal.age), repeat_at: now }
     }
 

@@ -58,7 +58,7 @@ pub(super) struct Restorer<'a> {
 impl<'a> Restorer<'a> {
     /// `endpoint` should have every broker as a bootstrap server.
     pub(super) fn new(endpoint: &'a ClusterEndpoint) -> Self {
-        let admin = endpoint.admin(endpoint.bootstrap.clone()).with_patience(Duration::from_secs(10));
+        let admin = endpoint.admin(endpoint.bootstrap.clone()).with_retry_timeout(Duration::from_secs(10));
         Self { endpoint, admin, deadline: endpoint.clock.now() + RESTORE_TIMEOUT }
     }
 

@@ -81,7 +81,7 @@ impl ClusterEndpoint {
     /// A client that tries each request once.
     pub fn admin(&self, brokers: Vec<HostPort>) -> Admin {
         let admin = Admin::new(brokers, self.security.named("chaos-admin"), self.clock.clone());
-        admin.with_call_timeout(RESPONSE_TIMEOUT).with_patience(Duration::ZERO)
+        admin.with_call_timeout(RESPONSE_TIMEOUT).with_retry_timeout(Duration::ZERO)
     }
 
     /// Adds bootstrap servers, in case the user's are down.

@@ -34,7 +34,7 @@ struct Issued {
 impl Issuer {
     pub fn new(mut hosts: Vec<String>, directory: Option<PathBuf>, password: Option<Secret>) -> io::Result<Self> {
         hosts.push(format!("*.{DOMAIN}"));
-        let password_stem = Secret::made_up().map_err(|error| io::Error::other(error.to_string()))?;
+        let password_stem = Secret::generated().map_err(|error| io::Error::other(error.to_string()))?;
         Ok(Self { hosts, directory, password_stem, issued: Issued { passwords: Vec::from_iter(password), ..Issued::default() }.into() })
     }
 

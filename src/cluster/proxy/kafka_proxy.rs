@@ -110,11 +110,11 @@ impl ProxyConfig {
             bootstrap: listeners().filter(|(node, _)| !node.joins_later).map(|(node, listener)| (node.id, listener)).collect(),
             // These advertise the cluster's proxy. This proxy bypasses it and applies its faults itself.
             direct: listeners()
-                .filter(|(node, _)| node.relay_listener.is_some())
+                .filter(|(node, _)| node.proxy_listener.is_some())
                 .map(|(node, listener)| (node.id, listener))
                 .collect_tree(),
             security: cluster.access().clients.split().0,
-            links: cluster.relay().map(|proxy: &LinkProxy| proxy.links.subscribe()),
+            links: cluster.link_proxy().map(|proxy: &LinkProxy| proxy.links.subscribe()),
             seed,
             ..Self::default()
         }
@@ -138,7 +138,7 @@ impl LinkProxy {
         clock: &Clock,
     ) -> io::Result<(HostPort, Security, Option<KafkaProxy>)> {
         let security = cluster.access().clients;
-        if let Some(listener) = cluster.relay().and_then(|proxy| proxy.listener(node.id)) {
+        if let Some(listener) = cluster.link_proxy().and_then(|proxy| proxy.listener(node.id)) {
             return Ok((listener, security, None));
         }
         let mut config = ProxyConfig::of(cluster, group.unwrap_or_default(), 0);

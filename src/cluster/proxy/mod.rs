@@ -160,7 +160,7 @@ impl LinkProxy {
     pub fn before(nodes: &[Node], clock: &Clock, seed: u64) -> io::Result<Option<Self>> {
         let leg = |node: &Node| {
             let target = SocketAddr::from((Ipv4Addr::LOCALHOST, node.client_listener.as_ref()?.port));
-            Some(ProxiedBroker { broker: node.id, port: node.relay_listener.as_ref()?.port, target })
+            Some(ProxiedBroker { broker: node.id, port: node.proxy_listener.as_ref()?.port, target })
         };
         let legs: Vec<ProxiedBroker> = nodes.iter().filter_map(leg).collect();
         if legs.is_empty() { Ok(None) } else { Self::start(&legs, clock, seed).map(Some) }

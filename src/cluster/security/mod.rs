@@ -172,7 +172,7 @@ fn credentials_of(login: &Login) -> Result<Credentials, ClusterError> {
 fn password_of(source: &PasswordSource) -> Result<Secret, ClusterError> {
     let failed = |reason: String| ClusterError::Secret { what: "password", reason };
     let (found, origin) = match source {
-        PasswordSource::MadeUp => return random_password(),
+        PasswordSource::Generated => return random_password(),
         PasswordSource::Env(name) => {
             let value = std::env::var(name).map_err(|_| failed(format!("environment variable {name} is not set or is not UTF-8")))?;
             (value, format!("environment variable {name}"))
@@ -187,7 +187,7 @@ fn password_of(source: &PasswordSource) -> Result<Secret, ClusterError> {
 }
 
 fn random_password() -> Result<Secret, ClusterError> {
-    Secret::made_up().map_err(|error| ClusterError::Secret { what: "password", reason: error.to_string() })
+    Secret::generated().map_err(|error| ClusterError::Secret { what: "password", reason: error.to_string() })
 }
 
 #[cfg(test)]
@@ -220,7 +220,7 @@ mod tests {
 
     #[test]
     fn generated_passwords_differ_and_are_not_shown() {
-        let both = [0, 1].map(|_| Secrets::prepare(&spec(PasswordSource::MadeUp), Duration::ZERO).unwrap());
+        let both = [0, 1].map(|_| Secrets::prepare(&spec(PasswordSource::Generated), Duration::ZERO).unwrap());
         let passwords = both.each_ref().map(|secrets| secrets.scram_user().unwrap().password.expose().to_owned());
         assert_ne!(passwords[0], passwords[1]);
         let file = both[0].server_properties(&RunId::new("r1").unwrap(), BrokerId(1)).unwrap();

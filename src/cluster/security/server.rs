@@ -62,7 +62,7 @@ mod tests {
     use crate::model::{Login, PasswordSource};
 
     fn spec(tls: bool, sasl: bool) -> SecuritySpec {
-        let login = Login { mechanism: "PLAIN", user: "chaos".into(), password: PasswordSource::MadeUp };
+        let login = Login { mechanism: "PLAIN", user: "chaos".into(), password: PasswordSource::Generated };
         SecuritySpec { tls, login: sasl.then_some(login), valid: None }
     }
 

@@ -56,7 +56,7 @@ impl ProgramAccess {
         let mut this = Self::default();
         this.set([(PROTOCOL, security.protocol())]);
         if security.has_sasl {
-            let generated = || Secret::made_up().map_err(|error| error.to_string());
+            let generated = || Secret::generated().map_err(|error| error.to_string());
             let password = own(PASSWORD).map_or_else(generated, |password| Ok(Secret::new(password)))?;
             let [mechanism, user] = [(MECHANISM, "PLAIN"), (USER, "chaos")].map(|(name, default)| own(name).unwrap_or(default.to_owned()));
             this.set([(MECHANISM, mechanism.as_str()), (USER, &user), (PASSWORD, password.expose())]);

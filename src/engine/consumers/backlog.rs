@@ -42,7 +42,7 @@ fn sum(offsets: &Offsets) -> u64 {
 pub(super) async fn follow(consumer: Arc<ConsumerState>, records: u64) {
     let ConsumerState { spec, brokers, context, metrics, .. } = &*consumer;
     let (clock, name) = (&context.clock, || spec.name.clone());
-    let admin = Admin::new(context.bootstrap.clone(), context.security.named(&spec.name), clock.clone()).with_patience(Duration::ZERO);
+    let admin = Admin::new(context.bootstrap.clone(), context.security.named(&spec.name), clock.clone()).with_retry_timeout(Duration::ZERO);
     // The sum of the high watermarks, and the time of the next poll.
     let poll = async || {
         let began = clock.now();
@@ -58,7 +58,7 @@ pub(super) async fn follow(consumer: Arc<ConsumerState>, records: u64) {
         }
     };
     let began = clock.now();
-    context.facts.emit(began, LoadEvent::BacklogStarted { consumer: name(), records: end - first }.into_event());
+    context.events.emit(began, LoadEvent::BacklogStarted { consumer: name(), records: end - first }.into_event());
     consumer.begin.cancel();
     while consumer.position() < end * u64::from(consumer.spec.fan_out) {
         if clock.now() >= next_poll {
@@ -69,5 +69,5 @@ pub(super) async fn follow(consumer: Arc<ConsumerState>, records: u64) {
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
     let (records, bytes) = metrics.totals();
-    context.facts.emit(metrics.last_arrival().max(began), LoadEvent::BacklogDrained { consumer: name(), records, bytes }.into_event());
+    context.events.emit(metrics.last_arrival().max(began), LoadEvent::BacklogDrained { consumer: name(), records, bytes }.into_event());
 }

@@ -118,7 +118,7 @@ pub(super) fn reporter(consumer: Arc<ConsumerState>) -> Reporter {
             counts.behind = counts.behind.into_iter().chain(behind).reduce(|sum, more| sum + more);
             counts.without_leader = counts.without_leader.max(without_leader);
         }
-        let events = &consumer.context.facts;
+        let events = &consumer.context.events;
         let throttle_ms = std::mem::take(&mut consumer.metrics.0.lock().throttle_ms);
         if consumer.context.is_load_test || throttle_ms > 0 {
             let last_arrival_us = (counts.records > 0).then(|| events.time_us(consumer.metrics.last_arrival()));

@@ -164,7 +164,7 @@ impl Reader<'_> {
                 return positions.invalidate_leader(key, requested);
             }
         }
-        let now_us = consumer.has_producers.then(|| consumer.context.facts.time_us(at));
+        let now_us = consumer.has_producers.then(|| consumer.context.events.time_us(at));
         let is_read = received.read(fetched, requested.from.offset, now_us).is_ok();
         let advance = |cursor: &mut Cursor| received.batches.iter().for_each(|(epoch, next)| cursor.advance(*epoch, *next));
         if positions.update(key, requested, fetched.high_watermark, advance).is_none() {

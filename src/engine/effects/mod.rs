@@ -252,7 +252,7 @@ impl Workload for FlowWorkload<'_> {
 
     fn describe(&self, _: &mut RunStarted) {}
 
-    fn start<'b>(&'b self, _: &'b [(BrokerId, HostPort)], EngineContext { facts: events, clock, .. }: &'b EngineContext) -> Starting<'b> {
+    fn start<'b>(&'b self, _: &'b [(BrokerId, HostPort)], EngineContext { events, clock, .. }: &'b EngineContext) -> Starting<'b> {
         Box::pin(async move {
             let effects = &self.plan.effects;
             for spec in &effects.flows {

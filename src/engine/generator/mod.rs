@@ -102,7 +102,7 @@ async fn report_seconds(generator: Arc<Generator>, clock: Clock, events: EventSi
         let mut metrics = generator.take_second(second, &mut sum);
         metrics.wall_set_by_us = clock.wall_set_by_us();
         // Cannot saturate: `u64::MAX` microseconds are 500,000 years.
-        metrics.told_late_us = u64::try_from(now.since(at).as_micros()).unwrap_or(u64::MAX);
+        metrics.reported_late_us = u64::try_from(now.since(at).as_micros()).unwrap_or(u64::MAX);
         events.emit(at, Event::Generator(Box::new(metrics)));
     };
     each_second(&clock, clock.now(), events.origin(), &stop, report).await;
@@ -127,7 +127,7 @@ mod tests {
         watch.finish().await;
         let mut metrics = Vec::new();
         while let Some(event) = source.try_next() {
-            let Event::Generator(second) = event.fact else { panic!() };
+            let Event::Generator(second) = event.event else { panic!() };
             metrics.push((second.second, second.lateness.is_some(), second.lateness_max_us));
         }
         assert_eq!(metrics, [(-2, true, 7_001), (-1, false, 0), (0, false, 0)]);

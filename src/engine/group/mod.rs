@@ -18,6 +18,6 @@ use crate::model::ProducerSpec;
 use crate::record::event::Event;
 
 pub fn start_group<M: ClientFactory>(spec: &ProducerSpec, context: &EngineContext, factory: M) -> RunningGroup<M> {
-    context.facts.emit(context.clock.now(), Event::GroupStarted { group: spec.name.clone(), warnings: Vec::new() });
+    context.events.emit(context.clock.now(), Event::GroupStarted { group: spec.name.clone(), warnings: Vec::new() });
     RunningGroup::start(Group::new(spec, context, factory), context.load_start)
 }

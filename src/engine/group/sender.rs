@@ -17,7 +17,7 @@ use crate::engine::group::client::{Client, ClientFactory};
 use crate::engine::group::records::Records;
 use crate::engine::group::state::{CreatedClient, Group, Stop};
 use crate::engine::recorder::{Blocked, SenderProgress, mark};
-use crate::engine::{BURSTS_PER_TURN, RECORDS_PER_LOOK as RECORDS_PER_BURST};
+use crate::engine::{BURSTS_PER_TURN, RECORDS_PER_BURST};
 use crate::kafka::event::{BlockedOn, Failure, RecordTag};
 use crate::kafka::net::producer::TrySendError;
 use crate::load::arrivals::DueTimes;

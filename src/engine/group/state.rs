@@ -70,7 +70,7 @@ impl<M: ClientFactory> Group<M> {
             spec: spec.clone(),
             random_share: compressibility::random_share(spec),
             clock: context.clock.clone(),
-            recorder: Arc::new(GroupRecorder::new(spec, context.facts.clone(), Arc::clone(&context.ledger), M::SUPPORTED)),
+            recorder: Arc::new(GroupRecorder::new(spec, context.events.clone(), Arc::clone(&context.ledger), M::SUPPORTED)),
             generator: Arc::clone(&context.generator),
             content: context.contents.get(&spec.name).cloned(),
             is_load_test: context.is_load_test,

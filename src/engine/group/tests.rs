@@ -216,7 +216,7 @@ impl Harness {
         Box::new(self.handle).finish(drain).await;
         let mut reported = Reported { calls: std::mem::take(&mut self.calls.lock().unwrap()), ..Reported::default() };
         while let Some(timed) = self.source.try_next() {
-            match timed.fact {
+            match timed.event {
                 Event::Second(second) => reported.seconds.push(*second),
                 Event::ProducerTotals { totals, .. } => reported.totals.push(totals),
                 event => reported.events.push(event),

@@ -60,7 +60,7 @@ fn unknown(what: &str, number: impl std::fmt::Display) -> DriverError {
 
 impl LineCollector {
     pub(super) fn new(group: &ProducerSpec, supported: SupportedMetrics, context: &EngineContext) -> Self {
-        let recorder = Arc::new(GroupRecorder::new(group, context.facts.clone(), Arc::clone(&context.ledger), supported));
+        let recorder = Arc::new(GroupRecorder::new(group, context.events.clone(), Arc::clone(&context.ledger), supported));
         let senders = schedule::senders(group, 0..group.count);
         let active_from = context.load_start + group.active.from;
         let due_counts = schedule::due_counts(group, context.seed, &senders);
@@ -73,7 +73,7 @@ impl LineCollector {
             generator: Arc::clone(&context.generator),
             active_from,
             end: group.active.until.map_or(Moment(u64::MAX), |until| context.load_start + until),
-            next_second: second_of(context.clock.now().max(context.load_start), context.facts.origin()),
+            next_second: second_of(context.clock.now().max(context.load_start), context.events.origin()),
             clients: (0..schedule::clients(group)).map(|_| None).collect(),
             errors: HashMap::new(),
             reporter: reporter.for_load_test(context.is_load_test),
@@ -100,9 +100,9 @@ impl LineCollector {
         }
         self.late(&line.late);
         self.records(&line.records)?;
-        let lost = line.untold + line.metadata_lost;
+        let lost = line.unreported + line.metadata_lost;
         if lost > 0 {
-            self.recorder.events.emit(self.at(line.t.map_or(0, |(until, _)| until)), Event::FactsLost { count: lost });
+            self.recorder.events.emit(self.at(line.t.map_or(0, |(until, _)| until)), Event::EventsLost { count: lost });
         }
         if let Some(blocked) = line.blocked {
             self.blocked(&blocked)?;

@@ -35,12 +35,12 @@ const ERROR_LINE_BYTES: usize = 400;
 pub(super) enum DriverError {
     #[error("{0}")]
     Rejected(String),
-    #[error("the Java driver exited{}{}", code_words(*code), last_words(said))]
-    Exited { code: Option<i64>, said: String },
+    #[error("the Java driver exited{}{}", code_words(*code), last_words(output))]
+    Exited { code: Option<i64>, output: String },
     #[error("the Java driver stopped writing, because no heartbeat of chaos reached it for {} s", heartbeat::SILENCE_MAX.as_secs())]
     Unsupervised,
-    #[error("the Java driver sent no data for {} s{}", within.as_secs(), last_words(said))]
-    Silent { within: Duration, said: String },
+    #[error("the Java driver sent no data for {} s{}", within.as_secs(), last_words(output))]
+    Silent { within: Duration, output: String },
     #[error(
         "the Java driver did not close its clients and report their results within {} s; the machine may be overloaded",
         within.as_secs()
@@ -63,8 +63,8 @@ fn code_words(code: Option<i64>) -> String {
     code.map_or_else(String::new, |code| format!(" with code {code}"))
 }
 
-fn last_words(said: &str) -> String {
-    if said.is_empty() { "; no error output".to_owned() } else { format!("; error output:\n{said}") }
+fn last_words(output: &str) -> String {
+    if output.is_empty() { "; no error output".to_owned() } else { format!("; error output:\n{output}") }
 }
 
 pub(super) struct DriverOutput {
@@ -144,7 +144,7 @@ impl DriverOutput {
 
     async fn line(&mut self, within: Duration, end: &mut GuestEnd) -> Result<Line, DriverError> {
         match tokio::time::timeout(within, self.text()).await {
-            Err(_) => Err(DriverError::Silent { within, said: self.errors.text() }),
+            Err(_) => Err(DriverError::Silent { within, output: self.errors.text() }),
             Ok(Ok(Some(text))) => line::parse(&text).map_err(|source| DriverError::Malformed {
                 start: self.errors.masker.mask(&String::from_utf8_lossy(&text)).excerpt(0, 200).into(),
                 source,
@@ -153,7 +153,7 @@ impl DriverOutput {
                 let code = tokio::time::timeout(EXIT_TIMEOUT, end.exit_code()).await.ok().flatten();
                 Err(match code {
                     Some(EXIT_SILENT) => DriverError::Unsupervised,
-                    _ => DriverError::Exited { code, said: self.errors.text() },
+                    _ => DriverError::Exited { code, output: self.errors.text() },
                 })
             }
             Ok(Err(error)) => Err(error),

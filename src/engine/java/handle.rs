@@ -60,7 +60,7 @@ impl JavaHandle {
         let JavaDriver { reader, writer, end, offset, version, java, heap_bytes, reports_waits } = driver;
         tracing::info!(group = group.name, client = version, jvm = java, heap_bytes, "the Java driver starts");
         let warnings = Vec::from_iter(offset.warning());
-        context.facts.emit(context.clock.now(), Event::GroupStarted { group: group.name.clone(), warnings });
+        context.events.emit(context.clock.now(), Event::GroupStarted { group: group.name.clone(), warnings });
         let collector = LineCollector::new(group, supported_metrics(group, reports_waits), context);
         let active_from = collector.active_from;
         let supply = context.contents.get(&group.name).map(|content| Supply::new(content, group, &collector.senders, context));
@@ -72,7 +72,7 @@ impl JavaHandle {
             settings::profile_command(&group.profile, compressibility::random_share(group)),
             if supply.is_some() { "supplied\n" } else { "" },
             offset.nanos_of(active_from),
-            context.facts.time_us(active_from),
+            context.events.time_us(active_from),
             group.active.until.map_or(i64::MAX, |until| (context.load_start + until).micros_from(active_from)),
             heartbeat_command()
         );
@@ -95,7 +95,7 @@ impl JavaHandle {
         match tokio::time::timeout(within, &mut self.reader).await {
             Ok(Ok(Some(collector))) => {
                 let at = self.context.clock.now();
-                bulk::emit_all(&self.context.facts, at, collector.close(at)).await;
+                bulk::emit_all(&self.context.events, at, collector.close(at)).await;
             }
             // The reader has reported the failure.
             Ok(_) => {}

@@ -39,7 +39,8 @@ pub(super) struct Line {
     pub(super) late: Vec<(i64, u32)>,
     pub(super) records: Vec<RecordLine>,
     /// Outcomes dropped because the driver's buffer was full.
-    pub(super) untold: u64,
+    #[serde(rename = "untold")]
+    pub(super) unreported: u64,
     /// A producer and one of its transactions.
     pub(super) transaction: Option<(u32, Transaction)>,
     /// Records blocked in `send`: producer, topic index, due time. `None`: not reported in this line.

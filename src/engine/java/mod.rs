@@ -58,7 +58,7 @@ impl JavaEngine {
 
 /// The driver's image, if it was built from this version's sources.
 pub(super) async fn image(group: &str, host: &GuestHost, kafka: &str) -> Result<String, EngineError> {
-    let missing = |image, state| EngineError::ImageMissing { group: group.to_owned(), image, state, mend: JavaImage::mend(kafka) };
+    let missing = |image, state| EngineError::ImageMissing { group: group.to_owned(), image, state, fix: JavaImage::fix(kafka) };
     match JavaImage::find(host.daemon(), kafka).await.map_err(|source| EngineError::Container { group: group.to_owned(), source })? {
         JavaImage::Ready(image) => Ok(image),
         JavaImage::Stale(image) => Err(missing(image, "was built for a different version of chaos")),

@@ -74,7 +74,7 @@ pub(super) fn with_client(
 
 /// The command that gives the driver a group's profile. A count or size of 0 means that there is none.
 pub(super) fn profile_command(planned: &LoadProfile, random_share: f64) -> String {
-    let periods = planned.schedule.iter().map(|period| format!(" {} {:?} {:?}", period.lasts.as_micros(), period.from, period.to));
+    let periods = planned.schedule.iter().map(|period| format!(" {} {:?} {:?}", period.duration.as_micros(), period.from, period.to));
     format!(
         "profile {} {:?} {:?} {} {}{}\n",
         planned.max_size_bytes.unwrap_or(0),

@@ -39,7 +39,7 @@ fn collect(load: Load, lines: &[&str], close_at: Option<u64>) -> (Vec<TimedEvent
 }
 
 fn seconds(events: &[TimedEvent]) -> Vec<GroupSecond> {
-    let second = |event: &TimedEvent| if let Event::Second(second) = &event.fact { Some(GroupSecond::clone(second)) } else { None };
+    let second = |event: &TimedEvent| if let Event::Second(second) = &event.event { Some(GroupSecond::clone(second)) } else { None };
     events.iter().filter_map(second).collect()
 }
 
@@ -71,7 +71,7 @@ fn driver_output_becomes_the_groups_metrics() {
     );
     let requests: Vec<(&str, u64, i32)> = events
         .iter()
-        .filter_map(|event| match &event.fact {
+        .filter_map(|event| match &event.event {
             Event::MetadataRequest { outcome, round_trip_us, node, reason, full: None, .. } if reason == "unknown" => {
                 Some((outcome.as_str(), *round_trip_us, node.0))
             }
@@ -80,9 +80,9 @@ fn driver_output_becomes_the_groups_metrics() {
         .collect();
     assert_eq!(requests, [("updated", 3_000, -1), ("disconnected", 10_000, 2)]);
     let growth =
-        |event: &TimedEvent| matches!(&event.fact, Event::PartitionCount { from: 0, to: 3, reason: None, .. } if event.time_us == 5_000);
+        |event: &TimedEvent| matches!(&event.event, Event::PartitionCount { from: 0, to: 3, reason: None, .. } if event.time_us == 5_000);
     assert_eq!(events.iter().filter(|event| growth(event)).count(), 1);
-    assert!(events.iter().any(|event| matches!(&event.fact, Event::ClientProcess(process) if process.rss_bytes == 900)));
+    assert!(events.iter().any(|event| matches!(&event.event, Event::ClientProcess(process) if process.rss_bytes == 900)));
     let first = Totals { due: 3, sent: 3, ok: 2, failed: 0, indeterminate: 1 };
     assert_eq!(totals(&last), [first, Totals { due: 2, sent: 2, ok: 1, failed: 1, indeterminate: 0 }]);
 }
@@ -94,7 +94,7 @@ fn snapshots_report_only_changes() {
         r#"{"metadata":[["updated",0,4000,4,[[0,0]]],["updated",0,5000,5,[]],["updated",0,6000,6,[[0,2]]]]}"#,
     ];
     let (events, last) = collect(Load::Max, &lines, Some(1));
-    let change = |event: &TimedEvent| match event.fact {
+    let change = |event: &TimedEvent| match event.event {
         Event::PartitionCount { from, to, .. } => Some((event.time_us, from, to)),
         _ => None,
     };
@@ -112,7 +112,7 @@ fn an_abandoned_record_counts_once() {
     ];
     let (events, last) = collect(Load::Closed { wait: Duration::from_secs(1), every: Duration::ZERO }, &lines, Some(2));
     assert_eq!(totals(&last), [Totals { due: 2, sent: 2, ok: 1, failed: 0, indeterminate: 1 }]);
-    let late = |event: &TimedEvent| matches!(&event.fact, Event::RecordErrors { outcome, count: 1, .. } if outcome == "late_ok");
+    let late = |event: &TimedEvent| matches!(&event.event, Event::RecordErrors { outcome, count: 1, .. } if outcome == "late_ok");
     assert!(events.iter().any(late), "{events:?}");
 }
 
@@ -138,7 +138,7 @@ fn unknown_ids_are_errors_and_dropped_events_are_counted() {
         assert!(matches!(feed(&mut collector, &[text]), Err(DriverError::Unknown(_))), "{text}");
     }
     let (events, _) = collect(Load::Max, &[r#"{"untold":3,"metadata_lost":1,"t":[5,5]}"#], None);
-    assert!(events.iter().any(|event| matches!(event.fact, Event::FactsLost { count: 4 })));
+    assert!(events.iter().any(|event| matches!(event.event, Event::EventsLost { count: 4 })));
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn records_fail_if_their_client_cannot_be_created() {
     ];
     let (events, last) = collect(OPEN, &lines, Some(1));
     assert_eq!(totals(&last), [Totals { due: 1, sent: 1, ok: 0, failed: 1, indeterminate: 0 }]);
-    assert!(events.iter().any(|event| matches!(&event.fact, Event::RecordErrors { outcome, count: 1, .. } if outcome == "failed")));
+    assert!(events.iter().any(|event| matches!(&event.event, Event::RecordErrors { outcome, count: 1, .. } if outcome == "failed")));
 }
 
 #[test]
@@ -189,7 +189,7 @@ fn an_outcome_dated_before_its_record_is_counted_as_early() {
     let records = r#"{"made":[[0,0]],"sent":[[0,3]],"records":[[0,0,2,0,10,9,0,0],[0,0,2,12,10,11,0,0],[0,0,2,20,20,20,0,0]]}"#;
     let (events, _) = collect(Load::Max, &[records, r#"{"t":[1000000,1000000]}"#], None);
     let early = |event: &TimedEvent| {
-        if let Event::RecordErrors { outcome, count, .. } = &event.fact { Some((outcome.clone(), *count)) } else { None }
+        if let Event::RecordErrors { outcome, count, .. } = &event.event { Some((outcome.clone(), *count)) } else { None }
     };
     assert_eq!(events.iter().filter_map(early).collect::<Vec<_>>(), [("early".to_owned(), 2)]);
     assert_eq!(seconds(&events)[0].counts.ok, 3);
@@ -238,7 +238,7 @@ fn the_drivers_observations_become_evidence_and_explain_timeouts() {
         {"signal":"failed","stage":"login","node":2,"count":4,"max_us":0,"text":"Invalid username or password"}],"t":[1000000,1000000]}"#;
     let (events, _) = collect(Load::Max, &[line], None);
     let explained = "Expiring 1 record(s). Recent connection error (broker 2): Invalid username or password";
-    assert!(events.iter().any(|event| matches!(&event.fact, Event::RecordErrors { text, .. } if text == explained)), "{events:?}");
+    assert!(events.iter().any(|event| matches!(&event.event, Event::RecordErrors { text, .. } if text == explained)), "{events:?}");
     let expected = serde_json::json!([
         { "signal": "failed", "stage": "login", "node": 2, "count": 4, "text": "Invalid username or password" },
         { "signal": "buffer_full", "count": 1, "max_us": 5900 },

@@ -358,7 +358,7 @@ mod tests {
         fn reported(&mut self) -> Vec<(i64, String)> {
             let events = std::iter::from_fn(|| self.events.try_next());
             events
-                .filter_map(|timed| match timed.fact {
+                .filter_map(|timed| match timed.event {
                     Event::PartitionCount { from, to, .. } => Some((timed.time_us / 1_000, format!("{from} -> {to}"))),
                     Event::PartitionFirstUsed { partition, .. } => Some((timed.time_us / 1_000, format!("uses {}", partition.0))),
                     _ => None,

@@ -73,10 +73,10 @@ async fn run(group: &ProducerSpec, load: Duration, mut is_done: impl FnMut(&[Gro
     };
     while seconds.is_empty() || !is_done(&seconds) {
         assert!(seconds.len() < 60, "the condition never held: {:?}", seconds.last());
-        take(source.next().await.unwrap().fact, &mut seconds);
+        take(source.next().await.unwrap().event, &mut seconds);
     }
     handle.finish(Duration::from_millis(100)).await;
-    std::iter::from_fn(|| source.try_next()).for_each(|timed| take(timed.fact, &mut seconds));
+    std::iter::from_fn(|| source.try_next()).for_each(|timed| take(timed.event, &mut seconds));
     (seconds, totals, errors)
 }
 

@@ -63,7 +63,7 @@ impl RunningGroups {
 
 async fn report(
     groups: Vec<Arc<Group>>,
-    EngineContext { clock, facts: events, load_start, steady, ledger, .. }: EngineContext,
+    EngineContext { clock, events, load_start, steady, ledger, .. }: EngineContext,
     closed: CancellationToken,
 ) {
     let flush = |group: &Group| group.tracker().events.drain(..).for_each(|(at, event)| events.emit(at, event.of(&group.spec.name)));

@@ -62,7 +62,7 @@ async fn record(properties: &[(&str, &str)], fault: impl FnOnce(&FakeCluster)) -
     Box::new(running).finish(Duration::from_millis(400)).await;
     let events = Vec::from_iter(std::iter::from_fn(|| source.try_next()));
     let errors =
-        events.iter().filter_map(|event| if let Event::RecordErrors { text, .. } = &event.fact { Some(text.clone()) } else { None });
+        events.iter().filter_map(|event| if let Event::RecordErrors { text, .. } = &event.event { Some(text.clone()) } else { None });
     Recorded { errors: errors.collect(), observations: sum_of(events, "g") }
 }
 

@@ -378,9 +378,9 @@ impl ClientObserver for ClientRecorder {
     fn event(&self, at: Moment, event: &ClientEvent) {
         let mut state = self.state.lock();
         self.note_on_pairs(&mut state, at, event);
-        let fact = state.lifecycle.event(at, event, &self.group, self.first);
+        let event = state.lifecycle.event(at, event, &self.group, self.first);
         drop(state);
-        if let Some(event) = fact {
+        if let Some(event) = event {
             self.group.events.emit(at, event);
         }
     }

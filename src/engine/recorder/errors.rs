@@ -117,7 +117,7 @@ mod tests {
         counts.add(Moment(30), "failed", &Failure { text: "second".into(), ..failure }, 4);
         counts.flush("g", &events, None);
         counts.flush("g", &events, None);
-        let Event::RecordErrors { text, count, first_us, last_us, .. } = source.try_next().unwrap().fact else { panic!() };
+        let Event::RecordErrors { text, count, first_us, last_us, .. } = source.try_next().unwrap().event else { panic!() };
         assert_eq!((text.as_str(), count, first_us, last_us), ("first", 7, 10, 30));
         assert!(source.try_next().is_none());
     }
@@ -138,7 +138,7 @@ mod tests {
         assert!(!counts.add(Moment(3), key.clone(), 8));
         counts.flush("g", &events);
         let event = source.try_next().unwrap();
-        assert_eq!((event.time_us, event.fact), (3, batch_error("g", key.clone(), 15)));
+        assert_eq!((event.time_us, event.event), (3, batch_error("g", key.clone(), 15)));
         assert!(counts.add(Moment(4), key, 5));
     }
 }

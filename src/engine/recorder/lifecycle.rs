@@ -85,7 +85,7 @@ impl Lifecycle {
                 self.ready.get_or_insert(at);
                 None
             }
-            ClientEvent::ProducerIdAnswered { node, given, round_trip } => {
+            ClientEvent::ProducerIdResponse { node, given, round_trip } => {
                 responded(&mut recorder.shards.local().observed, ApiKey::InitProducerId, *node, *round_trip);
                 if given.is_ok() {
                     self.producer_id.get_or_insert(at);

@@ -22,7 +22,7 @@ pub(super) fn reporter(group: Arc<GroupState>) -> Reporter {
         counts.second = second;
         // Count due requests after sent ones, so that the totals never show more sent than due.
         counts.due = due_by(&group, group.context.clock.now().max(at), &mut due_times);
-        group.context.facts.emit(at, Event::RequesterSecond(Box::new(counts)));
+        group.context.events.emit(at, Event::RequesterSecond(Box::new(counts)));
     })
 }
 

@@ -46,7 +46,7 @@ impl Fixture {
     fn reported(&mut self) -> BTreeMap<String, RequesterSecond> {
         let mut sums: BTreeMap<String, RequesterSecond> = BTreeMap::new();
         while let Some(timed) = self.source.try_next() {
-            let Event::RequesterSecond(second) = timed.fact else { panic!("{timed:?}") };
+            let Event::RequesterSecond(second) = timed.event else { panic!("{timed:?}") };
             let sum = sums.entry(second.group.clone()).or_default();
             assert_eq!(second.round_trips().unwrap().map_or(0, |times| times.count()), second.ok);
             sum.due += second.due;

@@ -39,21 +39,21 @@ pub(in crate::engine) fn observed(clients: Box<dyn GroupHandle>, wires: Vec<Wire
     Box::new(Observed { clients, reporting: wires.iter().map(start).collect(), wires, closed })
 }
 
-async fn report(wire: Wire, EngineContext { clock, facts, load_start, steady, ledger, .. }: EngineContext, closed: CancellationToken) {
+async fn report(wire: Wire, EngineContext { clock, events, load_start, steady, ledger, .. }: EngineContext, closed: CancellationToken) {
     let is_app = wire.tracker().outbox.role == Role::App;
     let report_service = |service| is_app.then(|| ledger.service.report(&wire.name, service));
     report_service(GroupService::default());
     wire.apply(Input::LoadStarted { start: load_start, steady });
     let flush = || {
         let mut tracker = wire.tracker();
-        let (events, inputs) = (tracker.outbox.take(), tracker.history.inputs);
+        let (derived, inputs) = (tracker.outbox.take(), tracker.history.inputs);
         drop(tracker);
-        if let Some((first_us, _)) = events.first()
+        if let Some((first_us, _)) = derived.first()
             && is_app
         {
-            facts.emit_us(*first_us, AppEvent::History { inputs }.of(&wire.name));
+            events.emit_us(*first_us, AppEvent::History { inputs }.of(&wire.name));
         }
-        events.into_iter().for_each(|(time_us, event)| facts.emit_us(time_us, event));
+        derived.into_iter().for_each(|(time_us, event)| events.emit_us(time_us, event));
     };
     let ticks = closed.run_until_cancelled(async {
         loop {
@@ -64,7 +64,7 @@ async fn report(wire: Wire, EngineContext { clock, facts, load_start, steady, le
     });
     let seconds = each_second(&clock, clock.now().max(load_start), steady, &closed, |second, at, is_last| {
         if let Some(evidence) = wire.printed.lock().take(&wire.name, second) {
-            facts.emit(at, evidence.into_event());
+            events.emit(at, evidence.into_event());
         }
         let mut tracker = wire.tracker();
         if is_last {
@@ -78,7 +78,7 @@ async fn report(wire: Wire, EngineContext { clock, facts, load_start, steady, le
     // Dropping the writer completes its file.
     wire.history.lock().take();
     if let Some(connections) = Some(wire.proxy.refused()).filter(|refused| *refused > 0) {
-        facts.emit(clock.now(), Event::RelayRefused { connections });
+        events.emit(clock.now(), Event::ProxyRefused { connections });
     }
     ledger.claims().apps.claims.extend(wire.tracker().claims.take().map(|claims| (wire.name.clone(), claims)));
 }

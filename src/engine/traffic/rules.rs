@@ -32,7 +32,7 @@ pub(in crate::engine) fn proxy_rules(specs: &[RuleSpec]) -> Option<Vec<Rule>> {
             api,
             phase: spec.phase,
             precondition: spec.error.as_deref().and_then(|error| broker_error(&spec.api, error)?.precondition),
-            lasts: spec.lasts(),
+            duration: spec.duration(),
             after,
             after_for: spec.wait(),
             nth: spec.nth,

@@ -33,9 +33,9 @@ fn a_flow_first_gets_a_kill_late_in_an_outage_and_only_a_short_timeout_must_beat
         search.add(search.profile.as_ref().unwrap().singles(false));
         Vec::from_iter(search.next_faults(1).iter().map(|part| part.fault.to_string()))
     };
-    let outage = |lasts, action, wait| {
+    let outage = |duration, action, wait| {
         format!(
-            "one Produce gets NOT_ENOUGH_REPLICAS, which lasts {lasts}, and then the process is {action} at one request in the recovery, {wait} later"
+            "one Produce gets NOT_ENOUGH_REPLICAS, which lasts {duration}, and then the process is {action} at one request in the recovery, {wait} later"
         )
     };
     assert_eq!(first_trial(true, 30_000)[0], outage("9s", "killed", "6s"));

@@ -75,9 +75,9 @@ fn each_bug_is_distinguished_from_similar_harmless_behaviour() {
     for (name, change, stall, expected) in rows {
         assert_eq!(found(change, stall, &[]), expected, "{name}");
     }
-    for (requests, lasts, expected) in [(3, 3, &[WrongLeader][..]), (2, 9, &[]), (9, 2, &[])] {
+    for (requests, duration, expected) in [(3, 3, &[WrongLeader][..]), (2, 9, &[]), (9, 2, &[])] {
         let partition = TopicPartition { topic: "t".into(), partition: PartitionIndex(0) };
-        let during = 0..lasts * SECOND_US;
+        let during = 0..duration * SECOND_US;
         let misrouted = Misrouted { instance: 0, partition, node: BrokerId(1), leader: BrokerId(2), known_since_us: 0, during, requests };
         assert_eq!(found(|_| {}, None, &[misrouted]), expected);
     }
@@ -139,9 +139,9 @@ fn rejected_heartbeats_without_a_rejoin_are_one_eviction() {
 #[test]
 fn a_search_for_a_coordinator_is_a_loop_only_after_the_failover() {
     use crate::judge::loops::loops;
-    for (lasts, expected) in [(12, None), (40, Some(16 * SECOND_US))] {
+    for (duration, expected) in [(12, None), (40, Some(16 * SECOND_US))] {
         let mut seconds = Vec::new();
-        for second in 0..lasts {
+        for second in 0..duration {
             let mut one = AppSecond { second, ..AppSecond::default() };
             (one.counts.requests, one.counts.lost_connections) = ([("FindCoordinator".to_owned(), 700)].into(), u64::from(second == 0));
             seconds.push(one);

@@ -1,7 +1,7 @@
 //! An admin client: manages topics, leaders and configuration, and queries brokers' metadata.
 //!
 //! Changes go to any broker that responds (in KRaft it forwards them to the active controller), or else to the controller that it names.
-//! They are retried within [`Admin::with_patience`] while the controller moves or a broker is down.
+//! They are retried within [`Admin::with_retry_timeout`] while the controller moves or a broker is down.
 //!
 //! Queries of *one* broker ([`Admin::metadata_of`], [`Admin::cluster_of`], [`Admin::quorum_of`], [`Admin::ends_of`], [`Admin::served_by`],
 //! [`Admin::eligible_of`], [`Admin::configs_of`], [`Admin::reassigning`], [`Admin::api_versions`]) are not retried, so that probes see the
@@ -74,7 +74,7 @@ use crate::ids::HostPort;
 
 /// Timeout of one call including connecting, unless [`Admin::with_call_timeout`] overrides it.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// Timeout of a call including all retries, unless [`Admin::with_patience`] overrides it.
+/// Timeout of a call including all retries, unless [`Admin::with_retry_timeout`] overrides it.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 const IDLE_MAX: usize = 2;
@@ -130,7 +130,7 @@ impl Admin {
 
     /// Sets the timeout of a call including all retries (default 30 s). Zero disables retries.
     #[must_use]
-    pub fn with_patience(mut self, retry_timeout: Duration) -> Self {
+    pub fn with_retry_timeout(mut self, retry_timeout: Duration) -> Self {
         self.retry_timeout = retry_timeout;
         self
     }

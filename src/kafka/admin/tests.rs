@@ -8,7 +8,7 @@ use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicName, TopicPartitio
 
 fn admin(brokers: &[&FakeBroker]) -> Admin {
     let bootstrap = brokers.iter().map(|broker| broker.host_port()).collect();
-    Admin::new(bootstrap, "chaos-admin", Clock::real()).with_call_timeout(Duration::from_secs(2)).with_patience(Duration::from_secs(5))
+    Admin::new(bootstrap, "chaos-admin", Clock::real()).with_call_timeout(Duration::from_secs(2)).with_retry_timeout(Duration::from_secs(5))
 }
 
 fn topic(name: &str, partitions: u32) -> NewTopic {
@@ -98,7 +98,7 @@ async fn any_responding_bootstrap_broker_is_used() {
 async fn a_request_without_a_controller_is_retried_until_the_timeout() {
     let (state, broker) = one_broker().await;
     state.lock().unwrap().controller = None;
-    let impatient = admin(&[&broker]).with_patience(Duration::ZERO);
+    let impatient = admin(&[&broker]).with_retry_timeout(Duration::ZERO);
     assert_eq!(impatient.describe_quorum().await.unwrap_err().code(), Some(ErrorCode::NOT_LEADER_OR_FOLLOWER));
     let patient = admin(&[&broker]);
     let elected = async {
@@ -155,7 +155,7 @@ async fn a_throttled_change_waits_beyond_the_retry_timeout_but_not_forever() {
     for (rejections, is_created, requests) in [(2, true, 3), (100, false, 14)] {
         let (state, broker) = one_broker().await;
         state.lock().unwrap().errors.extend(vec![89; rejections]);
-        let admin = admin(&[&broker]).with_patience(Duration::from_secs(30));
+        let admin = admin(&[&broker]).with_retry_timeout(Duration::from_secs(30));
         let mut waits = Vec::new();
         assert_eq!(admin.reporting_throttling(admin.create_topics(&[topic("a", 1)]), |wait| waits.push(wait)).await.is_ok(), is_created);
         assert!(waits.len() == requests - 1 && waits.iter().all(|wait| wait.starts_with("45 s for")), "{waits:?}");

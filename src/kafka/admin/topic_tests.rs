@@ -10,7 +10,7 @@ use crate::clock::Clock;
 use crate::ids::BrokerId;
 
 fn without_retries(broker: &FakeBroker) -> Admin {
-    Admin::new(vec![broker.host_port()], "chaos-admin", Clock::real()).with_patience(Duration::ZERO)
+    Admin::new(vec![broker.host_port()], "chaos-admin", Clock::real()).with_retry_timeout(Duration::ZERO)
 }
 
 fn topic(name: &str, placement: Placement) -> NewTopic {

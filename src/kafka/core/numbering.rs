@@ -64,7 +64,7 @@ impl Accumulator {
 
     /// Whether this is a sequence error (45 or 59), which is always safe to retry because a broker never accepts a sequence number twice.
     /// Also notes whether the sequence must restart first.
-    pub fn is_mended_by_sequence(&mut self, batch: &Batch, code: ErrorCode, log_start_offset: Option<i64>) -> bool {
+    pub fn is_repaired_by_sequence(&mut self, batch: &Batch, code: ErrorCode, log_start_offset: Option<i64>) -> bool {
         let Some(ticket) = batch.ticket else { return false };
         let (slot, queue) = self.queue_of(batch);
         let restarts = match code {

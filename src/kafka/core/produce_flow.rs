@@ -228,7 +228,7 @@ impl ProducerCore {
         }
         let retried = batch.attempts < self.config.retries
             && !batch.is_expired(now, self.config.delivery_timeout)
-            && (code.is_retriable() || self.accumulator.is_mended_by_sequence(&batch, code, result.log_start_offset));
+            && (code.is_retriable() || self.accumulator.is_repaired_by_sequence(&batch, code, result.log_start_offset));
         self.emit_error(node, &batch, code, retried, now);
         if retried {
             self.accumulator.reenqueue(batch, now);

@@ -112,7 +112,7 @@ impl ProducerCore {
         if let Err(code) = response.given {
             self.problems.error(ApiKey::InitProducerId, node, code, None);
         }
-        self.emit(now, ClientEvent::ProducerIdAnswered { node, given: response.given, round_trip: now.since(sent_at) });
+        self.emit(now, ClientEvent::ProducerIdResponse { node, given: response.given, round_trip: now.since(sent_at) });
         match response.given {
             Ok(producer) if producer.is_valid() => {
                 self.producer_id.given(producer);

@@ -76,14 +76,14 @@ pub enum RpcError {
         source: WireError,
     },
     /// The response has the wrong correlation id.
-    #[error("{address} responded with correlation id {told:?}, expected {asked}")]
+    #[error("{address} responded with correlation id {reported:?}, expected {asked}")]
     OutOfOrder {
         /// The broker's address.
         address: HostPort,
         /// The request's correlation id.
         asked: i32,
         /// The response's correlation id.
-        told: Option<i32>,
+        reported: Option<i32>,
     },
     /// The broker and the client support no common version of the request.
     #[error("{address} and this client have no {api} version in common")]
@@ -322,7 +322,7 @@ impl Rpc {
         let response = response?;
         let received = correlation_id_of(&response);
         if received != Some(expected) {
-            return Err(RpcError::OutOfOrder { address: self.address.clone(), asked: expected, told: received });
+            return Err(RpcError::OutOfOrder { address: self.address.clone(), asked: expected, reported: received });
         }
         self.is_broken = false;
         Ok(response)

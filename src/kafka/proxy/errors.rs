@@ -49,7 +49,7 @@ impl BrokerError {
     }
 
     /// Its cause, such as an election or a coordinator that is loading, outlasts one request.
-    pub fn lasts(&self) -> bool {
+    pub fn duration(&self) -> bool {
         matches!(self.reaction, Retry | Refresh | FindCoordinator)
     }
 }

@@ -20,7 +20,7 @@ pub struct Rule {
     pub phase: Option<ClientPhase>,
     pub precondition: Option<Precondition>,
     /// For this long after a firing, the fault hits every request that it applies to. A reset hits every request to that broker.
-    pub lasts: Duration,
+    pub duration: Duration,
     /// Requests match only once the rule at this position has fired, and `after_for` has passed.
     pub after: Option<usize>,
     pub after_for: Duration,
@@ -40,7 +40,7 @@ impl Rule {
             api: None,
             phase: None,
             precondition: None,
-            lasts: Duration::ZERO,
+            duration: Duration::ZERO,
             after: None,
             after_for: Duration::ZERO,
             nth: 1,
@@ -75,7 +75,7 @@ impl CountedRule {
     fn still_hits(&self, call: &Call, broker: BrokerId) -> bool {
         let is_hit =
             if matches!(self.rule.fault, Fault::LoseRequest(_)) { self.broker == Some(broker) } else { self.rule.applies_to(call) };
-        is_hit && self.fired_at.is_some_and(|at| call.sent_at < at + self.rule.lasts)
+        is_hit && self.fired_at.is_some_and(|at| call.sent_at < at + self.rule.duration)
     }
 }
 
@@ -175,7 +175,7 @@ mod tests {
     #[test]
     fn a_lasting_reset_hits_every_request_to_one_broker() {
         let reset = Rule::always(Fault::LoseRequest(Duration::ZERO));
-        let mut rules = Rules::new(&[Rule { times: 1, api: Some(12), lasts: Duration::from_secs(1), ..reset }]);
+        let mut rules = Rules::new(&[Rule { times: 1, api: Some(12), duration: Duration::from_secs(1), ..reset }]);
         for (api, ms, broker, is_hit) in [(3, 0, 2, false), (12, 10, 2, true), (3, 20, 2, true), (12, 30, 1, false), (12, 1_010, 2, false)]
         {
             assert_eq!(choose(&mut rules, &call(api, ms, Body::Other), broker).is_some(), is_hit, "{ms}");

@@ -42,7 +42,7 @@ pub struct TailConfig {
     /// The client ID and security settings.
     pub client: Identity,
     /// Whether to report every record from the start of the log, instead of one image of the existing records.
-    pub tells_history: bool,
+    pub reports_history: bool,
 }
 
 /// A running tail. Dropping it stops it.
@@ -100,7 +100,7 @@ impl TailTask {
         // Requests go only to explicit addresses, so there is no bootstrap list.
         let admin =
             Admin::new(Vec::new(), config.client.clone(), clock.clone()).with_call_timeout(REQUEST_TIMEOUT).with_traffic(traffic.clone());
-        let machine = TailMachine::new(config.controllers.len(), config.tells_history, clock.now());
+        let machine = TailMachine::new(config.controllers.len(), config.reports_history, clock.now());
         let config = Arc::new(config);
         let fetcher = Fetcher { config: Arc::clone(&config), clock: clock.clone(), traffic, connection: None };
         Self { config, machine, fetcher, clock, observer, skipped, admin: Arc::new(admin), leader_check: None }

@@ -46,12 +46,12 @@ fn of_topic(name: &TopicName, before: Option<&TopicZnodes>, after: Option<&Topic
     }
     let Some((after, (topic_id, assigned))) = after.and_then(|topic| Some((topic, topic.id()?))) else { return changes };
     if !is_same {
-        changes.push((Some(assigned), Change::TopicMade { topic: name.clone(), topic_id }));
+        changes.push((Some(assigned), Change::TopicCreated { topic: name.clone(), topic_id }));
     }
     for (partition, (is, write)) in after.indexes().filter_map(|index| Some((index, after.partition(index)?))) {
         let key = PartitionKey { topic: name.clone(), topic_id, partition };
         match before.filter(|_| is_same).and_then(|topic| topic.partition(partition)) {
-            None => changes.push((Some(write), Change::PartitionMade { key, after: is })),
+            None => changes.push((Some(write), Change::PartitionCreated { key, after: is })),
             Some((was, _)) if was == is => {}
             Some((was, _)) => changes.push((Some(write), Change::PartitionChanged(PartitionStep { key, before: was, after: is }))),
         }

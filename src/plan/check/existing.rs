@@ -118,7 +118,7 @@ pub(super) fn watch(root: &Fields<'_>) -> Option<WatchSpec> {
     if root.has("step") {
         root.reject_key("watch", "[watch] and [[step]] are mutually exclusive", "remove one of them; a watch only observes what others do");
     }
-    Some(WatchSpec { lasts: fields.duration("for") })
+    Some(WatchSpec { duration: fields.duration("for") })
 }
 
 /// The groups that client link faults affect. They must be behind the proxy, because the brokers advertise their own addresses.

@@ -43,11 +43,11 @@ fn of_record(group: &ProducerSpec, record: &Fields<'_>) -> LoadProfile {
 fn schedule(group: &ProducerSpec, fields: &Fields<'_>) -> Vec<RatePeriod> {
     let reject = |span, message: &str, hint: &str| fields.problems.push(Problem::error(span, message.to_owned()).hint(hint));
     let period = |period: &Fields<'_>| {
-        let (lasts, from, to) = (period.duration("for"), period.ratio("level"), period.ratio("to"));
-        if lasts?.as_millis() == 0 {
+        let (duration, from, to) = (period.duration("for"), period.ratio("level"), period.ratio("to"));
+        if duration?.as_millis() == 0 {
             reject(period.span_of("for"), "`for` must be at least 1ms", "lengthen the period, or remove it");
         }
-        Some(RatePeriod { lasts: lasts?, from: from?, to: to.or(from)? })
+        Some(RatePeriod { duration: duration?, from: from?, to: to.or(from)? })
     };
     let tables = fields.tables("schedule");
     let periods: Vec<RatePeriod> = tables.iter().filter_map(period).collect();

@@ -42,7 +42,7 @@ fn login(fields: &Fields<'_>) -> Option<Login> {
         return None;
     }
     let password = match fields.table("password") {
-        None => PasswordSource::MadeUp,
+        None => PasswordSource::Generated,
         Some(source) if source.has("env") => PasswordSource::Env(source.text("env")?.value.to_owned()),
         Some(source) => PasswordSource::File(PathBuf::from(source.text("file")?.value)),
     };

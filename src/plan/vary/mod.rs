@@ -26,7 +26,7 @@ use crate::masking;
 use crate::model::secret;
 
 /// The maximum number of variants in a comparison.
-pub const CELLS_MAX: usize = 100;
+pub const VARIANTS_MAX: usize = 100;
 
 /// A `--vary` or `--along` argument.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -92,7 +92,7 @@ pub enum VaryError {
         misses: Vec<String>,
     },
     /// There are too many combinations.
-    #[error("{cells} variants exceed the limit of {CELLS_MAX}; vary fewer keys, or pair keys with --along")]
+    #[error("{cells} variants exceed the limit of {VARIANTS_MAX}; vary fewer keys, or pair keys with --along")]
     TooMany {
         /// The number of combinations.
         cells: usize,
@@ -190,7 +190,7 @@ pub fn texts(text: &str, changes: &[Change]) -> Vec<String> {
 
 fn count(axes: &[Axis]) -> Result<usize, VaryError> {
     let count = axes.iter().fold(1_usize, |count, axis| count.saturating_mul(axis.0[0].values.len()));
-    if count > CELLS_MAX { Err(VaryError::TooMany { cells: count }) } else { Ok(count) }
+    if count > VARIANTS_MAX { Err(VaryError::TooMany { cells: count }) } else { Ok(count) }
 }
 
 fn axes(changes: &[Change]) -> Result<Vec<Axis>, VaryError> {

@@ -87,7 +87,7 @@ fn invalid_arguments_are_reported() {
         let message = error_of(&changes);
         assert!(message.contains(expected), "{changes:?}: {message}");
     }
-    let many: String = (0..=CELLS_MAX).map(|seed| format!(",{seed}")).collect();
+    let many: String = (0..=VARIANTS_MAX).map(|seed| format!(",{seed}")).collect();
     assert!(error_of(&[vary(&format!("seed={}", &many[1..]))]).starts_with("error: 101 variants"));
 }
 

@@ -28,7 +28,7 @@ pub enum NoLeader {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cause {
     /// No address responds as a broker.
-    NobodyAnswers,
+    NoResponse,
     /// The addresses lead to different clusters.
     TwoClusters,
     /// No responding broker or controller knows an active controller.
@@ -86,7 +86,7 @@ impl Cause {
     #[must_use]
     pub fn layer(self) -> Option<Layer> {
         match self {
-            Self::NobodyAnswers | Self::TwoClusters | Self::OutOfReachFromHere | Self::BootstrapSilent | Self::ListenerNotFound => {
+            Self::NoResponse | Self::TwoClusters | Self::OutOfReachFromHere | Self::BootstrapSilent | Self::ListenerNotFound => {
                 Some(Layer::Route)
             }
             Self::NoActiveController | Self::NoMajority | Self::NoLeader(_) => Some(Layer::Committed),
@@ -103,7 +103,7 @@ impl Cause {
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
-            Self::NobodyAnswers => "nobody_answers",
+            Self::NoResponse => "nobody_answers",
             Self::TwoClusters => "two_clusters",
             Self::NoActiveController => "no_active_controller",
             Self::NoMajority => "no_majority",

@@ -60,7 +60,7 @@ impl LogState {
 impl MetadataLogReader {
     pub(super) fn start(controllers: Vec<HostPort>, security: &Security, clock: Clock) -> Self {
         let (sender, state) = watch::channel(LogState::default());
-        let config = TailConfig { controllers, client: security.named(CLIENT_ID), tells_history: false };
+        let config = TailConfig { controllers, client: security.named(CLIENT_ID), reports_history: false };
         Self { _tail: Tail::start(config, clock, Traffic::default(), Arc::new(ImageUpdater(sender))), state }
     }
 

@@ -162,7 +162,7 @@ impl<'a> ClusterMembers<'a> {
             let owner = owner.map(|owner| advertised.listed_at(address).min_by_key(|id| id != owner).unwrap_or(*owner));
             (address, owner.map_or_else(|| Responder::Address(Arc::from(address.to_string())), Responder::Node))
         };
-        let responders: HashMap<_, _> = observation.voices.iter().map(|responses| responder(&responses.address)).collect();
+        let responders: HashMap<_, _> = observation.responses.iter().map(|responses| responder(&responses.address)).collect();
         let replicas = replicas(observation);
         let in_quorum = observation.quorum().into_iter().flat_map(QuorumView::replicas).map(|replica| replica.id);
         // Before Kafka 4.0, brokers do not report fenced brokers. One without replicas is known only to the controllers.
@@ -198,7 +198,7 @@ impl<'a> ClusterMembers<'a> {
 
 fn addresses(observation: &TraceRound) -> BTreeMap<BrokerId, Vec<&HostPort>> {
     let mut addresses: BTreeMap<BrokerId, Vec<&HostPort>> = BTreeMap::new();
-    for responses in &observation.voices {
+    for responses in &observation.responses {
         let listed = responses.view.iter().flat_map(|view| &view.brokers);
         let registered = responses.cluster.iter().flat_map(|cluster| &cluster.brokers);
         for BrokerView { id, listener, .. } in listed.chain(registered) {
@@ -225,7 +225,7 @@ fn traced_node<'a>(
     is_replica: bool,
 ) -> TracedNode<'a> {
     let own = |responses: &&AddressResponses| addresses.contains(&&responses.address);
-    let responses = observation.voices.iter().filter(own).max_by_key(|responses| responses.view.is_ok());
+    let responses = observation.responses.iter().filter(own).max_by_key(|responses| responses.view.is_ok());
     let (listed_by, omitted_by): (Vec<_>, Vec<_>) =
         observation.views().partition(|(_, view)| view.brokers.iter().any(|broker| broker.id == id));
     let named = |voices: Vec<(&HostPort, _)>| {
@@ -260,7 +260,7 @@ fn traced_node<'a>(
 
 /// The majority view of the other brokers, or the node's own if no other reports it.
 fn is_fenced(observation: &TraceRound, id: BrokerId, addresses: &[&HostPort]) -> Option<bool> {
-    let reports = observation.voices.iter().filter_map(|responses| {
+    let reports = observation.responses.iter().filter_map(|responses| {
         let cluster = responses.cluster.as_ref().ok().filter(|cluster| cluster.includes_fenced)?;
         let broker = cluster.brokers.iter().find(|broker| broker.id == id)?;
         Some((addresses.contains(&&responses.address), broker.is_fenced))

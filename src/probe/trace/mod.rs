@@ -27,12 +27,8 @@ pub use changes::{Change, Subject, changes};
 pub use diagnose::diagnose;
 pub use diagnosis::{Cause, Diagnosis, Finding, NoLeader, Outcome};
 pub use membership::{Responder, Role};
-pub use observation::{
-    AddressResponses as Voice, ControllerLog, FailureKind as Silence, HighWatermarks as Served, ProbeFailure as Unheard,
-    ProbeResult as Heard, Scope, TraceRound as Sighting, View,
-};
+pub use observation::{AddressResponses, ControllerLog, FailureKind, HighWatermarks, ProbeFailure, ProbeResult, Scope, TraceRound, View};
 #[cfg(test)]
-pub use observation::{FailureKind, TraceRound};
 pub use rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
 pub use snapshot::ClusterSnapshot;
 pub use tracer::Tracer;

@@ -37,7 +37,7 @@ pub struct TraceRound {
     /// The bootstrap addresses.
     pub bootstrap: Vec<HostPort>,
     /// The responses of every address that was queried as a broker, sorted by address.
-    pub voices: Vec<AddressResponses>,
+    pub responses: Vec<AddressResponses>,
     /// The specified controller listeners, each with its DescribeQuorum result.
     pub controllers: Vec<(HostPort, ProbeResult<QuorumView>)>,
     /// The metadata log. It is read only if a controller listener was specified.
@@ -197,13 +197,13 @@ impl From<AdminError> for ProbeFailure {
 impl TraceRound {
     /// The successful Metadata responses, with their addresses.
     pub fn views(&self) -> impl Iterator<Item = (&HostPort, &View)> {
-        self.voices.iter().filter_map(|responses| Some((&responses.address, responses.view.as_ref().ok()?)))
+        self.responses.iter().filter_map(|responses| Some((&responses.address, responses.view.as_ref().ok()?)))
     }
 
     /// The most recent DescribeQuorum response from any source.
     #[must_use]
     pub fn quorum(&self) -> Option<&QuorumView> {
-        let results = self.voices.iter().map(|responses| &responses.quorum).chain(self.controllers.iter().map(|(_, results)| results));
+        let results = self.responses.iter().map(|responses| &responses.quorum).chain(self.controllers.iter().map(|(_, results)| results));
         results.filter_map(|result| result.as_ref().ok()).max_by_key(|view| (view.leader_epoch, view.leader_time_ms()))
     }
 

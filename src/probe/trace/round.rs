@@ -76,7 +76,7 @@ impl<'a> Round<'a> {
     /// cannot reach.
     pub(super) fn repeat_quorum_query(&mut self, observation: &TraceRound) {
         let is_silent = |responses: &AddressResponses| matches!(&responses.view, Err(failure) if failure.why == FailureKind::Silent);
-        if observation.voices.iter().any(is_silent)
+        if observation.responses.iter().any(is_silent)
             && let Some(address) = most_listed_address(observation)
         {
             self.quorums.push(self.client.quorum(address.clone(), self.deadlines.retry, self.deadlines.round).boxed());
@@ -105,7 +105,7 @@ impl<'a> Round<'a> {
             ended_at: Duration::ZERO,
             took: Duration::ZERO,
             bootstrap: bootstrap.to_vec(),
-            voices: addresses.collect(),
+            responses: addresses.collect(),
             controllers: Vec::new(),
             log: Err(not_yet()),
             log_before: None,
@@ -120,7 +120,7 @@ impl<'a> Round<'a> {
 
     /// Adds the DescribeQuorum responses, once all have arrived.
     pub(super) fn add_quorums(&mut self, observation: &mut TraceRound) {
-        for responses in &mut observation.voices {
+        for responses in &mut observation.responses {
             if let Some(result) = self.quorum_results.remove(&responses.address) {
                 responses.quorum = result;
             }

@@ -102,7 +102,12 @@ impl ClusterSnapshot {
             quorum: observation.quorum().map(quorum_row),
             controller_log_offset,
             nodes,
-            addresses: observation.voices.iter().filter(|responses| members.is_unadvertised(&responses.address)).map(address_row).collect(),
+            addresses: observation
+                .responses
+                .iter()
+                .filter(|responses| members.is_unadvertised(&responses.address))
+                .map(address_row)
+                .collect(),
             controllers: observation.controllers.iter().map(|(address, result)| controller_row(address, result)).collect(),
             topic: observation.scope.topic.clone(),
             topics,

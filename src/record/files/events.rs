@@ -62,7 +62,7 @@ impl EventsFile {
 
     pub(super) fn write(&mut self, timed: &TimedEvent) -> Result<()> {
         self.line.clear();
-        let line = Line { stamped: timed, format: matches!(timed.fact, Event::RunStarted(_)).then_some(FORMAT) };
+        let line = Line { stamped: timed, format: matches!(timed.event, Event::RunStarted(_)).then_some(FORMAT) };
         serde_json::to_writer(&mut self.line, &line).map_err(|source| RecordError::Json { path: self.path.clone(), source })?;
         self.line.push(b'\n');
         self.bytes_left = self
@@ -86,7 +86,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("facts.jsonl");
         let mut file = EventsFile::create(path.clone(), false).unwrap();
-        let event = TimedEvent { time_us: 1, worker: 0, fact: Event::FactsLost { count: 7 } };
+        let event = TimedEvent { time_us: 1, worker: 0, event: Event::EventsLost { count: 7 } };
         file.bytes_left = 120;
         file.write(&event).unwrap();
         let error = std::iter::repeat_with(|| file.write(&event)).take(120).find_map(Result::err).unwrap();

@@ -83,9 +83,9 @@ impl<'a> Row<'a> {
         }
     }
 
-    fn put_metadata(&mut self, shows: &'a BrokerReport) {
+    fn put_metadata(&mut self, report: &'a BrokerReport) {
         let error_text = |error: &Option<i16>| error.map_or_else(String::new, |code| format!(": error {code}"));
-        match shows {
+        match report {
             BrokerReport::Nothing { why, .. } => self.what = format!("no answer: {why}"),
             BrokerReport::Brokers { brokers } => self.what = format!("brokers {}", joined(brokers, " ")),
             BrokerReport::Topic { topic, topic_id, partition_count, error } => {
@@ -130,7 +130,7 @@ impl<'a> Row<'a> {
 /// Passes each row of an event to `take`. Events that are not about layers have none.
 pub(super) fn rows_of<'a>(timed: &'a TimedEvent, mut take: impl FnMut(&Row<'a>)) {
     let time_us = timed.time_us;
-    match &timed.fact {
+    match &timed.event {
         Event::ControllerImage(image) => image_rows(time_us, image, take),
         Event::ControllerRecord(record) => take(&record_row(time_us, record)),
         Event::ControllerCommitted { high_watermark, not_before_us } => take(&Row {
@@ -157,10 +157,10 @@ pub(super) fn rows_of<'a>(timed: &'a TimedEvent, mut take: impl FnMut(&Row<'a>))
             what: if *is_voter { "voter has up to here" } else { "observer has up to here" }.to_owned(),
             ..Row::new(time_us, Layer::Fetched)
         }),
-        Event::BrokerShows { node, not_before_us, shows } => {
+        Event::BrokerReported { node, not_before_us, report } => {
             let mut row = Row::new(time_us, Layer::BrokerCache);
             (row.node, row.not_before_us) = (Some(*node), *not_before_us);
-            row.put_metadata(shows);
+            row.put_metadata(report);
             take(&row);
         }
         Event::Servable { node, topic, partition, leader_epoch, not_before_us, error, high_watermark } => {
@@ -199,13 +199,13 @@ fn record_row(time_us: i64, record: &ControllerRecord) -> Row<'_> {
         }
         ControllerChange::BrokerChanged(state) => Row { node: Some(state.broker), what: broker_text(state), ..row },
         ControllerChange::BrokerUnregistered { broker } => Row { node: Some(*broker), what: "unregistered".to_owned(), ..row },
-        ControllerChange::TopicMade { topic, topic_id } => {
+        ControllerChange::TopicCreated { topic, topic_id } => {
             Row { topic: Some(topic), topic_id: Some(*topic_id), what: "topic made".to_owned(), ..row }
         }
         ControllerChange::TopicRemoved { topic, topic_id } => {
             Row { topic: Some(topic), topic_id: Some(*topic_id), what: "topic removed".to_owned(), ..row }
         }
-        ControllerChange::PartitionMade(state) => Row { what: format!("partition made{}", remarks(state)), ..row }.partition(state),
+        ControllerChange::PartitionCreated(state) => Row { what: format!("partition made{}", remarks(state)), ..row }.partition(state),
         ControllerChange::PartitionChanged(state) => Row { what: format!("partition changed{}", remarks(state)), ..row }.partition(state),
         ControllerChange::Config { kind, name, key, value } => {
             let value = value.as_deref().map_or_else(|| "removed".to_owned(), |value| format!("= {value}"));
@@ -242,7 +242,7 @@ fn remarks(state: &PartitionState) -> &'static str {
 
 fn client_rows<'a>(timed: &'a TimedEvent, mut take: impl FnMut(&Row<'a>)) {
     let time_us = timed.time_us;
-    match &timed.fact {
+    match &timed.event {
         Event::PartitionCount { group, producer, topic, topic_id, to, node, reason, .. } => {
             let by = reason.as_ref().map_or_else(String::new, |reason| format!(", asked by {reason}"));
             take(&Row {

@@ -20,7 +20,7 @@ pub struct LayerRows {
 impl LayerRows {
     /// The rows for an event.
     pub fn of(&mut self, timed: &TimedEvent) -> Vec<[String; 20]> {
-        if let Event::StepRequested { step, parent, effect, .. } = &timed.fact {
+        if let Event::StepRequested { step, parent, effect, .. } = &timed.event {
             self.requested(timed.time_us, *step, *parent, *effect);
         }
         let mut cells = Vec::new();
@@ -94,8 +94,8 @@ mod tests {
                 ",9013,,,detected,controller_log,,,,,,,,510,,,,,,gone from here on: 3 records that were not committed",
             ),
             (empty().fetched(3, 512, 9_014), ",9014,9004,,fetched,describe_quorum,3,,,,,,,512,,,,,,voter has up to here"),
-            (empty().shows_partition(1, moved, 9_020), ",9020,9010,,broker_cache,metadata,1,,,orders,ID,3,,,3,5,,1 3,,partition"),
-            (empty().shows(1, unknown, 9_020), ",9020,9010,,broker_cache,metadata,1,,,orders,,,0,,,,,,,topic: error 3"),
+            (empty().reports_partition(1, moved, 9_020), ",9020,9010,,broker_cache,metadata,1,,,orders,ID,3,,,3,5,,1 3,,partition"),
+            (empty().report(1, unknown, 9_020), ",9020,9010,,broker_cache,metadata,1,,,orders,,,0,,,,,,,topic: error 3"),
             (empty().serves(3, moved, Some(74), 9_022), ",9022,9012,,servable,list_offsets,3,,,orders,,3,,,,5,,,,refuses: error 74"),
             (empty().learned(pair, moved, 1, 4, 9_100), ",9100,,,client_cache,client,1,steady,0,orders,ID,3,,,3,5,,,,leader"),
             (empty().routed(pair, 3, 9_101), ",9101,,,route,client,3,steady,0,orders,,3,,,,,,,,requests go here now"),

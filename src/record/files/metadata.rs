@@ -54,7 +54,7 @@ pub(super) fn row(timed: &TimedEvent, budget: &mut RowBudget) -> Option<[String;
         node,
         update_version,
         outcome,
-    } = &timed.fact
+    } = &timed.event
     else {
         return None;
     };

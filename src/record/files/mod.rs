@@ -37,7 +37,7 @@ use crate::record::folder::RunFolder;
 use crate::record::step::StepLedger;
 
 /// Name of the event stream.
-pub const FACTS: &str = "facts.jsonl";
+pub const EVENTS: &str = "facts.jsonl";
 /// Its name with `event-compression = "gzip"`.
 pub const EVENTS_GZIP: &str = "facts.jsonl.gz";
 /// Name of the table of per-second producer metrics.
@@ -97,7 +97,7 @@ impl Files {
 
     pub fn with_compression(folder: &RunFolder, gzip_events: bool) -> Result<Self> {
         Ok(Self {
-            events: events::EventsFile::create(folder.file(if gzip_events { EVENTS_GZIP } else { FACTS }), gzip_events)?,
+            events: events::EventsFile::create(folder.file(if gzip_events { EVENTS_GZIP } else { EVENTS }), gzip_events)?,
             seconds: CsvFile::create(folder.file(SECONDS), seconds::COLUMNS)?,
             steps: ReplacedTable::create(folder.file(STEPS), steps::COLUMNS)?,
             step_ledger: StepLedger::default(),
@@ -127,7 +127,7 @@ impl Files {
         self.steps.has_changed |= self.step_ledger.fold(timed);
         self.errors.has_changed |= self.error_ledger.fold(timed);
         self.layer_rows.of(timed).into_iter().try_for_each(|row| self.layers.row(row))?;
-        match &timed.fact {
+        match &timed.event {
             Event::RunStarted(run) => self.latency.begin(run),
             Event::Second(second) => {
                 self.seconds.row(seconds::row(timed.worker, second)?)?;

@@ -279,7 +279,7 @@ fn every_file_can_be_regenerated_from_the_events() {
     let events: Vec<TimedEvent> = EventReader::open(first.root.path()).unwrap().map(Result::unwrap).collect();
     assert_eq!(events, sample().events);
     let second = Written::of(&Sample { events });
-    for name in [FACTS, SECONDS, STEPS, METADATA, LAYERS, BROKERS, ERRORS, LATENCY] {
+    for name in [EVENTS, SECONDS, STEPS, METADATA, LAYERS, BROKERS, ERRORS, LATENCY] {
         assert_eq!(first.text(name), second.text(name), "{name}");
     }
 }

@@ -33,7 +33,7 @@ impl PartitionSpec {
     }
 
     pub fn created(self) -> ControllerChange {
-        ControllerChange::PartitionMade(self.state())
+        ControllerChange::PartitionCreated(self.state())
     }
 
     pub fn changed(self) -> ControllerChange {
@@ -118,18 +118,18 @@ impl Sample {
         self.at(at_ms, Event::NodeFetched { node: BrokerId(node), is_voter: true, log_end_offset: offset + 1, not_before_us })
     }
 
-    pub fn shows(self, node: i32, shows: BrokerReport, at_ms: i64) -> Self {
-        self.at(at_ms, Event::BrokerShows { node: BrokerId(node), not_before_us: Some((at_ms - POLL_MS) * 1000), shows })
+    pub fn report(self, node: i32, report: BrokerReport, at_ms: i64) -> Self {
+        self.at(at_ms, Event::BrokerReported { node: BrokerId(node), not_before_us: Some((at_ms - POLL_MS) * 1000), report })
     }
 
     /// A broker stops responding to the probes.
     pub fn silent(self, node: i32, at_ms: i64) -> Self {
-        self.shows(node, BrokerReport::Nothing { why: "timed out".to_owned(), is_timeout: false }, at_ms)
+        self.report(node, BrokerReport::Nothing { why: "timed out".to_owned(), is_timeout: false }, at_ms)
     }
 
-    pub fn shows_partition(self, node: i32, spec: PartitionSpec, at_ms: i64) -> Self {
+    pub fn reports_partition(self, node: i32, spec: PartitionSpec, at_ms: i64) -> Self {
         let state = spec.state();
-        let shows = BrokerReport::Partition {
+        let report = BrokerReport::Partition {
             topic: state.topic,
             topic_id: Some(state.topic_id),
             partition: state.partition,
@@ -139,12 +139,12 @@ impl Sample {
             offline: Vec::new(),
             error: None,
         };
-        self.shows(node, shows, at_ms)
+        self.report(node, report, at_ms)
     }
 
-    pub fn shows_count(self, node: i32, partition_count: u32, at_ms: i64) -> Self {
+    pub fn reports_count(self, node: i32, partition_count: u32, at_ms: i64) -> Self {
         let topic_id = Some(topic_id());
-        self.shows(node, BrokerReport::Topic { topic: TopicName::from("orders"), topic_id, partition_count, error: None }, at_ms)
+        self.report(node, BrokerReport::Topic { topic: TopicName::from("orders"), topic_id, partition_count, error: None }, at_ms)
     }
 
     pub fn serves(self, node: i32, spec: PartitionSpec, error: Option<i16>, at_ms: i64) -> Self {
@@ -196,7 +196,7 @@ impl Sample {
     pub fn requested(self, pair: Pair, requested: CompletedRequest, at_ms: i64) -> Self {
         let mut stream = self.request(pair.0, pair.1, requested.reason, at_ms);
         if let Some(Event::MetadataRequest { node, outcome, round_trip_us, update_version, .. }) =
-            stream.events.last_mut().map(|timed| &mut timed.fact)
+            stream.events.last_mut().map(|timed| &mut timed.event)
         {
             *node = BrokerId(requested.node);
             requested.outcome.clone_into(outcome);
@@ -235,7 +235,7 @@ impl Sample {
     /// A connection closes with its client, which had tried to use it for `for_ms`.
     pub fn never_ready(self, pair: Pair, node: i32, for_ms: u64, at_ms: i64) -> Self {
         let mut stream = self.disconnected(pair, node, ("closing", 1), at_ms);
-        if let Some(Event::Disconnected { not_ready_us, .. }) = stream.events.last_mut().map(|timed| &mut timed.fact) {
+        if let Some(Event::Disconnected { not_ready_us, .. }) = stream.events.last_mut().map(|timed| &mut timed.event) {
             *not_ready_us = Some(for_ms * 1000);
         }
         stream

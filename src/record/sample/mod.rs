@@ -81,7 +81,7 @@ impl Sample {
     }
 
     pub fn at(mut self, time_ms: i64, event: Event) -> Self {
-        self.events.push(TimedEvent { time_us: time_ms * 1000, worker: 0, fact: event });
+        self.events.push(TimedEvent { time_us: time_ms * 1000, worker: 0, event });
         self
     }
 
@@ -96,7 +96,7 @@ impl Sample {
     }
 
     pub fn started(mut self, change: impl FnOnce(&mut RunStarted)) -> Self {
-        let Event::RunStarted(run) = &mut self.events[0].fact else { panic!("the first event is RunStarted") };
+        let Event::RunStarted(run) = &mut self.events[0].event else { panic!("the first event is RunStarted") };
         change(run);
         self
     }

@@ -17,8 +17,8 @@ pub const STEADY: Pair = Pair("steady", 0, 0);
 pub fn cluster() -> Sample {
     let mut stream = Sample::new(&[("steady", 2)]).image(&BEFORE, -1_500).pairs("steady", 2, 3).load("steady", -2, 40);
     for node in 1..=3 {
-        stream = stream.shows_count(node, 3, -1_400);
-        stream = BEFORE.iter().fold(stream, |stream, spec| stream.shows_partition(node, *spec, -1_400));
+        stream = stream.reports_count(node, 3, -1_400);
+        stream = BEFORE.iter().fold(stream, |stream, spec| stream.reports_partition(node, *spec, -1_400));
     }
     for producer in 0..2 {
         let pair = Pair("steady", producer, 0);
@@ -40,7 +40,7 @@ pub fn detected_kill() -> Sample {
 pub fn propagated(stream: Sample, nodes: &[i32], at_ms: i64) -> Sample {
     let stream = stream.committed(503, at_ms);
     let stream = nodes.iter().fold(stream, |stream, node| {
-        stream.fetched(*node, 503, at_ms + 2).shows_partition(*node, MOVED, at_ms + 8).shows_partition(*node, SHRUNK, at_ms + 8)
+        stream.fetched(*node, 503, at_ms + 2).reports_partition(*node, MOVED, at_ms + 8).reports_partition(*node, SHRUNK, at_ms + 8)
     });
     stream.serves(3, MOVED, None, at_ms + 15)
 }

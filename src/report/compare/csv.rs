@@ -18,11 +18,11 @@ use crate::record::files::cell;
 /// # Errors
 /// If the CSV writer fails.
 pub fn compare_csv(findings: &ComparisonFindings) -> Result<String> {
-    let keys = keys(&findings.cells);
+    let keys = keys(&findings.variants);
     let statistics = "runs,unknown,median,mean,standard_deviation,min,max,low,high,interval_of,also,trend,drift";
     let mut table = with_header("metric,group,window,unit,main,cell", &keys, statistics, &[])?;
-    for metric in &findings.figures {
-        for (variant, stats) in findings.cells.iter().zip(&metric.cells) {
+    for metric in &findings.metrics {
+        for (variant, stats) in findings.variants.iter().zip(&metric.variants) {
             let mut row = metric_columns(metric);
             row.push(variant.name.clone());
             row.extend(keys.iter().map(|key| setting(&variant.settings, key)));
@@ -43,19 +43,19 @@ pub fn compare_csv(findings: &ComparisonFindings) -> Result<String> {
 /// # Errors
 /// If the CSV writer fails.
 pub fn differences_csv(findings: &ComparisonFindings) -> Result<String> {
-    let keys = keys(&findings.cells);
+    let keys = keys(&findings.variants);
     let test = "basis,difference,low,high,p,p_adjusted,p_permutation,judgement,smallest_detectable,runs_needed,apart,also,drift";
     let mut table = with_header("metric,group,window,unit,main,baseline,cell", &keys, test, &[])?;
-    for metric in &findings.figures {
-        for (variant, difference) in findings.cells.iter().skip(1).zip(&metric.differences) {
+    for metric in &findings.metrics {
+        for (variant, difference) in findings.variants.iter().skip(1).zip(&metric.differences) {
             let mut row = metric_columns(metric);
-            row.extend([findings.cells[0].name.clone(), variant.name.clone()]);
+            row.extend([findings.variants[0].name.clone(), variant.name.clone()]);
             row.extend(keys.iter().map(|key| setting(&variant.settings, key)));
             row.extend([code(difference.basis), number(difference.difference)]);
             row.extend(bounds(difference.interval));
             row.extend([difference.p, difference.p_adjusted, difference.p_permutation].map(number));
             row.extend(judgement_columns(difference.judgement));
-            row.extend([aliases(metric), drift_tags(metric, &[&findings.cells[0].name, &variant.name])]);
+            row.extend([aliases(metric), drift_tags(metric, &[&findings.variants[0].name, &variant.name])]);
             table.write_record(row)?;
         }
     }
@@ -68,7 +68,7 @@ pub fn differences_csv(findings: &ComparisonFindings) -> Result<String> {
 /// If the CSV writer fails.
 pub fn runs_csv(variants: &[VariantRuns]) -> Result<String> {
     let mut seen = BTreeSet::new();
-    let metrics = variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.figures);
+    let metrics = variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.metrics);
     let names: Vec<&MetricName> = metrics.map(|metric| &metric.name).filter(|name| seen.insert(*name)).collect();
     let keys = variants.first().map_or_else(Vec::new, |variant| variant.settings.iter().map(|(key, _)| key.clone()).collect());
     let mut table = with_header("order,run,cell,control", &keys, "started_at,verdict,unconfirmed,plan_sha256", &names)?;
@@ -79,7 +79,7 @@ pub fn runs_csv(variants: &[VariantRuns]) -> Result<String> {
         row.extend(keys.iter().map(|key| setting(&variant.settings, key)));
         let unconfirmed = run.unconfirmed.clone().unwrap_or_default();
         row.extend([run.started_at.clone(), run.verdict.word().to_owned(), unconfirmed, run.plan_sha256.clone()]);
-        let values: BTreeMap<&MetricName, Option<f64>> = run.figures.iter().map(|metric| (&metric.name, metric.value)).collect_tree();
+        let values: BTreeMap<&MetricName, Option<f64>> = run.metrics.iter().map(|metric| (&metric.name, metric.value)).collect_tree();
         row.extend(names.iter().map(|name| number(values.get(name).copied().flatten())));
         table.write_record(row)?;
     }

@@ -17,7 +17,8 @@ struct CompareFile<'a> {
 /// One variant on the curve.
 #[derive(Debug, Serialize)]
 pub(super) struct CurvePoint<'a> {
-    pub(super) cell: &'a str,
+    #[serde(rename = "cell")]
+    pub(super) variant: &'a str,
     settings: &'a [(String, String)],
     /// Time until the last producer's cache showed a change.
     pub(super) seen_ms: Option<MedianEstimate>,
@@ -45,19 +46,19 @@ pub fn compare_json(findings: &ComparisonFindings) -> Result<String, serde_json:
 
 /// Each variant's cost and benefit.
 pub(super) fn curve(findings: &ComparisonFindings) -> Vec<CurvePoint<'_>> {
-    (0..findings.cells.len()).map(|variant| point(findings, variant)).collect()
+    (0..findings.variants.len()).map(|variant| point(findings, variant)).collect()
 }
 
 fn point(findings: &ComparisonFindings, variant: usize) -> CurvePoint<'_> {
-    let value = |metric: &str, window: &str| estimate(&findings.metric(metric, window)?.cells[variant]);
+    let value = |metric: &str, window: &str| estimate(&findings.metric(metric, window)?.variants[variant]);
     let rate =
         findings.metric(LONG_RUN_RATE, "run").or_else(|| findings.metric("metadata-requests.per-second-per-1000-clients", "baseline"));
     CurvePoint {
-        cell: &findings.cells[variant].name,
-        settings: &findings.cells[variant].settings,
+        variant: &findings.variants[variant].name,
+        settings: &findings.variants[variant].settings,
         seen_ms: value(propagation_metric(findings), "steps"),
         outage_ms: value("outage.max", "steps"),
-        metadata_requests_per_second_per_1000_clients: rate.and_then(|rate| estimate(&rate.cells[variant])),
+        metadata_requests_per_second_per_1000_clients: rate.and_then(|rate| estimate(&rate.variants[variant])),
         broker_cpu_percent: value("broker.cpu-percent", "baseline"),
     }
 }
@@ -65,8 +66,8 @@ fn point(findings: &ComparisonFindings, variant: usize) -> CurvePoint<'_> {
 /// The metric for the time to see a change. All variants must use the same one to form a curve. Partition growth takes precedence.
 fn propagation_metric(findings: &ComparisonFindings) -> &'static str {
     let is_known = |metric: &str| {
-        let matching = findings.figures.iter().filter(|finding| finding.is_called(|name| name.metric == metric && name.window == "steps"));
-        matching.flat_map(|finding| &finding.cells).any(|variant| variant.median.is_some())
+        let matching = findings.metrics.iter().filter(|finding| finding.is_called(|name| name.metric == metric && name.window == "steps"));
+        matching.flat_map(|finding| &finding.variants).any(|variant| variant.median.is_some())
     };
     ["growth.cached.max", "layer.client-cache.max"].into_iter().find(|metric| is_known(metric)).unwrap_or("growth.cached.max")
 }

@@ -61,7 +61,7 @@ pub(super) fn opening(findings: &ComparisonFindings, overview: &Overview<'_>, st
 
 /// The baseline and as many variants as fit, preferring those that differ most.
 fn table(findings: &ComparisonFindings, overview: &Overview<'_>, style: Style) -> Vec<String> {
-    let variants = &findings.cells;
+    let variants = &findings.variants;
     let is_numbered =
         variants.iter().any(|variant| measure_text_width(&variant.name) > TITLE_MAX || variant.name.contains(char::is_control));
     let title = |at: usize| if is_numbered { format!("#{}", at + 1) } else { variants[at].name.clone() };

@@ -93,9 +93,9 @@ fn tables_have_a_row_per_metric_and_variant() {
 fn a_metric_with_aliases_appears_once_and_lists_them() {
     let mut variants = variants(8);
     for run in variants.iter_mut().flat_map(|variant| &mut variant.runs) {
-        let mut alias = run.figures[0].clone();
+        let mut alias = run.metrics[0].clone();
         alias.name.window = "kill".to_owned();
-        run.figures.push(alias);
+        run.metrics.push(alias);
     }
     let findings = compare(&variants, Options::default());
     let page = text::render(&findings, &[], false);
@@ -111,7 +111,7 @@ fn a_metric_with_aliases_appears_once_and_lists_them() {
 fn drift_is_a_column_of_every_table() {
     let mut findings = sample_findings(8);
     assert!(!text::render(&findings, &[], false).contains("  drift"));
-    findings.figures[0].drift = vec![Drift::Trend { change: 300.0 }, Drift::TrendOfCell { cell: "600s".to_owned(), change: 1.0 }];
+    findings.metrics[0].drift = vec![Drift::Trend { change: 300.0 }, Drift::TrendOfVariant { variant: "600s".to_owned(), change: 1.0 }];
     assert!(
         text::render(&findings, &[], false).contains("  drift\n") && text::render(&findings, &[], false).contains("trend, trend-of-cell\n")
     );
@@ -174,7 +174,7 @@ fn nothing_to_compare_gives_a_short_page_and_headers() {
 fn add(variants: &mut [VariantRuns], metric: &str, window: &str, unit: Unit, value: impl Fn(u32, u32) -> Option<f64>) {
     for (variant, cell) in (0..).zip(variants) {
         for (at, run) in (0..).zip(&mut cell.runs) {
-            run.figures.push(run_metric(metric, window, unit, value(variant, at)));
+            run.metrics.push(run_metric(metric, window, unit, value(variant, at)));
         }
     }
 }

@@ -45,7 +45,7 @@ pub fn render(findings: &ComparisonFindings, alerts: &[String], colour: bool) ->
 
 /// The full tables, each with its notes.
 pub(super) fn tables(findings: &ComparisonFindings) -> Vec<Titled> {
-    let mut shown: Vec<&MetricFinding> = findings.figures.iter().filter(|metric| is_shown(findings, metric)).collect();
+    let mut shown: Vec<&MetricFinding> = findings.metrics.iter().filter(|metric| is_shown(findings, metric)).collect();
     shown.order_by_key(|metric| !metric.is_main && metric.name.metric != LONG_RUN_RATE);
     shown.truncate(SHOWN_MAX);
     if shown.is_empty() {
@@ -54,17 +54,17 @@ pub(super) fn tables(findings: &ComparisonFindings) -> Vec<Titled> {
     let mut tables: Vec<Titled> = blocks(findings, &shown).iter().map(|variants| medians(findings, &shown, variants)).collect();
     if let Some(last) = tables.last_mut() {
         last.notes.extend(notes(&shown).map(str::to_owned).chain(alias_notes(&shown)));
-        let omitted = findings.figures.len() - shown.len();
+        let omitted = findings.metrics.len() - shown.len();
         last.notes.extend((omitted > 0).then(|| format!("compare.csv and differences.csv have {}", counted(omitted, "more metric"))));
     }
-    tables.extend((findings.cells.len() > 1).then(|| differences(findings, &shown)));
+    tables.extend((findings.variants.len() > 1).then(|| differences(findings, &shown)));
     tables
 }
 
 fn medians(findings: &ComparisonFindings, shown: &[&MetricFinding], variants: &[usize]) -> Titled {
     let mut table = Table::new(&["<metric"]).within(WIDTH);
-    variants.iter().for_each(|variant| table.column(findings.cells[*variant].name.clone()));
-    table.row(std::iter::once("usable runs".to_owned()).chain(variants.iter().map(|variant| used_runs(&findings.cells[*variant]))));
+    variants.iter().for_each(|variant| table.column(findings.variants[*variant].name.clone()));
+    table.row(std::iter::once("usable runs".to_owned()).chain(variants.iter().map(|variant| used_runs(&findings.variants[*variant]))));
     for metric in shown {
         table.row(std::iter::once(metric.name.to_string()).chain(variants.iter().map(|variant| median_text(metric, *variant))));
     }
@@ -75,18 +75,18 @@ fn medians(findings: &ComparisonFindings, shown: &[&MetricFinding], variants: &[
 pub(super) fn is_shown(findings: &ComparisonFindings, metric: &MetricFinding) -> bool {
     let differs = metric.differences.iter().any(|difference| difference.judgement == Judgement::Difference);
     let is_main = metric.is_main || metric.name.metric == LONG_RUN_RATE;
-    (differs || is_main && metric.cells.iter().any(|variant| variant.median.is_some())) && !is_superseded(findings, metric)
+    (differs || is_main && metric.variants.iter().any(|variant| variant.median.is_some())) && !is_superseded(findings, metric)
 }
 
 /// Splits the variants into blocks that fit side by side. Each block starts with the baseline.
 fn blocks(findings: &ComparisonFindings, shown: &[&MetricFinding]) -> Vec<Vec<usize>> {
     let width = |variant: usize| {
         let widest = shown.iter().map(|metric| measure_text_width(&median_text(metric, variant))).max().unwrap_or(0);
-        2 + widest.max(measure_text_width(&findings.cells[variant].name))
+        2 + widest.max(measure_text_width(&findings.variants[variant].name))
     };
     let mut blocks: Vec<Vec<usize>> = Vec::new();
     let mut left = 0;
-    for variant in 0..findings.cells.len() {
+    for variant in 0..findings.variants.len() {
         match blocks.last_mut() {
             Some(block) if block.len() < 2 || width(variant) <= left => block.push(variant),
             None => blocks.push(vec![variant]),
@@ -110,7 +110,7 @@ pub(super) fn used_runs(variant: &VariantFinding) -> String {
 
 /// `12.6 s [9.01 s, 13.1 s]`, followed by the number of runs without a value.
 pub(super) fn median_text(metric: &MetricFinding, variant: usize) -> String {
-    let VariantMetric { median, interval, unknown, .. } = &metric.cells[variant];
+    let VariantMetric { median, interval, unknown, .. } = &metric.variants[variant];
     let Some(median) = median else { return "unknown".to_owned() };
     let interval = interval.map_or_else(String::new, |interval| format!(" {}", range(metric, interval)));
     let unknown = if *unknown > 0 { format!(", {unknown} unknown") } else { String::new() };
@@ -127,7 +127,7 @@ pub(super) fn range(metric: &MetricFinding, interval: Interval) -> String {
 }
 
 fn notes(shown: &[&MetricFinding]) -> impl Iterator<Item = &'static str> {
-    let intervals = || shown.iter().flat_map(|metric| &metric.cells).filter_map(|variant| variant.interval);
+    let intervals = || shown.iter().flat_map(|metric| &metric.variants).filter_map(|variant| variant.interval);
     let of_mean = intervals().any(|interval| interval.of == Statistic::Mean);
     of_mean.then_some("* marks an interval of the mean, by Student's t, truncated at 0; an interval of the median needs 8 runs").into_iter()
 }
@@ -155,8 +155,8 @@ fn differences(findings: &ComparisonFindings, shown: &[&MetricFinding]) -> Title
             let amount = difference.difference.map_or_else(String::new, |delta| signed(metric, delta));
             let interval = difference.interval.map_or_else(String::new, |interval| range(metric, interval));
             let (result, detectable) = test_result(metric, difference);
-            let drift = drift_tags(metric, &[&findings.cells[0].name, &difference.cell]);
-            table.row([name, difference.cell.clone(), amount, interval, p_value(difference), result.to_owned(), detectable, drift]);
+            let drift = drift_tags(metric, &[&findings.variants[0].name, &difference.variant]);
+            table.row([name, difference.variant.clone(), amount, interval, p_value(difference), result.to_owned(), detectable, drift]);
         }
     }
     let title = match findings.basis {
@@ -174,8 +174,8 @@ fn differences(findings: &ComparisonFindings, shown: &[&MetricFinding]) -> Title
 /// The number of permutations tested, and the smallest p-value that it allows.
 pub(super) fn permutation_note(permutations: &Permutations) -> String {
     let total = value(Unit::Count, permutations.ways);
-    let tested = value(Unit::Count, permutations.looked_at);
-    let how = if permutations.looked_at < permutations.ways { format!("{tested} of the {total}") } else { format!("all {total}") };
+    let tested = value(Unit::Count, permutations.evaluated);
+    let how = if permutations.evaluated < permutations.ways { format!("{tested} of the {total}") } else { format!("all {total}") };
     format!("The permutation test used {how} permutations; the smallest possible p is {}.", probability(permutations.p_min))
 }
 

@@ -31,7 +31,7 @@ pub(super) fn run(page: &mut MetricsPage, meters: &Meters) {
     let phases = PHASES.map(|(phase, name)| sample(&[("phase", name)], f64::from(phase == meters.phase)));
     page.family("chaos_phase", GAUGE, "1 for the current phase, 0 for the others.", phases);
     let lost = "Events dropped because the event queue was full. Any dropped event makes the verdict UNKNOWN.";
-    page.single("chaos_facts_lost_total", COUNTER, lost, Some(meters.facts_lost as f64));
+    page.single("chaos_facts_lost_total", COUNTER, lost, Some(meters.events_lost as f64));
     let omitted = format!("Groups omitted from these metrics because of the limit of {GROUPS_MAX} per kind.");
     page.single("chaos_groups_left_out", GAUGE, &omitted, Some(meters.groups_left_out as f64));
     let unreadable = "Per-second histograms omitted because they could not be decoded.";

@@ -139,7 +139,7 @@ fn a_run_is_exported_with_its_groups_phases_and_steps() {
         })
         .at(10_000, Event::PhaseStarted { phase: Phase::Steps })
         .step(1, "kill", "2", 10_000)
-        .at(10_500, Event::FactsLost { count: 3 });
+        .at(10_500, Event::EventsLost { count: 3 });
     let samples = samples(&stream);
     let rows = [
         ("chaos_run_info{kafka=\"4.3.0\",plan=\"sample\",run_id=\"5f1c\",version=\"0.1.0\"}", 1.0),

@@ -61,7 +61,8 @@ struct StepLayers<'a> {
     stages_left_out: usize,
     segments: &'a [SegmentFinding],
     segments_left_out: usize,
-    held: Option<&'a str>,
+    #[serde(rename = "held")]
+    bottleneck: Option<&'a str>,
 }
 
 #[derive(Debug, Serialize)]
@@ -164,7 +165,7 @@ fn step_layers<'a>(findings: &Findings, layers: &'a LayerFinding) -> StepLayers<
         stages_left_out: stages.len().saturating_sub(STAGES_MAX),
         segments: &segments[..segments.len().min(STAGES_MAX)],
         segments_left_out: segments.len().saturating_sub(STAGES_MAX),
-        held: layers.held.as_ref().map(|held| held.in_words.as_str()),
+        bottleneck: layers.bottleneck.as_ref().map(|held| held.in_words.as_str()),
     }
 }
 

@@ -72,7 +72,7 @@ fn stages_of(layers: &LayerFinding, waterfall: &Waterfall) -> Markup {
 }
 
 fn delay_class(layers: &LayerFinding) -> &'static str {
-    match &layers.held {
+    match &layers.bottleneck {
         Some(held) if held.is_stuck => "held-stuck",
         Some(_) => "held-up",
         None if layers.unexplained > 0 => "held-unknown",

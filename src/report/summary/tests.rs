@@ -49,7 +49,7 @@ proptest! {
             stream = match which {
                 0..5 => stream.step(number, ["kill", "start", "pause", "limit", "config"][which], &node.to_string(), at_ms),
                 5 => stream.silent(node, at_ms),
-                6 => stream.shows_count(node, 3, at_ms),
+                6 => stream.reports_count(node, 3, at_ms),
                 7 => stream.followed((node > 1).then_some(node), at_ms),
                 8 => stream.record(at_ms, MOVED.changed(), at_ms).record(at_ms + 1, fenced(2), at_ms),
                 _ => stream.rejected(Pair("steady", 0, 0), node, 19, at_ms),
@@ -57,7 +57,7 @@ proptest! {
         }
         for (producer, partition, from_ms, length_ms, odd_us) in gaps {
             stream = stream.gap(Pair("steady", producer, partition), from_ms, length_ms.map(|length_ms| from_ms + length_ms));
-            if let crate::record::event::Event::Gap { first_due_us, .. } = &mut stream.events.last_mut().unwrap().fact {
+            if let crate::record::event::Event::Gap { first_due_us, .. } = &mut stream.events.last_mut().unwrap().event {
                 *first_due_us += odd_us;
             }
         }

@@ -43,7 +43,7 @@ pub fn lost(findings: &Findings) -> Titled {
             if range.truncated_at.is_none() || range.is_unclean == Some(true) { range.in_words.clone() } else { String::new() },
         ]);
     }
-    let unlisted = findings.audit.as_ref().map_or(0, |audit| audit.lost_untold);
+    let unlisted = findings.audit.as_ref().map_or(0, |audit| audit.lost_unlisted);
     let note = (unlisted > 0).then(|| format!("lost records not listed because there are too many ranges: {}", grouped(unlisted)));
     Titled { notes: Vec::from_iter(note), ..Titled::new("Lost records: acknowledged but not in the log", table) }
 }

@@ -36,7 +36,7 @@ pub fn layers(page: &mut TextPage, findings: &Findings) {
 /// At most `limit` steps, in step order: those that are stuck, then those with the longest delays.
 pub fn most_delayed(findings: &Findings, limit: usize) -> Vec<&LayerFinding> {
     let mut order: Vec<&LayerFinding> = findings.layers.iter().collect();
-    order.order_by_key(|layers| Reverse(layers.held.as_ref().map_or((false, -1), |delay| (delay.is_stuck, delay.for_ms))));
+    order.order_by_key(|layers| Reverse(layers.bottleneck.as_ref().map_or((false, -1), |delay| (delay.is_stuck, delay.for_ms))));
     let steps: BTreeSet<u32> = order.into_iter().take(limit).map(|layers| layers.step).collect_tree();
     findings.layers.iter().filter(|layers| steps.contains(&layers.step)).collect()
 }
@@ -48,7 +48,7 @@ fn step(page: &TextPage, findings: &Findings, layers: &LayerFinding) -> Vec<Stri
     let indent = |at: usize| if at == 0 { "  " } else { "    " };
     let mut lines: Vec<String> = title.iter().enumerate().map(|(at, line)| format!("{}{}", indent(at), style.heading(line))).collect();
     let delay_text = delay_text(layers);
-    let is_stuck = layers.held.as_ref().is_some_and(|delay| delay.is_stuck);
+    let is_stuck = layers.bottleneck.as_ref().is_some_and(|delay| delay.is_stuck);
     lines.extend(wrapped(&delay_text, WIDTH - 4).iter().map(|line| {
         let line = format!("    {line}");
         if is_stuck { style.bad(&line) } else { line }
@@ -63,7 +63,7 @@ fn step(page: &TextPage, findings: &Findings, layers: &LayerFinding) -> Vec<Stri
 }
 
 pub fn delay_text(layers: &LayerFinding) -> String {
-    match (&layers.held, layers.unexplained) {
+    match (&layers.bottleneck, layers.unexplained) {
         (Some(delay), _) => {
             format!("{} in {}: {}", if delay.is_stuck { "stuck" } else { "delayed" }, layer_label(delay.layer), delay.in_words)
         }

@@ -31,7 +31,7 @@ pub fn requesters(findings: &Findings) -> Titled {
             grouped(group.ok),
             grouped(group.failed),
             bytes(group.response_bytes),
-            or_dash(group.response_bytes_per_answer.map(bytes)),
+            or_dash(group.bytes_per_response.map(bytes)),
             counts_by_name(&group.errors),
         ]);
     }

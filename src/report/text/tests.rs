@@ -101,7 +101,7 @@ fn layered() -> Sample {
         .record(510, stopping(3), 30_200)
         .record(511, back.changed(), 30_210)
         .committed(511, 30_230);
-    let stream = [1, 2].iter().fold(stream, |stream, node| stream.fetched(*node, 511, 30_232).shows_partition(*node, back, 30_240));
+    let stream = [1, 2].iter().fold(stream, |stream, node| stream.fetched(*node, 511, 30_232).reports_partition(*node, back, 30_240));
     stream
         .serves(1, back, None, 30_250)
         .gap(STEADY, 30_215, None)

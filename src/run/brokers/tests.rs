@@ -13,7 +13,7 @@ fn probe(topics: Vec<WatchedTopic>, clock: &Clock) -> BrokerProbe {
 type Row = (i64, i32, Option<String>, Option<u64>, Option<u64>);
 
 async fn next(source: &mut EventSource) -> Row {
-    let Some(Event::Broker(sample)) = source.next().await.map(|timed| timed.fact) else { panic!("no sample") };
+    let Some(Event::Broker(sample)) = source.next().await.map(|timed| timed.event) else { panic!("no sample") };
     let memory = sample.usage.and_then(|usage| usage.memory_bytes);
     (sample.second, sample.node.0, sample.state, memory, sample.led.map(|led| led.leaders))
 }

@@ -61,7 +61,7 @@ pub enum CompareError {
     },
     /// Two variants have the same name. A usage error: exit code 2.
     #[error("two variants are named `{name}`; give each --variant a different name")]
-    CellTwice {
+    VariantTwice {
         /// The duplicate name.
         name: String,
     },
@@ -109,7 +109,7 @@ pub enum CompareError {
     },
     /// This version of `chaos` would schedule different runs for the same arguments.
     #[error("chaos {chaos} started the comparison in {}, and this version would schedule different runs\n  resume with that version, or report the finished runs: chaos compare {}", folder.display(), folder.display())]
-    MadeOtherwise {
+    VariedDifferently {
         /// The comparison's directory.
         folder: PathBuf,
         /// The version that started the comparison.
@@ -160,9 +160,9 @@ impl CompareError {
         match self {
             Self::Run { source, .. } => source.is_request_fault(),
             Self::Cluster(error) => error.is_request_fault(),
-            Self::Vary(_) | Self::OneRun { .. } | Self::FolderTwice { .. } | Self::CellTwice { .. } | Self::AmongRuns { .. } => true,
+            Self::Vary(_) | Self::OneRun { .. } | Self::FolderTwice { .. } | Self::VariantTwice { .. } | Self::AmongRuns { .. } => true,
             Self::OtherComparison { .. } | Self::NoComparison { .. } | Self::InUse { .. } | Self::PerhapsInUse { .. } => true,
-            Self::Format { .. } | Self::Manifest { .. } | Self::Flawed { .. } | Self::MadeOtherwise { .. } => true,
+            Self::Format { .. } | Self::Manifest { .. } | Self::Flawed { .. } | Self::VariedDifferently { .. } => true,
             Self::Folder(error) => matches!(error, RecordError::FolderInUse { .. }),
             Self::File { .. } => false,
             // Matches the exit code of `chaos report`.

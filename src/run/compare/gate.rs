@@ -17,10 +17,10 @@ use crate::report::replay::Replay;
 /// One subject for each variant. Control and unusable runs add their problems, but no values.
 pub fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<GateSubject>, CompareError> {
     let named = |name: &str| GateSubject { name: if name.is_empty() { "the plan" } else { name }.to_owned(), ..GateSubject::default() };
-    let mut subjects: Vec<GateSubject> = manifest.cells.iter().map(|cell| named(&cell.name)).collect();
+    let mut subjects: Vec<GateSubject> = manifest.variants.iter().map(|cell| named(&cell.name)).collect();
     let mut usable = vec![0; subjects.len()];
     for (run, state) in manifest.runs.iter().zip(states(folder, manifest)?) {
-        let Some(subject) = subjects.get_mut(run.cell) else { continue };
+        let Some(subject) = subjects.get_mut(run.variant) else { continue };
         if !state.is_finished() {
             subject.caveats.push(format!("the run {} did not finish", run.folder));
             continue;
@@ -34,7 +34,7 @@ pub fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<GateSubject>, 
             subject.problems.entry(key).or_insert_with(|| format!("{problem}, in {}", run.folder));
         }
         if run.role != Role::Control && !matches!(state, State::Unusable(_)) {
-            usable[run.cell] += 1;
+            usable[run.variant] += 1;
             add_values(&replay, subject);
         }
     }

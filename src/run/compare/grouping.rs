@@ -15,14 +15,14 @@ use crate::ordering::CollectTree;
 
 /// The run directories of one variant: `NAME=DIR,DIR`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CellOfFolders {
+pub struct VariantFolders {
     /// The variant's name.
     pub name: String,
     /// The runs' folders.
     pub folders: Vec<PathBuf>,
 }
 
-impl FromStr for CellOfFolders {
+impl FromStr for VariantFolders {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -50,7 +50,7 @@ pub fn of_folders(folders: &[PathBuf]) -> Result<Vec<VariantRuns>, CompareError>
     let found = read(folders)?;
     let settings: Vec<&str> = found.iter().map(|run| run.setting.as_str()).collect();
     let groups = group(&settings);
-    let variants = groups.iter().map(|members| CellOfFolders {
+    let variants = groups.iter().map(|members| VariantFolders {
         name: name_of(&found[members[0]], &found),
         folders: members.iter().map(|index| found[*index].folder.clone()).collect(),
     });
@@ -61,11 +61,11 @@ pub fn of_folders(folders: &[PathBuf]) -> Result<Vec<VariantRuns>, CompareError>
 ///
 /// # Errors
 /// As [`of_folders`]; also if two variants have the same name, or a directory is in two of them.
-pub fn of_cells(variants: &[CellOfFolders]) -> Result<Vec<VariantRuns>, CompareError> {
+pub fn from_variants(variants: &[VariantFolders]) -> Result<Vec<VariantRuns>, CompareError> {
     let mut names: Vec<&str> = variants.iter().map(|variant| variant.name.as_str()).collect();
     names.sort_unstable();
     if let Some(twice) = names.windows(2).find(|pair| pair[0] == pair[1]) {
-        return Err(CompareError::CellTwice { name: twice[0].to_owned() });
+        return Err(CompareError::VariantTwice { name: twice[0].to_owned() });
     }
     let folders: Vec<PathBuf> = variants.iter().flat_map(|variant| variant.folders.iter().cloned()).collect();
     to_variants(variants.to_vec(), read(&folders)?)
@@ -114,10 +114,10 @@ fn name_of(first: &LoadedRun, found: &[LoadedRun]) -> String {
     if is_unique { first.metrics.name.clone() } else { first.folder.display().to_string() }
 }
 
-fn to_variants(variants: Vec<CellOfFolders>, found: Vec<LoadedRun>) -> Result<Vec<VariantRuns>, CompareError> {
+fn to_variants(variants: Vec<VariantFolders>, found: Vec<LoadedRun>) -> Result<Vec<VariantRuns>, CompareError> {
     let folders: BTreeMap<u32, PathBuf> = found.iter().map(|run| (run.metrics.order, run.folder.clone())).collect_tree();
     let mut by_folder: BTreeMap<PathBuf, RunMetrics> = found.into_iter().map(|run| (run.folder, run.metrics)).collect_tree();
-    let variant = |variant: CellOfFolders| {
+    let variant = |variant: VariantFolders| {
         let runs = variant.folders.iter().filter_map(|folder| by_folder.remove(folder)).collect();
         VariantRuns { name: variant.name, settings: Vec::new(), is_control: false, runs }
     };
@@ -149,10 +149,10 @@ mod tests {
 
     #[test]
     fn a_variant_is_parsed_from_its_name_and_folders() {
-        let expected = CellOfFolders { name: "before".into(), folders: vec!["a/b".into(), "c".into()] };
+        let expected = VariantFolders { name: "before".into(), folders: vec!["a/b".into(), "c".into()] };
         assert_eq!("before=a/b, c".parse(), Ok(expected));
         for text in ["before", "=a", "before=", "before=a,,b"] {
-            assert!(text.parse::<CellOfFolders>().is_err(), "{text}");
+            assert!(text.parse::<VariantFolders>().is_err(), "{text}");
         }
     }
 
@@ -168,8 +168,8 @@ mod tests {
         assert_eq!(variants.iter().map(|variant| variant.runs[0].order).collect::<Vec<_>>(), [1, 2]);
         let variants = of_folders(&folders).unwrap();
         assert_eq!(names(&variants), [(folders[0].display().to_string(), 3)]);
-        let variant = |name: &str, folders: &[PathBuf]| CellOfFolders { name: name.into(), folders: folders.to_vec() };
-        let variants = of_cells(&[variant("before", &folders[..1]), variant("after", &folders[1..])]).unwrap();
+        let variant = |name: &str, folders: &[PathBuf]| VariantFolders { name: name.into(), folders: folders.to_vec() };
+        let variants = from_variants(&[variant("before", &folders[..1]), variant("after", &folders[1..])]).unwrap();
         assert_eq!(names(&variants), [("before".to_owned(), 1), ("after".to_owned(), 2)]);
     }
 
@@ -186,7 +186,7 @@ mod tests {
         assert!(matches!(of(&[&run, &run.join(".")]), CompareError::FolderTwice { .. }));
         assert!(matches!(of(&[&run, &comparison]), CompareError::Manifest { .. }));
         assert!(matches!(of(&[&run, &empty]), CompareError::Replay(_)));
-        let twice = [CellOfFolders { name: "a".into(), folders: vec![run] }, CellOfFolders { name: "a".into(), folders: vec![empty] }];
-        assert!(matches!(of_cells(&twice), Err(CompareError::CellTwice { .. })));
+        let twice = [VariantFolders { name: "a".into(), folders: vec![run] }, VariantFolders { name: "a".into(), folders: vec![empty] }];
+        assert!(matches!(from_variants(&twice), Err(CompareError::VariantTwice { .. })));
     }
 }

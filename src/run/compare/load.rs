@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
-use super::manifest::{CellEntry, Manifest, RUNS};
+use super::manifest::{Manifest, RUNS, VariantEntry};
 use super::order::Role;
 use super::state::states;
 use super::{CompareError, metrics, seconds};
@@ -22,7 +22,7 @@ use crate::report::replay::{Replay, ReplayError};
 #[derive(Debug)]
 pub struct Loaded {
     /// The variants in order, followed by the controls.
-    pub cells: Vec<VariantRuns>,
+    pub variants: Vec<VariantRuns>,
     /// The number of finished runs.
     pub finished: usize,
 }
@@ -32,8 +32,8 @@ pub struct Loaded {
 /// # Errors
 /// If a run cannot be read.
 pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> {
-    let mut variants: Vec<VariantRuns> = manifest.cells.iter().map(|variant| empty(variant, false)).collect();
-    let mut control = manifest.cells.first().map(|variant| empty(variant, true));
+    let mut variants: Vec<VariantRuns> = manifest.variants.iter().map(|variant| empty(variant, false)).collect();
+    let mut control = manifest.variants.first().map(|variant| empty(variant, true));
     let mut finished = 0;
     for (run, state) in manifest.runs.iter().zip(states(folder, manifest)?) {
         if !state.is_finished() {
@@ -41,7 +41,7 @@ pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> 
         }
         let (metrics, _) = run_metrics(&folder.join(RUNS).join(&run.folder), run.number, Some(manifest.plan_sha256.clone()))?;
         finished += 1;
-        let variant = if run.role == Role::Control { control.as_mut() } else { variants.get_mut(run.cell) };
+        let variant = if run.role == Role::Control { control.as_mut() } else { variants.get_mut(run.variant) };
         if let Some(variant) = variant {
             variant.runs.push(metrics);
         }
@@ -51,7 +51,7 @@ pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> 
     let runs = variants.iter().flat_map(|variant| &variant.runs);
     let folders = runs.map(|run| (run.order, folder.join(RUNS).join(&run.name))).collect_tree();
     complete(&mut variants, &folders)?;
-    Ok(Loaded { cells: variants, finished })
+    Ok(Loaded { variants, finished })
 }
 
 /// Renumbers runs by the start of their baseline. Drift depends on time, and a repeated run happens later than its place in the schedule.
@@ -63,7 +63,7 @@ pub(super) fn renumber_by_start<'r>(runs: impl Iterator<Item = &'r mut RunMetric
     }
 }
 
-fn empty(variant: &CellEntry, is_control: bool) -> VariantRuns {
+fn empty(variant: &VariantEntry, is_control: bool) -> VariantRuns {
     let settings = variant.settings.iter().map(|setting| (setting.path.clone(), setting.value.clone())).collect();
     let name = if variant.name.is_empty() { "the plan".to_owned() } else { variant.name.clone() };
     VariantRuns { name, settings, is_control, runs: Vec::new() }
@@ -87,7 +87,7 @@ pub(super) fn run_metrics(folder: &Path, order: u32, common_plan_sha256: Option<
         is_variant_unapplied: false,
         lacks_only_audit: verdict::lacks_only_audit(replay.findings().reason_codes.iter().map(|code| code.name)),
         skipped: skipped_records(&replay.findings().problems),
-        figures: metrics,
+        metrics,
         series: Vec::new(),
         latencies,
     };

@@ -67,10 +67,10 @@ fn curves(metrics: &[&MetricValue]) -> Vec<LatencyPoints> {
 
 /// Removes the metrics that no run measured, such as the growth metrics of a plan that adds no partitions.
 pub(super) fn drop_unknown(variants: &mut [VariantRuns]) {
-    let all = variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.figures);
+    let all = variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.metrics);
     let known: BTreeSet<MetricName> = all.filter(|entry| entry.value.is_some()).map(|entry| entry.name.clone()).collect_tree();
     for run in variants.iter_mut().flat_map(|variant| &mut variant.runs) {
-        run.figures.retain(|entry| known.contains(&entry.name));
+        run.metrics.retain(|entry| known.contains(&entry.name));
     }
 }
 
@@ -129,7 +129,7 @@ mod tests {
         ];
         drop_unknown(&mut variants);
         for run in variants.iter().flat_map(|variant| &variant.runs) {
-            assert_eq!(run.figures.iter().map(|entry| entry.name.metric.as_str()).collect::<Vec<_>>(), ["a"]);
+            assert_eq!(run.metrics.iter().map(|entry| entry.name.metric.as_str()).collect::<Vec<_>>(), ["a"]);
         }
     }
 

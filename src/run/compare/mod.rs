@@ -27,10 +27,10 @@ mod state;
 
 pub use error::CompareError;
 pub use folder::{Opened, begun, empty_folder};
-pub use grouping::{CellOfFolders, of_cells, of_folders};
+pub use grouping::{VariantFolders, from_variants, of_folders};
 pub use load::{Loaded, load};
 pub use load_tests::load_tests;
-pub use manifest::{CellEntry, MANIFEST, Manifest, RUNS, RunEntry};
+pub use manifest::{MANIFEST, Manifest, RUNS, RunEntry, VariantEntry};
 pub use order::Role;
 pub use pace::{Pace, describe_time};
 pub use runner::ComparisonRunner;

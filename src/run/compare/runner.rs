@@ -43,8 +43,9 @@ impl ComparisonRunner<'_> {
     /// On an existing cluster, no variant may put load on it if a later one would be refused.
     pub async fn admit(&self) -> anyhow::Result<()> {
         let states = states(self.folder, self.manifest)?;
-        let has_runs =
-            |index| self.manifest.runs.iter().zip(&states).any(|(run, state)| run.cell == index && state.is_missing(self.repeat_unusable));
+        let has_runs = |index| {
+            self.manifest.runs.iter().zip(&states).any(|(run, state)| run.variant == index && state.is_missing(self.repeat_unusable))
+        };
         for (index, variant) in self.variants.iter().enumerate() {
             if self.site.existing.is_some() && has_runs(index) {
                 tokio::select! {
@@ -66,7 +67,7 @@ impl ComparisonRunner<'_> {
         }
         let missing = self.missing()?;
         let mut pace = Pace::new(self.manifest.one_cluster);
-        let loads: Vec<_> = missing.iter().map(|run| self.variants[run.cell].checked.plan.timeline().end_at.expected).collect();
+        let loads: Vec<_> = missing.iter().map(|run| self.variants[run.variant].checked.plan.timeline().end_at.expected).collect();
         for (index, run) in missing.iter().enumerate() {
             if !self.series.may_continue() {
                 break;
@@ -127,7 +128,7 @@ impl ComparisonRunner<'_> {
     }
 
     async fn attempt(&self, run: &RunEntry, folder: &Path) -> Result<Option<(Ended, Duration)>, RunError> {
-        let mut options = RunOptions::new(&self.variants[run.cell].checked, self.site, self.permissions, Some(folder.to_owned()));
+        let mut options = RunOptions::new(&self.variants[run.variant].checked, self.site, self.permissions, Some(folder.to_owned()));
         if self.manifest.one_cluster && self.site.existing.is_none() {
             let Some(cluster) = self.series.start_cluster(&self.variants[0].checked.plan, self.folder).await? else { return Ok(None) };
             options.lent = Some(cluster);
@@ -139,7 +140,7 @@ impl ComparisonRunner<'_> {
 
     /// `run 3 of 12 (10s)`.
     fn title(&self, run: &RunEntry) -> String {
-        let name = &self.manifest.cells[run.cell].name;
+        let name = &self.manifest.variants[run.variant].name;
         let words = match (name.is_empty(), run.role) {
             (true, _) => String::new(),
             (false, Role::Control) => format!(" ({name}, control)"),

@@ -18,7 +18,7 @@ use crate::report::replay::ReplayError;
 
 /// The series of a stored run.
 pub(super) fn of_folder(folder: &Path) -> Result<Vec<RunSeries>, CompareError> {
-    let no_events = |source| ReplayError::NoFacts { folder: folder.to_owned(), source };
+    let no_events = |source| ReplayError::NoEvents { folder: folder.to_owned(), source };
     let mut seconds = BaselineSeconds::default();
     for timed in EventReader::open(folder).map_err(no_events)? {
         seconds.fold(&timed.map_err(no_events)?);
@@ -41,7 +41,7 @@ struct BaselineSeconds {
 
 impl BaselineSeconds {
     fn fold(&mut self, timed: &TimedEvent) {
-        match &timed.fact {
+        match &timed.event {
             Event::RunStarted(run) => self.length = run.phases_us[1] / 1_000_000,
             Event::Second(second) if self.is_in(second.second) => self.group(second),
             Event::Broker(sample) => self.broker(sample),

@@ -53,7 +53,7 @@ impl Run<'_> {
             load_start,
             steady: phases.steady_at,
             seed: plan.seed,
-            facts: events.clone(),
+            events: events.clone(),
             ledger: Arc::clone(ledger),
             worker: 0,
             generator: Arc::new(Generator::new()),
@@ -65,7 +65,7 @@ impl Run<'_> {
         let step_events = Arc::new(StepRecorder::new(events.clone(), Some(prober.nudge())));
         let steps_at = phases.steps_at;
         // A lent cluster's proxy has counts from earlier runs.
-        let refused_before = cluster.relay().map_or(0, LinkProxy::refused);
+        let refused_before = cluster.link_proxy().map_or(0, LinkProxy::refused);
         let runner = StepRunner::on(cluster, self.clock.clone(), plan.seed, Arc::clone(&self.guards), Arc::clone(&step_events) as _);
         let mut members = Control { prefix: plan.prefix(), ..Control::default() };
         self.workloads.iter().for_each(|workload| workload.register(&mut members));
@@ -109,9 +109,9 @@ impl Run<'_> {
         let _ = polling.await;
         prober.finish().await;
         step_events.cancel_open(self.clock.now());
-        let connections = cluster.relay().map_or(0, LinkProxy::refused).saturating_sub(refused_before);
+        let connections = cluster.link_proxy().map_or(0, LinkProxy::refused).saturating_sub(refused_before);
         if connections > 0 {
-            events.emit(self.clock.now(), Event::RelayRefused { connections });
+            events.emit(self.clock.now(), Event::ProxyRefused { connections });
         }
         if let Some(observer) = observer.filter(|_| outcome.is_ok() && names_limit != Some(false)) {
             let mut load_on_links = intake.load_on_links.clone();
@@ -131,15 +131,15 @@ impl Run<'_> {
     }
 
     /// Waits for the end of a watch. `Supervisor` detects what happens meanwhile.
-    async fn watch(&self, WatchSpec { lasts }: WatchSpec, events: &EventSink) {
+    async fn watch(&self, WatchSpec { duration }: WatchSpec, events: &EventSink) {
         self.screen.note(Tone::Plain, "watching; start the maintenance now, and press Ctrl-C to finish");
-        self.screen.phase("watching", lasts);
+        self.screen.phase("watching", duration);
         let began = self.clock.now();
         let ended_by = tokio::select! {
             signal = self.stop.next_signal() => signal.map(str::to_owned),
-            () = self.clock.sleep_until(lasts.map(|lasts| began + lasts)) => None,
+            () = self.clock.sleep_until(duration.map(|duration| began + duration)) => None,
         };
-        let watched = Watched { duration_ms: millis(self.clock.now().since(began)), planned_ms: lasts.map(millis), ended_by };
+        let watched = Watched { duration_ms: millis(self.clock.now().since(began)), planned_ms: duration.map(millis), ended_by };
         events.emit(self.clock.now(), RunEvent::Watched(watched).into_event());
     }
 }

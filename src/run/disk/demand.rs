@@ -153,7 +153,7 @@ impl Estimate {
         };
         let mut loads = BTreeMap::new();
         // A watch takes the place of the steps, so the timeline lacks its time.
-        let watched = plan.watch.and_then(|watch| watch.lasts).unwrap_or_default();
+        let watched = plan.watch.and_then(|watch| watch.duration).unwrap_or_default();
         for (group, forecast) in plan.producers.iter().zip(Forecast::until(plan, plan.timeline().end_at.expected + watched).groups) {
             this.add_group(
                 plan,
@@ -264,7 +264,7 @@ fn unbounded(
     has_backlog: bool,
     brokers: usize,
 ) -> Option<Unbounded> {
-    let is_endless = plan.watch.is_some_and(|watch| watch.lasts.is_none()) && group.active.until.is_none();
+    let is_endless = plan.watch.is_some_and(|watch| watch.duration.is_none()) && group.active.until.is_none();
     // A rate that no volume reaches limits as little as none.
     if forecast.records_per_second.is_none() || bytes_per_second >= UNLIMITED_BYTES_PER_SECOND * brokers as f64 {
         Some(Unbounded::Rate)

@@ -132,7 +132,7 @@ impl Load<'_> {
 
     fn announce_phase(&self, phase: Phase) {
         let now = self.context.clock.now();
-        self.context.facts.emit(now, Event::PhaseStarted { phase });
+        self.context.events.emit(now, Event::PhaseStarted { phase });
         tracing::debug!(?phase, "phase started");
         let length = match phase {
             Phase::Drain => Some(self.phases.drain + self.phases.longer_drain),

@@ -105,7 +105,7 @@ async fn run(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<f64>
 fn phases_of(source: &mut EventSource) -> Vec<(u64, Phase)> {
     let events = std::iter::from_fn(|| source.try_next());
     events
-        .filter_map(|timed| match timed.fact {
+        .filter_map(|timed| match timed.event {
             Event::PhaseStarted { phase } => Some(((timed.time_us as f64 / 1e6).round() as u64, phase)),
             _ => None,
         })

@@ -49,7 +49,7 @@ impl Observer<'_> {
     /// Observes the brokers until it is dropped. What a broker does not answer stays unknown.
     pub(super) async fn watch(&self) -> Infallible {
         let identity = self.cluster.access().clients.named("chaos-observer");
-        let admin = Admin::new(cluster::bootstrap(self.cluster.nodes()), identity, self.clock.clone()).with_patience(Duration::ZERO);
+        let admin = Admin::new(cluster::bootstrap(self.cluster.nodes()), identity, self.clock.clone()).with_retry_timeout(Duration::ZERO);
         let round_trips = load_listeners(self.cluster.nodes()).into_iter().map(|(node, listener)| self.round_trips(node, listener));
         let round_trips = join_all(Vec::from_iter(round_trips));
         tokio::join!(self.configuration(&admin), self.followers(&admin), round_trips, self.metrics.watch(self.clock, self.events));

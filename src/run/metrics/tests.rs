@@ -199,7 +199,7 @@ async fn the_event_reader_sets_the_page() {
     let results = crate::report::results::Results::create(folder).unwrap();
     let intake = Intake::start(results, source, screen, Stop::default(), Some(endpoint.page.clone()), supervisor).unwrap();
     for timed in Sample::new(&[("steady", 1)]).load("steady", 0, 3).events {
-        events.emit_us(timed.time_us, timed.fact);
+        events.emit_us(timed.time_us, timed.event);
     }
     drop(events);
     intake.finish().await.unwrap();

@@ -33,19 +33,19 @@ impl ClientLinkState {
     }
 
     /// Applies a step, and returns whether it is certain to have no effect.
-    fn apply(&mut self, brokers: Option<&[BrokerId]>, group: Option<&str>, fault: ClientFault, lasts: bool) -> bool {
+    fn apply(&mut self, brokers: Option<&[BrokerId]>, group: Option<&str>, fault: ClientFault, duration: bool) -> bool {
         let Some(brokers) = brokers else {
-            self.is_uncertain |= !lasts;
+            self.is_uncertain |= !duration;
             return false;
         };
         let no_effect = !self.is_uncertain && brokers.iter().all(|broker| self.links.is_so(*broker, group, fault));
-        let after = if lasts { ClientFault::None } else { fault };
+        let after = if duration { ClientFault::None } else { fault };
         brokers.iter().for_each(|broker| self.links.set(*broker, group, after));
         no_effect
     }
 }
 
-pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+pub(super) fn read(fault: Option<&str>, duration: Option<Duration>, arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let group = arguments.text("group");
     scene.client_links.affects_all |= group.is_none();
     if let Some(At { value, span }) = &group {
@@ -65,12 +65,12 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
     }
     let brokers = if to == Target::All { scene.layout.map(Layout::brokers) } else { to.is_fixed().then(|| scene.nodes.named(&to)) };
     let group = group.map(|group| group.value.to_owned());
-    if scene.client_links.apply(brokers.as_deref(), group.as_deref(), fault, lasts.is_some()) {
+    if scene.client_links.apply(brokers.as_deref(), group.as_deref(), fault, duration.is_some()) {
         let problem = Problem::error(arguments.span.clone(), "the link is already in this state");
         let hint = if fault == ClientFault::None { "inject a fault first" } else { "restore the link first with fault = \"none\"" };
         scene.report(problem.hint(format!("{hint}; a step that has no effect fails the run")));
     }
-    Some(operation(&to, group, fault, lasts.filter(|_| fault != ClientFault::None)))
+    Some(operation(&to, group, fault, duration.filter(|_| fault != ClientFault::None)))
 }
 
 pub(super) fn client_fault(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ClientFault> {
@@ -116,32 +116,32 @@ pub fn check_groups(scene: &mut Scene<'_>, names: Option<&[String]>) {
     }
 }
 
-pub fn operation(to: &Target, group: Option<String>, fault: ClientFault, lasts: Option<Duration>) -> Operation {
+pub fn operation(to: &Target, group: Option<String>, fault: ClientFault, duration: Option<Duration>) -> Operation {
     let clients = group.as_ref().map_or("clients".to_owned(), |group| format!("clients of {group}"));
     let role = to.clone();
     let name = group.clone();
     let then = Arc::new(move |to: Vec<BrokerId>| {
         let part = |fault| operation(&node::pinned(&role, &to), name.clone(), fault, None);
         let call = Call::new(perform, (to.clone(), name.clone(), fault));
-        Ok(lasts.map_or(Work::Call(call), |lasts| Work::temporary(part(fault), lasts, part(ClientFault::None))))
+        Ok(duration.map_or(Work::Call(call), |duration| Work::temporary(part(fault), duration, part(ClientFault::None))))
     });
-    let work = Work::Resolve { targets: vec![to.clone()], is_fault: fault != ClientFault::None && lasts.is_none(), then };
+    let work = Work::Resolve { targets: vec![to.clone()], is_fault: fault != ClientFault::None && duration.is_none(), then };
     let ends = format!("{clients} to {to}{}", if *to == Target::All { " brokers" } else { "" });
-    super::operation(&ends, &fault.to_string(), lasts, Capability::ClientLinks, work)
+    super::operation(&ends, &fault.to_string(), duration, Capability::ClientLinks, work)
         .on(format!("{clients} -> {}", text::target(to)))
         .about(Subject::ClientLinks { group: group.clone() })
-        .repairs_if(fault == ClientFault::None && lasts.is_none())
+        .repairs_if(fault == ClientFault::None && duration.is_none())
 }
 
 async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<String>, ClientFault)) -> Confirmed {
     let no_proxy = || Outcome::Failed("the cluster was started without a client proxy".to_owned());
-    let proxy = step.cluster().relay().ok_or_else(no_proxy)?;
+    let proxy = step.cluster().link_proxy().ok_or_else(no_proxy)?;
     let group = group.as_deref();
     if proxy.is_so(&to, group, fault) {
         return Err(Outcome::NoOp(format!("the links between these clients and broker {} are already in this state", text::nodes(&to))));
     }
     let undo =
-        Undo::new(UndoKey::ClientLinks, |cluster, _| async { cluster.relay().into_iter().for_each(LinkProxy::heal) }.map(Ok).boxed());
+        Undo::new(UndoKey::ClientLinks, |cluster, _| async { cluster.link_proxy().into_iter().for_each(LinkProxy::heal) }.map(Ok).boxed());
     step.request();
     proxy.set(&to, group, fault);
     if proxy.is_whole() {
@@ -156,7 +156,7 @@ async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<Strin
 impl Poller {
     /// Checks the link to each of these brokers once.
     async fn poll_client_links(&self, to: &[BrokerId], group: Option<&str>, fault: ClientFault) -> PollResult<String> {
-        let Some(proxy) = self.cluster.relay() else { return PollResult::Never("the cluster has no client proxy".to_owned()) };
+        let Some(proxy) = self.cluster.link_proxy() else { return PollResult::Never("the cluster has no client proxy".to_owned()) };
         if !proxy.is_so(to, group, fault) {
             // This step's effect can no longer be observed.
             return PollResult::Met("the proxy reports that a later step has changed these links".to_owned());
@@ -201,7 +201,7 @@ impl Poller {
             ClientFault::Slow(pace) => RESPONSE_TIMEOUT + (pace.delay + pace.jitter) * 2,
             _ => RESPONSE_TIMEOUT,
         };
-        let client = client.with_call_timeout(within).with_patience(Duration::ZERO);
+        let client = client.with_call_timeout(within).with_retry_timeout(Duration::ZERO);
         let sent_at = self.clock.now();
         let response = client.api_versions(listener).await.map(|_| self.clock.now().since(sent_at));
         classify_response(id, fault, response)
@@ -243,7 +243,7 @@ mod tests {
     fn a_step_that_is_certain_to_have_no_effect_is_detected() {
         let mut clients = ClientLinkState::default();
         let two = [BrokerId(2)];
-        let mut apply = |brokers: Option<&[BrokerId]>, group, fault, lasts| clients.apply(brokers, group, fault, lasts);
+        let mut apply = |brokers: Option<&[BrokerId]>, group, fault, duration| clients.apply(brokers, group, fault, duration);
         assert!(apply(Some(&two), None, ClientFault::None, false));
         assert!(!apply(Some(&two), Some("a"), ClientFault::Reset, false));
         assert!(apply(Some(&two), Some("a"), ClientFault::Reset, true), "although it would end by itself");

@@ -57,7 +57,7 @@ const KEYS: &[Key] = &[
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let fault = arguments.choice("fault");
-    let lasts = duration(arguments, scene);
+    let duration = duration(arguments, scene);
     if scene.network == NetworkMode::Host {
         scene.error(arguments.span.clone(), "link faults are not supported on the host network", "set `network = \"bridge\"` in [cluster]");
     }
@@ -65,29 +65,29 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         scene.error(arguments.key_span("for"), "`for` cannot be combined with `fault = \"none\"`", "remove this key");
     }
     if arguments.target("from").is_some_and(|from| from.value == IdOrText::Text("clients")) {
-        return clients::read(fault, lasts, arguments, scene);
+        return clients::read(fault, duration, arguments, scene);
     }
     if arguments.has("delay") || arguments.has("rate") || (fault == Some("none") && scene.links.has_been_slow) {
-        return replication::read(fault, lasts, arguments, scene);
+        return replication::read(fault, duration, arguments, scene);
     }
-    nodes::read(fault, lasts, arguments, scene)
+    nodes::read(fault, duration, arguments, scene)
 }
 
 /// The fault's duration; `None` if it lasts until a later step removes it.
 pub(super) fn duration(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Duration> {
-    let lasts = arguments.has("for").then(|| arguments.duration("for")).flatten();
-    if lasts == Some(Duration::ZERO) {
+    let duration = arguments.has("for").then(|| arguments.duration("for")).flatten();
+    if duration == Some(Duration::ZERO) {
         scene.error(arguments.span_of("for"), "`for` must be greater than 0", "for example `for = \"12s\"`");
     }
-    lasts
+    duration
 }
 
 /// The parts of the operation that node links and client links share.
-fn operation(ends: &str, fault: &str, lasts: Option<Duration>, needs: Capability, work: Work) -> Operation {
-    let time = lasts.map_or_else(String::new, |lasts| format!(" for {}", show_duration(lasts)));
+fn operation(ends: &str, fault: &str, duration: Option<Duration>, needs: Capability, work: Work) -> Operation {
+    let time = duration.map_or_else(String::new, |duration| format!(" for {}", show_duration(duration)));
     Operation { needs: Some(needs), ..Operation::new(KIND.kind(), format!("from {ends}: {fault}{time}"), work) }
-        .details(lasts.map_or_else(|| fault.to_owned(), |lasts| format!("{fault} (for {})", text::duration(lasts))))
-        .takes(StepDuration::both(Estimate::exactly(lasts.unwrap_or_default())))
+        .details(duration.map_or_else(|| fault.to_owned(), |duration| format!("{fault} (for {})", text::duration(duration))))
+        .takes(StepDuration::both(Estimate::exactly(duration.unwrap_or_default())))
 }
 
 /// Resolves both ends of a link between nodes. `work` gets the sender and the receivers, which are empty for "all".

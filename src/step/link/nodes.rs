@@ -24,10 +24,10 @@ impl NodeLinkState {
         self.certain = false;
     }
 
-    /// Applies a step, and returns the reason if it is certain to have no effect. `lasts` means that the fault is temporary.
-    fn apply(&mut self, act: LinkAct, from: &Target, to: &Target, lasts: bool, line: usize) -> Option<String> {
+    /// Applies a step, and returns the reason if it is certain to have no effect. `duration` means that the fault is temporary.
+    fn apply(&mut self, act: LinkAct, from: &Target, to: &Target, duration: bool, line: usize) -> Option<String> {
         let Some(pairs) = self.pairs(from, to) else {
-            self.certain &= lasts;
+            self.certain &= duration;
             return None;
         };
         let cut: Vec<usize> = pairs.iter().filter_map(|pair| self.cut.get(pair).copied()).collect();
@@ -35,11 +35,11 @@ impl NodeLinkState {
             LinkAct::Cut if cut.len() == pairs.len() => {
                 cut.iter().max().map(|line| format!("this link was already cut by the step on line {line}"))
             }
-            LinkAct::Mend if cut.is_empty() && self.certain => Some("this link is not cut at this step".to_owned()),
+            LinkAct::Restore if cut.is_empty() && self.certain => Some("this link is not cut at this step".to_owned()),
             _ => None,
         };
         match act {
-            LinkAct::Cut if !lasts => self.cut.extend(pairs.into_iter().map(|pair| (pair, line))),
+            LinkAct::Cut if !duration => self.cut.extend(pairs.into_iter().map(|pair| (pair, line))),
             _ => self.cut.retain(|pair, _| !pairs.contains(pair)),
         }
         no_effect
@@ -55,7 +55,7 @@ impl NodeLinkState {
     }
 }
 
-pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+pub(super) fn read(fault: Option<&str>, duration: Option<Duration>, arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let act = node_act(fault, arguments, scene);
     let from = targets::node_or_role("from", arguments, scene);
     let to = targets::node_or_role("to", arguments, scene);
@@ -68,11 +68,11 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
     if let Some(message) = scene.links.apply(act, &from, &to, arguments.has("for"), line) {
         let hint = match act {
             LinkAct::Cut => "restore the link first with fault = \"none\"; a step that has no effect fails the run",
-            LinkAct::Mend => "cut the link first with fault = \"black-hole\"; a step that has no effect fails the run",
+            LinkAct::Restore => "cut the link first with fault = \"black-hole\"; a step that has no effect fails the run",
         };
         scene.error(arguments.span.clone(), message, hint);
     }
-    Some(operation(&from, &to, act, lasts.filter(|_| act == LinkAct::Cut)))
+    Some(operation(&from, &to, act, duration.filter(|_| act == LinkAct::Cut)))
 }
 
 /// Reads whether the link is cut or restored.
@@ -85,7 +85,7 @@ fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> O
     }
     match fault {
         Some("black-hole") => Some(LinkAct::Cut),
-        Some("none") => Some(LinkAct::Mend),
+        Some("none") => Some(LinkAct::Restore),
         Some(word) => {
             let message = format!("\"{word}\" requires `from = \"clients\"`");
             scene.reject(arguments.span_of("fault"), message, "between nodes, use \"black-hole\", `delay` or `rate`")
@@ -121,24 +121,24 @@ pub(super) fn ends_are_valid(from: &Target, to: &Target, act: LinkAct, arguments
         return reject("to", "a single-node cluster has no links between nodes", "add nodes, for example with `nodes = 3`");
     }
     let is_role = |target: &Target| !matches!(target, Target::Node(_) | Target::All);
-    if let (LinkAct::Mend, Some(key)) = (act, [("from", from), ("to", to)].iter().find(|(_, end)| is_role(end)).map(|(key, _)| *key)) {
+    if let (LinkAct::Restore, Some(key)) = (act, [("from", from), ("to", to)].iter().find(|(_, end)| is_role(end)).map(|(key, _)| *key)) {
         let message = "cannot restore a link by role, because the role may have moved to another node";
         return reject(key, message, "use a node ID, or give the fault a duration: `for = \"12s\"`");
     }
     true
 }
 
-pub fn operation(from: &Target, to: &Target, act: LinkAct, lasts: Option<Duration>) -> Operation {
-    let work = super::between(from, to, act == LinkAct::Cut && lasts.is_none(), move |from, to| {
+pub fn operation(from: &Target, to: &Target, act: LinkAct, duration: Option<Duration>) -> Operation {
+    let work = super::between(from, to, act == LinkAct::Cut && duration.is_none(), move |from, to| {
         let part = |act| operation(&Target::Node(from), &to.first().copied().map_or(Target::All, Target::Node), act, None);
         let call = Call::new(perform, (act, from, to.to_vec()));
-        lasts.map_or(Work::Call(call), |lasts| Work::temporary(part(act), lasts, part(LinkAct::Mend)))
+        duration.map_or(Work::Call(call), |duration| Work::temporary(part(act), duration, part(LinkAct::Restore)))
     });
     let ends = format!("{from} to {to}{}", if *to == Target::All { " others" } else { "" });
-    super::operation(&ends, act.name(), lasts, Capability::NodeLinks, work)
+    super::operation(&ends, act.name(), duration, Capability::NodeLinks, work)
         .on(format!("{} -> {}", text::target(from), text::target(to)))
         .about(Subject::NodeLinks)
-        .repairs_if(act == LinkAct::Mend && lasts.is_none())
+        .repairs_if(act == LinkAct::Restore && duration.is_none())
 }
 
 /// Empty `to` means every other node.
@@ -160,7 +160,7 @@ async fn perform(step: Attempt, (act, from, mut to): (LinkAct, BrokerId, Vec<Bro
         step.inject(injector.call_runtime(cluster.cut_links(from, &to))).await?;
     } else {
         let release = |_: &()| to.iter().for_each(|to| injector.guards.release(&undo(from, *to)));
-        step.inject(injector.call_runtime(cluster.mend_links(from, &to)).inspect_ok(release)).await?;
+        step.inject(injector.call_runtime(cluster.restore_links(from, &to)).inspect_ok(release)).await?;
     }
     // The sender's kernel reports the route that a packet would take.
     let check = async |cut| match count(cut) {
@@ -171,7 +171,7 @@ async fn perform(step: Attempt, (act, from, mut to): (LinkAct, BrokerId, Vec<Bro
 }
 
 fn undo(from: BrokerId, to: BrokerId) -> Undo {
-    Undo::new(UndoKey::Link { from, to }, move |cluster, _| async move { Ok(cluster.mend_links(from, &[to]).await?) }.boxed())
+    Undo::new(UndoKey::Link { from, to }, move |cluster, _| async move { Ok(cluster.restore_links(from, &[to]).await?) }.boxed())
 }
 
 #[cfg(test)]
@@ -194,17 +194,17 @@ mod tests {
         assert!(links.apply(LinkAct::Cut, &node(1), &node(3), false, 7).unwrap().contains("line 5"));
         assert_eq!(links.apply(LinkAct::Cut, &node(1), &Target::All, false, 8), None, "to node 2 it is whole");
         assert!(links.apply(LinkAct::Cut, &node(1), &Target::All, false, 9).unwrap().contains("line 8"));
-        assert_eq!(links.apply(LinkAct::Mend, &node(1), &node(3), false, 10), None);
-        assert!(links.apply(LinkAct::Mend, &node(1), &node(3), false, 11).is_some());
-        assert!(links.apply(LinkAct::Mend, &node(3), &node(1), false, 12).is_some(), "that one ended by itself");
+        assert_eq!(links.apply(LinkAct::Restore, &node(1), &node(3), false, 10), None);
+        assert!(links.apply(LinkAct::Restore, &node(1), &node(3), false, 11).is_some());
+        assert!(links.apply(LinkAct::Restore, &node(3), &node(1), false, 12).is_some(), "that one ended by itself");
     }
 
     #[test]
     fn after_a_role_any_link_may_be_cut() {
         let mut links = links();
         assert_eq!(links.apply(LinkAct::Cut, &Target::Controller, &node(1), true, 5), None);
-        assert!(links.apply(LinkAct::Mend, &node(3), &node(1), false, 6).is_some(), "what lasts a while leaves nothing behind");
+        assert!(links.apply(LinkAct::Restore, &node(3), &node(1), false, 6).is_some(), "what lasts a while leaves nothing behind");
         assert_eq!(links.apply(LinkAct::Cut, &Target::Controller, &node(1), false, 7), None);
-        assert_eq!(links.apply(LinkAct::Mend, &node(3), &node(1), false, 8), None);
+        assert_eq!(links.apply(LinkAct::Restore, &node(3), &node(1), false, 8), None);
     }
 }

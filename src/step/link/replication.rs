@@ -7,7 +7,7 @@ use crate::cluster::{LinkProxy, PROBE_CLIENT_SUFFIX};
 use crate::fault::operation::flatten;
 use crate::step::prelude::*;
 
-pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+pub(super) fn read(fault: Option<&str>, duration: Option<Duration>, arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     scene.links.has_been_slow = true;
     if arguments.has("group") {
         scene.error(arguments.key_span("group"), "`group` requires `from = \"clients\"`", "remove this key");
@@ -15,8 +15,8 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
     let fault = clients::client_fault(fault, arguments, scene);
     let [from, to] = ["from", "to"].map(|key| targets::broker_or_role(key, arguments, scene));
     let (from, to, fault) = (from?, to?, fault?);
-    let act = if fault == ClientFault::None { LinkAct::Mend } else { LinkAct::Cut };
-    nodes::ends_are_valid(&from, &to, act, arguments, scene).then(|| operation(&from, &to, fault, lasts))
+    let act = if fault == ClientFault::None { LinkAct::Restore } else { LinkAct::Cut };
+    nodes::ends_are_valid(&from, &to, act, arguments, scene).then(|| operation(&from, &to, fault, duration))
 }
 
 /// Traffic through the proxy would pass a cut link, and would not follow a broker to its new address.
@@ -30,13 +30,13 @@ pub fn check_steps(steps: &[Timed], span: Range<usize>, scene: &Scene<'_>) {
     }
 }
 
-fn operation(from: &Target, to: &Target, fault: ClientFault, lasts: Option<Duration>) -> Operation {
-    let work = super::between(from, to, fault != ClientFault::None && lasts.is_none(), move |from, to| {
+fn operation(from: &Target, to: &Target, fault: ClientFault, duration: Option<Duration>) -> Operation {
+    let work = super::between(from, to, fault != ClientFault::None && duration.is_none(), move |from, to| {
         let part = |fault| operation(&Target::Node(from), &to.first().copied().map_or(Target::All, Target::Node), fault, None);
         let call = Work::Call(Call::new(perform, (from, to.to_vec(), fault)));
-        lasts.map_or(call, |lasts| Work::temporary(part(fault), lasts, part(ClientFault::None)))
+        duration.map_or(call, |duration| Work::temporary(part(fault), duration, part(ClientFault::None)))
     });
-    super::operation(&format!("{from} to {to}"), &fault.to_string(), lasts, Capability::SlowLinks, work)
+    super::operation(&format!("{from} to {to}"), &fault.to_string(), duration, Capability::SlowLinks, work)
         .on(format!("{} <-> {}", text::target(from), text::target(to)))
         .about(Subject::NodeLinks)
         .repairs_if(fault == ClientFault::None)

@@ -74,9 +74,10 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let is_known = check_group(group.as_ref(), arguments, scene);
     let has_keys = check_keys(name, arguments, scene);
     let share = arguments.ratio("share");
-    let lasts = arguments.duration("for");
+    let duration = arguments.duration("for");
     let delay = arguments.duration("delay");
-    for (key, is_zero) in [("share", share == Some(0.0)), ("for", lasts == Some(Duration::ZERO)), ("delay", delay == Some(Duration::ZERO))]
+    for (key, is_zero) in
+        [("share", share == Some(0.0)), ("for", duration == Some(Duration::ZERO)), ("delay", delay == Some(Duration::ZERO))]
     {
         if is_zero {
             scene.error(arguments.span_of(key), format!("`{key}` must be greater than 0"), "to remove a fault, use fault = \"none\"");
@@ -88,7 +89,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         Some(fault) => access::read((name, fault), group.clone(), arguments, scene)?,
         None => of_requests(name, group.clone(), arguments, scene)?,
     };
-    Some(if let Some(lasts) = lasts { once.for_a_time(lasts, with_rule(group, None, "none")) } else { once })
+    Some(if let Some(duration) = duration { once.for_a_time(duration, with_rule(group, None, "none")) } else { once })
 }
 
 fn of_requests(name: &str, group: Option<String>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Operation> {

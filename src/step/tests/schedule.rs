@@ -256,8 +256,8 @@ fn a_repeat_counts_its_steps_from_each_round() {
 
 #[test]
 fn a_link_fault_resolves_both_ends_and_is_repaired_after_its_duration() {
-    let lasts = Some(s(12));
-    let link = link::nodes::operation(&Target::Node(BrokerId(1)), &Target::Controller, LinkAct::Cut, lasts);
+    let duration = Some(s(12));
+    let link = link::nodes::operation(&Target::Node(BrokerId(1)), &Target::Controller, LinkAct::Cut, duration);
     let mut driver = Driver::new(&[step(0, link), step(1, kill(3))]);
     driver.drain();
     assert_eq!(driver.complete(2), driver.until(12));

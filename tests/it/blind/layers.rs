@@ -32,19 +32,19 @@ fn read(folder: &Path) -> Vec<Bottleneck> {
     let events: Vec<TimedEvent> = EventReader::open(folder).unwrap().map(Result::unwrap).collect();
     let hidden: BTreeSet<StepNumber> = events
         .iter()
-        .filter_map(|stamped| match &stamped.fact {
+        .filter_map(|stamped| match &stamped.event {
             Event::StepRequested { step, action, .. } if BLOCKING_ACTIONS.contains(&action.as_str()) => Some(*step),
             _ => None,
         })
         .collect();
     let mut analysis = Analysis::new();
     events.into_iter().filter_map(|stamped| blinded(stamped, &hidden)).for_each(|stamped| analysis.fold(&stamped));
-    analysis.finish().layers.into_iter().filter_map(|finding| finding.held).collect()
+    analysis.finish().layers.into_iter().filter_map(|finding| finding.bottleneck).collect()
 }
 
 /// The event as the analysis may see it, or `None` if it is hidden.
 fn blinded(mut stamped: TimedEvent, hidden: &BTreeSet<StepNumber>) -> Option<TimedEvent> {
-    match &mut stamped.fact {
+    match &mut stamped.event {
         Event::StepRequested { step, .. }
         | Event::StepAcknowledged { step }
         | Event::StepObserved { step, .. }

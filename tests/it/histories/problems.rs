@@ -8,7 +8,7 @@ fn lines(name: &str) -> Vec<String> {
 
 #[test]
 fn the_decisive_fact_is_in_the_first_ten_lines() {
-    for (name, first_line, fact, most_lines) in [
+    for (name, first_line, event, most_lines) in [
         ("dropped-sends", "PASS, but `svc` wrote about ", "not published after", 30),
         ("killed-writer", "FAIL: `flume-memory` lost 83 of 381 records", "its process ended at 13.1 s", 30),
         ("missing-codec", "HANG: `svc` stopped reading at 15.4 s", "Snappy compression not implemented", 20),
@@ -21,7 +21,7 @@ fn the_decisive_fact_is_in_the_first_ten_lines() {
     ] {
         let lines = lines(name);
         let start = Vec::from_iter(lines.iter().take(10).flat_map(|line| line.split_whitespace())).join(" ");
-        assert!(lines[0].contains(first_line) && start.contains(fact) && lines.len() <= most_lines, "{}", lines.join("\n"));
+        assert!(lines[0].contains(first_line) && start.contains(event) && lines.len() <= most_lines, "{}", lines.join("\n"));
     }
 }
 

@@ -110,7 +110,7 @@ fn an_unfinished_comparison_resumes_with_the_same_plans() {
     let manifest = Manifest::read(folder.path()).unwrap().unwrap();
     let variants = manifest.variants(folder.path()).unwrap();
     let hashes: Vec<&String> = variants.iter().map(|variant| &variant.checked.plan.source.sha256).collect();
-    assert_eq!(hashes, [&manifest.cells[0].plan_sha256, &manifest.cells[1].plan_sha256]);
+    assert_eq!(hashes, [&manifest.variants[0].plan_sha256, &manifest.variants[1].plan_sha256]);
 
     fs::remove_dir_all(folder.path().join("runs/004-1s-control")).unwrap();
     let output = chaos_in(folder.path(), &["compare", "--resume", "."]);

@@ -50,8 +50,8 @@ async fn a_broker_cut_off_from_the_controller_serves_stale_metadata(cluster: &Do
     assert_eq!((own.brokers.len(), leader(&own)), (2, Some(LEADER)), "it has heard nothing");
     assert!(own.topics[0].partitions[0].is_full());
 
-    cluster.mend_links(LEADER, &[CONTROLLER]).await.unwrap();
-    cluster.mend_links(LEADER, &[CONTROLLER]).await.unwrap();
+    cluster.restore_links(LEADER, &[CONTROLLER]).await.unwrap();
+    cluster.restore_links(LEADER, &[CONTROLLER]).await.unwrap();
     assert_eq!(cluster.links_cut(LEADER).await.unwrap(), []);
     view_until(admin, listener(cluster.nodes(), OTHER), &orders, |view| view.lists(LEADER)).await;
 }
@@ -111,25 +111,25 @@ impl Client {
     }
 }
 
-async fn clients_connect_through_the_proxy(cluster: &DockerCluster, relay: &LinkProxy) {
+async fn clients_connect_through_the_proxy(cluster: &DockerCluster, link_proxy: &LinkProxy) {
     let (faulted, other) = (Client::new(cluster, "faulty-0"), Client::new(cluster, "other-0"));
     let timeout = support::TIMEOUT;
     assert!(faulted.send(timeout).await.is_some() && other.send(timeout).await.is_some(), "both are warm");
 
-    relay.set(&[LEADER], Some("faulty"), ClientFault::BlackHole);
+    link_proxy.set(&[LEADER], Some("faulty"), ClientFault::BlackHole);
     assert_eq!(faulted.send(Duration::from_millis(500)).await, None);
     assert!(other.send(timeout).await.is_some());
     let before = faulted.acks.0.load(Ordering::Relaxed);
-    relay.set(&[LEADER], None, ClientFault::None);
+    link_proxy.set(&[LEADER], None, ClientFault::None);
     support::until("the record in the black hole is acknowledged", || faulted.acks.0.load(Ordering::Relaxed) > before).await;
 
     let delay = Duration::from_millis(60);
-    relay.set(&[LEADER], None, ClientFault::Slow(Pace { delay, ..Pace::default() }));
+    link_proxy.set(&[LEADER], None, ClientFault::Slow(Pace { delay, ..Pace::default() }));
     let took = faulted.send(timeout).await.unwrap();
     assert!(took >= delay * 2, "{took:?}");
-    relay.set(&[LEADER], None, ClientFault::Reset);
+    link_proxy.set(&[LEADER], None, ClientFault::Reset);
     assert_eq!(faulted.send(Duration::from_millis(300)).await, None);
-    relay.heal();
+    link_proxy.heal();
     assert!(faulted.send(timeout).await.is_some(), "reconnected");
     faulted.producer.close(timeout).await;
     other.producer.close(timeout).await;
@@ -146,7 +146,7 @@ async fn requesters_are_counted_as_the_brokers_count_them(cluster: &DockerCluste
         load_start,
         steady: load_start,
         seed: 7,
-        facts: events,
+        events,
         ledger: Arc::new(Ledger::new(0)),
         worker: 0,
         generator: Arc::new(Generator::new()),
@@ -166,7 +166,7 @@ async fn requesters_are_counted_as_the_brokers_count_them(cluster: &DockerCluste
     handle.finish(Duration::from_secs(10)).await;
     let mut totals = [0; 4];
     while let Some(stamped) = source.try_next() {
-        let Event::RequesterSecond(second) = stamped.fact else { continue };
+        let Event::RequesterSecond(second) = stamped.event else { continue };
         totals = [totals[0] + second.due, totals[1] + second.sent, totals[2] + second.ok, totals[3] + second.response_bytes];
     }
     assert_eq!(totals[..3], [60, 60, 60], "{totals:?}");
@@ -185,11 +185,11 @@ async fn a_kill_closes_proxied_connections_like_direct_ones(cluster: &DockerClus
     let node = cluster.nodes().iter().find(|node| node.id == OTHER).unwrap();
     let connect = async |listener: &Option<HostPort>| TcpStream::connect(listener.as_ref().unwrap().to_string()).await.unwrap();
     let direct = connect(&node.client_listener).await;
-    let proxied = connect(&node.relay_listener).await;
+    let proxied = connect(&node.proxy_listener).await;
     cluster.kill(OTHER).await.unwrap();
     wait_for_exit(cluster, OTHER).await;
     // A dead broker's port accepts connections and then closes them, through the proxy too.
-    for mut stream in [direct, proxied, connect(&node.relay_listener).await] {
+    for mut stream in [direct, proxied, connect(&node.proxy_listener).await] {
         assert!(tokio::time::timeout(support::TIMEOUT, stream.read_u8()).await.expect("the connection stays open").is_err());
     }
 }
@@ -233,7 +233,7 @@ mod full {
         support::until_served(&cluster, &"orders".into(), 1).await;
 
         a_dedicated_controller_is_not_a_broker(&cluster).await;
-        clients_connect_through_the_proxy(&cluster, cluster.relay().unwrap()).await;
+        clients_connect_through_the_proxy(&cluster, cluster.link_proxy().unwrap()).await;
         requesters_are_counted_as_the_brokers_count_them(&cluster).await;
         a_broker_cut_off_from_the_controller_serves_stale_metadata(&cluster, &admin).await;
         a_kill_closes_proxied_connections_like_direct_ones(&cluster).await;

@@ -237,7 +237,8 @@ impl Project {
     }
 
     pub(crate) fn admin(&self) -> Admin {
-        Admin::new((0..self.ports.len()).map(|node| self.listener(node, "OPEN")).collect(), "test", Clock::real()).with_patience(TIMEOUT)
+        Admin::new((0..self.ports.len()).map(|node| self.listener(node, "OPEN")).collect(), "test", Clock::real())
+            .with_retry_timeout(TIMEOUT)
     }
 
     pub(crate) fn properties(user: &str, password: &str, truststore: &str) -> String {

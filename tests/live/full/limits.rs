@@ -73,7 +73,7 @@ impl Link {
         AbortOnDropHandle::new(tokio::spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((client, _)) = listener.accept().await {
-                connections.spawn(Arc::clone(&link).relay(client, TcpStream::connect(&broker).await.unwrap()));
+                connections.spawn(Arc::clone(&link).link_proxy(client, TcpStream::connect(&broker).await.unwrap()));
             }
         }))
     }
@@ -85,7 +85,7 @@ impl Link {
         full_at.since(now).saturating_sub(time_of(self.credit_bytes))
     }
 
-    async fn relay(self: Arc<Self>, mut client: TcpStream, mut broker: TcpStream) -> std::io::Result<()> {
+    async fn link_proxy(self: Arc<Self>, mut client: TcpStream, mut broker: TcpStream) -> std::io::Result<()> {
         client.set_nodelay(true).and(broker.set_nodelay(true))?;
         let ((mut requests, mut to_client), (mut responses, mut to_broker)) = (client.split(), broker.split());
         let upload = async {

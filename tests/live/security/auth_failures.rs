@@ -50,7 +50,7 @@ pub(super) async fn assert_certificate_errors(secured: &SecuredCluster) {
     let stream = TcpStream::connect((&*broker.host, broker.port)).await.unwrap();
     let elsewhere = security(&valid).secure(stream, "broker.example", &StrBytes::from_static_str("test")).await.unwrap_err().to_string();
     assert!(elsewhere.contains("does not match the host name") && elsewhere.contains("127.0.0.1"), "{elsewhere}");
-    let plain = Admin::new(vec![broker.clone()], "plain", Clock::real()).with_patience(Duration::ZERO);
+    let plain = Admin::new(vec![broker.clone()], "plain", Clock::real()).with_retry_timeout(Duration::ZERO);
     let plain = plain.describe_cluster().await.unwrap_err().to_string();
     assert!(plain.contains("TLS") || plain.contains("closed the connection"), "{plain}");
 }
@@ -68,7 +68,7 @@ pub(super) async fn assert_password_errors(secured: &SecuredCluster) {
     assert!(admin_error(&other, &broker).await.ends_with("does not support the SASL mechanism SCRAM-SHA-256; it offers PLAIN"));
     let own = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
     let in_tls = Security::new(Some(&TlsSettings { authorities: own.cert.pem(), client: None, verifies_host: true }), None).unwrap();
-    let admin = Admin::new(vec![broker.clone()], in_tls.named("in-tls"), Clock::real()).with_patience(Duration::ZERO);
+    let admin = Admin::new(vec![broker.clone()], in_tls.named("in-tls"), Clock::real()).with_retry_timeout(Duration::ZERO);
     let error = admin.describe_cluster().await.unwrap_err().to_string();
     assert!(error.contains("during the TLS handshake (the listener may not use TLS)"), "{error}");
     let (code, diagnosis) = secured.trace(None, false);

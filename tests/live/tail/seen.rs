@@ -83,8 +83,8 @@ impl SeenState {
 }
 
 impl Seen {
-    pub(crate) fn start(controllers: Vec<HostPort>, clock: &Clock, traffic: &Traffic, tells_history: bool) -> (Arc<Self>, Tail) {
-        let config = TailConfig { controllers, client: "chaos-tail".into(), tells_history };
+    pub(crate) fn start(controllers: Vec<HostPort>, clock: &Clock, traffic: &Traffic, reports_history: bool) -> (Arc<Self>, Tail) {
+        let config = TailConfig { controllers, client: "chaos-tail".into(), reports_history };
         let seen = Arc::new(Self::default());
         let tail = Tail::start(config, clock.clone(), traffic.clone(), Arc::<Self>::clone(&seen));
         (seen, tail)

@@ -92,7 +92,7 @@ fn reads_table(measured: &[Row]) -> String {
             let dagger = if cpu.zip(wall).is_some_and(|(cpu, wall)| took_turns(readers, cpu.median, wall.median)) { " †" } else { "" };
             cells.push(format!("{} / {}{mark}{dagger}", median(cpu), median(wall)));
         }
-        let achieved = Spread::of(reads(READERS_MAX).filter_map(|row| row.swaps_per_second_made));
+        let achieved = Spread::of(reads(READERS_MAX).filter_map(|row| row.swaps_per_second_achieved));
         cells.push(achieved.map_or_else(|| "unknown".to_owned(), |achieved| three_digits(achieved.median)));
         cells.push(median(Spread::of(reads(READERS_MAX).filter_map(|row| row.swap_ns))));
         let seen = Spread::of(shown(measured, SEEN, way, READERS_MAX).map(|row| row.wall_ns));
@@ -180,7 +180,7 @@ fn chart(measured: &[Row]) -> String {
 mod tests {
     use super::*;
 
-    fn row(way: &str, readers: usize, ns: f64, swaps_per_second_made: f64) -> Row {
+    fn row(way: &str, readers: usize, ns: f64, swaps_per_second_achieved: f64) -> Row {
         Row {
             what: READS.to_owned(),
             way: way.to_owned(),
@@ -192,7 +192,7 @@ mod tests {
             wall_ns: ns,
             count: 1_000,
             swaps: 1_000,
-            swaps_per_second_made: Some(swaps_per_second_made),
+            swaps_per_second_achieved: Some(swaps_per_second_achieved),
             swap_ns: Some(100.0),
         }
     }
@@ -205,7 +205,7 @@ mod tests {
         assert_eq!(of_ratios(&rows), [Some(1.2), Some(20.0)]);
         for (index, expected) in [(1, [None, Some(20.0)]), (2, [None, None]), (3, [Some(1.2), None])] {
             let mut rows = rows.clone();
-            rows[index].swaps_per_second_made = Some(8_999.0);
+            rows[index].swaps_per_second_achieved = Some(8_999.0);
             assert_eq!(of_ratios(&rows), expected, "{}", rows[index].way);
         }
     }

@@ -91,7 +91,7 @@ async fn measure(args: &CaseArgs) -> anyhow::Result<Measurement> {
         load_start,
         steady,
         seed: 1,
-        facts: events,
+        events,
         ledger: Arc::new(Ledger::new(RECORDS_MAX)),
         worker: 0,
         generator: Arc::new(Generator::new()),
@@ -130,13 +130,13 @@ fn record(mut source: EventSource, seconds: std::ops::Range<i64>) -> anyhow::Res
     tokio::runtime::Builder::new_current_thread().build()?.block_on(async {
         while let Some(event) = source.next().await {
             results.write(&event)?;
-            match &event.fact {
+            match &event.event {
                 Event::Second(second) if seconds.contains(&second.second) => totals.add(&second.counts),
                 Event::ConsumerSecond(second) if seconds.contains(&second.second) => {
                     totals.ok += second.records;
                     totals.failed += second.undated + second.errors.values().sum::<u64>();
                 }
-                Event::FactsLost { count } => anyhow::bail!("{count} events were dropped"),
+                Event::EventsLost { count } => anyhow::bail!("{count} events were dropped"),
                 _ => {}
             }
         }

@@ -93,10 +93,10 @@ pub(crate) fn run_round(trial: &Trial, site: &Environment<'_>) -> anyhow::Result
         problems.push(format!("the run did not end within {} s; output:\n{}", TIMEOUT.as_secs(), child.stderr_text()));
     }
     let pid = child.pid();
-    let said = child.stderr_text();
+    let output = child.stderr_text();
     drop(child);
     seen.push((tail.seen().unwrap_or_default(), out.clone()));
-    let results = checks::after(&checks::RoundState { trial, site, out: &out, status, pid, seen: &seen, stderr: &said })?;
+    let results = checks::after(&checks::RoundState { trial, site, out: &out, status, pid, seen: &seen, stderr: &output })?;
     problems.extend(results.problems);
     Ok(Outcome {
         round: trial.number,

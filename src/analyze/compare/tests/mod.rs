@@ -38,7 +38,7 @@ fn detections(metrics: &[SimulatedMetric], runs: usize, order: Order, rho: f64) 
 }
 
 fn has_difference(findings: &ComparisonFindings) -> bool {
-    let mut differences = findings.figures.iter().flat_map(|metric| &metric.differences);
+    let mut differences = findings.metrics.iter().flat_map(|metric| &metric.differences);
     differences.any(|difference| difference.judgement == Judgement::Difference)
 }
 

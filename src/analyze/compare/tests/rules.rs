@@ -26,7 +26,7 @@ fn pair(first: &[f64], second: &[f64]) -> Vec<VariantRuns> {
 }
 
 fn judgement(findings: &ComparisonFindings) -> Judgement {
-    findings.figures[0].differences[0].judgement
+    findings.metrics[0].differences[0].judgement
 }
 
 #[test]
@@ -71,13 +71,13 @@ fn metrics_of_identical_windows_are_tested_once() {
     let mut variants = pair(&[9_000.0, 9_100.0, 9_300.0, 9_050.0, 9_200.0], &[9_010.0, 9_150.0, 9_250.0, 9_060.0, 9_170.0]);
     let alone = compare(&variants, Options::default());
     for run in variants.iter_mut().flat_map(|variant| &mut variant.runs) {
-        let mut again = run.figures[0].clone();
+        let mut again = run.metrics[0].clone();
         again.name.window = "step 1".to_owned();
-        run.figures.push(again);
+        run.metrics.push(again);
     }
     let found = compare(&variants, Options::default());
-    assert_eq!((found.tests, found.figures.len(), found.figures[0].also[0].window.as_str()), (1, 1, "step 1"));
-    assert_eq!(found.figures[0].differences, alone.figures[0].differences, "a name more makes nothing less certain");
+    assert_eq!((found.tests, found.metrics.len(), found.metrics[0].also[0].window.as_str()), (1, 1, "step 1"));
+    assert_eq!(found.metrics[0].differences, alone.metrics[0].differences, "a name more makes nothing less certain");
 }
 
 #[test]
@@ -87,41 +87,41 @@ fn the_permutation_limit_grows_with_the_number_of_variants() {
     variants.extend((1..=60).map(|position| variant(&position.to_string(), at_positions(position + 1, 61, &values(0.0)))));
     variants[60] = variant("60", at_positions(61, 61, &values(900.0)));
     let found = compare(&variants, Options::default());
-    let judgements: Vec<Judgement> = found.figures[0].differences.iter().map(|difference| difference.judgement).collect();
-    assert_eq!(judgements[59], Judgement::Difference, "{:?}", found.figures[0].differences[59]);
+    let judgements: Vec<Judgement> = found.metrics[0].differences.iter().map(|difference| difference.judgement).collect();
+    assert_eq!(judgements[59], Judgement::Difference, "{:?}", found.metrics[0].differences[59]);
     let deals = found.deals.unwrap();
-    assert_eq!((deals.ways, deals.looked_at, deals.p_min), (12_870.0, 12_870.0, 60.0 / 12_870.0));
+    assert_eq!((deals.ways, deals.evaluated, deals.p_min), (12_870.0, 12_870.0, 60.0 / 12_870.0));
     let two = compare(&[variants.remove(0), variants.remove(59)], Options::default()).deals.unwrap();
-    assert_eq!((two.looked_at, two.p_min), (4_999.0, 1.0 / 4_999.0));
+    assert_eq!((two.evaluated, two.p_min), (4_999.0, 1.0 / 4_999.0));
 }
 
 #[test]
 fn unknown_values_are_counted_and_never_zero() {
     let mut variants = pair(&[1.0; 6], &[1.0; 6]);
-    variants[1].runs.iter_mut().for_each(|run| run.figures[0].value = None);
+    variants[1].runs.iter_mut().for_each(|run| run.metrics[0].value = None);
     let found = compare(&variants, Options::default());
     assert_eq!(judgement(&found), Judgement::NotMeasured);
-    let of_variant = &found.figures[0].cells[1];
+    let of_variant = &found.metrics[0].variants[1];
     assert_eq!((of_variant.runs, of_variant.unknown, of_variant.median, of_variant.interval), (0, 6, None, None));
-    assert_eq!(found.figures[0].differences[0].difference, None);
+    assert_eq!(found.metrics[0].differences[0].difference, None);
 }
 
 #[test]
 fn a_metric_that_some_runs_lack_is_unknown_in_them() {
     let mut variants = pair(&[1.0, 2.0, 3.0], &[4.0, 5.0, 6.0]);
-    variants[0].runs[1].figures.clear();
+    variants[0].runs[1].metrics.clear();
     let found = compare(&variants, Options::default());
-    assert_eq!((found.figures[0].cells[0].runs, found.figures[0].cells[0].unknown), (2, 1));
+    assert_eq!((found.metrics[0].variants[0].runs, found.metrics[0].variants[0].unknown), (2, 1));
 }
 
 #[test]
 fn a_metric_that_most_runs_of_a_variant_lack_is_not_compared() {
     let mut variants = pair(&[1.0; 12], &(0..12).map(|at| 900.0 + f64::from(at)).collect::<Vec<_>>());
-    variants[1].runs[5..].iter_mut().for_each(|run| run.figures[0].value = None);
+    variants[1].runs[5..].iter_mut().for_each(|run| run.metrics[0].value = None);
     let found = compare(&variants, Options::default());
     assert_eq!((judgement(&found), found.tests), (Judgement::KnownInFewRuns { known: 5, of: 12 }, 0));
     assert_eq!(found.summary[0], "Not compared, because unknown in most runs of a variant: outage.max.");
-    variants[1].runs[5].figures[0].value = Some(901.0);
+    variants[1].runs[5].metrics[0].value = Some(901.0);
     let found = compare(&variants, Options::default());
     assert_eq!(judgement(&found), Judgement::Difference);
     assert!(found.summary[0].contains("median 902 ms (known in 6 of 12 runs) against 1 ms"), "{}", found.summary[0]);
@@ -134,8 +134,8 @@ fn unusable_runs_are_excluded_and_counted() {
     variants[0].runs[3].verdict = Verdict::Interrupted;
     variants[1].runs[0].verdict = Verdict::Hang;
     let found = compare(&variants, Options::default());
-    assert_eq!((found.cells[0].runs, found.cells[0].left_out.len(), found.cells[1].runs), (2, 2, 4));
-    assert_eq!(found.figures[0].cells[0].values, [2.0, 3.0]);
+    assert_eq!((found.variants[0].runs, found.variants[0].left_out.len(), found.variants[1].runs), (2, 2, 4));
+    assert_eq!(found.metrics[0].variants[0].values, [2.0, 3.0]);
     assert_eq!(found.warnings[0], "2 of 4 runs of 5s are excluded: 1 UNKNOWN and 1 INTERRUPTED (run-001 and run-007)");
     assert_eq!(found.warnings[1], "1 of 4 runs of 600s did not pass but are included: 1 HANG");
     variants.iter_mut().flat_map(|variant| &mut variant.runs).for_each(|run| run.verdict = Verdict::Unknown);
@@ -151,8 +151,8 @@ fn a_run_with_an_unconfirmed_step_is_excluded_whatever_its_verdict() {
     }
     variants[0].runs[3].verdict = Verdict::Fail;
     let found = compare(&variants, Options::default());
-    assert_eq!((found.cells[0].runs, found.cells[0].left_out[1].why.as_str()), (2, why));
-    assert_eq!(found.figures[0].cells[0].values, [3.0, 4.0]);
+    assert_eq!((found.variants[0].runs, found.variants[0].left_out[1].why.as_str()), (2, why));
+    assert_eq!(found.metrics[0].variants[0].values, [3.0, 4.0]);
     assert_eq!((found.runs[0].left_out.as_deref(), &found.runs[1].left_out), (Some(why), &None));
     assert_eq!(found.warnings[0], "2 of 4 runs of 5s are excluded: 2 with an unconfirmed step (run-001 and run-003)");
     assert_eq!(found.warnings[1], "1 of 4 runs of 5s did not pass but are included: 1 FAIL");
@@ -161,9 +161,9 @@ fn a_run_with_an_unconfirmed_step_is_excluded_whatever_its_verdict() {
 #[test]
 fn fewer_than_two_variants_give_no_differences_and_no_error() {
     let none = compare(&[], Options::default());
-    assert!(none.figures.is_empty() && none.summary.is_empty() && !none.has_usable_runs(), "{none:?}");
+    assert!(none.metrics.is_empty() && none.summary.is_empty() && !none.has_usable_runs(), "{none:?}");
     let one = compare(&[variant("5s", runs(1, &[1.0, 2.0, 3.0]))], Options::default());
-    assert!(one.figures[0].differences.is_empty() && one.figures[0].cells[0].median == Some(2.0), "{one:?}");
+    assert!(one.metrics[0].differences.is_empty() && one.metrics[0].variants[0].median == Some(2.0), "{one:?}");
 }
 
 #[test]
@@ -219,7 +219,7 @@ fn an_outlying_control_run_shows_drift() {
     controls.runs.push(RunMetrics::sample(13, vec![run_metric("outage.max", Some(25.0))]));
     variants.push(controls);
     let found = compare(&variants, Options::default());
-    assert_eq!((found.cells.len(), found.figures[0].cells[0].runs), (2, 6), "a control is in no cell");
+    assert_eq!((found.variants.len(), found.metrics[0].variants[0].runs), (2, 6), "a control is in no cell");
     let seen = &found.drift[0].seen;
     assert!(matches!(seen, Drift::Control { order: 13, value: 25.0, .. }), "{seen:?}");
     assert!(found.warnings[0].contains("drifted: control run-013 (run 13) measured 25 ms"), "{:?}", found.warnings);
@@ -241,14 +241,14 @@ fn a_trend_in_one_variant_shows_drift_of_that_variant() {
     let found = compare(&pair(&level, &rising), Options::default());
     let [drift] = &found.drift[..] else { panic!("{:?}", found.drift) };
     assert!(
-        matches!(&drift.seen, Drift::TrendOfCell { cell: variant, change } if variant == "600s" && (60.0..90.0).contains(change)),
+        matches!(&drift.seen, Drift::TrendOfVariant { variant, change } if variant == "600s" && (60.0..90.0).contains(change)),
         "{drift:?}"
     );
-    assert_eq!(found.figures[0].drift, std::slice::from_ref(&drift.seen));
-    assert!(found.figures[0].cells[1].trend.is_some_and(|by| (60.0..90.0).contains(&by)), "{:?}", found.figures[0].cells[1]);
+    assert_eq!(found.metrics[0].drift, std::slice::from_ref(&drift.seen));
+    assert!(found.metrics[0].variants[1].trend.is_some_and(|by| (60.0..90.0).contains(&by)), "{:?}", found.metrics[0].variants[1]);
     assert!(found.warnings[0].starts_with("outage.max drifted in 600s: it rose by "), "{:?}", found.warnings);
-    assert_eq!(text::drift_tags(&found.figures[0], &["5s", "600s"]), "trend-of-cell");
-    assert_eq!(text::drift_tags(&found.figures[0], &["5s"]), "");
+    assert_eq!(text::drift_tags(&found.metrics[0], &["5s", "600s"]), "trend-of-cell");
+    assert_eq!(text::drift_tags(&found.metrics[0], &["5s"]), "");
 }
 
 #[test]
@@ -256,13 +256,13 @@ fn single_runs_are_compared_by_their_per_second_series() {
     let mut variants = pair(&[12.0], &[15.0]);
     for (variant, mean) in variants.iter_mut().zip([12.0, 15.0]) {
         let run = &mut variant.runs[0];
-        run.figures.push(run_metric("latency.p99", Some(mean)));
+        run.metrics.push(run_metric("latency.p99", Some(mean)));
         let seconds = (0..40).map(|second| mean + f64::from(second * 7 % 5) / 10.0).collect();
         run.series.push(RunSeries { name: name("latency.p99"), unit: Unit::Ms, seconds });
     }
     let found = compare(&variants, Options::default());
     assert_eq!((found.basis, judgement(&found)), (Basis::Seconds, Judgement::OneRunEach));
-    assert_eq!(found.figures[1].differences[0].judgement, Judgement::Difference);
+    assert_eq!(found.metrics[1].differences[0].judgement, Judgement::Difference);
     assert!(found.summary[0].contains("run-to-run variation is unknown"), "{:?}", found.summary);
     assert!(found.summary.iter().any(|sentence| sentence == "Not testable with one run per variant: outage.max."), "{:?}", found.summary);
     assert_eq!(found.runs_suggested, None);
@@ -276,7 +276,7 @@ fn latencies_of_a_variant_are_the_median_over_its_runs() {
         run.latencies.push(runs::LatencyPoints { name: name("latency"), points });
     }
     let found = compare(&variants, Options::default());
-    assert_eq!(found.cells[0].latencies[0].points, [[50.0, 1.0, 0.0, 2.0], [99.0, 10.0, 0.0, 20.0]]);
+    assert_eq!(found.variants[0].latencies[0].points, [[50.0, 1.0, 0.0, 2.0], [99.0, 10.0, 0.0, 20.0]]);
 }
 
 #[test]
@@ -295,7 +295,7 @@ fn main_metrics_come_first_and_are_identified_by_name() {
         )
     };
     let found = compare(&[variant("5s", vec![metrics(1)])], Options::default());
-    assert_eq!(found.figures.iter().map(|metric| metric.name.metric.as_str()).collect::<Vec<_>>(), ["outage.max", "latency.max"]);
+    assert_eq!(found.metrics.iter().map(|metric| metric.name.metric.as_str()).collect::<Vec<_>>(), ["outage.max", "latency.max"]);
     let named = |metric: &str, window: &str, group: Option<&str>| {
         runs::MetricName { metric: metric.to_owned(), group: group.map(str::to_owned), window: window.to_owned() }.is_main()
     };

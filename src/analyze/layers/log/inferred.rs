@@ -14,13 +14,13 @@ impl MetadataLog {
         &mut self,
         node: BrokerId,
         time_us: i64,
-        shows: &BrokerReport,
+        report: &BrokerReport,
         health: &Health,
         index: &mut Index,
     ) {
         let written = TimeBounds { not_before_us: None, time_us };
         self.last_offset += 1;
-        match shows {
+        match report {
             BrokerReport::Brokers { brokers } => {
                 let is_silent = |id| !health.silences(id, &(time_us..time_us + 1)).is_empty();
                 for id in brokers.iter().filter(|id| **id == node || !is_silent(**id)) {

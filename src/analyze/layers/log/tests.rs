@@ -10,7 +10,7 @@ pub fn log(stream: &Sample) -> (MetadataLog, Index) {
     let mut log = MetadataLog::default();
     let mut index = Index::default();
     for timed in &stream.events {
-        match &timed.fact {
+        match &timed.event {
             Event::ControllerImage(image) => log.image(timed.time_us, image, &mut index),
             Event::ControllerRecord(record) => log.record(timed.time_us, record, &mut index),
             Event::ControllerTruncated { end_offset, .. } => log.truncated(*end_offset),
@@ -89,7 +89,7 @@ fn records_that_a_new_controller_overwrites_are_discarded() {
         .record(501, Partition(0, 1, 5, &[1, 3]).changed(), 5_000)
         .record(501, Partition(0, 1, 5, &[1, 3]).changed(), 5_001);
     for timed in &mut stream.events {
-        if let Event::ControllerRecord(record) = &mut timed.fact {
+        if let Event::ControllerRecord(record) = &mut timed.event {
             record.controller_epoch = LeaderEpoch(if timed.time_us < 2_000_000 { 3 } else { 4 });
         }
     }

@@ -12,7 +12,7 @@ fn observation(stream: Sample, which: u8, node: i32, at_ms: i64) -> Sample {
     match which {
         0 => stream.committed(503, at_ms),
         1 => stream.fetched(node, 503, at_ms),
-        2 => stream.shows_partition(node, MOVED, at_ms),
+        2 => stream.reports_partition(node, MOVED, at_ms),
         3 => stream.serves(3, MOVED, None, at_ms),
         4 => stream.serves(3, MOVED, Some(6), at_ms),
         5 => stream.learned(STEADY, MOVED, node, 4, at_ms),
@@ -66,7 +66,7 @@ proptest! {
                 prop_assert!(stage.not_before_ms.zip(stage.time_ms).is_none_or(|(from, until)| from <= until), "{stage:?}");
             }
         }
-        if let Some(held) = findings.layers.iter().find_map(|finding| finding.held.as_ref()) {
+        if let Some(held) = findings.layers.iter().find_map(|finding| finding.bottleneck.as_ref()) {
             prop_assert!(held.for_ms > 0 && !held.in_words.is_empty(), "{held:?}");
         }
     }

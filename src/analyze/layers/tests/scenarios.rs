@@ -45,7 +45,7 @@ fn a_broker_that_is_cut_off_from_the_controllers_is_named() {
     // No record waits, but its Metadata responses are still stale.
     let finding = finding(&propagated(cut(), &[1, 3], 19_012).end(40_000), 1);
     let text = "node 2 never fetched offset 502 of the metadata log, written at 19.0 s; it still reported leader 2, epoch 4 for orders/0";
-    assert_eq!(outline(finding.held.as_ref().unwrap()), (Layer::Fetched, Some(2), None, true, text));
+    assert_eq!(outline(finding.bottleneck.as_ref().unwrap()), (Layer::Fetched, Some(2), None, true, text));
     let remark = "Brokers disagreed on the leader of orders/0 for 21.0 s, until the end: after broker 1 had the change, broker 2 still returned leader 2, epoch 4.";
     assert_eq!(finding.remarks, [remark]);
 }
@@ -54,7 +54,7 @@ fn a_broker_that_is_cut_off_from_the_controllers_is_named() {
 #[test]
 fn a_broker_that_was_cut_off_for_a_while_is_named_too() {
     let stream = cluster().step(1, "link", "2 -> controllers", 10_000).record(501, fenced(2), 19_000).record(502, MOVED.changed(), 19_001);
-    let stream = propagated(stream, &[1, 3], 19_012).fetched(2, 510, 31_000).shows_partition(2, MOVED, 31_010).end(40_000);
+    let stream = propagated(stream, &[1, 3], 19_012).fetched(2, 510, 31_000).reports_partition(2, MOVED, 31_010).end(40_000);
     let bottleneck = bottleneck(&stream, 1);
     assert_eq!((bottleneck.layer, bottleneck.node, bottleneck.is_stuck, bottleneck.for_ms), (Layer::Fetched, Some(2), false, 11_999));
     // Clients that kept sending to it waited for it.
@@ -65,7 +65,7 @@ fn a_broker_that_was_cut_off_for_a_while_is_named_too() {
     );
     let finding = finding(&waited, 1);
     let text = "orders/0: 12.0 of 12.1 s because broker 2 had stale metadata and still acted as the leader";
-    assert_eq!(outline(finding.held.as_ref().unwrap()), (Layer::Fetched, Some(2), None, false, text));
+    assert_eq!(outline(finding.bottleneck.as_ref().unwrap()), (Layer::Fetched, Some(2), None, false, text));
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn grown() -> Sample {
     let new = PartitionSpec(3, 1, 0, &[1, 2, 3]);
     let stream = cluster().step(1, "add-partitions", "orders 3 -> 4", 10_000).record(501, new.created(), 10_020).committed(501, 10_030);
     let stream = (1..=3)
-        .fold(stream, |stream, node| stream.fetched(node, 501, 10_032).shows_count(node, 4, 10_040).shows_partition(node, new, 10_040));
+        .fold(stream, |stream, node| stream.fetched(node, 501, 10_032).reports_count(node, 4, 10_040).reports_partition(node, new, 10_040));
     stream.serves(1, new, None, 10_045)
 }
 
@@ -106,7 +106,7 @@ fn partition_growth_has_a_bottleneck_only_if_caches_refresh_late() {
         let stream = (0..2).fold(grown(), |stream, producer| stream.counted(Pair("steady", producer, 0), (3, 4), "age", 3, at_ms));
         stream.first_used(Pair("steady", 0, 3), at_ms + 10).end(40_000)
     };
-    assert_eq!(finding(&seen(11_900), 1).held, None);
+    assert_eq!(finding(&seen(11_900), 1).bottleneck, None);
     let bottleneck = bottleneck(&seen(39_000), 1);
     let text = "the producers of `steady` took up to 29.0 s to discover orders/3";
     assert_eq!(outline(&bottleneck), (Layer::ClientCache, None, Some("steady"), false, text));
@@ -186,7 +186,7 @@ fn a_dead_replica_in_the_isr_is_the_bottleneck() {
     // Once the replica has left the ISR, the leader can proceed, so any further wait has another cause.
     let shrunk = PartitionSpec(0, 3, 5, &[3]);
     let removed = killed(31_600).record(504, shrunk.changed(), 13_000).committed(504, 13_010);
-    let applied = [2, 3].iter().fold(removed, |stream, node| stream.fetched(*node, 504, 13_010).shows_partition(*node, shrunk, 13_010));
+    let applied = [2, 3].iter().fold(removed, |stream, node| stream.fetched(*node, 504, 13_010).reports_partition(*node, shrunk, 13_010));
     let found = bottleneck(&applied.end(40_000), 2);
     assert_eq!((found.layer, found.for_ms), (Layer::Delivery, 18_590));
     // The leader does not wait for a dead node outside its ISR.
@@ -216,7 +216,7 @@ fn records_for_a_deleted_partition_wait_in_the_client() {
 #[test]
 fn a_running_broker_that_does_not_respond_is_named() {
     let stream =
-        elected(&[1, 3]).fetched(2, 503, 10_040).shows(2, BrokerReport::Nothing { why: "timed out".into(), is_timeout: false }, 11_000);
+        elected(&[1, 3]).fetched(2, 503, 10_040).report(2, BrokerReport::Nothing { why: "timed out".into(), is_timeout: false }, 11_000);
     let text = "broker 2 did not respond to Metadata requests (timed out)";
     assert_eq!(outline(&bottleneck(&stream.end(40_000), 1)), (Layer::BrokerCache, Some(2), None, true, text));
 }
@@ -230,8 +230,8 @@ fn the_parts_of_a_wait_in_one_layer_are_summed() {
         stream.committed(502, 20_010).step(2, "start", "2", 21_000).record(510, registered(2), 22_000).record(511, unfenced(2), 25_700);
     let stream = stream.record(512, back.changed(), 25_700).committed(512, 25_710);
     let stream = [1, 3].iter().fold(stream, |stream, node| {
-        let stream = stream.fetched(*node, 502, 20_010).shows_partition(*node, lost, 20_020);
-        stream.fetched(*node, 512, 25_710).shows_partition(*node, back, 25_720)
+        let stream = stream.fetched(*node, 502, 20_010).reports_partition(*node, lost, 20_020);
+        stream.fetched(*node, 512, 25_710).reports_partition(*node, back, 25_720)
     });
     let stream = stream.learned(STEADY, back, 1, 4, 25_750);
     let bottleneck = bottleneck(&stream.gap(STEADY, 10_000, Some(26_000)).end(40_000), 1);
@@ -283,7 +283,7 @@ fn the_bottleneck_threshold_follows_the_baseline() {
         metrics.histograms.insert("response_ok".to_owned(), latency.encode().unwrap());
         metrics.histogram_max_us.insert("response_ok".to_owned(), 300_000);
     };
-    assert_eq!(finding(&moved().second("steady", 5, slow), 1).held, None);
+    assert_eq!(finding(&moved().second("steady", 5, slow), 1).bottleneck, None);
     let planned = moved().second("steady", 5, slow).started(|run| "outage-threshold = '1s'".clone_into(&mut run.plan_text));
     assert_eq!(outline(&bottleneck(&planned, 1)), outline(&quick));
 }
@@ -294,7 +294,7 @@ fn batches_behind_those_of_an_old_leader_wait_for_it() {
     let moved = |step: &str| propagated(cluster().step(1, step, "2", 10_000).record(503, MOVED.changed(), 19_001), &[1, 3], 19_012);
     let informed = |stream: Sample| stream.learned(STEADY, MOVED, 1, 4, 19_040).routed(STEADY, 3, 19_045).rejected(STEADY, 3, 45, 19_050);
     let ended = |stream: Sample| stream.gap(STEADY, 10_020, Some(39_000)).end(60_000);
-    let knows_late = |stream: Sample| stream.fetched(2, 503, 38_900).shows_partition(2, MOVED, 38_950);
+    let knows_late = |stream: Sample| stream.fetched(2, 503, 38_900).reports_partition(2, MOVED, 38_950);
     let text = "orders/0: 19.9 of 29.0 s because broker 2 had stale metadata and still acted as the leader";
     let of_broker = (Layer::Fetched, Some(2), None, false, text);
     assert_eq!(outline(&bottleneck(&ended(knows_late(informed(moved("link")))), 1)), of_broker);

@@ -6,14 +6,14 @@ const PLAN: &str = "name = 'p'\nproducers = []\ncluster = { kafka = '3.9', metad
 
 fn with_zookeeper() -> Sample {
     let mut stream = cluster().started(|run| PLAN.clone_into(&mut run.plan_text));
-    stream.events.retain(|timed| !matches!(timed.fact, Event::NodeFetched { .. }));
+    stream.events.retain(|timed| !matches!(timed.event, Event::NodeFetched { .. }));
     stream
 }
 
 /// `orders/0` moves to broker 3, and a record that was due at `due_ms` is acknowledged 300 ms later.
 fn moved(stream: Sample, offset: i64, due_ms: i64, at_ms: i64) -> Sample {
     let stream = stream.record(offset, MOVED.changed(), at_ms).committed(offset, at_ms);
-    let stream = stream.shows_partition(1, MOVED, at_ms + 10).shows_partition(3, MOVED, at_ms + 10).serves(3, MOVED, None, at_ms + 15);
+    let stream = stream.reports_partition(1, MOVED, at_ms + 10).reports_partition(3, MOVED, at_ms + 10).serves(3, MOVED, None, at_ms + 15);
     let stream = stream.requested(STEADY, succeeded(1, "no_leader", 4), at_ms + 40).learned(STEADY, MOVED, 1, 4, at_ms + 40);
     stream.routed(STEADY, 3, at_ms + 45).delivered(STEADY, 3, due_ms, at_ms + 300).gap(STEADY, due_ms, Some(at_ms + 300))
 }
@@ -24,7 +24,7 @@ fn a_slow_failover_is_still_traced_to_the_expired_session() {
     let stream =
         stream.followed(Some(1), 28_020).record(502, ControllerChange::ControllerElected { node: crate::ids::BrokerId(1) }, 28_020);
     let finding = finding(&moved(stream, 503, 10_020, 30_000).end(40_000), 1);
-    let bottleneck = finding.held.unwrap();
+    let bottleneck = finding.bottleneck.unwrap();
     assert_eq!((bottleneck.layer, bottleneck.node), (Layer::Detected, Some(2)));
     assert!(
         bottleneck.in_words.ends_with("stayed in the ISR until its session expired and the controller fenced it"),

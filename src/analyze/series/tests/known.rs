@@ -69,14 +69,15 @@ fn a_cache_is_known_until_its_producer_stops_or_a_change_is_dropped() {
 fn producers_that_never_reported_their_caches_are_counted() {
     let pair = Pair("steady", 1, 0);
     let stream = Sample::new(&[("steady", 3), ("foreign", 2)]).counted(pair, (0, 3), "start", 2, 900);
-    let unreported = series(&stream.learned(pair, BEFORE[0], 1, 2, 900).learned(Pair("steady", 2, 0), BEFORE[0], 1, 2, 900)).caches.untold;
+    let unreported =
+        series(&stream.learned(pair, BEFORE[0], 1, 2, 900).learned(Pair("steady", 2, 0), BEFORE[0], 1, 2, 900)).caches.unreported;
     let of = |group: &str, clients, counts, leaders| UnreportedCaches { group: group.to_owned(), clients, counts, leaders };
     assert_eq!(unreported, [of("steady", 3, 2, 1), of("foreign", 2, 2, 2)]);
 
     // Four producers share two clients, and only the first producer of each client reports.
     let shared = Sample::new(&[("steady", 4)]).started(|run| run.groups[0].share = std::num::NonZeroU32::new(2));
     let shared = [0, 2].into_iter().fold(shared, |stream, producer| stream.counted(Pair("steady", producer, 0), (0, 3), "start", 2, 900));
-    assert_eq!(series(&shared).caches.untold, [of("steady", 2, 0, 2)]);
+    assert_eq!(series(&shared).caches.unreported, [of("steady", 2, 0, 2)]);
 }
 
 /// The interesting caches are those that never learned of the new partitions.
@@ -106,7 +107,7 @@ fn updated_caches_get_half_of_the_limit_among_many_stale_ones() {
         }
     });
     let mut stream = stream;
-    for event in stream.events.iter_mut().filter(|timed| matches!(timed.fact, Event::ProducerTotals { .. })) {
+    for event in stream.events.iter_mut().filter(|timed| matches!(timed.event, Event::ProducerTotals { .. })) {
         event.time_us = 5_000_000;
     }
     let caches = series(&stream.end(30_000)).caches;
@@ -120,7 +121,7 @@ fn updated_caches_get_half_of_the_limit_among_many_stale_ones() {
 /// A killed run is drawn up to its last event, not to its planned end.
 #[test]
 fn a_killed_run_ends_with_its_last_event() {
-    let stream = Sample::new(&[("steady", 1)]).load("steady", -2, 12).at(12_500, Event::FactsLost { count: 1 });
+    let stream = Sample::new(&[("steady", 1)]).load("steady", -2, 12).at(12_500, Event::EventsLost { count: 1 });
     let found = series(&stream);
     assert_eq!((found.to_ms, found.phases.last().map(|phase| phase.to_ms)), (12_500, Some(12_500)));
 }

@@ -57,7 +57,7 @@ fn refusal(holder: &Lease) -> ClusterError {
 
 impl Claimant<'_> {
     fn admin(self) -> Admin {
-        self.endpoint.admin(self.survey.listeners()).with_call_timeout(ALL_TOPICS_TIMEOUT).with_patience(CLAIM_TIMEOUT)
+        self.endpoint.admin(self.survey.listeners()).with_call_timeout(ALL_TOPICS_TIMEOUT).with_retry_timeout(CLAIM_TIMEOUT)
     }
 
     /// Placements and properties for the claim. A topic policy that accepts the `planned` topic accepts at least its exact copy.

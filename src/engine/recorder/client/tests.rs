@@ -35,7 +35,7 @@ fn the_first_ack_after_a_leader_or_route_change_is_reported_once() {
     leader(60, 3);
     ack(70);
     let reported: Vec<_> = std::iter::from_fn(|| source.try_next())
-        .filter_map(|timed| match timed.fact {
+        .filter_map(|timed| match timed.event {
             Event::DeliveredAfterChange { node, due_us, .. } => Some((timed.time_us / 1_000, node.map(|node| node.0), due_us / 1_000)),
             _ => None,
         })

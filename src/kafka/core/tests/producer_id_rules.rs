@@ -21,7 +21,7 @@ fn awaiting_id(properties: &[(&str, &str)]) -> Lab {
 
 fn assigned_ids(lab: &Lab) -> Vec<Result<ProducerIdAndEpoch, ErrorCode>> {
     lab.select_events(|event| match event {
-        ClientEvent::ProducerIdAnswered { given, .. } => Some(*given),
+        ClientEvent::ProducerIdResponse { given, .. } => Some(*given),
         _ => None,
     })
 }

@@ -33,7 +33,7 @@ pub enum ScramError {
     Iterations(u32),
     /// The broker returned an error.
     #[error("the broker returned an error: {0}")]
-    Told(String),
+    Reported(String),
     /// The broker failed to prove that it knows the password.
     #[error("the broker's SCRAM server signature is invalid")]
     NotProven,
@@ -142,7 +142,7 @@ impl<'a> Scram<'a> {
 
     pub(super) fn client_final(&mut self, server_first: &str) -> Result<String, ScramError> {
         if let Some(error) = field(server_first, 'e') {
-            return Err(ScramError::Told(error.to_owned()));
+            return Err(ScramError::Reported(error.to_owned()));
         }
         let nonce = field(server_first, 'r').ok_or(ScramError::Malformed('r'))?;
         if !nonce.starts_with(&self.client_nonce) || nonce.len() == self.client_nonce.len() {
@@ -164,7 +164,7 @@ impl<'a> Scram<'a> {
     /// Whether the broker's last message proves that it knows the password.
     pub(super) fn verify(&self, server_final: &str) -> Result<(), ScramError> {
         if let Some(error) = field(server_final, 'e') {
-            return Err(ScramError::Told(error.to_owned()));
+            return Err(ScramError::Reported(error.to_owned()));
         }
         let signature = field(server_final, 'v').and_then(|signature| BASE64.decode(signature).ok()).ok_or(ScramError::Malformed('v'))?;
         let expected = self.expected.as_ref().ok_or(ScramError::NotProven)?;
@@ -212,7 +212,7 @@ mod tests {
         assert_eq!(scram.verify(SERVER_FINAL), Err(ScramError::NotProven), "before anything was said");
         scram.client_final(SERVER_FIRST).unwrap();
         assert_eq!(scram.verify(&SERVER_FINAL.replace("6rri", "7rri")), Err(ScramError::NotProven));
-        assert_eq!(scram.verify("e=other-error"), Err(ScramError::Told("other-error".to_owned())));
+        assert_eq!(scram.verify("e=other-error"), Err(ScramError::Reported("other-error".to_owned())));
         assert_eq!(scram.verify(""), Err(ScramError::Malformed('v')));
     }
 
@@ -226,7 +226,7 @@ mod tests {
             ("r=rOprNGfwEbeRWgbNEkqOx,s=W22Z,i=many", ScramError::Malformed('i')),
             ("r=rOprNGfwEbeRWgbNEkqOx,s=W22Z,i=4095", ScramError::Iterations(4095)),
             ("r=rOprNGfwEbeRWgbNEkqOx,s=W22Z,i=4000000000", ScramError::Iterations(4_000_000_000)),
-            ("e=unknown-user", ScramError::Told("unknown-user".to_owned())),
+            ("e=unknown-user", ScramError::Reported("unknown-user".to_owned())),
         ];
         for (message, expected) in rows {
             assert_eq!(conversation(&pencil()).client_final(message), Err(expected), "{message}");

@@ -33,7 +33,7 @@ impl Secret {
     ///
     /// # Errors
     /// The system random number generator failed.
-    pub fn made_up() -> Result<Self, ScramError> {
+    pub fn generated() -> Result<Self, ScramError> {
         scram::nonce().map(Self::new)
     }
 

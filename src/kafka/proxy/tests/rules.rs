@@ -67,7 +67,7 @@ fn a_lost_request_takes_later_ones_with_it_and_ends_in_a_reset() {
 
 #[test]
 fn an_error_lasts_in_every_phase_and_an_action_can_come_late_in_it() {
-    let error = Rule { lasts: 3 * SECOND, phase: Some(ClientPhase::Steady), ..once(16) };
+    let error = Rule { duration: 3 * SECOND, phase: Some(ClientPhase::Steady), ..once(16) };
     let action = Rule { after: Some(0), after_for: 2 * SECOND, times: 1, ..Rule::always(Fault::Action) };
     let mut connection = with(&[error, once(27), action]);
     let mut seconds = Vec::new();

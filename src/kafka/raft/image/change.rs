@@ -26,7 +26,7 @@ pub enum Change {
         before: Broker,
     },
     /// A topic was created. Its partitions follow.
-    TopicMade {
+    TopicCreated {
         /// Its name.
         topic: TopicName,
         /// Its id.
@@ -40,7 +40,7 @@ pub enum Change {
         topic_id: TopicId,
     },
     /// A partition was created, in a new or an existing topic.
-    PartitionMade {
+    PartitionCreated {
         /// The partition.
         key: PartitionKey,
         /// Its initial state.

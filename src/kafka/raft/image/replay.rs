@@ -28,14 +28,14 @@ pub enum ReplayError {
         broker: BrokerId,
     },
     /// The record refers to a different registration of the broker.
-    #[error("broker {broker} is registered with epoch {registered}, but the record has epoch {told}")]
+    #[error("broker {broker} is registered with epoch {registered}, but the record has epoch {reported}")]
     BrokerEpoch {
         /// The broker's ID.
         broker: BrokerId,
         /// Its epoch in the image.
         registered: i64,
         /// Its epoch in the record.
-        told: i64,
+        reported: i64,
     },
     /// A field has an invalid value.
     #[error("invalid value {value} for {field}")]
@@ -108,7 +108,7 @@ impl Image {
         let broker = record.broker;
         let registered = self.brokers.get_mut(&broker).ok_or(ReplayError::NoBroker { broker })?;
         if registered.epoch != record.broker_epoch {
-            return Err(ReplayError::BrokerEpoch { broker, registered: registered.epoch, told: record.broker_epoch });
+            return Err(ReplayError::BrokerEpoch { broker, registered: registered.epoch, reported: record.broker_epoch });
         }
         let is_fenced = match record.fenced {
             1 => true,
@@ -128,7 +128,7 @@ impl Image {
 
     fn create_topic(&mut self, name: &TopicName, id: TopicId) -> Change {
         self.insert_topic(id, Topic { name: name.clone(), partitions: std::collections::BTreeMap::new() });
-        Change::TopicMade { topic: name.clone(), topic_id: id }
+        Change::TopicCreated { topic: name.clone(), topic_id: id }
     }
 
     /// Replaces any topic of the same name. In Kafka's log, that topic's removal comes first.
@@ -154,7 +154,7 @@ impl Image {
         let topic = self.topic_mut(record.topic)?;
         topic.partitions.insert(record.partition, created.clone());
         let key = PartitionKey { topic: topic.name.clone(), topic_id: record.topic, partition: record.partition };
-        Ok(Change::PartitionMade { key, after: created })
+        Ok(Change::PartitionCreated { key, after: created })
     }
 
     fn change_partition(&mut self, record: &PartitionChangeRecord) -> Result<Change, ReplayError> {

@@ -45,7 +45,7 @@ impl TailObserver for EventRecorder {
 fn describe(record: &TailRecord) -> String {
     match &record.change {
         Change::ControllerElected { node } => format!("{node} elected"),
-        Change::TopicMade { topic, .. } => format!("topic {topic}"),
+        Change::TopicCreated { topic, .. } => format!("topic {topic}"),
         Change::Nothing => "nothing".to_owned(),
         Change::Refused { reason } => format!("refused, {reason}"),
         other => format!("{other:?}"),

@@ -24,7 +24,7 @@ async fn three_controllers(fetch_max: i16) -> (SharedQuorum, Vec<FakeController>
 
 fn start(addresses: Vec<HostPort>, traffic: &Traffic) -> (Arc<EventRecorder>, Tail) {
     let recorder = Arc::new(EventRecorder::default());
-    let config = TailConfig { controllers: addresses, client: CLIENT_ID.into(), tells_history: false };
+    let config = TailConfig { controllers: addresses, client: CLIENT_ID.into(), reports_history: false };
     let tail = Tail::start(config, Clock::real(), traffic.clone(), Arc::<EventRecorder>::clone(&recorder));
     (recorder, tail)
 }

@@ -75,7 +75,7 @@ fn conclude(case: &Case<'_>, findings: Vec<Finding>, counts: &PartitionCounts) -
     } else if case.quorum.is_none() && !findings.iter().any(|finding| finding.cause == Cause::NoActiveController) {
         required.extend(unknown_quorum(case));
     }
-    let is_unreachable = findings.first().is_some_and(|finding| finding.cause == Cause::NobodyAnswers);
+    let is_unreachable = findings.first().is_some_and(|finding| finding.cause == Cause::NoResponse);
     let outcome = match (is_unreachable, findings.is_empty(), required.is_empty()) {
         (true, ..) => Outcome::Unreachable,
         (_, false, _) => Outcome::Stuck,
@@ -94,7 +94,8 @@ fn conclude(case: &Case<'_>, findings: Vec<Finding>, counts: &PartitionCounts) -
 fn how_to_check(case: &Case<'_>) -> String {
     let observation = case.observation;
     let quorum_is = |why| {
-        case.quorum.is_none() && observation.voices.iter().any(|responses| responses.quorum.as_ref().is_err_and(|error| error.why == why))
+        case.quorum.is_none()
+            && observation.responses.iter().any(|responses| responses.quorum.as_ref().is_err_and(|error| error.why == why))
     };
     let is_topic_denied = hidden_topics(observation) > 0 || topic_error(observation) == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     let advice = [
@@ -142,7 +143,7 @@ fn healthy_summary(case: &Case<'_>, counts: &PartitionCounts) -> String {
 }
 
 fn unknown_quorum(case: &Case<'_>) -> Option<String> {
-    let mut responding = case.observation.voices.iter().filter(|responses| responses.view.is_ok()).peekable();
+    let mut responding = case.observation.responses.iter().filter(|responses| responses.view.is_ok()).peekable();
     responding.peek()?;
     let why = responding.find_map(|responses| responses.quorum.as_ref().err());
     Some(format!("the metadata quorum ({})", why.map_or_else(|| "not queried".to_owned(), ToString::to_string)))
@@ -183,7 +184,7 @@ fn skipped_checks(case: &Case<'_>, counts: &PartitionCounts) -> (Vec<String>, Ve
         required.push(format!("{} (found only in {})", brokers(&only_logged), case.store()));
     }
     let reports_fenced =
-        observation.voices.iter().filter_map(|responses| responses.cluster.as_ref().ok()).any(|cluster| cluster.includes_fenced);
+        observation.responses.iter().filter_map(|responses| responses.cluster.as_ref().ok()).any(|cluster| cluster.includes_fenced);
     if !reports_fenced && observation.log.is_err() && case.znodes.is_none() {
         optional.push("which brokers are fenced (requires Kafka 4.0 or later)".to_owned());
     }

@@ -18,7 +18,7 @@ pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
 }
 
 fn no_broker_responds(case: &Case<'_>) -> Finding {
-    let addresses = &case.observation.voices;
+    let addresses = &case.observation.responses;
     let is_controller =
         addresses.iter().any(|responses| matches!(&responses.view, Err(failure) if failure.why == FailureKind::Unsupported));
     let handshake =
@@ -35,7 +35,7 @@ fn no_broker_responds(case: &Case<'_>) -> Finding {
     let count = addresses.len();
     let who = if count == 1 { "The address does not respond".to_owned() } else { format!("None of the {count} addresses responds") };
     let detail = handshake.map(|failure| format!(" {}.", failure.detail.trim_end_matches('.'))).unwrap_or_default();
-    Finding::new(Cause::NobodyAnswers, format!("{who} as a broker: {}.{detail}", reasons(addresses)), next)
+    Finding::new(Cause::NoResponse, format!("{who} as a broker: {}.{detail}", reasons(addresses)), next)
 }
 
 fn two_clusters(case: &Case<'_>) -> Option<Finding> {
@@ -58,7 +58,7 @@ fn two_clusters(case: &Case<'_>) -> Option<Finding> {
 /// Reports bootstrap addresses that do not respond and that no broker advertises.
 fn unresponsive_bootstrap(case: &Case<'_>) -> Option<Finding> {
     let is_only_given = |address| case.observation.bootstrap.contains(address) && case.members.is_unadvertised(address);
-    let silent = case.observation.voices.iter().filter(|responses| responses.view.is_err() && is_only_given(&responses.address));
+    let silent = case.observation.responses.iter().filter(|responses| responses.view.is_err() && is_only_given(&responses.address));
     let silent: Vec<AddressResponses> = silent.cloned().collect();
     (!silent.is_empty()).then(|| {
         let (noun, verb) = if silent.len() == 1 { ("A bootstrap address", "does") } else { ("Bootstrap addresses", "do") };

@@ -9,7 +9,7 @@ use crate::probe::trace::observation::TraceRound;
 use crate::probe::trace::{ClusterSnapshot, Responder, diagnose};
 
 fn advertise(observation: &mut TraceRound, node: i32, listener: &HostPort) {
-    for responses in &mut observation.voices {
+    for responses in &mut observation.responses {
         let brokers = responses.view.as_mut().unwrap().brokers.iter_mut().chain(&mut responses.cluster.as_mut().unwrap().brokers);
         brokers.filter(|broker| broker.id == BrokerId(node)).for_each(|broker| broker.listener = listener.clone());
     }
@@ -17,7 +17,7 @@ fn advertise(observation: &mut TraceRound, node: i32, listener: &HostPort) {
 
 /// Broker 3 advertises the address of broker 1.
 fn share(observation: &mut TraceRound) {
-    observation.voices.pop();
+    observation.responses.pop();
     advertise(observation, 3, &address(1));
 }
 
@@ -81,7 +81,7 @@ fn a_gateway_that_serves_every_leader_at_one_address_is_healthy() {
 #[test]
 fn a_fenced_broker_does_not_respond_through_the_broker_that_has_its_address_now() {
     let mut observation = healthy();
-    for cluster in observation.voices.iter_mut().filter_map(|responses| responses.cluster.as_mut().ok()) {
+    for cluster in observation.responses.iter_mut().filter_map(|responses| responses.cluster.as_mut().ok()) {
         cluster.brokers.push(BrokerView { id: BrokerId(4), listener: address(1), rack: None, is_fenced: true });
     }
     let diagnosis = diagnose(&observation);

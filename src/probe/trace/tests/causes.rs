@@ -104,17 +104,17 @@ fn unreachable_and_foreign_addresses_are_diagnosed() {
         (
             "no broker responds",
             |s| time_out(s, &[1, 2, 3]),
-            Cause::NobodyAnswers,
+            Cause::NoResponse,
             &[],
             "None of the 3 addresses responds as a broker: b1:9092 (timed out), b2:9092",
         ),
         (
             "a controller's listener",
             |s| {
-                s.voices.truncate(1);
-                s.voices[0].view = Err(failure(FailureKind::Unsupported));
+                s.responses.truncate(1);
+                s.responses[0].view = Err(failure(FailureKind::Unsupported));
             },
-            Cause::NobodyAnswers,
+            Cause::NoResponse,
             &[],
             "The address does not respond as a broker: b1:9092 (unsupported request)",
         ),
@@ -133,7 +133,7 @@ fn unreachable_and_foreign_addresses_are_diagnosed() {
             "b1:9092, b2:9092 and b3:9092 to prod and lb:9092 to test",
         ),
     ]);
-    let hint = diagnosed(|s| s.voices.iter_mut().for_each(|responses| responses.view = Err(failure(FailureKind::Unsupported)))).next;
+    let hint = diagnosed(|s| s.responses.iter_mut().for_each(|responses| responses.view = Err(failure(FailureKind::Unsupported)))).next;
     assert!(hint.contains("Pass it to --controller"), "{hint}");
 }
 
@@ -165,7 +165,7 @@ fn a_failed_query_makes_the_outcome_unknown() {
         fence(s, &[1, 2, 3], 3);
         (0..3).for_each(|index| edit(s, &[1, 2, 3], index, |p| p.leader = Some(BrokerId(1))));
         s.served = [(BrokerId(1), Ok([0, 1, 2].map(|index| (orders(index), Ok(90))).into()))].into();
-        s.voices.pop();
+        s.responses.pop();
         s.brokers_left_out = 1;
     });
     assert_eq!((fenced.outcome, fenced.findings.len()), (Outcome::Unknown, 0), "{fenced:#?}");
@@ -177,7 +177,7 @@ fn a_failed_query_makes_the_outcome_unknown() {
     assert_eq!(bound.unknown, ["eligible leader replicas of 7 topics (query limit exceeded)"]);
     // Skipping optional checks still allows a healthy outcome.
     let diagnosis = diagnosed(|s| {
-        s.voices.iter_mut().for_each(|responses| responses.cluster.as_mut().unwrap().includes_fenced = false);
+        s.responses.iter_mut().for_each(|responses| responses.cluster.as_mut().unwrap().includes_fenced = false);
         s.eligible = Err(ProbeFailure { why: FailureKind::Unsupported, detail: "too old".into() });
     });
     assert_eq!((diagnosis.outcome, diagnosis.unknown.len()), (Outcome::Healthy, 2), "{diagnosis:#?}");
@@ -209,7 +209,7 @@ fn only_transient_causes_call_for_another_round() {
 fn every_cause_is_documented() {
     use Cause::*;
     let all = [
-        NobodyAnswers,
+        NoResponse,
         TwoClusters,
         NoActiveController,
         NoMajority,

@@ -110,9 +110,9 @@ fn several_inactive_controllers_are_conclusive_without_a_broker() {
     };
     let causes = |diagnosis: Diagnosis| diagnosis.findings.into_iter().map(|finding| finding.cause).collect::<Vec<_>>();
     let all_silent: fn(&mut TraceRound) = |s| time_out(s, &[1, 2, 3]);
-    assert_eq!(causes(diagnosed(3, 0, all_silent)), [Cause::NobodyAnswers, Cause::NoActiveController]);
-    assert_eq!(causes(diagnosed(1, 0, all_silent)), [Cause::NobodyAnswers], "another may be active");
-    assert_eq!(causes(diagnosed(2, 1, all_silent)), [Cause::NobodyAnswers], "the silent one may be active");
+    assert_eq!(causes(diagnosed(3, 0, all_silent)), [Cause::NoResponse, Cause::NoActiveController]);
+    assert_eq!(causes(diagnosed(1, 0, all_silent)), [Cause::NoResponse], "another may be active");
+    assert_eq!(causes(diagnosed(2, 1, all_silent)), [Cause::NoResponse], "the silent one may be active");
     assert_eq!(causes(diagnosed(3, 0, |s| no_quorum(s, &[1, 2, 3], FailureKind::Denied))), [], "brokers have reached one, which denied");
 
     let inconclusive = diagnosed(2, 0, |s| no_quorum(s, &[1, 2, 3], FailureKind::Malformed));
@@ -126,7 +126,7 @@ fn several_inactive_controllers_are_conclusive_without_a_broker() {
 #[test]
 fn a_controller_that_no_broker_reaches_still_counts_as_active() {
     let diagnosis = diagnosed(|s| {
-        let quorum = s.voices[0].quorum.clone();
+        let quorum = s.responses[0].quorum.clone();
         no_quorum(s, &[1, 2, 3], FailureKind::Silent);
         s.controllers = vec![(HostPort::new("c", 1), quorum)];
     });

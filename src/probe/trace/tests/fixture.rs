@@ -79,7 +79,7 @@ pub fn healthy() -> TraceRound {
         ended_at: Duration::from_secs(1_800_000_000),
         took: Duration::from_millis(80),
         bootstrap: vec![address(1)],
-        voices: [1, 2, 3].map(responses).to_vec(),
+        responses: [1, 2, 3].map(responses).to_vec(),
         controllers: vec![],
         log: Err(ProbeFailure::not_asked("--controller was not specified")),
         log_before: None,
@@ -93,7 +93,7 @@ pub fn healthy() -> TraceRound {
 }
 
 fn responses(observation: &mut TraceRound, id: i32) -> &mut AddressResponses {
-    observation.voices.iter_mut().find(|responses| responses.address == address(id)).unwrap()
+    observation.responses.iter_mut().find(|responses| responses.address == address(id)).unwrap()
 }
 
 pub fn time_out(observation: &mut TraceRound, nodes: &[i32]) {
@@ -151,14 +151,14 @@ pub fn unlist(observation: &mut TraceRound, by: &[i32], node: i32) {
         let responses = responses(observation, *id);
         responses.view.as_mut().unwrap().brokers.retain(|broker| broker.id != BrokerId(node));
     }
-    for cluster in observation.voices.iter_mut().filter_map(|responses| responses.cluster.as_mut().ok()) {
+    for cluster in observation.responses.iter_mut().filter_map(|responses| responses.cluster.as_mut().ok()) {
         cluster.includes_fenced = false;
         cluster.brokers.retain(|broker| broker.id != BrokerId(node));
     }
 }
 
 pub fn edit_quorum(observation: &mut TraceRound, change: impl Fn(&mut QuorumView)) {
-    observation.voices.iter_mut().filter_map(|responses| responses.quorum.as_mut().ok()).for_each(change);
+    observation.responses.iter_mut().filter_map(|responses| responses.quorum.as_mut().ok()).for_each(change);
 }
 
 pub fn last_fetch(observation: &mut TraceRound, node: i32, ms_ago: i64) {
@@ -199,7 +199,7 @@ pub fn extra_bootstrap(observation: &mut TraceRound, view: ProbeResult<View>) {
     let address = HostPort::new("lb", 9092);
     let skipped = || failure(FailureKind::NotAsked);
     observation.bootstrap.push(address.clone());
-    observation.voices.push(AddressResponses { address, view, cluster: Err(skipped()), quorum: Err(skipped()) });
+    observation.responses.push(AddressResponses { address, view, cluster: Err(skipped()), quorum: Err(skipped()) });
 }
 
 /// Sets both readings of the metadata log to match the healthy cluster, with `change` applied to `orders/0`. Node 3 is fenced if no broker

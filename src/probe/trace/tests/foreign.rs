@@ -12,11 +12,11 @@ use crate::probe::trace::observation::{AddressResponses, FailureKind, ProbeFailu
 
 /// Broker 4 is registered, fenced and unreachable.
 pub(super) fn retire(observation: &mut TraceRound) {
-    for cluster in observation.voices.iter_mut().filter_map(|responses| responses.cluster.as_mut().ok()) {
+    for cluster in observation.responses.iter_mut().filter_map(|responses| responses.cluster.as_mut().ok()) {
         cluster.brokers.push(BrokerView { id: BrokerId(4), listener: address(4), rack: None, is_fenced: true });
     }
     let gone = || failure(FailureKind::Unreachable);
-    observation.voices.push(AddressResponses { address: address(4), view: Err(gone()), cluster: Err(gone()), quorum: Err(gone()) });
+    observation.responses.push(AddressResponses { address: address(4), view: Err(gone()), cluster: Err(gone()), quorum: Err(gone()) });
 }
 
 #[test]
@@ -112,8 +112,8 @@ fn topics_hidden_by_acls_are_unknown_rather_than_absent_or_stale() {
 #[test]
 fn a_failed_handshake_is_explained_in_the_first_sentence() {
     let diagnosis = diagnosed(|s| {
-        s.voices.truncate(1);
-        s.voices[0].view = Err(ProbeFailure { why: FailureKind::Insecure, detail: "b1:9092 rejected the credentials".into() });
+        s.responses.truncate(1);
+        s.responses[0].view = Err(ProbeFailure { why: FailureKind::Insecure, detail: "b1:9092 rejected the credentials".into() });
     });
     assert!(diagnosis.sentence.ends_with("(handshake failed). b1:9092 rejected the credentials."), "{diagnosis:#?}");
     assert!(diagnosis.next.contains("--command-config"), "{diagnosis:#?}");

@@ -60,7 +60,7 @@ async fn frozen_stopped_and_half_open_nodes_do_not_delay_the_round() {
     let observation = observe(vec![half_open.clone(), one.host_port()]).await;
     assert!(observation.took <= TIMEOUT, "{:?}", observation.took);
     let why = |address: &HostPort| {
-        let responses = observation.voices.iter().find(|responses| responses.address == *address).unwrap();
+        let responses = observation.responses.iter().find(|responses| responses.address == *address).unwrap();
         responses.view.as_ref().err().map(|failure| failure.why)
     };
     assert_eq!(why(&one.host_port()), None);

@@ -133,7 +133,7 @@ fn a_fenced_broker_without_replicas_is_known_from_the_metadata_log() {
     // Before Kafka 4.0, no broker reports it.
     let spare = |s: &mut TraceRound| {
         unlist(s, &[1, 2, 3], 3);
-        s.voices.pop();
+        s.responses.pop();
         edit_quorum(s, |quorum| quorum.voters.retain(|voter| voter.id != BrokerId(3)));
         for index in 0..3 {
             edit(s, &[1, 2], index, |p| (p.leader, p.replicas, p.isr) = (Some(BrokerId(1)), ids(&[1, 2]), ids(&[1, 2])));

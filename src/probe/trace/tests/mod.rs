@@ -37,6 +37,6 @@ fn check_first(name: &str, diagnosis: &Diagnosis, cause: Cause, nodes: &[i32], t
     assert_eq!((first.cause, &first.nodes), (cause, &ids(nodes)), "{name}: {:#?}", diagnosis.findings);
     assert!(diagnosis.sentence.contains(text), "{name}: {}", diagnosis.sentence);
     assert!(!diagnosis.next.is_empty(), "{name}");
-    let outcome = if cause == Cause::NobodyAnswers { Outcome::Unreachable } else { Outcome::Stuck };
+    let outcome = if cause == Cause::NoResponse { Outcome::Unreachable } else { Outcome::Stuck };
     assert_eq!((diagnosis.outcome, diagnosis.layer()), (outcome, cause.layer()), "{name}");
 }

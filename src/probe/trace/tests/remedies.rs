@@ -71,7 +71,7 @@ fn only_a_broker_that_accepts_no_connection_is_to_be_started() {
         for (replicas, cause) in [(&[3][..], NoLeader::AllReplicasDown), (&[3, 1], NoLeader::IsrDown)] {
             let diagnosis = diagnosed(|s| {
                 lose_third(s, fetched_ms_ago);
-                s.voices[2].view = Err(failure(why));
+                s.responses[2].view = Err(failure(why));
                 edit(s, &[1, 2], 2, |p| (p.leader, p.replicas, p.isr, p.offline) = (None, ids(replicas), ids(&[3]), ids(&[3])));
                 s.served.remove(&BrokerId(3));
             });

@@ -20,7 +20,7 @@ fn with_znodes(mut observation: TraceRound, reading: Result<Metadata, ReadError>
 pub fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut TraceRound)) -> TraceRound {
     let mut observation = healthy();
     no_quorum(&mut observation, &[1, 2, 3], FailureKind::Unsupported);
-    for cluster in observation.voices.iter_mut().flat_map(|responses| &mut responses.cluster) {
+    for cluster in observation.responses.iter_mut().flat_map(|responses| &mut responses.cluster) {
         (cluster.controller, cluster.includes_fenced) = (Some(BrokerId(1)), false);
     }
     inject(&mut observation);

@@ -15,7 +15,8 @@ const WINDOWS: [&str; 2] = ["baseline", "after"];
 
 #[derive(Debug, Serialize)]
 struct ChartData<'a> {
-    cells: Vec<&'a str>,
+    #[serde(rename = "cells")]
+    variants: Vec<&'a str>,
     curve: Vec<CurvePoint<'a>>,
     latencies: Vec<LatencyCurve<'a>>,
     latencies_left_out: usize,
@@ -23,7 +24,8 @@ struct ChartData<'a> {
 
 #[derive(Debug, Serialize)]
 pub(super) struct LatencyCurve<'a> {
-    cell: usize,
+    #[serde(rename = "cell")]
+    variant: usize,
     /// `None`: all groups.
     group: Option<&'a str>,
     window: &'a str,
@@ -36,7 +38,7 @@ pub(super) fn json(findings: &ComparisonFindings) -> Result<String, serde_json::
     let mut points = curve(findings);
     points.truncate(VARIANTS_MAX);
     let data = ChartData {
-        cells: findings.cells.iter().take(VARIANTS_MAX).map(|variant| variant.name.as_str()).collect(),
+        variants: findings.variants.iter().take(VARIANTS_MAX).map(|variant| variant.name.as_str()).collect(),
         curve: points,
         latencies: latencies(findings).take(CURVES_MAX).collect(),
         latencies_left_out: latencies(findings).count().saturating_sub(CURVES_MAX),
@@ -45,9 +47,9 @@ pub(super) fn json(findings: &ComparisonFindings) -> Result<String, serde_json::
 }
 
 pub(super) fn latencies(findings: &ComparisonFindings) -> impl Iterator<Item = LatencyCurve<'_>> {
-    let variants = findings.cells.iter().take(VARIANTS_MAX).enumerate();
+    let variants = findings.variants.iter().take(VARIANTS_MAX).enumerate();
     let all = variants.flat_map(|(cell, finding)| finding.latencies.iter().map(move |latency| (cell, latency)));
     all.filter(|(_, latency)| WINDOWS.contains(&latency.name.window.as_str()) && !latency.points.is_empty()).map(|(cell, latency)| {
-        LatencyCurve { cell, group: latency.name.group.as_deref(), window: &latency.name.window, points: &latency.points }
+        LatencyCurve { variant: cell, group: latency.name.group.as_deref(), window: &latency.name.window, points: &latency.points }
     })
 }

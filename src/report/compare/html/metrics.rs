@@ -13,7 +13,7 @@ use crate::report::html::table::{ROWS_MAX, more, truncated};
 
 pub(super) fn section(findings: &ComparisonFindings) -> Markup {
     let (shown, others): (Vec<&MetricFinding>, Vec<&MetricFinding>) =
-        findings.figures.iter().partition(|metric| is_shown(findings, metric));
+        findings.metrics.iter().partition(|metric| is_shown(findings, metric));
     html! {
         (table(findings, &shown, "table-figures", "Main metrics, and others that differ"))
         @if !others.is_empty() {
@@ -29,7 +29,7 @@ pub(super) fn section(findings: &ComparisonFindings) -> Markup {
 
 /// One row per metric and variant. The row limit never splits a metric.
 fn table(findings: &ComparisonFindings, metrics: &[&MetricFinding], id: &str, title: &str) -> Markup {
-    let rows = findings.cells.len().clamp(1, VARIANTS_MAX);
+    let rows = findings.variants.len().clamp(1, VARIANTS_MAX);
     let fit = ROWS_MAX / rows;
     let has_drift = metrics.iter().any(|metric| !metric.drift.is_empty());
     let difference = match findings.basis {
@@ -59,10 +59,10 @@ fn table(findings: &ComparisonFindings, metrics: &[&MetricFinding], id: &str, ti
 
 /// The rows of one metric. `has_drift` says whether the table has a drift column.
 fn body(findings: &ComparisonFindings, metric: &MetricFinding, has_drift: bool) -> Markup {
-    let rows = findings.cells.len().min(VARIANTS_MAX);
+    let rows = findings.variants.len().min(VARIANTS_MAX);
     html! {
         tbody {
-            @for (at, variant) in findings.cells.iter().take(VARIANTS_MAX).enumerate() {
+            @for (at, variant) in findings.variants.iter().take(VARIANTS_MAX).enumerate() {
                 tr {
                     @if at == 0 {
                         th scope="rowgroup" rowspan=(rows) class="text" {
@@ -73,7 +73,7 @@ fn body(findings: &ComparisonFindings, metric: &MetricFinding, has_drift: bool) 
                         td rowspan=(rows) class="text" { (metric.unit.name()) }
                     }
                     th scope="row" class="text" { (truncated(&variant.name)) }
-                    td.number.unknown[metric.cells[at].median.is_none()] { (median_text(metric, at)) }
+                    td.number.unknown[metric.variants[at].median.is_none()] { (median_text(metric, at)) }
                     @match at.checked_sub(1).and_then(|at| metric.differences.get(at)) {
                         Some(difference) => (difference_cells(metric, difference)),
                         None => { td {} td {} td class="text" { "baseline" } },
@@ -119,13 +119,13 @@ pub(super) fn judgement_text(metric: &MetricFinding, difference: &DifferenceFind
 }
 
 fn notes(findings: &ComparisonFindings) -> Markup {
-    let mut intervals = findings.figures.iter().flat_map(|metric| &metric.cells).filter_map(|variant| variant.interval);
+    let mut intervals = findings.metrics.iter().flat_map(|metric| &metric.variants).filter_map(|variant| variant.interval);
     let has_means = intervals.any(|interval| interval.of == Statistic::Mean);
     html! {
         p class="note" {
             "Ranges are 99 % confidence intervals, not adjusted for multiple tests."
             @if has_means { " * marks an interval of the mean, by Student's t, truncated at 0; an interval of the median needs 8 runs." }
-            @if findings.figures.iter().any(|metric| !metric.drift.is_empty()) {
+            @if findings.metrics.iter().any(|metric| !metric.drift.is_empty()) {
                 " Drift is a trend in all variants, a trend in this one (trend-of-cell), or an outlying control run; the "
                 a href="#summary" { "summary" } " gives its size."
             }

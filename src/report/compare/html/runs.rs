@@ -46,7 +46,7 @@ fn row(run: &RunFinding, folder: Option<&str>) -> Markup {
                     None => (truncated(&run.name)),
                 }
             }
-            td class="text" { (truncated(&run.cell)) @if run.is_control { " (control)" } }
+            td class="text" { (truncated(&run.variant)) @if run.is_control { " (control)" } }
             td class=(verdict) { (run.verdict.word()) }
             td class="text" { (truncated(run.left_out.as_deref().unwrap_or_default())) }
             td class="text" { (truncated(&to_the_second(&run.started_at))) }

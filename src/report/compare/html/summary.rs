@@ -19,7 +19,7 @@ const NAMED_MAX: usize = 4;
 
 /// The plan's name or, without a plan, the names of the variants.
 pub(super) fn heading(content: Content<'_>) -> String {
-    let variants = &content.findings.cells;
+    let variants = &content.findings.variants;
     match (content.plan, variants.split_first()) {
         (Some(plan), _) => truncated(plan.name),
         (None, None) => "Empty comparison".to_owned(),
@@ -48,11 +48,11 @@ fn subtitle(content: Content<'_>) -> String {
     let plan = content.plan.map(|plan| format!("{}, run order seed {}", plan.path, plan.seed));
     let keys = findings.varied_keys();
     let varies = (!keys.is_empty()).then(|| format!("varies {}", keys.join(", ")));
-    let variants = findings.cells.len();
-    let runs = findings.cells.iter().map(|variant| variant.runs).sum::<usize>();
+    let variants = findings.variants.len();
+    let runs = findings.variants.iter().map(|variant| variant.runs).sum::<usize>();
     let plural = |count: usize| if count == 1 { "" } else { "s" };
     let mut counts = format!("{variants} variant{}, {runs} run{}", plural(variants), plural(runs));
-    if let Some(first) = findings.cells.first().filter(|_| variants > 1) {
+    if let Some(first) = findings.variants.first().filter(|_| variants > 1) {
         counts.push_str(&format!(", compared with {}", first.name));
     }
     truncated(&plan.into_iter().chain(varies).chain([counts]).collect::<Vec<_>>().join("; "))
@@ -104,7 +104,7 @@ fn drift(drift: &[DriftFinding]) -> Table {
                 (format!("control {run}, run {order}"), value(*unit, *of_control), value(*unit, *mean))
             }
             Drift::Trend { change } => ("all runs".to_owned(), trend_text(*change), String::new()),
-            Drift::TrendOfCell { cell, change } => (format!("runs of {cell}"), trend_text(*change), String::new()),
+            Drift::TrendOfVariant { variant: cell, change } => (format!("runs of {cell}"), trend_text(*change), String::new()),
         };
         table.row([name.to_string(), source, observed, mean]);
     }
@@ -122,7 +122,7 @@ pub(super) fn method(content: Content<'_>) -> Markup {
         (Basis::Runs, true) => "interleaved, so drift of the machine affects all variants equally",
         (Basis::Runs, false) => "not interleaved, so drift of the machine can look like a difference",
     };
-    let min_runs = findings.cells.iter().take(VARIANTS_MAX).map(|variant| variant.runs).min();
+    let min_runs = findings.variants.iter().take(VARIANTS_MAX).map(|variant| variant.runs).min();
     html! {
         dl class="about" {
             dt { "observations" } dd { (basis) }

@@ -29,21 +29,21 @@ fn latency(group: Option<&str>, window: &str) -> VariantLatency {
 /// Eight runs per variant, with latencies, an excluded run and drift.
 fn full_findings() -> ComparisonFindings {
     let mut findings = sample_findings(8);
-    for variant in &mut findings.cells {
+    for variant in &mut findings.variants {
         variant.latencies = vec![latency(None, "baseline"), latency(Some("steady"), "after"), latency(None, "run")];
     }
-    findings.cells[1].left_out = vec![LeftOutRun { name: "017".to_owned(), verdict: Verdict::Unknown, why: "UNKNOWN".to_owned() }];
+    findings.variants[1].left_out = vec![LeftOutRun { name: "017".to_owned(), verdict: Verdict::Unknown, why: "UNKNOWN".to_owned() }];
     findings.warnings = vec!["latency.p50 drifted".to_owned()];
     let name = MetricName { metric: "latency.p50".to_owned(), group: None, window: "baseline".to_owned() };
     findings.drift = vec![DriftFinding { name, unit: Unit::Ms, seen: Drift::Trend { change: -1.5 } }];
-    findings.figures[0].drift = vec![Drift::Trend { change: 20.0 }];
+    findings.metrics[0].drift = vec![Drift::Trend { change: 20.0 }];
     findings
 }
 
 #[test]
 fn a_key_with_one_value_does_not_vary() {
     let mut findings = sample_findings(2);
-    for variant in &mut findings.cells {
+    for variant in &mut findings.variants {
         variant.settings.insert(0, ("cluster.kafka".to_owned(), "4.3.0".to_owned()));
     }
     assert!(page_of(&findings).contains("; varies metadata.max.age.ms;"));
@@ -96,15 +96,15 @@ fn hostile_names_stay_text() {
     (findings.summary, findings.warnings) = (vec![hostile(); 8], vec![hostile()]);
     let seen = Drift::Control { run: hostile(), order: 1, value: 1.0, mean: 2.0 };
     findings.drift.push(DriftFinding { name: findings.drift[0].name.clone(), unit: Unit::Count, seen });
-    for variant in &mut findings.cells {
+    for variant in &mut findings.variants {
         (variant.name, variant.settings, variant.verdicts) = (hostile(), vec![(hostile(), hostile())], [(hostile(), 1)].into());
         variant.left_out = vec![LeftOutRun { name: hostile(), verdict: Verdict::Interrupted, why: hostile() }];
         variant.latencies.push(latency(Some(HOSTILE), "baseline"));
     }
     for run in &mut findings.runs {
-        (run.name, run.cell, run.started_at, run.left_out) = (hostile(), hostile(), hostile(), Some(hostile()));
+        (run.name, run.variant, run.started_at, run.left_out) = (hostile(), hostile(), hostile(), Some(hostile()));
     }
-    for metric in &mut findings.figures {
+    for metric in &mut findings.metrics {
         (metric.name.metric, metric.name.group, metric.about) = (hostile(), Some(hostile()), hostile());
         metric.also = vec![metric.name.clone()];
     }
@@ -124,7 +124,7 @@ fn the_security_policy_allows_only_embedded_assets() {
 #[test]
 fn every_judgement_has_a_description() {
     let mut findings = sample_findings(8);
-    let metric = findings.figures.remove(0);
+    let metric = findings.metrics.remove(0);
     let with = |judgement: Judgement, by: f64| DifferenceFinding { judgement, difference: Some(by), ..metric.differences[0].clone() };
     let rows = [
         (with(Judgement::Difference, 1.0), "higher"),
@@ -177,18 +177,18 @@ fn a_comparison_page_at_all_limits_is_below_five_megabytes() {
     let mut findings = full_findings();
     findings.basis = Basis::Runs;
     let windows = (0..40).map(|group| latency(Some(&format!("group-{group}")), "baseline"));
-    findings.cells[1].latencies.extend(windows);
-    let (variant, run) = (findings.cells[1].clone(), findings.runs[0].clone());
-    findings.cells.resize(150, variant);
+    findings.variants[1].latencies.extend(windows);
+    let (variant, run) = (findings.variants[1].clone(), findings.runs[0].clone());
+    findings.variants.resize(150, variant);
     findings.runs.resize(4_000, run);
-    for metric in &mut findings.figures {
+    for metric in &mut findings.metrics {
         metric.about = "x".repeat(9_000);
-        let (variant, difference) = (metric.cells[1].clone(), metric.differences[0].clone());
-        metric.cells.resize(150, variant);
+        let (variant, difference) = (metric.variants[1].clone(), metric.differences[0].clone());
+        metric.variants.resize(150, variant);
         metric.differences.resize(149, difference);
     }
-    let other = findings.figures[2].clone();
-    findings.figures.resize(400, other);
+    let other = findings.metrics[2].clone();
+    findings.metrics.resize(400, other);
     findings.summary = vec!["A sentence of ordinary length about what differs between two cells.".repeat(2); 1_000];
     findings.warnings.clone_from(&findings.summary);
     let page = page_of(&findings);

@@ -16,7 +16,7 @@ const EXCLUDED_NAMED_MAX: usize = 5;
 
 pub(super) fn section(findings: &ComparisonFindings) -> Markup {
     let mut rows = Table::new(&["<variant", "<settings", "runs used", "<verdicts", "<excluded"]);
-    for variant in findings.cells.iter().take(VARIANTS_MAX) {
+    for variant in findings.variants.iter().take(VARIANTS_MAX) {
         rows.row([variant.name.clone(), settings(variant), used_runs(variant), verdicts(variant), excluded_runs(variant)]);
     }
     html! {
@@ -26,7 +26,7 @@ pub(super) fn section(findings: &ComparisonFindings) -> Markup {
 }
 
 pub(super) fn more_variants(findings: &ComparisonFindings) -> Markup {
-    more(findings.cells.len().saturating_sub(VARIANTS_MAX), "variants")
+    more(findings.variants.len().saturating_sub(VARIANTS_MAX), "variants")
 }
 
 fn settings(variant: &VariantFinding) -> String {
@@ -53,7 +53,7 @@ pub(super) fn curve(findings: &ComparisonFindings) -> Markup {
     let mut rows = Table::new(&["<variant", "requests per 1,000 clients", "broker CPU", "time to see a change", "longest outage"]);
     for point in points.iter().take(VARIANTS_MAX) {
         rows.row([
-            point.cell.to_owned(),
+            point.variant.to_owned(),
             with_interval(Unit::PerSecond, point.metadata_requests_per_second_per_1000_clients.as_ref()),
             with_interval(Unit::Percent, point.broker_cpu_percent.as_ref()),
             with_interval(Unit::Ms, point.seen_ms.as_ref()),

@@ -33,8 +33,8 @@ impl<'a> Overview<'a> {
         let sentence = sentence::trade_off(findings, &rows, too_few.is_some()).or_else(|| too_few.take());
         let sentence = sentence.unwrap_or_else(|| sentence::no_difference(findings).to_owned());
         let mut notes: Vec<String> = too_few.into_iter().collect();
-        if findings.cells.len() > 2 {
-            if rows.iter().any(|row| (1..findings.cells.len()).any(|variant| is_marked(row, variant))) {
+        if findings.variants.len() > 2 {
+            if rows.iter().any(|row| (1..findings.variants.len()).any(|variant| is_marked(row, variant))) {
                 notes.push("* marks a significant difference from the first variant.".to_owned());
             }
             if rows.iter().any(OverviewRow::is_calculated) {
@@ -53,7 +53,7 @@ impl<'a> Overview<'a> {
 
     /// `2 variants of phases.steady, 12 runs`.
     pub(super) fn headline(&self) -> String {
-        let variants = &self.findings.cells;
+        let variants = &self.findings.variants;
         let keys = self.findings.varied_keys();
         let of = if keys.is_empty() { String::new() } else { format!(" of {}", listed(&keys)) };
         format!("{}{of}, {}", counted(variants.len(), "variant"), counted(self.runs(), "run"))
@@ -61,7 +61,7 @@ impl<'a> Overview<'a> {
 
     /// The audit result apart from the alerts: clean or incomplete.
     pub(super) fn audit(&self) -> Option<String> {
-        let known_in = |metric| Some(self.findings.metric(metric, "run")?.cells.iter().map(|variant| variant.runs).sum::<usize>());
+        let known_in = |metric| Some(self.findings.metric(metric, "run")?.variants.iter().map(|variant| variant.runs).sum::<usize>());
         let unknown_in = |metric| self.runs().saturating_sub(known_in(metric).unwrap_or(0));
         let in_runs = |count| counted(count, "run");
         if unknown_in("records.lost") > 0 {
@@ -81,7 +81,7 @@ impl<'a> Overview<'a> {
     }
 
     fn runs(&self) -> usize {
-        self.findings.cells.iter().map(|variant| variant.runs).sum()
+        self.findings.variants.iter().map(|variant| variant.runs).sum()
     }
 
     pub(super) fn differences(&self, variant: usize) -> usize {
@@ -90,12 +90,12 @@ impl<'a> Overview<'a> {
 
     /// The table with a column for each of the first `limit` variants.
     pub(super) fn table(&self, limit: usize) -> Table {
-        self.table_of(&self.findings.cells.iter().map(|variant| variant.name.clone()).enumerate().take(limit).collect::<Vec<_>>())
+        self.table_of(&self.findings.variants.iter().map(|variant| variant.name.clone()).enumerate().take(limit).collect::<Vec<_>>())
     }
 
     /// The table with these columns: a variant's index and its title.
     pub(super) fn table_of(&self, columns: &[(usize, String)]) -> Table {
-        let is_pair = self.findings.cells.len() == 2;
+        let is_pair = self.findings.variants.len() == 2;
         let mut table = Table::new(&["<Median over runs"]);
         columns.iter().for_each(|(_, title)| table.column(title.clone()));
         if is_pair {
@@ -113,7 +113,7 @@ impl<'a> Overview<'a> {
 /// The wire does not show when an application gives up on a record.
 fn without_failures(findings: &ComparisonFindings) -> Option<String> {
     let groups_with = |metric: &str| -> BTreeSet<&str> {
-        let names = findings.figures.iter().flat_map(|found| std::iter::once(&found.name).chain(&found.also));
+        let names = findings.metrics.iter().flat_map(|found| std::iter::once(&found.name).chain(&found.also));
         names.filter(|name| name.metric == metric).filter_map(|name| name.group.as_deref()).collect_tree()
     };
     let unknown = Vec::from_iter(&groups_with("records.ok") - &groups_with("records.failed"));

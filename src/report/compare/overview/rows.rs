@@ -89,7 +89,7 @@ impl OverviewRow<'_> {
 
     /// The median, with the number of runs if some runs lack the metric.
     pub(super) fn median(&self, variant: usize) -> String {
-        let stats = &self.finding.cells[variant];
+        let stats = &self.finding.variants[variant];
         match stats.median.map(|median| value(self.finding.unit, median)) {
             Some(median) if stats.unknown > 0 => format!("{median} (n={})", stats.runs),
             Some(median) => median,
@@ -98,23 +98,24 @@ impl OverviewRow<'_> {
     }
 
     fn differs(&self) -> bool {
-        (1..self.finding.cells.len()).any(|variant| self.change(variant).is_some())
+        (1..self.finding.variants.len()).any(|variant| self.change(variant).is_some())
     }
 
     fn is_notable(&self) -> bool {
-        let medians = || self.finding.cells.iter().filter_map(|stats| stats.median);
+        let medians = || self.finding.variants.iter().filter_map(|stats| stats.median);
         medians().fold(0.0, f64::max) > NOTABLE_RATIO * medians().fold(f64::INFINITY, f64::min)
     }
 
     /// Whether the metric could not be tested because runs lack it.
     fn has_gaps(&self) -> bool {
         let is_untested = self.finding.differences.iter().any(|difference| difference.p.is_none());
-        is_untested && self.finding.cells.iter().any(|stats| stats.unknown > 0)
+        is_untested && self.finding.variants.iter().any(|stats| stats.unknown > 0)
     }
 }
 
 fn labelled(findings: &ComparisonFindings) -> Vec<OverviewRow<'_>> {
-    let is_known = |finding: &&MetricFinding| finding.cells.iter().any(|stats| stats.median.is_some()) && !is_superseded(findings, finding);
+    let is_known =
+        |finding: &&MetricFinding| finding.variants.iter().any(|stats| stats.median.is_some()) && !is_superseded(findings, finding);
     let rows = LABELLED.into_iter().filter_map(|(metric, windows, label, is_key)| {
         let finding = windows.iter().filter_map(|window| findings.metric(metric, window)).find(is_known)?;
         Some(OverviewRow { label: label.to_owned(), metric, finding, is_key })
@@ -135,7 +136,7 @@ pub(super) fn select(findings: &ComparisonFindings, has_too_few_runs: bool) -> (
     if rows.iter().any(|row| row.metric == "growth.cached.max") {
         rows.retain(|row| row.metric != "layer.client-cache.max");
     }
-    for finding in findings.figures.iter().filter(|finding| !is_superseded(findings, finding)) {
+    for finding in findings.metrics.iter().filter(|finding| !is_superseded(findings, finding)) {
         let row = OverviewRow { label: finding.name.to_string(), metric: &finding.name.metric, finding, is_key: false };
         if row.differs() && !rows.iter().any(|shown| shown.differs() && shown.family() == row.family()) {
             rows.push(row);

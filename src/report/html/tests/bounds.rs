@@ -75,7 +75,7 @@ fn errors_beyond_bounds() -> ErrorLedger {
         if let Event::RecordErrors { code, count, .. } = &mut event {
             (*code, *count) = (Some(of_code), if of_code == 1_999 { 1_235 } else { 1_234 });
         }
-        errors.fold(&TimedEvent { time_us: 0, worker: 0, fact: event });
+        errors.fold(&TimedEvent { time_us: 0, worker: 0, event });
     }
     errors
 }

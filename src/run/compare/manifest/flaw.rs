@@ -8,19 +8,19 @@ use std::path::{Component, Path};
 use super::{Manifest, RunEntry};
 
 pub(super) fn flaw(manifest: &Manifest) -> Option<String> {
-    if manifest.cells.is_empty() {
+    if manifest.variants.is_empty() {
         return Some("it has no variants".to_owned());
     }
     if manifest.runs.is_empty() {
         return Some("it has no runs".to_owned());
     }
     let of_run = |(position, run): (u32, &RunEntry)| {
-        let RunEntry { number, cell, folder, .. } = run;
+        let RunEntry { number, variant: cell, folder, .. } = run;
         if *number != position {
             return Some(format!("run {position} is numbered {number}"));
         }
-        if *cell >= manifest.cells.len() {
-            return Some(format!("run {position} has variant index {cell}, but the number of variants is {}", manifest.cells.len()));
+        if *cell >= manifest.variants.len() {
+            return Some(format!("run {position} has variant index {cell}, but the number of variants is {}", manifest.variants.len()));
         }
         if !is_plain(folder) {
             return Some(format!("the directory of run {position}, `{folder}`, is not a plain file name"));
@@ -54,10 +54,10 @@ mod tests {
         let valid = manifest(&[], 3, "");
         assert_eq!(flaw(&valid), None);
         let rows: [Row; 8] = [
-            (|manifest| manifest.cells.clear(), "it has no variants"),
+            (|manifest| manifest.variants.clear(), "it has no variants"),
             (|manifest| manifest.runs.clear(), "it has no runs"),
             (|manifest| drop(manifest.runs.remove(1)), "run 2 is numbered 3"),
-            (|manifest| manifest.runs[0].cell = 7, "run 1 has variant index 7, but the number of variants is 1"),
+            (|manifest| manifest.runs[0].variant = 7, "run 1 has variant index 7, but the number of variants is 1"),
             (
                 |manifest| manifest.runs[1].folder = "../../precious".to_owned(),
                 "the directory of run 2, `../../precious`, is not a plain file name",

@@ -47,7 +47,8 @@ pub struct Manifest {
     /// Whether all runs share one cluster, which is restored between them.
     pub one_cluster: bool,
     /// The variants, baseline first.
-    pub cells: Vec<CellEntry>,
+    #[serde(rename = "cells")]
+    pub variants: Vec<VariantEntry>,
     /// The runs in their order.
     pub runs: Vec<RunEntry>,
     /// The plan's text before any variation.
@@ -56,7 +57,7 @@ pub struct Manifest {
 
 /// A variant of the plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CellEntry {
+pub struct VariantEntry {
     /// The variant's name.
     pub name: String,
     /// The varied settings, with this variant's values.
@@ -71,7 +72,8 @@ pub struct RunEntry {
     /// The run's position in the order, from 1.
     pub number: u32,
     /// The index of its variant.
-    pub cell: usize,
+    #[serde(rename = "cell")]
+    pub variant: usize,
     /// Whether it is a control or belongs to a round.
     pub role: Role,
     /// Its folder, below `runs/`.
@@ -85,7 +87,7 @@ impl Manifest {
         let run = |slot: Slot| {
             let name = &variants[slot.variant].name;
             let is_control = slot.role == Role::Control;
-            RunEntry { number: slot.number, cell: slot.variant, role: slot.role, folder: folder_name(slot.number, name, is_control) }
+            RunEntry { number: slot.number, variant: slot.variant, role: slot.role, folder: folder_name(slot.number, name, is_control) }
         };
         Self {
             format: FORMAT,
@@ -97,9 +99,9 @@ impl Manifest {
             repeats,
             seed,
             one_cluster: can_share(variants),
-            cells: variants
+            variants: variants
                 .iter()
-                .map(|variant| CellEntry {
+                .map(|variant| VariantEntry {
                     name: variant.name.clone(),
                     settings: variant.settings.clone(),
                     plan_sha256: variant.checked.plan.source.sha256.clone(),
@@ -164,14 +166,14 @@ impl Manifest {
         }
         let variants = self.variants_for_resume(&base, &self.changes, variants);
         match Self::of(&base, &self.changes, self.repeats, Some(self.seed), &variants).differs(self) {
-            Some(_) => Err(CompareError::MadeOtherwise { folder: folder.to_owned(), chaos: self.chaos.clone() }),
+            Some(_) => Err(CompareError::VariedDifferently { folder: folder.to_owned(), chaos: self.chaos.clone() }),
             None => Ok(variants),
         }
     }
 
     /// The variants to resume with: as the first release built them if their hashes match the stored ones, otherwise `cells`.
     pub fn variants_for_resume(&self, plan: &Scenario, changes: &[Change], variants: Vec<Variant>) -> Vec<Variant> {
-        let hashes = || self.cells.iter().map(|variant| &variant.plan_sha256);
+        let hashes = || self.variants.iter().map(|variant| &variant.plan_sha256);
         let are_stored = |variants: &Vec<Variant>| hashes().eq(variants.iter().map(|variant| &variant.checked.plan.source.sha256));
         if are_stored(&variants) {
             return variants;
@@ -195,7 +197,7 @@ impl Manifest {
         if self.seed != stored.seed {
             return Some(format!("--seed {}", stored.seed));
         }
-        let is_same = self.cells == stored.cells && self.runs == stored.runs && self.one_cluster == stored.one_cluster;
+        let is_same = self.variants == stored.variants && self.runs == stored.runs && self.one_cluster == stored.one_cluster;
         (!is_same).then(|| format!("the runs scheduled by version {} for the same arguments", stored.chaos))
     }
 }

@@ -61,7 +61,7 @@ fn a_released_comparison_that_varied_another_spelling_of_a_property_still_resume
 
     // The release appended the property and kept the variable.
     let released = [4, 5].map(|threads| text(&format!("\"num.io.threads\" = {threads}\n")));
-    for (variant, text) in stored.cells.iter_mut().zip(&released) {
+    for (variant, text) in stored.variants.iter_mut().zip(&released) {
         variant.plan_sha256 = plan::read("p.toml", text).unwrap().plan.source.sha256;
     }
     for resumed in [stored.variants(Path::new("stored")).unwrap(), stored.variants_for_resume(&plan, &changes, current)] {
@@ -69,8 +69,8 @@ fn a_released_comparison_that_varied_another_spelling_of_a_property_still_resume
         assert_eq!([&plans[0].source.text, &plans[1].source.text], [&released[0], &released[1]]);
         assert_eq!([&plans[0].cluster.config["num.io.threads"], &plans[1].cluster.config["num.io.threads"]], ["4", "5"]);
     }
-    stored.cells[1].plan_sha256 = "0".repeat(64);
-    assert!(matches!(stored.variants(Path::new("stored")), Err(CompareError::MadeOtherwise { .. })));
+    stored.variants[1].plan_sha256 = "0".repeat(64);
+    assert!(matches!(stored.variants(Path::new("stored")), Err(CompareError::VariedDifferently { .. })));
 }
 
 #[test]

@@ -448,7 +448,7 @@ pub(super) fn a_watch_that_loses_a_broker_and_ends_early() -> Case {
             for second in -2..20 {
                 if let Some((_, listed)) = [(0, &[1, 2][..]), (7, &[1])].into_iter().find(|(at, _)| *at == second) {
                     let shows = BrokerReport::Brokers { brokers: listed.iter().copied().map(BrokerId).collect() };
-                    sample = sample.at(second * 1_000, Event::BrokerShows { node: BrokerId(1), not_before_us: None, shows });
+                    sample = sample.at(second * 1_000, Event::BrokerReported { node: BrokerId(1), not_before_us: None, report: shows });
                 }
                 sample = sample.second("steady", second, |_| {});
             }

@@ -97,7 +97,7 @@ impl Experiment {
         Recording { events: std::iter::from_fn(|| source.try_next()).collect(), served: broker.served() }
     }
 
-    async fn stall_step(&self, EngineContext { clock, steady, facts: sink, .. }: &EngineContext) {
+    async fn stall_step(&self, EngineContext { clock, steady, events: sink, .. }: &EngineContext) {
         let at = |ms: i64| Some(*steady + Duration::from_millis(ms as u64));
         let (step, action, target) = (StepNumber(1), "pause".to_owned(), "1".to_owned());
         clock.sleep_until(at(self.broker.stall_ms.start)).await;
@@ -130,7 +130,7 @@ fn emit_for_workers(sink: &EventSink, clock: &Clock, shares: &[Share], event: im
     }
 }
 
-async fn audit(EngineContext { clock, bootstrap, security, ledger, facts: sink, .. }: &EngineContext) {
+async fn audit(EngineContext { clock, bootstrap, security, ledger, events: sink, .. }: &EngineContext) {
     let job = reader::Job {
         clock: clock.clone(),
         security: security.clone(),

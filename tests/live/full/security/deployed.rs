@@ -26,7 +26,7 @@ async fn stores_mechanisms_acls_and_reauthentication() {
     let _turn = support::turn(1).await;
     let broker = Broker::start();
     let endpoint = token_endpoint();
-    let admin = Admin::new(vec![broker.listener("OPEN")], "test", Clock::real()).with_patience(TIMEOUT);
+    let admin = Admin::new(vec![broker.listener("OPEN")], "test", Clock::real()).with_retry_timeout(TIMEOUT);
     let placement = Placement::Counted { partitions: 1, replication_factor: 1 };
     admin.create_topics(&[NewTopic { name: "orders".into(), placement, config: BTreeMap::new() }]).await.unwrap();
     for (listener, properties) in [("MUTUAL", mutual("client.p12")), ("SASL", plain("app", "pencil"))] {
