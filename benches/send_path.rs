@@ -95,7 +95,8 @@ async fn send(producer: &Producer, clock: &Clock) {
             }
         });
         if sequence < end {
-            let (value, headers) = (Some(&VALUE[..]), Headers::default());
+            let value = Some(&VALUE[..]);
+            let headers = Headers::default();
             let record =
                 Record { topic: &topic, partition: None, key: None, value, headers, timestamp_ms: 1, mark: sequence, number: sequence };
             let sent = producer.burst()(now, &record);

@@ -143,7 +143,9 @@ pub fn limited<T>(work: impl FnOnce() -> T) -> T {
         *limits = Some(Limits { cpu_time: cpu_time() + TIME_MAX, resident_bytes: resident_bytes() + MEMORY_BYTES_MAX });
     }
     let outcome = work();
-    limits().into_iter().for_each(|mut limits| *limits = None);
+    if let Some(mut limits) = limits() {
+        *limits = None;
+    }
     outcome
 }
 

@@ -145,7 +145,9 @@ mod tests {
             map.insert(key, 0_u8);
             assert!(map.0.capacity() * 4 <= map.len() * 5, "{} for {}", map.0.capacity(), map.len());
         }
-        (0..1_000).for_each(|key| map.remove(&key));
+        for key in 0..1_000 {
+            map.remove(&key);
+        }
         assert_eq!(map.0.capacity(), 0);
     }
 }

@@ -51,7 +51,9 @@ pub(crate) fn run() {
     if let Some(folder) = options.out {
         std::fs::create_dir_all(&folder).unwrap();
         let mut writer = csv::Writer::from_path(folder.join(swap_rows::FILE)).unwrap();
-        rows.iter().for_each(|row| writer.serialize(row).unwrap());
+        for row in &rows {
+            writer.serialize(row).unwrap();
+        }
         writer.flush().unwrap();
     }
 }

@@ -56,7 +56,8 @@ pub(crate) fn reads_under_swaps(handles: Handles, pool: &[Arc<Snapshot>], swaps_
     let stop = AtomicBool::new(false);
     let all_ready = Barrier::new(readers.len() + 1);
     thread::scope(|scope| {
-        let (stop, all_ready) = (&stop, &all_ready);
+        let stop = &stop;
+        let all_ready = &all_ready;
         let running: Vec<_> = readers.into_iter().map(|reader| scope.spawn(|| read(reader, stop, all_ready))).collect();
         all_ready.wait();
         let mut sum = swap(&mut *writer, pool, swaps_per_second, length);
@@ -101,7 +102,8 @@ fn read(mut reader: Box<dyn ReadMany>, stop: &AtomicBool, all_ready: &Barrier) -
     all_ready.wait();
     // Unwrap after the barrier. An earlier panic would leave the other threads waiting at it forever.
     lowered.unwrap();
-    let (cpu, wall) = (nanoseconds(ClockId::ThreadCPUTime), nanoseconds(ClockId::Monotonic));
+    let cpu = nanoseconds(ClockId::ThreadCPUTime);
+    let wall = nanoseconds(ClockId::Monotonic);
     let mut checks = 0_u64;
     loop {
         reader.read_many(READS_PER_CHECK);
@@ -126,7 +128,8 @@ pub(crate) fn visibility_delays(handles: Handles, template: &Snapshot, swaps: u3
     let seen: Vec<(AtomicU64, AtomicU64)> = readers.iter().map(|_| (AtomicU64::new(0), AtomicU64::new(0))).collect();
     thread::scope(|scope| {
         for (reader, seen) in readers.into_iter().zip(&seen) {
-            let (stop, all_ready) = (&stop, &all_ready);
+            let stop = &stop;
+            let all_ready = &all_ready;
             scope.spawn(move || watch(reader, seen, stop, all_ready));
         }
         all_ready.wait();
@@ -163,7 +166,8 @@ fn watch(mut reader: Box<dyn ReadMany>, (known, at): &(AtomicU64, AtomicU64), st
 /// Returns the nanoseconds that a reader thread takes to drop a snapshot that the cell has replaced, when it holds the last reference.
 pub(crate) fn last_reference_drop_ns(held: Snapshot, next: Arc<Snapshot>) -> u64 {
     let cell = SnapshotCell::new(held);
-    let (is_held, is_swapped) = (Barrier::new(2), Barrier::new(2));
+    let is_held = Barrier::new(2);
+    let is_swapped = Barrier::new(2);
     thread::scope(|scope| {
         let reader = scope.spawn(|| {
             let held = cell.load_full();

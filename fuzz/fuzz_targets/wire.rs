@@ -48,7 +48,9 @@ fn read_log(frame: Bytes) {
     }
     let mut log = Bytes::from(log);
     while let Ok(Some(batch)) = next_batch(&mut log) {
-        batch.records().for_each(drop);
+        for record in batch.records() {
+            drop(record);
+        }
     }
 }
 

@@ -147,7 +147,8 @@ impl Search {
     }
 
     pub fn conclusion(&self) -> [String; 2] {
-        let ((passed, limit), describe) = (self.bounds(), |load| self.raised.describe(load));
+        let (passed, limit) = self.bounds();
+        let describe = |load| self.raised.describe(load);
         let capacity = match (passed, limit.map(|limit| limit.outcome)) {
             (None, _) => "no load passed".to_owned(),
             (Some(passed), Some(Outcome::Failed)) if self.next().is_none() => describe(passed),
@@ -273,7 +274,11 @@ pub mod tests {
             let mut sample = Sample::new(&[("g", 1)]).started(|run| run.plan_text = plan.to_owned()).load("g", -2, 0);
             for second in 0..20 {
                 let ok = if second < 10 { acknowledged } else { 2_000 - acknowledged };
-                sample = sample.second("g", second, |row| (row.counts.due, row.counts.sent, row.counts.ok) = (1_000, 1_000, ok));
+                sample = sample.second("g", second, |row| {
+                    row.counts.due = 1_000;
+                    row.counts.sent = 1_000;
+                    row.counts.ok = ok;
+                });
             }
             let analysis = Analysis::of_sample(&sample.generator(-2, 20, 1_000).end(20_000));
             let run = SearchRun::of(String::new(), 1, analysis.findings());

@@ -119,7 +119,8 @@ impl Consumer {
         add_all(&mut self.errors[index], &second.errors);
         for (kind, count) in &second.errors {
             let (sum, seconds) = self.error_times.entry(kind.clone()).or_insert((0, second.second..second.second));
-            (*sum, *seconds) = (*sum + count, seconds.start.min(second.second)..seconds.end.max(second.second + 1));
+            *sum += count;
+            *seconds = seconds.start.min(second.second)..seconds.end.max(second.second + 1);
         }
         self.last_read = self.last_read.max((second.records > 0).then_some(second.second));
         self.records[index] += second.records;
@@ -164,7 +165,9 @@ mod tests {
             }
         });
         let mut consumers = Consumers::default();
-        sample.events.iter().for_each(|event| consumers.fold(event, &RunParts::default()));
+        for event in &sample.events {
+            consumers.fold(event, &RunParts::default());
+        }
         let [reader] = &consumers.findings()[..] else { panic!() };
         assert_eq!((reader.records, reader.undated, reader.bytes), (1_300, 13, 260_000));
         assert_eq!((reader.behind_max, reader.behind_at_end, reader.errors["6"]), (Some(40), Some(40), 3));

@@ -260,7 +260,8 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
         may_be_filter && halted.is_none() && !own().any(may_have_lost_outputs) && is_unrelated_to_steps(&findings, incidents);
     let findings = attribute(findings, &apps, incidents, all_apps);
     let may_be_filter = may_be_filter && !findings.iter().any(|finding| finding.is_at_final_stop);
-    let (mut broken, mut broken_kinds) = (Vec::new(), Vec::new());
+    let mut broken = Vec::new();
+    let mut broken_kinds = Vec::new();
     for (kind, count, is_required, what) in [
         (FindingKind::Missing, counts.missing, true, if may_be_filter { FILTER_HINT } else { "had no output" }),
         (FindingKind::Unexpected, counts.unexpected, true, "had an output, although they do not meet `when`"),
@@ -431,7 +432,9 @@ mod tests {
     fn a_flow_belongs_to_the_writer_of_its_output_and_not_to_another_reader_of_its_input() {
         let apps = [("bill", "invoices"), ("ship", "parcels")].map(|(name, output)| {
             let mut app = App::default();
-            (app.name, app.inputs, app.outputs) = (name.to_owned(), ["orders".into()].into(), [output.into()].into());
+            app.name = name.to_owned();
+            app.inputs = ["orders".into()].into();
+            app.outputs = [output.into()].into();
             app
         });
         for (to, expected) in [(Some("invoices"), &["bill"][..]), (Some("never-written"), &["bill", "ship"]), (None, &["bill", "ship"])] {
@@ -454,13 +457,15 @@ mod tests {
             logged_error: None,
         };
         let mut app = App::default();
-        (app.name, app.work) = ("a".to_owned(), Some(AppWork { stalls: vec![hang], ..AppWork::default() }));
+        app.name = "a".to_owned();
+        app.work = Some(AppWork { stalls: vec![hang], ..AppWork::default() });
         app
     }
 
     #[test]
     fn unprocessed_inputs_are_lag_only_while_the_application_works() {
-        let (working, stalled) = (flow_of(App::default(), 0, 40), flow_of(hanging(), 0, 40));
+        let working = flow_of(App::default(), 0, 40);
+        let stalled = flow_of(hanging(), 0, 40);
         assert!(working.verdict == Verdict::Pass && working.summary.ends_with("40 unprocessed (lag)"), "{working:?}");
         assert!(stalled.verdict == Verdict::Unknown && stalled.summary.ends_with("40 unprocessed; `a` stalled"), "{stalled:?}");
     }

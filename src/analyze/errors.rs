@@ -122,7 +122,8 @@ impl Analysis {
             let from_second = consumer.last_read.filter(|_| !has_failed).map_or(i64::MIN, |second| second + 1);
             for (kind, (count, seconds)) in consumer.error_times.iter().filter(|(_, (_, seconds))| seconds.end > from_second) {
                 let what = format!("`{}` had {}", consumer.name, counted(*count as usize, &format!("{} error", error_name(kind))));
-                let (client, first_us) = (consumer.name.clone(), seconds.start * SECOND_US);
+                let client = consumer.name.clone();
+                let first_us = seconds.start * SECOND_US;
                 let error = ClientError {
                     client,
                     first_us,
@@ -133,7 +134,9 @@ impl Analysis {
                     what,
                     message: Masked::default(),
                 };
-                all.extend((error.first_us < during_us.end && seconds.end * SECOND_US > during_us.start).then_some(error));
+                if error.first_us < during_us.end && seconds.end * SECOND_US > during_us.start {
+                    all.push(error);
+                }
             }
         }
         all
@@ -153,11 +156,12 @@ fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
         _ => stalled_second.is_some_and(|from| second >= from) && !error_named(error).is_some_and(|code| code.is_routine(api_key(api))),
     };
     let mut sums: BTreeMap<(&str, &str), (u64, i64)> = BTreeMap::new();
-    for one in &app.seconds {
-        let errors = one.counts.errors.iter().filter_map(|(key, count)| Some((key.split_once(' ')?, count)));
-        for (key, count) in errors.filter(|(key, _)| is_of_failure(*key, one.second)) {
-            let (sum, first) = sums.entry(key).or_insert((0, one.second));
-            (*sum, *first) = (*sum + count, one.second.min(*first));
+    for second in &app.seconds {
+        let errors = second.counts.errors.iter().filter_map(|(key, count)| Some((key.split_once(' ')?, count)));
+        for (key, count) in errors.filter(|(key, _)| is_of_failure(*key, second.second)) {
+            let (sum, first) = sums.entry(key).or_insert((0, second.second));
+            *sum += count;
+            *first = second.second.min(*first);
         }
     }
     let error = |((api, error), (count, second)): ((&str, &str), (u64, i64))| {
@@ -178,7 +182,8 @@ fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
 
 fn of_records((key, sum): (&ErrorKey, &ErrorSum)) -> ClientError {
     let name = broker_code(&key.kind, key.code).map_or_else(|| one_line(&key.kind).into(), |code| ErrorCode(code).name());
-    let (records, group) = (counted(sum.count as usize, "record"), &key.group);
+    let records = counted(sum.count as usize, "record");
+    let group = &key.group;
     let (unit, what) = match key.outcome.as_str() {
         // One event can stand for several batches.
         _ if key.is_retry() => {
@@ -209,12 +214,16 @@ mod tests {
 
     fn failed(sample: Sample, second: i64, (outcome, kind, code, text): (&str, &str, Option<i16>, &str), count: u64) -> Sample {
         let [group, outcome, kind, text] = ["g", outcome, kind, text].map(str::to_owned);
-        let (first_us, last_us) = (second * SECOND_US, second * SECOND_US);
+        let first_us = second * SECOND_US;
+        let last_us = second * SECOND_US;
         sample.at(second * 1_000, Event::RecordErrors { group, outcome, kind, code, text, count, first_us, last_us })
     }
 
     fn retried(sample: Sample, second: i64, code: i16) -> Sample {
-        let (group, topic, producer, partition) = ("g".to_owned(), "t".into(), ProducerIndex(0), PartitionIndex(0));
+        let group = "g".to_owned();
+        let topic = "t".into();
+        let producer = ProducerIndex(0);
+        let partition = PartitionIndex(0);
         sample
             .at(second * 1_000, Event::BatchError { group, producer, topic, partition, node: BrokerId(1), code, retried: true, records: 1 })
     }
@@ -251,7 +260,9 @@ mod tests {
         let stops_at = |end: i64| {
             errors(&Sample::new(&[]).consumer("reader", 0, 10, |second| {
                 second.records = u64::from(second.second < end);
-                second.errors.extend((5..7).contains(&second.second).then(|| ("29".to_owned(), 3)));
+                if (5..7).contains(&second.second) {
+                    second.errors.insert("29".to_owned(), 3);
+                }
             }))
         };
         assert_eq!(stops_at(10), None);

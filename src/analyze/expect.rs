@@ -23,7 +23,10 @@ const AFTER_BASELINE: &str = " after the steady state";
 
 /// Marks an expectation as unknown, discarding any value measured from only some of the clients.
 pub(super) fn invalidate(finding: &mut ExpectationFinding, why: String) {
-    (finding.value, finding.met, finding.value_in_words, finding.unknown) = (None, None, NOT_MEASURED.to_owned(), Some(why));
+    finding.value = None;
+    finding.met = None;
+    finding.value_in_words = NOT_MEASURED.to_owned();
+    finding.unknown = Some(why);
 }
 
 #[derive(Clone, Debug)]

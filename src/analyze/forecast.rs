@@ -41,7 +41,8 @@ pub struct Measurement {
 impl Measurement {
     /// The error says why the run cannot be used.
     pub fn of(run: String, analysis: &Analysis, group: Option<&str>) -> Result<Self, String> {
-        let (findings, started) = (analysis.finish(), analysis.run().ok_or("it has no first event")?);
+        let findings = analysis.finish();
+        let started = analysis.run().ok_or("it has no first event")?;
         if matches!(findings.verdict, Verdict::Unknown | Verdict::Interrupted) {
             return Err(format!("its verdict is {}: {}", findings.verdict.word(), findings.reasons.first().map_or("", String::as_str)));
         }
@@ -64,9 +65,9 @@ impl Measurement {
         let parts = BTreeSet::of(analysis.storm.clients.parts()).into_iter();
         let parts = parts.filter(|part| matches!(part, RunPart::Step(_) | RunPart::MoreSteps));
         let steps = parts.flat_map(|part| analysis.storm.clients.findings(part));
-        let steps: Vec<_> = steps.filter(|of| of.group == group && !of.is_requesters).collect();
-        let response_bytes_per_second = steps.iter().filter_map(|of| of.response_bytes_per_second_max).max().map(|bytes| bytes as f64);
-        let peak = steps.iter().filter_map(|of| of.requests_per_second_max).max();
+        let steps: Vec<_> = steps.filter(|step| step.group == group && !step.is_requesters).collect();
+        let response_bytes_per_second = steps.iter().filter_map(|step| step.response_bytes_per_second_max).max().map(|bytes| bytes as f64);
+        let peak = steps.iter().filter_map(|step| step.requests_per_second_max).max();
         Ok(Self {
             run,
             plan: started.plan.clone(),

@@ -129,7 +129,8 @@ impl Generator {
 
 impl WorkerHealth {
     fn baseline_percent(&self) -> Option<f64> {
-        let ((from, cpu_from), (to, cpu_to)) = (self.from?, self.to?);
+        let (from, cpu_from) = self.from?;
+        let (to, cpu_to) = self.to?;
         let length = u32::try_from(to - from).ok().filter(|length| *length > 0)?;
         // One decimal: more would be noise.
         Some((seconds(cpu_to.saturating_sub(cpu_from)) / f64::from(length) * 1000.0).round() / 10.0)

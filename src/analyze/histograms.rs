@@ -33,7 +33,9 @@ impl Histograms {
                 None
             })
         };
-        (all.response_ok, all.response_bad, all.service_ok) = (read("response_ok"), read("response_bad"), read("service_ok"));
+        all.response_ok = read("response_ok");
+        all.response_bad = read("response_bad");
+        all.service_ok = read("service_ok");
         all
     }
 

@@ -32,7 +32,9 @@ mod tests {
     fn one_unknown_part_makes_the_whole_unknown() {
         let sum = |parts: &[Option<u64>]| {
             let mut sum = Known::<u64>::default();
-            parts.iter().for_each(|part| sum.add(*part, |sum, part| *sum += part));
+            for part in parts {
+                sum.add(*part, |sum, part| *sum += part);
+            }
             sum.get().copied()
         };
         assert_eq!((sum(&[]), sum(&[Some(1), Some(2)])), (Some(0), Some(3)));

@@ -96,8 +96,12 @@ impl Live {
         match &timed.event {
             Event::RunStarted(run) => {
                 let (apps, producers): (Vec<_>, Vec<_>) = run.groups.iter().partition(|group| group.engine == APP_ENGINE);
-                apps.iter().for_each(|app| self.group(&app.name).role = LiveRole::App(None));
-                producers.iter().for_each(|group| _ = self.group(&group.name));
+                for app in &apps {
+                    self.group(&app.name).role = LiveRole::App(None);
+                }
+                for group in &producers {
+                    self.group(&group.name);
+                }
             }
             Event::App(event) => match &event.event {
                 AppEvent::Progress(progress) => self.group(&event.app).role = LiveRole::App(Some(*progress)),
@@ -116,7 +120,9 @@ impl Live {
                 stall.last_ok_us = stall.last_ok_us.max(*ok_us);
             }
             Event::Worker(event) if matches!(event.event, WorkerEvent::Lost { .. }) => {
-                self.groups.iter_mut().for_each(|group| _ = group.workers.remove(&timed.worker));
+                for group in &mut self.groups {
+                    group.workers.remove(&timed.worker);
+                }
             }
             Event::Second(second) => return self.second(timed.worker, second),
             _ => {}
@@ -139,7 +145,9 @@ impl Live {
     fn uses(&mut self, name: &str, topic: &TopicName) {
         if self.group(name).topics.insert(topic.clone()) && self.groups.iter().any(|group| group.is_app() && group.topics.contains(topic)) {
             let feeders = self.groups.iter_mut().filter(|group| !group.is_app() && group.topics.contains(topic));
-            feeders.for_each(|group| group.role = LiveRole::Feeder);
+            for group in feeders {
+                group.role = LiveRole::Feeder;
+            }
         }
     }
 
@@ -185,7 +193,9 @@ impl LiveGroup {
         self.totals.add(&second.counts);
         self.second = self.second.max(second.second);
         self.last = Totals::default();
-        self.workers.values().for_each(|second| self.last.add(&second.counts));
+        for second in self.workers.values() {
+            self.last.add(&second.counts);
+        }
         self.in_flight = self.workers.values().map(|second| second.in_flight).sum();
         let requests = |second: &GroupSecond| second.metadata_requests.as_ref().map(|reasons| reasons.values().sum::<u64>());
         self.metadata_requests = self.workers.values().map(requests).sum();

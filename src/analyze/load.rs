@@ -81,9 +81,11 @@ impl Loads {
                 group.producers.insert(*producer, *totals);
                 group.blocked_metadata_us.add(*blocked_metadata_us, |sum, us| *sum += us);
                 group.blocked_memory_us.add(*blocked_memory_us, |sum, us| *sum += us);
-                group
-                    .cached_partitions
-                    .add(cached_partitions.as_ref(), |bounds, counts| counts.values().for_each(|count| widen(bounds, *count)));
+                group.cached_partitions.add(cached_partitions.as_ref(), |bounds, counts| {
+                    for count in counts.values() {
+                        widen(bounds, *count);
+                    }
+                });
             }
             _ => {}
         }
@@ -118,7 +120,9 @@ impl GroupLoad {
             return self.seconds;
         }
         let mut sum = Totals::default();
-        self.producers.values().for_each(|totals| sum.add(totals));
+        for totals in self.producers.values() {
+            sum.add(totals);
+        }
         sum
     }
 

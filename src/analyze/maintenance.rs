@@ -60,7 +60,8 @@ impl Detector {
     pub fn fold(&mut self, TimedEvent { time_us, event, .. }: &TimedEvent) -> Vec<TimedEvent> {
         match event {
             Event::PhaseStarted { phase: Phase::Steps } => {
-                (self.is_watching, self.last_us) = (true, *time_us);
+                self.is_watching = true;
+                self.last_us = *time_us;
                 self.moves.clear();
             }
             Event::PhaseStarted { phase: Phase::Drain | Phase::End } if self.is_watching => {
@@ -81,9 +82,10 @@ impl Detector {
     fn observe(&mut self, node: BrokerId, not_before_us: Option<i64>, time_us: i64, report: &BrokerReport) {
         if let BrokerReport::Nothing { why, is_timeout } = report {
             let since_us = not_before_us.unwrap_or(time_us).max(time_us - REPORTED_WITHIN_US);
-            let (kind, due_us) = match is_timeout {
-                true => (Detected::Unresponsive, since_us + UNRESPONSIVE_AFTER_US),
-                false => (Detected::Down, time_us + DOWN_AFTER_US),
+            let (kind, due_us) = if *is_timeout {
+                (Detected::Unresponsive, since_us + UNRESPONSIVE_AFTER_US)
+            } else {
+                (Detected::Down, time_us + DOWN_AFTER_US)
             };
             self.silent.entry(node).or_insert(PendingSilence { since_us, due_us, kind, why: why.clone(), is_reported: false });
             return;
@@ -135,7 +137,8 @@ impl Detector {
     }
 
     fn report(&mut self, kind: Detected, target: String, nodes: Vec<BrokerId>, time_us: i64, detail: String) {
-        (self.steps, self.last_us) = (self.steps + 1, self.last_us.max(time_us));
+        self.steps += 1;
+        self.last_us = self.last_us.max(time_us);
         let step = StepNumber(self.steps);
         let action = kind.name().to_owned();
         let events = [

@@ -156,8 +156,12 @@ impl Meters {
                     ("kafka", version("kafka")),
                 ];
                 self.run = labels.into();
-                run.groups.iter().for_each(|group| _ = self.group(&group.name));
-                run.requesters.iter().for_each(|group| _ = self.requester(&group.name));
+                for group in &run.groups {
+                    self.group(&group.name);
+                }
+                for group in &run.requesters {
+                    self.requester(&group.name);
+                }
                 let all = run.groups.len().max(GROUPS_MAX) + run.requesters.len().max(GROUPS_MAX) - 2 * GROUPS_MAX;
                 self.groups_left_out = all as u64;
             }
@@ -183,12 +187,18 @@ impl Meters {
         let Some(group) = self.group(&second.group) else { return };
         if let Some(reasons) = &second.metadata_requests {
             let known = group.metadata_requests.get_or_insert_default();
-            reasons.iter().for_each(|(reason, count)| *label(known, reason) += count);
+            for (reason, count) in reasons {
+                *label(known, reason) += count;
+            }
         }
         let mut unreadable = 0;
         for (classes, name) in [(&mut group.response_ok, "response_ok"), (&mut group.response_bad, "response_bad")] {
             match second.histogram(name) {
-                Ok(histogram) => histogram.iter().for_each(|histogram| classes.add(histogram)),
+                Ok(histogram) => {
+                    if let Some(histogram) = &histogram {
+                        classes.add(histogram);
+                    }
+                }
                 Err(_) => unreadable += 1,
             }
         }
@@ -253,7 +263,9 @@ mod tests {
 
     fn folded(stream: &Sample) -> Meters {
         let mut meters = Meters::default();
-        stream.events.iter().for_each(|event| meters.fold(event));
+        for event in &stream.events {
+            meters.fold(event);
+        }
         meters
     }
 

@@ -183,7 +183,8 @@ impl Analysis {
         self.last_us = self.last_us.max(timed.time_us);
         match &timed.event {
             Event::RunStarted(run) => {
-                (self.run, self.settings) = (Some(run.clone()), settings::Settings::of(run));
+                self.run = Some(run.clone());
+                self.settings = settings::Settings::of(run);
                 self.load_test = self.settings.plan.as_deref().map(load_test::LoadTestFold::of).unwrap_or_default();
                 self.layers.uses_zookeeper = self.settings.uses_zookeeper();
                 self.layers.infers_log = self.settings.existing().is_some_and(|cluster| !cluster.reads_log);
@@ -243,7 +244,9 @@ impl Analysis {
         let groups: Vec<GroupFinding> = self.groups().iter().map(|group| self.group(group)).collect();
         let names: Vec<String> = groups.iter().map(|group| group.name.clone()).collect();
         let mut totals = Totals::default();
-        groups.iter().for_each(|group| totals.add(&group.totals));
+        for group in &groups {
+            totals.add(&group.totals);
+        }
         Findings {
             totals,
             requesters: self.requesters.findings(),
@@ -460,7 +463,9 @@ impl Analysis {
 impl Analysis {
     pub fn of_sample(stream: &crate::record::sample::Sample) -> Self {
         let mut analysis = Self::new();
-        stream.events.iter().for_each(|event| analysis.fold(event));
+        for event in &stream.events {
+            analysis.fold(event);
+        }
         analysis
     }
 }

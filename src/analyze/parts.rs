@@ -62,8 +62,13 @@ pub struct RunParts {
 impl RunParts {
     pub fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
         match &timed.event {
-            Event::RunStarted(run) => (self.load_began_us, self.steady_us) = (Some(-run.phases_us[0]), run.phases_us[1]),
-            Event::PhaseStarted { phase: Phase::Drain | Phase::End } => _ = self.load_ended_us.get_or_insert(timed.time_us),
+            Event::RunStarted(run) => {
+                self.load_began_us = Some(-run.phases_us[0]);
+                self.steady_us = run.phases_us[1];
+            }
+            Event::PhaseStarted { phase: Phase::Drain | Phase::End } => {
+                self.load_ended_us.get_or_insert(timed.time_us);
+            }
             Event::StepRequested { step, parent, .. } => {
                 self.steps.retain(|(_, known)| Some(*known) != *parent);
                 if steps.get(*step).is_none_or(|step| step.effect != Effect::Wait) {

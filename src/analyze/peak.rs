@@ -38,7 +38,9 @@ mod tests {
     fn a_late_part_of_a_second_is_added_to_it() {
         let mut peak = PeakSecond::default();
         assert_eq!(peak.get(), None);
-        [(0, 3), (1, 6), (0, 4), (2, 1)].into_iter().for_each(|(second, more)| peak.add(second, more));
+        for (second, more) in [(0, 3), (1, 6), (0, 4), (2, 1)] {
+            peak.add(second, more);
+        }
         assert_eq!(peak.get(), Some(7));
     }
 }

@@ -75,7 +75,11 @@ impl Replication {
     pub(super) fn fold(&mut self, TimedEvent { time_us, event, .. }: &TimedEvent, histograms: &Histograms) {
         let copy = self.copies.last_mut();
         match (event, RunEvent::of(event)) {
-            (Event::ControllerImage(image), _) => image.partitions.iter().for_each(|state| self.partition(*time_us, state)),
+            (Event::ControllerImage(image), _) => {
+                for state in &image.partitions {
+                    self.partition(*time_us, state);
+                }
+            }
             (Event::ControllerRecord(record), _) => self.record(*time_us, &record.change),
             (Event::Second(second), _) => {
                 let from_us = second.second * SECOND_US;
@@ -116,7 +120,9 @@ impl Replication {
                 }
                 let lags = |of: &PartitionState| of.leader.is_some() && of.replicas.contains(&broker) && !of.isr.contains(&broker);
                 let lagging = Vec::from_iter(self.partitions.iter().filter(|(_, of)| lags(of)).map(|(name, _)| name.clone()));
-                lagging.into_iter().for_each(|name| self.begin(at_us, (name, broker), false));
+                for name in lagging {
+                    self.begin(at_us, (name, broker), false);
+                }
             }
             ControllerChange::Config { name, key, value, .. } if key.contains(".replication.throttled.") => {
                 self.throttles.insert((name.clone(), key.clone()), value.clone().unwrap_or_default());
@@ -157,7 +163,9 @@ impl Replication {
             let isr = self.partitions.get(partition).map_or(&[][..], |state| &state.isr);
             let behind = Vec::from_iter(behind.iter().filter(|broker| isr.contains(broker)));
             let are_all_behind = !behind.is_empty() && behind.len() + 1 == isr.len();
-            suspects.leaders.extend(are_all_behind.then_some(leader));
+            if are_all_behind {
+                suspects.leaders.insert(*leader);
+            }
             if !are_all_behind || behind.len() == 1 {
                 suspects.followers.extend(behind);
             }
@@ -178,6 +186,6 @@ impl Replication {
         let count = |one: &SlowReplica| one.as_follower + one.as_leader;
         let third = (during.end.abs_diff(during.start) / SECOND_US.unsigned_abs() / 3) as usize;
         let most = all.values().map(count).max().filter(|most| *most >= SAMPLES_MIN.max(third));
-        all.into_values().filter(|one| most.is_some_and(|most| 2 * count(one) > most)).collect()
+        all.into_values().filter(|value| most.is_some_and(|most| 2 * count(value) > most)).collect()
     }
 }

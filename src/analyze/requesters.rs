@@ -97,12 +97,16 @@ mod tests {
     fn a_group_is_summarised_by_window() {
         let sample = Sample::new(&[]).requesters("storm", -1, 12, |second| {
             if second.second >= 10 {
-                (second.sent, second.ok, second.failed) = (150, 140, 10);
+                second.sent = 150;
+                second.ok = 140;
+                second.failed = 10;
                 second.errors.insert("disconnected".to_owned(), 10);
             }
         });
         let mut requesters = Requesters::default();
-        sample.events.iter().for_each(|event| requesters.fold(event));
+        for event in &sample.events {
+            requesters.fold(event);
+        }
         let [storm] = &requesters.findings()[..] else { panic!() };
         assert_eq!((storm.due, storm.sent, storm.ok, storm.failed), (1_300, 1_400, 1_380, 20));
         assert_eq!((storm.sent_per_second_max, storm.bytes_per_response), (150, Some(13 * 500_000 / 1_380)));

@@ -93,10 +93,15 @@ impl Requests {
 impl GroupRequests {
     fn finding(&self) -> RequestFinding {
         let mut by_reason = ByReason::new();
-        self.producers().filter_map(|(_, reasons)| reasons).for_each(|reasons| add_all(&mut by_reason, reasons));
+        for reasons in self.producers().filter_map(|(_, reasons)| reasons) {
+            add_all(&mut by_reason, reasons);
+        }
         let is_counted = self.has_reported() && self.seconds.get().is_some() && self.producers().all(|(_, reasons)| reasons.is_some());
         let has_details = self.has_details();
-        if let Some(seconds) = self.seconds.get().filter(|_| !has_details && self.reported.is_empty()) {
+        if let Some(seconds) = self.seconds.get()
+            && !has_details
+            && self.reported.is_empty()
+        {
             by_reason.clone_from(seconds);
         }
         let has_reasons = is_counted && !by_reason.contains_key(UNKNOWN_REASON);

@@ -156,11 +156,15 @@ fn use_actual_values(topics: &mut [TopicSpec], unapplied: &[Unapplied]) {
         for name in names {
             let Some(topic) = by_name.get_mut(name) else { continue };
             match (planned, found) {
-                (_, Found::Other(TopicSetting::Property { name, value })) => _ = topic.config.insert(name.clone(), value.clone()),
+                (_, Found::Other(TopicSetting::Property { name, value })) => {
+                    topic.config.insert(name.clone(), value.clone());
+                }
                 (_, Found::Other(TopicSetting::Partitions(count))) => topic.partitions = *count,
                 (_, Found::Other(TopicSetting::Replication(factor))) => topic.replication = Replication::Factor(*factor),
                 (_, Found::Other(TopicSetting::Assignment(rows))) => topic.replication = Replication::Assignment(rows.clone()),
-                (TopicSetting::Property { name, .. }, Found::Absent) => _ = topic.config.remove(name),
+                (TopicSetting::Property { name, .. }, Found::Absent) => {
+                    topic.config.remove(name);
+                }
                 (_, Found::Absent | Found::Unknown(_)) => {}
             }
         }

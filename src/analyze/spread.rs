@@ -23,7 +23,8 @@ impl Spread {
     pub fn of(values: impl IntoIterator<Item = i64>) -> Option<Self> {
         let mut sorted: Vec<i64> = values.into_iter().collect();
         sorted.sort_unstable();
-        let (min, max) = (*sorted.first()?, *sorted.last()?);
+        let min = *sorted.first()?;
+        let max = *sorted.last()?;
         Some(Self { count: sorted.len() as u64, min, median: nearest_rank(&sorted, 50), p99: nearest_rank(&sorted, 99), max })
     }
 }

@@ -27,7 +27,9 @@ pub fn sentences(findings: &Findings) -> Vec<String> {
     }
     sentences.extend(overlaps(findings).into_iter().take(INCIDENTS_MAX));
     let never = incidents.iter().filter(|incident| !incident.is_of_group()).map(|incident| incident.never_recovered).sum();
-    sentences.extend((never > 0).then(|| format!("{} never recovered.", pairs(never))));
+    if never > 0 {
+        sentences.push(format!("{} never recovered.", pairs(never)));
+    }
     sentences.extend(audit_sentence(findings));
     sentences.extend(notes(findings));
     sentences.extend(storm::text::sentences(findings));
@@ -77,10 +79,13 @@ pub fn overlaps(findings: &Findings) -> Vec<String> {
 /// `88,242 acknowledged, 0 failed, 0 lost, 0 duplicated, 0 reordered`.
 pub fn records(findings: &Findings) -> String {
     // Applications are reported separately, because their failures are not visible on the wire.
-    let (mut totals, audit) = (findings.totals, findings.audit.as_ref());
+    let mut totals = findings.totals;
+    let audit = findings.audit.as_ref();
     if findings.groups.iter().any(|group| group.engine == APP_ENGINE) {
         totals = Totals::default();
-        findings.groups.iter().filter(|group| group.engine != APP_ENGINE).for_each(|group| totals.add(&group.totals));
+        for group in findings.groups.iter().filter(|group| group.engine != APP_ENGINE) {
+            totals.add(&group.totals);
+        }
     }
     let mut text = format!("{} acknowledged, {} failed", grouped(totals.ok), grouped(totals.failed));
     text += &match audit {
@@ -111,7 +116,9 @@ pub fn records(findings: &Findings) -> String {
         );
     }
     let open = totals.due.saturating_sub(totals.ok + totals.failed + totals.indeterminate);
-    text.extend((open > 0).then(|| format!("; {} due without an outcome", grouped(open))));
+    if open > 0 {
+        text.push_str(&format!("; {} due without an outcome", grouped(open)));
+    }
     text
 }
 
@@ -132,11 +139,14 @@ fn growth(growth: &GrowthFinding) -> String {
         };
         return format!("{who} discovered the {to} partitions of `{topic}`.");
     };
-    let (who, after) = (if *producers == 1 { "The producer" } else { "Producers" }, range_s(cached.min, cached.max));
+    let who = if *producers == 1 { "The producer" } else { "Producers" };
+    let after = range_s(cached.min, cached.max);
     let mut text = format!("{who} of `{group}` discovered the {to} partitions of `{topic}` {after} after the change");
     let known = growth.by_reason.iter().filter(|(reason, _)| *reason != UNKNOWN_REASON);
     let by = joined(known.map(|(reason, count)| format!("{count} by {reason}")), ", ");
-    text.extend((!by.is_empty()).then(|| format!(" ({by})")));
+    if !by.is_empty() {
+        text.push_str(&format!(" ({by})"));
+    }
     if *never > 0 {
         text.push_str(&format!("; {never} of {producers} never did"));
     }

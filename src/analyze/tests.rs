@@ -255,11 +255,15 @@ fn the_order_of_events_within_a_second_does_not_matter() {
 fn foreign() -> Sample {
     let without_reasons = |second: &mut GroupSecond| {
         second.metadata_requests = Some(BTreeMap::from([(UNKNOWN_REASON.to_owned(), 1)]));
-        (second.metadata_request_bytes, second.metadata_response_bytes, second.blocked_metadata) = (None, None, None);
+        second.metadata_request_bytes = None;
+        second.metadata_response_bytes = None;
+        second.blocked_metadata = None;
     };
     let silent = |second: &mut GroupSecond| {
         without_reasons(second);
-        (second.metadata_requests, second.cached_partitions_min, second.cached_partitions_max) = (None, None, None);
+        second.metadata_requests = None;
+        second.cached_partitions_min = None;
+        second.cached_partitions_max = None;
     };
     let reported = |group: &str, requests: Option<u64>, cached: Option<u32>| Event::ProducerTotals {
         group: group.to_owned(),

@@ -44,7 +44,8 @@ impl Unplanned {
                 for node in nodes {
                     let planned = self.planned.entry(*node).or_default();
                     planned.allowed.push(state);
-                    (planned.step, planned.done_us) = (Some(*step), None);
+                    planned.step = Some(*step);
+                    planned.done_us = None;
                 }
             }
             Event::StepFinished { step, outcome: StepOutcome::Done, .. } => {

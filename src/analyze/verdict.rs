@@ -99,7 +99,9 @@ fn cases<'a>(evidence: &Evidence<'a>) -> Vec<Case<'a>> {
     let did_not_crash = |app: &App| format!("`{}` did not crash", app.name);
     // Nothing else was measured.
     if analysis.ending.early().is_some_and(|(cause, _)| *cause == EndCause::AppStart) {
-        processes().filter(|app| app.has_crashed()).for_each(|app| add(Check::Recovery, did_not_crash(app), vec![CheckSubject::App(app)]));
+        for app in processes().filter(|app| app.has_crashed()) {
+            add(Check::Recovery, did_not_crash(app), vec![CheckSubject::App(app)]);
+        }
         return cases;
     }
     if !workers.is_empty() {
@@ -219,7 +221,8 @@ impl Case<'_> {
                     found.extend(rule.apply(evidence, *subject).into_iter().map(|text| (text, subject.limited_problem(evidence))));
                 }
                 for (text, problem) in found {
-                    let (code, clients) = (ReasonCode { name, class }, subject.clients(evidence));
+                    let code = ReasonCode { name, class };
+                    let clients = subject.clients(evidence);
                     reasons.push(Reason { code, text, clients, problem, check: self.name.clone(), cases: vec![number] });
                 }
             }

@@ -89,7 +89,8 @@ fn baseline(analysis: &Analysis, name: &str, load: &GroupLoad) -> Option<String>
         let has_steps = !analysis.attribution().windows.is_empty();
         return has_steps.then(|| format!("group `{name}` has no baseline: its outage threshold is 500 ms"));
     };
-    let (all, threshold_us) = (&analysis.intervals, analysis.basis(name).threshold_us);
+    let all = &analysis.intervals;
+    let threshold_us = analysis.basis(name).threshold_us;
     let group = all.groups.find(name)?;
     let stalls = all.intervals.iter().filter(|interval| interval.pair.group == group && interval.first_due_us >= 0);
     let lengths = stalls.map(|interval| interval.first_ok_us.unwrap_or(analysis.end_us()) - interval.first_due_us);

@@ -59,17 +59,24 @@ pub(super) struct Workers(BTreeMap<u32, Worker>);
 impl Workers {
     pub(super) fn fold(&mut self, TimedEvent { time_us, worker, event }: &TimedEvent) {
         match event {
-            Event::Second(second) => self.0.get_mut(worker).into_iter().for_each(|known| known.totals.add(&second.counts)),
+            Event::Second(second) => {
+                if let Some(known) = self.0.get_mut(worker) {
+                    known.totals.add(&second.counts);
+                }
+            }
             Event::Worker(event) => {
                 let known = self.0.entry(*worker).or_default();
-                (known.worker, known.clock_error_us) = (*worker, event.clock_error_us);
+                known.worker = *worker;
+                known.clock_error_us = event.clock_error_us;
                 match event.event.clone() {
                     WorkerEvent::Started { name, producers, requesters, members, system_clock_offset_us } => {
                         *known = Worker { name, producers, requesters, members, system_clock_offset_us, ..known.clone() };
                     }
                     WorkerEvent::Finished => known.state = State::Finished,
                     WorkerEvent::Lost { reason } => {
-                        (known.state, known.lost_at_ms, known.lost_reason) = (State::Lost, Some(millis(*time_us)), Some(reason));
+                        known.state = State::Lost;
+                        known.lost_at_ms = Some(millis(*time_us));
+                        known.lost_reason = Some(reason);
                     }
                 }
             }

@@ -108,7 +108,9 @@ impl AppClaims {
         if self.reserve() {
             let claims = self.partitions.entry(partition.clone()).or_default();
             claims.indeterminate.insert(batch.fingerprint);
-            claims.indeterminate_contents.extend((batch.records_crc != 0).then_some((batch.fingerprint, batch.records_crc)));
+            if batch.records_crc != 0 {
+                claims.indeterminate_contents.insert((batch.fingerprint, batch.records_crc));
+            }
         }
     }
 
@@ -186,7 +188,9 @@ impl AppLogCheck<'_> {
             seen.has_transactions |= batch.txn_producer_id.is_some();
             if batch.is_control {
                 let ended = batch.txn_producer_id.and_then(|producer| seen.pending.remove(&producer));
-                if let Some(ended) = ended.filter(|_| is_commit_marker(batch)) {
+                if let Some(ended) = ended
+                    && is_commit_marker(batch)
+                {
                     seen.records.sent.extend(ended.sent);
                     seen.records.values.extend(ended.values);
                 }
@@ -215,13 +219,17 @@ impl AppLogCheck<'_> {
             }
             let consumed = of_partition.and_then(|claims| Some((&claims.consumed, claims.consumed.min()?..claims.consumed.max()?)));
             for record in batch.records().flatten().take_while(|_| is_own || reported.is_some() || consumed.is_some()) {
-                hashes.sent.extend(is_own.then(|| FxBuildHasher.hash_one((record.key, record.value))));
+                if is_own {
+                    hashes.sent.push(FxBuildHasher.hash_one((record.key, record.value)));
+                }
                 let offset = record.offset.unsigned_abs();
                 seen.skipped += u64::from(consumed.as_ref().is_some_and(|(read, span)| span.contains(&offset) && !read.contains(offset)));
                 let hash = record.value.map(value_hash);
                 let Some((hash, report)) = hash.zip(reported).and_then(|(hash, all)| Some((hash, all.get(&hash)?))) else { continue };
                 hashes.values.push(hash);
-                if let Some((process, number)) = report.sequence.filter(|_| seen.first_copies.insert(hash)) {
+                if let Some((process, number)) = report.sequence
+                    && seen.first_copies.insert(hash)
+                {
                     let highest = seen.highest.entry(process).or_insert(number);
                     seen.out_of_order += u64::from(number < *highest);
                     *highest = number.max(*highest);
@@ -239,7 +247,8 @@ impl AppLogCheck<'_> {
         for (claims, seen) in self.apps.claims.values().zip(&mut self.seen) {
             let batches = claims.partitions.get(self.partition).into_iter().flat_map(|claims| &claims.acknowledged);
             seen.found += batches.filter(|((offset, _), _)| is_removed(*offset)).map(|(_, (records, _))| u64::from(*records)).sum::<u64>();
-            (seen.first_copies, seen.is_trimmed) = (FxHashSet::default(), self.start > 0 || is_compacted);
+            seen.first_copies = FxHashSet::default();
+            seen.is_trimmed = self.start > 0 || is_compacted;
             seen.pending.clear();
         }
         self.apps.seen.lock().insert(self.partition.clone(), self.seen);
@@ -292,7 +301,8 @@ impl AppAuditor {
             |one: &PartitionClaims| one.acknowledged.values().map(|(records, _)| u64::from(*records)).sum::<u64>() + one.displaced;
         let acknowledged: u64 = claims.partitions.values().map(acknowledged).sum();
         let identical = (claims.records <= RECORDS_MAX).then(|| identical(seen));
-        let (found, written_without_ack) = (sum(|seen| seen.found), sum(|seen| seen.written_without_ack));
+        let found = sum(|seen| seen.found);
+        let written_without_ack = sum(|seen| seen.written_without_ack);
         let mut audit = AppAudit {
             found: Some(found),
             lost: Some(acknowledged.saturating_sub(found)),
@@ -300,7 +310,7 @@ impl AppAuditor {
             // An application may resend a record on purpose, as after a restart. So the count is known only if all records differ.
             duplicated: identical.filter(|identical| *identical == 0),
             identical,
-            reused_sequence: sum(|seen| seen.displaced) + claims.partitions.values().map(|one| one.displaced).sum::<u64>(),
+            reused_sequence: sum(|seen| seen.displaced) + claims.partitions.values().map(|partition| partition.displaced).sum::<u64>(),
             reprocessed: claims.reprocessed,
             // A consumer is right to skip aborted records.
             skipped: claims.reprocessed.filter(|_| !seen.iter().any(|(_, seen)| seen.has_transactions)).map(|_| sum(|seen| seen.skipped)),
@@ -311,9 +321,9 @@ impl AppAuditor {
             others().filter_map(|other| other.reported.get(topic)).any(|other| own.keys().any(|hash| other.contains_key(hash)))
         };
         let mut copies: FxHashMap<(&TopicName, u64), u64> = FxHashMap::default();
-        seen.iter()
-            .flat_map(|(topic, seen)| seen.records.values.iter().map(|hash| (*topic, *hash)))
-            .for_each(|key| *copies.entry(key).or_default() += 1);
+        for key in seen.iter().flat_map(|(topic, seen)| seen.records.values.iter().map(|hash| (*topic, *hash))) {
+            *copies.entry(key).or_default() += 1;
+        }
         let reports = || claims.reported.iter().flat_map(|(topic, all)| all.iter().map(move |(hash, report)| ((topic, *hash), report)));
         // Values that were deleted with the start of a log cannot be distinguished from lost ones.
         if !seen.iter().any(|(_, seen)| seen.is_trimmed) {

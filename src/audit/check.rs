@@ -230,7 +230,9 @@ impl PartitionCheck {
     /// Finishes the audit of a partition that no longer exists.
     pub(super) fn finish_deleted(self, index: &Index, lost_max: usize) -> PartitionFindings {
         let mut findings = self.finish(0, index, lost_max);
-        findings.lost.iter_mut().for_each(|lost| lost.place = LostPlace::NoPartition);
+        for lost in &mut findings.lost {
+            lost.place = LostPlace::NoPartition;
+        }
         findings
     }
 

@@ -98,7 +98,8 @@ impl CommittedReader {
                 is_cancelled: false,
                 hidden: hidden.is_some().then_some(0..0),
             };
-            let (mut reached, mut advanced_at) = (None, self.clock.now());
+            let mut reached = None;
+            let mut advanced_at = self.clock.now();
             while let Err(why) = self.read_from_leader(&admin, &mut cursor, visit).await {
                 if std::mem::replace(&mut reached, cursor.next_offset) != cursor.next_offset {
                     advanced_at = self.clock.now();
@@ -147,7 +148,9 @@ impl CommittedReader {
                     if is_first_pass {
                         transactions.note(&batch);
                     } else if !batch.is_control && !transactions.aborted.contains(&batch.base_offset) {
-                        batch.entries().flatten().for_each(|entry| _ = visit(of, &entry));
+                        for entry in batch.entries().flatten() {
+                            let _ = visit(of, &entry);
+                        }
                     }
                 }
                 if position.from.offset <= before {
@@ -208,7 +211,9 @@ impl ReadCursor {
             for entry in batch.entries() {
                 let entry = entry?;
                 if batch.is_control && entry.record.commits() == Some(false) {
-                    batch.txn_producer_id.iter().for_each(|producer| _ = aborting.remove(producer));
+                    if let Some(producer) = &batch.txn_producer_id {
+                        aborting.remove(producer);
+                    }
                 }
                 if entry.record.offset >= *offset {
                     self.is_trimmed |= entry.record.offset > *offset;

@@ -115,7 +115,8 @@ impl LeaderReader {
             if let Some(code) = fetched.error {
                 return Err(LogReadError::Rejected(code));
             }
-            let (committed, mut log) = (fetched.high_watermark, fetched.records);
+            let committed = fetched.high_watermark;
+            let mut log = fetched.records;
             while let Some(batch) = next_unpacked(&mut log)? {
                 if batch.next_offset > check.next_offset() {
                     apps.batch(&batch);

@@ -80,7 +80,8 @@ pub(super) fn lost_ranges<'a>(
 }
 
 fn lost_range(producer: &ProducerEntry, first: u32, last: u32, records: u64, found: &EpochSpans, log: &AuditPartition) -> LostRecords {
-    let (before, following) = (found.before(first), found.following(last));
+    let before = found.before(first);
+    let following = found.following(last);
     let next_epoch = |after: LeaderEpoch| log.epochs.iter().find(|start| start.epoch > after);
     let change = |epoch_before: Option<LeaderEpoch>, at: &crate::record::audit::EpochStart| LostPlace::LeaderChange {
         epoch_before,

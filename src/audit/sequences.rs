@@ -77,13 +77,15 @@ impl Sequences {
     pub fn extend(&mut self, numbers: impl IntoIterator<Item = u32>) {
         let mut numbers = numbers.into_iter();
         let Some(first) = numbers.next() else { return };
-        let (mut from, mut to) = (first, first);
+        let mut from = first;
+        let mut to = first;
         for number in numbers {
             if to.checked_add(1) == Some(number) {
                 to = number;
             } else {
                 self.insert_run(from, to);
-                (from, to) = (number, number);
+                from = number;
+                to = number;
             }
         }
         self.insert_run(from, to);
@@ -93,7 +95,9 @@ impl Sequences {
         if to - from >= RUN_MIN {
             self.update_bitmap(|bitmap| bitmap.insert_range(from..=to));
         } else {
-            (from..=to).for_each(|number| _ = self.insert(number));
+            for number in from..=to {
+                self.insert(number);
+            }
         }
     }
 

@@ -66,7 +66,8 @@ impl ServiceReports {
     /// `Ok` lists the served groups if every active group is served, judged by records sent after `since`. `Err` lists the others with
     /// reasons.
     pub fn served_since(&self, since: Moment) -> Result<String, String> {
-        let (mut served, mut unserved) = (Vec::new(), Vec::new());
+        let mut served = Vec::new();
+        let mut unserved = Vec::new();
         for ((name, worker), group) in self.reports().iter() {
             let location = if *worker == 0 { String::new() } else { format!(" on worker {worker}") };
             let mut reject = |why: &str| unserved.push(format!("group `{name}`{location} {why}"));

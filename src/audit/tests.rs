@@ -76,7 +76,8 @@ impl Log {
     fn check_against(self, start: i64, index: &Index) -> PartitionFindings {
         let mut check = PartitionCheck::new(orders(0), start).with_topic_id(topic_id(2));
         check.is_compacted = self.is_compacted;
-        let (mut bytes, end) = (self.bytes.freeze(), self.next);
+        let mut bytes = self.bytes.freeze();
+        let end = self.next;
         while let Some(batch) = next_unpacked(&mut bytes).unwrap() {
             check.batch(&batch, index);
         }
@@ -303,7 +304,8 @@ fn app_audit(values: &[&str], start: i64, claim: impl Fn(&mut AppClaims, &[(i64,
 }
 
 fn audit_of(log: Log, start: i64, claim: impl Fn(&mut AppClaims, &[(i64, u64)])) -> AppAudit {
-    let (is_compacted, mut log) = (log.is_compacted, log.bytes.freeze());
+    let is_compacted = log.is_compacted;
+    let mut log = log.bytes.freeze();
     let batches: Vec<_> = std::iter::from_fn(|| next_unpacked(&mut log).unwrap()).collect();
     let mut apps = AppAuditor::default();
     let of = orders(0);
@@ -312,7 +314,9 @@ fn audit_of(log: Log, start: i64, claim: impl Fn(&mut AppClaims, &[(i64, u64)]))
         &batches.iter().map(|batch| (batch.base_offset, batch.fingerprint)).collect::<Vec<_>>(),
     );
     let mut check = apps.check(&of, start);
-    batches.iter().filter(|batch| batch.base_offset >= start).for_each(|batch| check.batch(batch));
+    for batch in batches.iter().filter(|batch| batch.base_offset >= start) {
+        check.batch(batch);
+    }
     check.finish(is_compacted);
     let [Event::App(event)] = &apps.events(&Default::default())[..] else { panic!("one event for one application") };
     let AppEvent::Audit(audit) = event.event.clone() else { panic!("{event:?}") };
@@ -327,9 +331,9 @@ fn header(fingerprint: u64, records: u32) -> BatchHeader {
 fn different_batches_that_were_acknowledged_at_one_offset_are_lost() {
     for (contents, lost) in [([1, 1, 1], 0), ([1, 2, 3], 2)] {
         let audit = app_audit(&["0"], 0, |claims, log| {
-            contents
-                .into_iter()
-                .for_each(|content| claims.acknowledged(&orders(0), 0, &BatchHeader { records_crc: content, ..header(log[0].1, 1) }));
+            for content in contents {
+                claims.acknowledged(&orders(0), 0, &BatchHeader { records_crc: content, ..header(log[0].1, 1) });
+            }
         });
         assert_eq!([audit.found, audit.lost], [Some(1), Some(lost)]);
         assert_eq!(audit.reused_sequence, lost);
@@ -340,7 +344,9 @@ fn different_batches_that_were_acknowledged_at_one_offset_are_lost() {
 fn duplicates_are_unknown_if_any_records_are_identical() {
     for (values, duplicated, identical) in [(["a", "b", "c"], Some(0), 0), (["a", "b", "a"], None, 1)] {
         let audit = app_audit(&values, 0, |claims, log| {
-            log.iter().for_each(|(offset, fingerprint)| claims.acknowledged(&orders(0), *offset, &header(*fingerprint, 1)));
+            for (offset, fingerprint) in log {
+                claims.acknowledged(&orders(0), *offset, &header(*fingerprint, 1));
+            }
         });
         assert_eq!((audit.duplicated, audit.identical), (duplicated, Some(identical)));
     }
@@ -350,7 +356,9 @@ fn duplicates_are_unknown_if_any_records_are_identical() {
 fn an_applications_batches_must_be_where_they_were_acknowledged() {
     for start in [0, 1] {
         let audit = app_audit(&["0", "1", "1", "9"], start, |claims, log| {
-            [log[0], log[2]].into_iter().for_each(|(offset, fingerprint)| claims.acknowledged(&orders(0), offset, &header(fingerprint, 1)));
+            for (offset, fingerprint) in [log[0], log[2]] {
+                claims.acknowledged(&orders(0), offset, &header(fingerprint, 1));
+            }
             claims.indeterminate(&orders(0), &header(log[1].1, 1));
             // One is overwritten by another batch, and one is beyond the end of the log.
             claims.acknowledged(&orders(0), 3, &header(7, 1));
@@ -381,16 +389,28 @@ fn a_batch_that_reuses_the_sequence_numbers_of_a_failed_but_stored_one_is_lost()
 #[test]
 fn reported_values_get_the_full_audit_unless_they_repeat() {
     let report = |claims: &mut AppClaims| {
-        ["0", "1", "2", "4"].into_iter().for_each(|value| claims.reported(0, "orders".into(), value, true));
+        for value in ["0", "1", "2", "4"] {
+            claims.reported(0, "orders".into(), value, true);
+        }
         claims.reported(0, "orders".into(), "3", false);
-        [0..2, 1..2, 4..5].into_iter().for_each(|offsets| claims.consumed(orders(0), offsets));
+        for offsets in [0..2, 1..2, 4..5] {
+            claims.consumed(orders(0), offsets);
+        }
     };
     let audit = app_audit(&["0", "2", "1", "1", "3"], 0, |claims, _| report(claims));
     assert_eq!([audit.lost, audit.duplicated, audit.out_of_order, audit.failed_found, audit.reprocessed], [Some(1); 5]);
     assert_eq!(audit.skipped, Some(2));
-    let repeated = app_audit(&["0", "0"], 0, |claims, _| (0..2).for_each(|process| claims.reported(process, "orders".into(), "0", true)));
+    let repeated = app_audit(&["0", "0"], 0, |claims, _| {
+        for process in 0..2 {
+            claims.reported(process, "orders".into(), "0", true);
+        }
+    });
     assert_eq!([repeated.lost, repeated.duplicated, repeated.out_of_order], [Some(0), Some(0), None]);
-    let missing = app_audit(&["0"], 0, |claims, _| (0..2).for_each(|process| claims.reported(process, "orders".into(), "0", true)));
+    let missing = app_audit(&["0"], 0, |claims, _| {
+        for process in 0..2 {
+            claims.reported(process, "orders".into(), "0", true);
+        }
+    });
     assert_eq!(missing.lost, Some(1));
 }
 

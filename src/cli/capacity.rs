@@ -123,7 +123,9 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     run::check_cluster(existing.as_ref(), permissions, &checked.plan)?;
     let clock = Clock::real();
     let series = Series::with_signals(globals.screen(arguments.quiet, &clock), &clock)?;
-    limit?.flatten().iter().for_each(|warning| series.screen.note(Tone::Warning, warning));
+    if let Some(warning) = &limit?.flatten() {
+        series.screen.note(Tone::Warning, warning);
+    }
     let folder = results_folder(arguments.out.as_deref(), &format!("capacity-{}", search.plan), &clock)?.path().to_owned();
     let prepare = async |load| arguments.plan.load(&scaling.assignments(load)).await;
     let outcome = run::find_capacity(&series, prepare, workers.as_ref(), &folder, &mut search).await;
@@ -168,7 +170,8 @@ async fn dry_run(
 ) -> anyhow::Result<Exit> {
     let workers = arguments.plan.workers(true)?;
     let mut found = DryRun::of(&prepared.checked.plan, prepared.site(workers.as_ref()), prepared.permissions).await?;
-    let (from, to) = (search.raised.describe(search.from), search.raised.describe(search.to));
+    let from = search.raised.describe(search.from);
+    let to = search.raised.describe(search.to);
     found.notes.push(format!("This is the first run of the search, at {from}."));
     found.notes.push(format!("The load doubles until a run does not pass, up to {to}. --to lowers that limit."));
     if prepared.existing.is_some() {
@@ -176,7 +179,9 @@ async fn dry_run(
     }
     match disk_limit {
         Ok(warning) => found.warnings.extend(warning),
-        Err(error) => _ = found.rejection.get_or_insert(error.into()),
+        Err(error) => {
+            found.rejection.get_or_insert(error.into());
+        }
     }
     super::run::print_dry_run(workers.as_ref(), &arguments.plan.cluster.kubernetes.target(), prepared, found, arguments.json, globals)
 }

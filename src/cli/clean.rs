@@ -59,7 +59,9 @@ pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result
     }
     // Without a home directory, no run can have written a journal.
     if let Ok(journals) = existing::journal_directory() {
-        existing::unfinished(&journals, None)?.iter().try_for_each(|line| writeln!(out, "{line}"))?;
+        for line in &existing::unfinished(&journals, None)? {
+            writeln!(out, "{line}")?;
+        }
     }
     let found = containers(selected).await;
     // The files can hold passwords, so they are removed even without a container engine.

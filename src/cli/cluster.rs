@@ -128,7 +128,8 @@ async fn up(args: &UpArgs, out: &mut dyn Write, painter: Painter) -> anyhow::Res
     // Drop progress lines rather than block when the queue is full.
     let progress = Arc::new(move |step: Progress| drop(sender.try_send(step)));
     let options = UpOptions { keep: true, ..UpOptions::new(clock, progress) };
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
     let mut starting = Box::pin(DockerCluster::create(&spec, &run, &options));
     let cluster = loop {
         tokio::select! {
@@ -206,9 +207,10 @@ async fn down(run: Option<&str>, out: &mut dyn Write) -> anyhow::Result<Exit> {
 /// Selects the named cluster even if it is in use. Without a name, selects the only cluster that is not in use.
 fn choose<'a>(named: Option<&'a str>, runs: &'a BTreeMap<String, RunObjects>) -> Result<Option<&'a str>, String> {
     if let Some(named) = named {
-        return match runs.contains_key(named) {
-            true => Ok(Some(named)),
-            false => Err(format!("there is no cluster `{named}`; list clusters with `chaos cluster status`")),
+        return if runs.contains_key(named) {
+            Ok(Some(named))
+        } else {
+            Err(format!("there is no cluster `{named}`; list clusters with `chaos cluster status`"))
         };
     }
     let free: Vec<&String> =

@@ -6,7 +6,8 @@ pub(super) fn between<T>(min: T, max: T) -> impl Fn(&str) -> Result<T, String> +
 where
     T: Into<u64> + TryFrom<u64>,
 {
-    let (min, max) = (min.into(), max.into());
+    let min = min.into();
+    let max = max.into();
     move |text| {
         let count = units::count(text).ok_or("write a whole number, such as 500, 50k or 1.5M")?;
         match T::try_from(count) {

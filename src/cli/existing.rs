@@ -88,14 +88,17 @@ impl ObservedArgs {
             ("--command-config", self.brokers.command_config.as_deref().map(path_text)),
             ("--controller", list(&endpoint.controllers)),
         ]);
-        let (cluster_id, brokers, controllers) = (survey.cluster_id.clone(), survey.broker_ids(), survey.voters.clone());
+        let cluster_id = survey.cluster_id.clone();
+        let brokers = survey.broker_ids();
+        let controllers = survey.voters.clone();
         let cluster = ExistingSpec { cluster_id, brokers, controllers, options, ..ExistingSpec::default() };
         // A comma would shift the list, and `rack(NAME)` would then select the wrong brokers.
         let racks: Option<Vec<String>> =
             survey.brokers.iter().map(|broker| broker.rack.clone().filter(|rack| !rack.contains(','))).collect();
         let config = ClusterConfig { racks: racks.unwrap_or_default(), ..survey.config.clone() };
         let additions = Additions { cluster, config, ..Additions::default() };
-        let (kubernetes, disk_budget) = (KubeTarget::default(), DiskBudget::default());
+        let kubernetes = KubeTarget::default();
+        let disk_budget = DiskBudget::default();
         Ok(Some(Existing {
             endpoint,
             survey,

@@ -58,7 +58,8 @@ fn runs_in(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
 
 pub(super) fn run(arguments: &Arguments, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
     let folders: Vec<Vec<PathBuf>> = arguments.folders.iter().map(|folder| runs_in(folder)).collect::<Result<_, _>>()?;
-    let (mut runs, mut excluded) = (Vec::new(), Vec::new());
+    let mut runs = Vec::new();
+    let mut excluded = Vec::new();
     for folder in folders.into_iter().flatten().collect_tree::<BTreeSet<_>>() {
         let name = folder.display().to_string();
         let replay = Replay::read(&folder).map_err(|error| UsageError(error.to_string()))?;

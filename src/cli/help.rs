@@ -63,11 +63,14 @@ pub(super) fn arranged(program: Command) -> Command {
 fn with_headings(mut command: Command) -> Command {
     let usual = USUAL.into_iter().find(|(name, _)| *name == command.get_name()).map(|(_, names)| names);
     // Headings appear in the order of their first options, and an option that is changed moves to the end.
-    for (heading, names) in HEADINGS.into_iter().filter(|_| usual.is_some()) {
-        for name in names.split(' ') {
-            let id = command.get_arguments().find(|option| name_of(option).as_deref() == Some(name)).map(|option| option.get_id().clone());
-            if let Some(id) = id {
-                command = command.mut_arg(id, |option| option.help_heading(heading));
+    if usual.is_some() {
+        for (heading, names) in HEADINGS {
+            for name in names.split(' ') {
+                let id =
+                    command.get_arguments().find(|option| name_of(option).as_deref() == Some(name)).map(|option| option.get_id().clone());
+                if let Some(id) = id {
+                    command = command.mut_arg(id, |option| option.help_heading(heading));
+                }
             }
         }
     }
@@ -105,10 +108,14 @@ mod tests {
         assert_eq!(listed, program.get_subcommands().map(Command::get_name).collect());
         let options = |command: &Command| Vec::from_iter(command.get_arguments().filter_map(name_of));
         let known = BTreeSet::from_iter(all(&program).into_iter().flat_map(options));
-        HEADINGS.iter().flat_map(|(_, names)| names.split(' ')).for_each(|name| assert!(known.contains(name), "{name}"));
+        for name in HEADINGS.iter().flat_map(|(_, names)| names.split(' ')) {
+            assert!(known.contains(name), "{name}");
+        }
         for (command, names) in USUAL {
             let own = options(program.find_subcommand(command).unwrap());
-            names.split(' ').for_each(|name| assert!(own.iter().any(|own| own == name), "{command} --{name}"));
+            for name in names.split(' ') {
+                assert!(own.iter().any(|own| own == name), "{command} --{name}");
+            }
         }
     }
 
@@ -128,7 +135,9 @@ mod tests {
         let mut values: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for option in all(&program).into_iter().flat_map(Command::get_arguments).filter(|option| option.get_action().takes_values()) {
             let value = option.get_value_names().unwrap_or_default().iter().map(ToString::to_string);
-            name_of(option).into_iter().for_each(|name| values.entry(name).or_default().extend(value.clone()));
+            if let Some(name) = name_of(option) {
+                values.entry(name).or_default().extend(value.clone());
+            }
         }
         values.retain(|_, kinds| kinds.len() > 1);
         // `plan new` writes one file.

@@ -138,9 +138,10 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     found.rejection.map_or(Ok(()), Err)?;
     let clock = Clock::real();
     let plan = mask_plan(&base.plan.source.text);
-    let without_names = match arguments.app.has_own_certificate() {
-        true => Some("DNS faults, because --certificate may not cover the brokers' names".to_owned()),
-        false => check_dns_faults().await.err().map(|error| format!("names, because {error}")),
+    let without_names = if arguments.app.has_own_certificate() {
+        Some("DNS faults, because --certificate may not cover the brokers' names".to_owned())
+    } else {
+        check_dns_faults().await.err().map(|error| format!("names, because {error}"))
     };
     let (folder, mut search) = match &arguments.resume {
         Some(folder) => (folder.clone(), resumed(folder, &plan)?),
@@ -160,7 +161,9 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
         }
     };
     let screen = globals.screen(arguments.quiet, &clock);
-    found.warnings.iter().for_each(|warning| screen.note(Tone::Warning, warning));
+    for warning in &found.warnings {
+        screen.note(Tone::Warning, warning);
+    }
     let series = Series::with_signals(screen, &clock)?;
     let save = |search: &Search, is_interrupted| {
         let state = State { format: STATE_FORMAT, plan: plan.clone(), search };
@@ -190,7 +193,8 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
         return Err(error);
     }
     let summary = save(&search, series.is_interrupted())?;
-    let (problems, mut out) = (problems(&summary, &folder)?, Output::stdout());
+    let problems = problems(&summary, &folder)?;
+    let mut out = Output::stdout();
     if arguments.json {
         writeln!(out, "{}", serde_json::to_string_pretty(&summary)?)?;
     } else {
@@ -222,7 +226,9 @@ impl Arguments {
     fn plan(&self, existing: Option<&Existing>, trial: Option<&Trial>, namespace: Option<&str>, about: &str) -> anyhow::Result<Parsed> {
         let mut app_keys = self.app.keys(trial.and_then(Trial::session));
         app_keys.extend(trial.and_then(|trial| trial.grace).map(|grace| format!("grace = \"{}\"\n", show_duration(grace))));
-        let (feeds, flow_topics, tables) = (self.flows.feeds(), self.flows.topics(), self.flows.tables()?);
+        let feeds = self.flows.feeds();
+        let flow_topics = self.flows.topics();
+        let tables = self.flows.tables()?;
         let (phases, faults) = trial.map(|trial| (trial.phases(), trial.tables())).unwrap_or_default();
         let options = Options {
             topics: &self.topic,
@@ -249,8 +255,11 @@ impl Arguments {
             replace(&folder.join(&finding.plan), &mask_plan(&plan.source.text))?;
         }
         for (name, count) in [("finding", summary.findings.len()), ("unconfirmed", summary.unconfirmed.len())] {
-            let outdated = (count + 1..).map(|number| std::fs::remove_file(folder.join(format!("{name}-{number}.toml"))));
-            outdated.take_while(Result::is_ok).for_each(drop);
+            for number in count + 1.. {
+                if std::fs::remove_file(folder.join(format!("{name}-{number}.toml"))).is_err() {
+                    break;
+                }
+            }
         }
         replace(&folder.join("hunt.json"), &(serde_json::to_string_pretty(summary)? + "\n"))?;
         let problems = problems(summary, folder)?;
@@ -312,7 +321,8 @@ mod tests {
         }
         // It made the case of each unconfirmed fault an error.
         xml = xml.replace(r#"<error message="unconfirmed">unconfirmed</error>"#, r#"<skipped message="unconfirmed">unconfirmed</skipped>"#);
-        (stored["faults_tried"], stored["faults_not_tried"]) = ((38 - 2).into(), (255 + 2).into());
+        stored["faults_tried"] = (38 - 2).into();
+        stored["faults_not_tried"] = (255 + 2).into();
         assert_eq!(json, stored);
         assert_eq!(report::junit(&summary, &report::Problems::default()), xml);
     }

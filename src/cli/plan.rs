@@ -107,7 +107,8 @@ fn check(files: &[PathBuf], out: &mut dyn Write, colour: bool) -> anyhow::Result
                 exit = Exit::Usage;
                 writeln!(out, "{}", error.render(colour))?;
                 if let plan::PlanError::Invalid(problems) = error {
-                    let (errors, warnings) = (problems.count(Severity::Error), problems.count(Severity::Warning));
+                    let errors = problems.count(Severity::Error);
+                    let warnings = problems.count(Severity::Warning);
                     writeln!(out, "\n{path}: {}{}", counted("", errors, "error"), counted(", ", warnings, "warning"))?;
                 }
             }

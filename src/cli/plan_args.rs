@@ -58,7 +58,8 @@ impl PlanArgs {
     /// Loads the plan with the command line's overrides and those in `more`. `--set` wins over `--seed`, `--kafka` and `CHAOS_KAFKA`.
     pub(super) async fn load(&self, more: &[String]) -> anyhow::Result<Prepared> {
         let strict = Vec::from_iter(self.strict.then(|| "checks=strict".to_owned()));
-        let (path, name) = (&self.plan, self.plan.display().to_string());
+        let path = &self.plan;
+        let name = self.plan.display().to_string();
         let with_overrides = |brokers| -> anyhow::Result<(String, Vec<String>)> {
             let text = self.apps.text(path, brokers)?;
             let creation =

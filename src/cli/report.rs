@@ -39,15 +39,20 @@ pub(super) struct ReportArgs {
 /// # Errors
 /// If a directory has no readable events, or the output cannot be written.
 pub(super) fn run(args: &ReportArgs, out: &mut dyn Write, warnings: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
-    let (mut exits, mut suites, mut files) = (Vec::new(), Vec::new(), Vec::new());
+    let mut exits = Vec::new();
+    let mut suites = Vec::new();
+    let mut files = Vec::new();
     for (at, dir) in args.dirs.iter().enumerate() {
         let run = Replay::read(dir)?;
         exits.push(Exit::from(run.findings().verdict));
         if let Some(stored) = run.stored_verdict().filter(|stored| *stored != run.findings().verdict) {
-            let (stored, today) = (stored.word(), run.findings().verdict.word());
+            let stored = stored.word();
+            let today = run.findings().verdict.word();
             writeln!(warnings, "note: the run.json in {} has the verdict {stored}; by this version's rules it is {today}", dir.display())?;
         }
-        suites.extend(args.junit.is_some().then(|| run.suite().render()));
+        if args.junit.is_some() {
+            suites.push(run.suite().render());
+        }
         if args.json {
             files.push(run.json()?);
         } else {
@@ -89,7 +94,8 @@ mod tests {
 
     /// The outcome, the output and the warnings.
     fn printed(args: &ReportArgs) -> (anyhow::Result<Exit>, String, String) {
-        let (mut out, mut warnings) = (Vec::new(), Vec::new());
+        let mut out = Vec::new();
+        let mut warnings = Vec::new();
         let exit = run(args, &mut out, &mut warnings, false);
         (exit, String::from_utf8(out).unwrap(), String::from_utf8(warnings).unwrap())
     }
@@ -103,7 +109,8 @@ mod tests {
     #[test]
     fn several_runs_are_shown_one_after_the_other_and_the_worst_decides() {
         let root = tempfile::tempdir().unwrap();
-        let (complete, killed) = (root.path().join("whole"), root.path().join("killed"));
+        let complete = root.path().join("whole");
+        let killed = root.path().join("killed");
         sample_run(&complete, true);
         sample_run(&killed, false);
         assert_eq!(report(&[&complete], false).0, Exit::Success);
@@ -116,7 +123,8 @@ mod tests {
     fn a_stored_verdict_that_differs_is_named_and_stays() {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
-        let (file, stored) = (root.path().join("run.json"), r#"{"verdict": "FAIL"}"#);
+        let file = root.path().join("run.json");
+        let stored = r#"{"verdict": "FAIL"}"#;
         std::fs::write(&file, stored).unwrap();
         let (exit, _, note) = printed(&args_for(&[root.path()]));
         assert!(note.ends_with("has the verdict FAIL; by this version's rules it is PASS\n"), "{note}");

@@ -123,7 +123,9 @@ pub(super) fn print_generated_plan(text: &str, found: DryRun) -> anyhow::Result<
     let warnings = found.warnings.iter().map(|warning| format!("warning: {warning}"));
     let topology = found.topology.iter().flat_map(Topology::lines);
     let comments = topology.chain(sample_lines(&found.samples)).chain(found.notes).chain(warnings);
-    comments.flat_map(|comment| Vec::from_iter(comment.lines().map(str::to_owned))).try_for_each(|line| writeln!(out, "# {line}"))?;
+    for line in comments.flat_map(|comment| Vec::from_iter(comment.lines().map(str::to_owned))) {
+        writeln!(out, "# {line}")?;
+    }
     found.rejection.map_or(Ok(Exit::Success), |error| Err(error.into()))
 }
 

@@ -162,7 +162,8 @@ async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Gl
     let clock = Clock::real();
     let out = arguments.out.as_deref();
     let results = results_folder(out, NAME, &clock).map_err(|error| folder_error(error, out))?;
-    let (folder, path) = (results.path(), results.file(PLAN));
+    let folder = results.path();
+    let path = results.file(PLAN);
     write_file(&path, &text)?;
     let checked = build(&path.display().to_string(), options).map_err(PlanError::from)?;
     let mut runs = Vec::new();
@@ -221,7 +222,9 @@ fn recorded_runs(folder: &Path) -> anyhow::Result<Vec<Run>> {
 
 fn publish(folder: &Path, runs: &[Run], arguments: &Arguments, baseline: Option<&Baseline>, globals: Globals) -> anyhow::Result<Exit> {
     let scorecard = Scorecard::of(runs);
-    let (json, markdown, xml) = (scorecard.json()?, scorecard.markdown(), scorecard.junit());
+    let json = scorecard.json()?;
+    let markdown = scorecard.markdown();
+    let xml = scorecard.junit();
     let page = folder.join("scorecard.html");
     write_file(&page, &scorecard.html())?;
     for (name, text) in [("scorecard.json", &json), ("scorecard.md", &markdown), ("scorecard.xml", &xml)] {

@@ -279,7 +279,8 @@ impl GuestRemover {
 
     /// Freezes or thaws all its processes.
     pub async fn set_paused(&self, is_paused: bool) -> Result<(), ClusterError> {
-        let (client, name) = (self.host.daemon.client(), &self.name);
+        let client = self.host.daemon.client();
+        let name = &self.name;
         let changed = if is_paused { client.pause_container(name).await } else { client.unpause_container(name).await };
         changed.map_err(engine_error(format!("pause or unpause {name}")))
     }
@@ -340,9 +341,12 @@ mod tests {
     #[tokio::test]
     async fn a_container_gets_its_own_stop_signal() {
         for (config, signal) in [(r#"{"StopSignal":"SIGINT"}"#, "SIGINT"), (r#"{"StopSignal":""}"#, "SIGTERM"), ("{}", "SIGTERM")] {
-            let engine = FakeEngine::start(move |path| match path.contains("/kill") {
-                true => Some(("204 No Content", String::new())),
-                false => Some(("200 OK", format!(r#"{{"Id":"c0","Config":{config}}}"#))),
+            let engine = FakeEngine::start(move |path| {
+                if path.contains("/kill") {
+                    Some(("204 No Content", String::new()))
+                } else {
+                    Some(("200 OK", format!(r#"{{"Id":"c0","Config":{config}}}"#)))
+                }
             });
             let host = GuestHost::new(Daemon::connect_to(&engine.address()).await.unwrap(), RunId::new("r1").unwrap());
             GuestRemover { host, name: NAME.to_owned() }.send_stop_signal().await.unwrap();

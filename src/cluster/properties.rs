@@ -82,7 +82,9 @@ pub fn ports_needed(spec: &ClusterConfig) -> usize {
 
 /// Assigns ports to the nodes. `ports` must have [`ports_needed`] entries.
 pub fn wire(spec: &ClusterConfig, ports: &[u16]) -> Vec<Wiring> {
-    let (brokers, controllers, joiners) = (spec.layout.brokers(), spec.layout.controllers(), spec.joiners());
+    let brokers = spec.layout.brokers();
+    let controllers = spec.layout.controllers();
+    let joiners = spec.joiners();
     let mut ports = ports.iter().copied();
     let mut next_if = |needed: bool| if needed { ports.next() } else { None };
     spec.layout
@@ -293,7 +295,8 @@ mod tests {
             (Layout::Combined { nodes: 1 }, NetworkMode::Host, "INTERNAL://127.0.0.1:20005,CLIENT://127.0.0.1:20004"),
         ] {
             let spec = ClusterConfig { joining: 1, ..spec(layout, network) };
-            let (first, joiner) = (environment_of(&spec, 1), environment_of(&spec, 2));
+            let first = environment_of(&spec, 1);
+            let joiner = environment_of(&spec, 2);
             assert_eq!(joiner["KAFKA_ADVERTISED_LISTENERS"], expected);
             assert_eq!((joiner["KAFKA_NODE_ID"].as_str(), joiner["KAFKA_PROCESS_ROLES"].as_str()), ("2", "broker"));
             for shared in ["KAFKA_CONTROLLER_QUORUM_VOTERS", "CLUSTER_ID", "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR"] {

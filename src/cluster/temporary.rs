@@ -51,7 +51,8 @@ impl TemporaryDirectory {
 
     fn create_in(root: &Path, usual_root: &Path, run: Option<&RunId>, readers: Readers) -> io::Result<Self> {
         let directory = tempfile::Builder::new().prefix(PREFIX).permissions(Permissions::from_mode(0o700)).tempdir_in(root)?;
-        let (path, name) = (directory.path(), directory.path().file_name().unwrap_or_default());
+        let path = directory.path();
+        let name = directory.path().file_name().unwrap_or_default();
         let mut lock = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path.join(MARKER))?;
         // The marker becomes valid only once it is locked.
         flock(&lock, FlockOperation::LockExclusive)?;
@@ -182,7 +183,8 @@ mod tests {
     fn only_the_directory_of_a_killed_run_is_removed() {
         let root = tempfile::tempdir().unwrap();
         let root = root.path();
-        let (live, killed) = (create(root, root, "live"), kill(create(root, root, "killed")));
+        let live = create(root, root, "live");
+        let killed = kill(create(root, root, "killed"));
         let [empty, copy, alias] = ["empty", "copy", "alias"].map(|name| root.join(format!("{PREFIX}{name}")));
         fs::create_dir(empty).unwrap();
         fs::create_dir(&copy).unwrap();
@@ -215,7 +217,8 @@ mod tests {
 
     #[test]
     fn a_run_or_its_containers_select_the_directories_of_one_process() {
-        let (owner, other) = (Owner::current(), Owner { pid: 0, ..Owner::current() });
+        let owner = Owner::current();
+        let other = Owner { pid: 0, ..Owner::current() };
         let selected = |run, of_containers| {
             let leftover =
                 |(run, owner): (&str, _)| Leftover { path: PathBuf::new(), run: run.to_owned(), process: process_of(owner), link: None };

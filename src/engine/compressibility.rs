@@ -40,7 +40,8 @@ fn calibrate(group: &ProducerSpec) -> Option<Calibration> {
     // A producer fills a batch until its compressed size is `batch.size`.
     let plain_bytes = ((batch_bytes as f64 / wanted.max(0.01)) as usize).min(SAMPLE_BYTES_MAX);
     let ratio = |random_share| sample_ratio(group, random_share, codec, plain_bytes);
-    let (mut low, mut high) = (0.0_f64, 1.0);
+    let mut low = 0.0_f64;
+    let mut high = 1.0;
     for _ in 0..BISECTIONS {
         let middle = low.midpoint(high);
         *(if ratio(middle) < wanted { &mut low } else { &mut high }) = middle;
@@ -49,7 +50,8 @@ fn calibrate(group: &ProducerSpec) -> Option<Calibration> {
 }
 
 pub(super) fn warning(group: &ProducerSpec) -> Option<String> {
-    let (wanted, Calibration { ratio, .. }) = (group.profile.compression_ratio?, calibrate(group)?);
+    let wanted = group.profile.compression_ratio?;
+    let Calibration { ratio, .. } = calibrate(group)?;
     let text = format!("records of this size cannot have a `compression-ratio` of {wanted}; the nearest is {ratio:.2}");
     ((ratio - wanted).abs() > ERROR_MAX * wanted).then_some(text)
 }
@@ -96,7 +98,8 @@ fn sample_ratio(group: &ProducerSpec, random_share: f64, codec: Codec, plain_byt
 fn other_records_compress_by_the_ratio_that_was_asked_for() {
     for (codec, name) in [(Codec::Lz4, "lz4"), (Codec::Snappy, "snappy"), (Codec::Gzip { level: 6 }, "gzip")] {
         let mut group = super::fixtures::group();
-        (group.record.size_bytes, group.config) = (1_000, [("compression.type".to_owned(), name.to_owned())].into());
+        group.record.size_bytes = 1_000;
+        group.config = [("compression.type".to_owned(), name.to_owned())].into();
         let with_ratio = |ratio| {
             let mut group = group.clone();
             group.profile.compression_ratio = Some(ratio);

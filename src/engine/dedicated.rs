@@ -57,7 +57,8 @@ impl Work {
     pub(super) fn split(mut self, context: EngineContext) -> (WorkHandle, impl Future<Output = ()>) {
         let (drain, draining) = oneshot::channel();
         let (finished, done) = oneshot::channel();
-        let (cancel, closed) = (CancellationToken::new(), CancellationToken::new());
+        let cancel = CancellationToken::new();
+        let closed = CancellationToken::new();
         let handle =
             WorkHandle { clock: context.clock.clone(), end: self.end, drain: Some(drain), cancel: cancel.clone(), thread: None, done };
         let work = async move {
@@ -69,7 +70,11 @@ impl Work {
                 clients.shutdown().await;
                 closed.cancel();
             };
-            let report = |second, at, is_last| self.reporters.iter_mut().for_each(|report| report(second, at, is_last));
+            let report = |second, at, is_last| {
+                for report in &mut self.reporters {
+                    report(second, at, is_last);
+                }
+            };
             let seconds = each_second(&context.clock, context.clock.now().max(context.load_start), context.steady, &closed, report);
             cancel.run_until_cancelled(async { tokio::join!(clients, seconds) }).await;
             // The receiver is gone if the run was aborted.

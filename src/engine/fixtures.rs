@@ -34,7 +34,8 @@ pub fn context(clock: &Clock, load_start: Moment, events: EventSink) -> EngineCo
     let clock = clock.clone();
     let security = Security::plaintext();
     let steady = events.origin();
-    let (ledger, generator) = (Arc::new(Ledger::new(0)), Arc::new(Generator::new()));
+    let ledger = Arc::new(Ledger::new(0));
+    let generator = Arc::new(Generator::new());
     EngineContext {
         clock,
         bootstrap: Vec::new(),

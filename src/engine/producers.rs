@@ -95,7 +95,8 @@ impl Workload for Producers<'_> {
                 let role = if self.group.engine == EngineKind::Native { Role::Complete } else { Role::ForeignProducers };
                 let wire = Wire::of_group(self.plan, (&self.group.name, self.group.engine), role, context)?;
                 let (wire, of_proxy) = self.wire.get_or_init(|| wire);
-                (bootstrap, access) = (wire.bootstrap(None)?, of_proxy.clone());
+                bootstrap = wire.bootstrap(None)?;
+                access = of_proxy.clone();
             }
             self.connect(cluster.nodes(), &access)?;
             let bootstrap = self.own_bootstrap.get().cloned().unwrap_or(bootstrap);
@@ -115,7 +116,9 @@ impl Workload for Producers<'_> {
     }
 
     fn register(&self, control: &mut Control) {
-        self.wire.get().into_iter().for_each(|(wire, _)| wire.register(control));
+        if let Some((wire, _)) = self.wire.get() {
+            wire.register(control);
+        }
     }
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {

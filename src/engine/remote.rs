@@ -20,7 +20,9 @@ impl<'a> Clients<'a> {
     pub fn of(plan: &'a Scenario, share: &Share, nodes: &[Node], access: &Access) -> Result<Self, EngineError> {
         let is_divided = |group: &str| share.divided(group).is_some();
         let producers = producers::groups(plan, is_divided).into_iter().collect::<Result<Vec<_>, _>>()?;
-        producers.iter().try_for_each(|group| group.connect(nodes, access))?;
+        for group in &producers {
+            group.connect(nodes, access)?;
+        }
         Ok(Self { producers, requesters: plan.requesters.iter().filter(|group| is_divided(&group.name)).cloned().collect() })
     }
 

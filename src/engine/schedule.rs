@@ -55,7 +55,8 @@ mod tests {
     #[test]
     fn clients_are_shared_in_order_and_the_last_one_has_fewer_senders() {
         let mut group = group(Load::Max);
-        (group.count, group.share) = (5, NonZeroU32::new(2));
+        group.count = 5;
+        group.share = NonZeroU32::new(2);
         let slots: Vec<(usize, u32)> = senders(&group, 0..5).iter().map(|sender| (sender.client, sender.slot)).collect();
         assert_eq!(slots, [(0, 0), (0, 1), (1, 0), (1, 1), (2, 0)]);
         assert_eq!(clients(&group), 3);

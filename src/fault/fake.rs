@@ -66,7 +66,9 @@ impl FakeCluster {
         let legs: Vec<ProxiedBroker> =
             self.nodes.iter().map(|node| ProxiedBroker { broker: node.id, port: 0, target: target(node) }).collect();
         let (proxy, work) = LinkProxy::split(None, &legs, &Clock::real(), 7).unwrap();
-        self.nodes.iter_mut().for_each(|node| node.proxy_listener = proxy.listener(node.id));
+        for node in &mut self.nodes {
+            node.proxy_listener = proxy.listener(node.id);
+        }
         self.proxy = Some(proxy);
         (Arc::new(self), work())
     }

@@ -103,7 +103,8 @@ impl StepRunner {
             Arc::new(probe.with_call_timeout(probe_timeout).with_retry_timeout(Duration::ZERO))
         });
         let poller = Poller { cluster: Arc::clone(&cluster), probe, controller_probe, clock: clock.clone() };
-        let (admin, ledger) = (Arc::new(admin), Arc::new(Ledger::new(0)));
+        let admin = Arc::new(admin);
+        let ledger = Arc::new(Ledger::new(0));
         let injector = Injector {
             cluster,
             deployment,

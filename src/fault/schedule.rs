@@ -156,7 +156,11 @@ impl Schedule {
                 None => break if self.unfinished.is_empty() { Instruction::Done } else { Instruction::Idle },
                 Some(QueueItem::Step(_, pending)) if pending.operation.only_if.as_ref().is_some_and(|usage| !holds(usage)) => {}
                 Some(QueueItem::Step(_, pending)) => self.start_step(*pending),
-                Some(QueueItem::Round(scope, steps)) => items(&steps, now, scope).rev().for_each(|item| self.queue.push_front(item)),
+                Some(QueueItem::Round(scope, steps)) => {
+                    for item in items(&steps, now, scope).rev() {
+                        self.queue.push_front(item);
+                    }
+                }
                 Some(QueueItem::End(group)) => {
                     self.outbox.push_back(Instruction::GroupAcknowledged(group));
                     self.groups.entry(group).and_modify(|group| group.is_acknowledged = true);
@@ -239,9 +243,9 @@ impl Schedule {
             }
             Work::Repeat(times, steps) => {
                 let parent = Some(self.begin(&pending));
-                (1..=times)
-                    .rev()
-                    .for_each(|round| self.queue.push_front(QueueItem::Round(Scope { parent, round: Some(round) }, steps.clone())));
+                for round in (1..=times).rev() {
+                    self.queue.push_front(QueueItem::Round(Scope { parent, round: Some(round) }, steps.clone()));
+                }
             }
         }
     }
@@ -290,7 +294,9 @@ impl Schedule {
     /// Marks a step as finished, and also its group if it was the last part.
     fn close(&mut self, step: StepNumber, is_done: bool) {
         let Some(parent) = self.unfinished.remove(&step).and_then(|scope| scope.parent) else { return };
-        if let Some(group) = self.groups.get_mut(&parent).filter(|_| !is_done) {
+        if let Some(group) = self.groups.get_mut(&parent)
+            && !is_done
+        {
             group.failed.get_or_insert(step);
         }
         self.finish_if_over(parent);

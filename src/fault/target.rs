@@ -185,7 +185,8 @@ mod tests {
 
     #[test]
     fn a_target_without_a_node_is_an_error() {
-        let (full, empty) = (snapshot(), Sight { nodes: ids(&[1]), ..Sight::default() });
+        let full = snapshot();
+        let empty = Sight { nodes: ids(&[1]), ..Sight::default() };
         let rows = [
             (Target::Node(BrokerId(9)), &full, TargetError::NoSuchNode(BrokerId(9))),
             (Target::LeaderOf(orders(7)), &full, TargetError::NoSuchPartition(orders(7))),

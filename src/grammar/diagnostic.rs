@@ -147,7 +147,8 @@ fn first_line(text: &str, span: &Range<usize>) -> Range<usize> {
 
 /// The line that contains a span, with its line feed. The end of the text belongs to the last line.
 fn whole_line(text: &str, span: &Range<usize>) -> Range<usize> {
-    let (bytes, is_end) = (text.as_bytes(), |byte: &u8| *byte == b'\n');
+    let bytes = text.as_bytes();
+    let is_end = |byte: &u8| *byte == b'\n';
     let start = bytes[..span.start.min(text.len().saturating_sub(1))].iter().rposition(is_end).map_or(0, |newline| newline + 1);
     start..bytes[span.end..].iter().position(is_end).map_or(text.len(), |newline| span.end + newline + 1)
 }

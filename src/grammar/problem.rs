@@ -150,7 +150,8 @@ impl Collector {
 
     /// All problems in source order.
     pub fn into_sorted(self) -> Vec<Problem> {
-        let (mut problems, origins) = (self.problems.into_inner(), self.origins.into_inner());
+        let mut problems = self.problems.into_inner();
+        let origins = self.origins.into_inner();
         for problem in &mut problems {
             problem.origin = origins.get(&problem.span.start).cloned();
             let hint = problem.origin.as_ref().and_then(|origin| origin.hint).filter(|_| problem.severity == Severity::Error);

@@ -148,7 +148,7 @@ impl Profile {
         // Offsets are unstable only while a transaction commits them.
         let is_met = |needed: Precondition| {
             seen.iter().filter(|one| one.preconditions.contains(&needed)).count() as u64 >= point.nth
-                && (needed != Precondition::StableOffsets || self.points.iter().any(|one| one.api == "TxnOffsetCommit"))
+                && (needed != Precondition::StableOffsets || self.points.iter().any(|point| point.api == "TxnOffsetCommit"))
         };
         errors_of(&point.api).iter().filter(|error| error.precondition.is_none_or(is_met)).collect()
     }
@@ -306,8 +306,12 @@ fn at_point(point: &Point, errors: &[&BrokerError]) -> Vec<(u32, RequestFault)> 
         let with = |action| RequestFault { error: Some(error.name.to_owned()), ..at(point, action, delay_ms) };
         let for_ms = (error.duration() && point.nth == 1 && point.phase != ClientPhase::Retry).then_some(ERROR_MS);
         // The name of one such error says that the records were appended.
-        faults.extend((!error.name.ends_with("AFTER_APPEND")).then(|| (rank, RequestFault { for_ms, ..with(RuleAction::Error) })));
-        faults.extend((error.effect == Effect::Unknown).then(|| (rank + u32::from(!is_data), with(RuleAction::ErrorAfter))));
+        if !error.name.ends_with("AFTER_APPEND") {
+            faults.push((rank, RequestFault { for_ms, ..with(RuleAction::Error) }));
+        }
+        if error.effect == Effect::Unknown {
+            faults.push((rank + u32::from(!is_data), with(RuleAction::ErrorAfter)));
+        }
     }
     if real.iter().any(|error| error.origin == Origin::LeaderMove) {
         faults.push((2, at(point, RuleAction::MoveLeaders, None)));

@@ -59,10 +59,13 @@ fn sequence(app: &App) -> Vec<Message> {
         timed.extend(description.map(|description| (firing.at_ms, Message::Fault { at_ms: firing.at_ms, description })));
     }
     for exchange in &app.trace.exchanges {
-        let (at_ms, one) = (exchange.at_ms, &exchange.what);
+        let at_ms = exchange.at_ms;
+        let one = &exchange.what;
         let response = if one.has_response { one.error.as_deref().unwrap_or("OK") } else { "no response" }.to_owned();
         let is_success = one.has_response && one.error.is_none();
-        let (instance, broker, api) = (one.instance, one.node.0, one.api.clone());
+        let instance = one.instance;
+        let broker = one.node.0;
+        let api = one.api.clone();
         timed.push((at_ms, Message::Exchange { at_ms, instance, broker, api, response, is_success, count: 1 }));
     }
     timed.order_by_key(|(at_ms, _)| *at_ms);
@@ -83,7 +86,8 @@ fn sequence(app: &App) -> Vec<Message> {
 
 /// Lines in a row that differ only in their numbers are one line.
 fn folded(log: &Masked) -> Vec<String> {
-    let printable = |line: &str| String::from_iter(line.chars().take(LINE_CHARS_MAX).map(|one| if one.is_control() { ' ' } else { one }));
+    let printable =
+        |line: &str| String::from_iter(line.chars().take(LINE_CHARS_MAX).map(|char| if char.is_control() { ' ' } else { char }));
     let lines = Vec::from_iter(log.lines().map(printable));
     let words = |line: &String| line.replace(|one: char| one.is_ascii_digit(), "");
     let line = |same: &[String]| if same.len() == 1 { same[0].clone() } else { format!("{} [{} similar lines]", same[0], same.len()) };

@@ -142,7 +142,7 @@ fn explains(suspect: &Suspect, fault: &HuntFault) -> bool {
     // A client that mishandles a fault does so in every phase, and an action does not depend on the request at which it comes.
     let has = |lone: &RequestFault| {
         let is_same = |one: &RequestFault| (one.action, &one.error) == (lone.action, &lone.error) && one.for_ms >= lone.for_ms;
-        fault.requests().any(|one| is_same(one) && (one.api == lone.api || one.action.is_outside_proxy()))
+        fault.requests().any(|request| is_same(request) && (request.api == lone.api || request.action.is_outside_proxy()))
     };
     match (suspect.stage, &known.with_times(1).0[..]) {
         (SuspectStage::Isolating | SuspectStage::NotReproduced, _) => false,

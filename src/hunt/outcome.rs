@@ -114,8 +114,11 @@ impl Symptom {
         let is_unintended =
             exit.code == Some(SEGMENTATION_FAULT) || lines.any(|line| RUNTIME_ERRORS.iter().any(|words| line.contains(words)));
         let since_ms = app.trace.firings.iter().map(|firing| firing.at_ms).rfind(|ms| Some(*ms) <= self.at_ms).unwrap_or(i64::MAX);
-        let failed = app.trace.exchanges.iter().rfind(|one| {
-            one.what.error.is_some() && one.what.instance == exit.instance && since_ms <= one.at_ms && Some(one.at_ms) <= self.at_ms
+        let failed = app.trace.exchanges.iter().rfind(|exchange| {
+            exchange.what.error.is_some()
+                && exchange.what.instance == exit.instance
+                && since_ms <= exchange.at_ms
+                && Some(exchange.at_ms) <= self.at_ms
         });
         let nature = if is_unintended { Nature::RuntimeError } else { self.nature };
         Self { nature, failed_api: failed.map(|one| one.what.api.clone()), ..self }
@@ -178,7 +181,9 @@ impl Outcome {
             }
         }
         let mut symptoms = symptoms(app, &reasons);
-        symptoms.iter_mut().for_each(|symptom| symptom.detail = symptom.detail.replace(namespace, ""));
+        for symptom in &mut symptoms {
+            symptom.detail = symptom.detail.replace(namespace, "");
+        }
         let has_failed_action = app.rules.iter().any(|rule| rule.failure.is_some());
         // Without a fault, an application that does no work is a problem to report, and another attempt would not help.
         reasons.retain(|(class, _)| trial.purpose != Purpose::Clean || *class != Class::NotTested);
@@ -325,7 +330,9 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
         all.push(if is_load { Symptom { nature: Nature::Load, ..found } } else { found });
     }
     if app.counts.errors.contains_key("ConsumerGroupHeartbeat UNRELEASED_INSTANCE_ID") {
-        all.iter_mut().filter(|one| one.kind <= SymptomKind::Hang).for_each(|one| one.nature = Nature::InstanceIdRefused);
+        for one in all.iter_mut().filter(|one| one.kind <= SymptomKind::Hang) {
+            one.nature = Nature::InstanceIdRefused;
+        }
     }
     all.order_by_key(|symptom| symptom.kind);
     all
@@ -361,7 +368,8 @@ fn first_work(app: &App, namespace: &str, fed: &[&str]) -> FirstWork {
 fn profile(app: &App, findings: &Findings, namespace: &str, fed: &[&str]) -> Profile {
     let first = app.seconds.first().map_or(0, |one| one.second);
     let interval = |api: &String| {
-        let seconds: Vec<i64> = app.seconds.iter().filter(|one| one.counts.requests.contains_key(api)).map(|one| one.second).collect();
+        let seconds: Vec<i64> =
+            app.seconds.iter().filter(|second| second.counts.requests.contains_key(api)).map(|second| second.second).collect();
         // The first gap can span the start-up.
         let gaps = Vec::from_iter(seconds.windows(2).map(|pair| pair[1].abs_diff(pair[0])));
         let usual = gaps.iter().skip(usize::from(gaps.len() > 1)).max().copied();

@@ -28,7 +28,8 @@ const COMMITS: [&str; 4] = ["TxnOffsetCommit", "OffsetCommit", "EndTxn", "ShareA
 
 fn overlap(outage: &RequestFault, action: RuleAction, wait_ms: u64, for_ms: u64) -> HuntFault {
     // No single API is certain to be sent in an outage.
-    let (api, phase) = (ANY_API.to_owned(), Some(ClientPhase::Recovery));
+    let api = ANY_API.to_owned();
+    let phase = Some(ClientPhase::Recovery);
     let action = RequestFault { api, phase, action, error: None, wait_ms: Some(wait_ms), ..outage.clone() };
     HuntFault([RequestFault { for_ms: Some(for_ms), ..outage.clone() }, action].map(Injection::Request).into())
 }
@@ -50,7 +51,9 @@ impl Profile {
             let timeout_ms = self.routine("Produce").and_then(|point| point.timeout_ms);
             let outlasted_ms = if timeout_ms.is_some_and(|ms| TIMEOUTS_MAX * ms <= grace_ms) { grace_ms } else { 0 };
             // Only a flow shows what a kill loses.
-            all.extend(self.has_flow.then(|| (0, overlap(outage, RuleAction::Kill, BEFORE_KILL_MS, BEFORE_KILL_MS + AFTER_ACTION_MS))));
+            if self.has_flow {
+                all.push((0, overlap(outage, RuleAction::Kill, BEFORE_KILL_MS, BEFORE_KILL_MS + AFTER_ACTION_MS)));
+            }
             all.push((1, overlap(outage, RuleAction::Restart, BEFORE_STOP_MS, BEFORE_STOP_MS + outlasted_ms + AFTER_ACTION_MS)));
         }
         let to_coordinator = COMMITS.into_iter().find_map(|api| self.routine(api));

@@ -196,7 +196,8 @@ impl Search {
             Purpose::Suspect(at) if self.suspects[at].stage == SuspectStage::NotReproduced || self.suspects[at].next().0 != trial.parts => {
             }
             Purpose::Suspect(at) => {
-                let (before, limit) = (self.suspects[at].stage, self.recovery_limit(&trial.parts));
+                let before = self.suspects[at].stage;
+                let limit = self.recovery_limit(&trial.parts);
                 self.suspects[at].record(trial.number, outcome, limit);
                 return self.on_stage_change(at, before);
             }
@@ -221,7 +222,9 @@ impl Search {
         }
         if trial.purpose == Purpose::Search {
             // Alone, a fault that spoils its trials is given up without taking others with it.
-            trial.parts.iter().take(1).for_each(|part| self.miss(part.entry));
+            for part in trial.parts.iter().take(1) {
+                self.miss(part.entry);
+            }
         }
         format!("trial {} proves nothing: {reason}", trial.number)
     }
@@ -265,15 +268,19 @@ impl Search {
             let has_recovered = |fired: &&Fired| !outcome.is_interrupted || outcome.recovery_after(fired.last_ms).is_some();
             let proven = &outcome.fired[..outcome.fired.iter().take_while(has_recovered).count()];
             self.mark_held(trial, outcome, proven);
-            outcome.fired[proven.len()..].iter().for_each(|fired| self.entries[fired.part.entry].needs_full_wait = true);
+            for fired in &outcome.fired[proven.len()..] {
+                self.entries[fired.part.entry].needs_full_wait = true;
+            }
             let unproven = trial.parts.iter().filter(|part| self.entries[part.entry].status == Status::Pending);
             let is_blamed =
                 |part: &&TrialFault| !outcome.is_interrupted || outcome.fired.iter().any(|fired| fired.part.entry == part.entry);
-            Vec::from_iter(unproven.filter(is_blamed)).into_iter().for_each(|part| self.miss(part.entry));
+            for part in Vec::from_iter(unproven.filter(is_blamed)) {
+                self.miss(part.entry);
+            }
             return None;
         };
         // A client may stop after a fatal error or when it has used its retries, but that excuses no loss.
-        let symptom = outcome.symptoms.iter().find(|one| !is_excused(one, &[&last.part.fault])).unwrap_or(symptom);
+        let symptom = outcome.symptoms.iter().find(|symptom| !is_excused(symptom, &[&last.part.fault])).unwrap_or(symptom);
         let culprit = culprit(symptom, outcome).unwrap_or(last);
         let mut suspect = Suspect::new(symptom.clone(), outcome, culprit, (trial.number, self.elapsed));
         // The faults before the culprit have held, unless a symptom may have begun earlier. At the start, no recovery lies between them.
@@ -286,7 +293,7 @@ impl Search {
         if (is_known(symptom) && !has_shared_start) || is_excused_overlap || symptom.nature == Nature::InstanceIdRefused {
             suspect.settle_on(&culprit.part);
         }
-        if !outcome.is_interrupted && outcome.symptoms.iter().all(|one| one.nature == Nature::Load && is_known(one)) {
+        if !outcome.is_interrupted && outcome.symptoms.iter().all(|symptom| symptom.nature == Nature::Load && is_known(symptom)) {
             self.mark_held(trial, outcome, &outcome.fired);
             suspect.entries = vec![culprit.part.entry];
         } else if outcome.symptoms.iter().all(is_later) && !culprit.part.fault.needs_first_start() && !is_excused_overlap {
@@ -295,7 +302,9 @@ impl Search {
             suspect.entries.drain(..earlier);
         }
         let at = self.suspects.len();
-        suspect.entries.iter().for_each(|entry| self.entries[*entry].status = Status::Suspect(at));
+        for entry in &suspect.entries {
+            self.entries[*entry].status = Status::Suspect(at);
+        }
         self.suspects.push(suspect);
         self.on_stage_change(at, SuspectStage::Isolating)
     }
@@ -311,7 +320,8 @@ impl Search {
                 _ => outcome.recovery_after(*last_ms).filter(|took| *took >= limit + self.expected_time(&part.fault)),
             };
             let entry = &mut self.entries[part.entry];
-            (entry.status, entry.waited) = (Status::Held, waited.filter(|_| trial.grace.is_none()));
+            entry.status = Status::Held;
+            entry.waited = waited.filter(|_| trial.grace.is_none());
             // Each pair would wait for the same timeout again.
             let ([Injection::Request(first)], false) = (&part.fault.0[..], part.fault.needs_timeout()) else { continue };
             for (_, point) in outcome.points.iter().filter(|(position, _)| trial.parts[*position].entry == part.entry) {
@@ -331,7 +341,9 @@ impl Search {
         if before == SuspectStage::Isolating {
             let suspect = &mut self.suspects[at];
             let cleared = std::mem::replace(&mut suspect.entries, suspect.best.iter().map(|part| part.entry).collect());
-            cleared.into_iter().for_each(|entry| self.entries[entry].status = Status::Pending);
+            for entry in cleared {
+                self.entries[entry].status = Status::Pending;
+            }
             // A fault that only shared a trial with the symptom is tried again, but not for ever.
             for entry in suspect.entries.clone() {
                 let CatalogEntry { fault, status, misses, .. } = &mut self.entries[entry];
@@ -374,7 +386,9 @@ impl Search {
     fn merge(&mut self, at: usize) {
         let is_same =
             |other: &usize| *other != at && self.suspects[*other].is_open() && self.suspects[*other].has_cause_of(&self.suspects[at]);
-        if let Some(other) = (0..self.suspects.len()).find(is_same).filter(|_| self.suspects[at].stage == SuspectStage::Confirming) {
+        if let Some(other) = (0..self.suspects.len()).find(is_same)
+            && self.suspects[at].stage == SuspectStage::Confirming
+        {
             self.suspects[at].stage = SuspectStage::Merged(other);
         }
     }

@@ -149,8 +149,12 @@ impl Suspect {
     pub(super) fn record(&mut self, trial: u32, outcome: &Outcome, recovery_limit: Duration) {
         let is_full_wait = self.next().1;
         let symptom = self.symptom_in(outcome);
-        if let Some(symptom) = symptom.filter(|_| !self.has_waited) {
-            (self.symptom, self.trial, self.evidence) = (symptom.clone(), trial, outcome.evidence.clone());
+        if let Some(symptom) = symptom
+            && !self.has_waited
+        {
+            self.symptom = symptom.clone();
+            self.trial = trial;
+            self.evidence = outcome.evidence.clone();
         }
         self.has_recurred |= symptom.is_some();
         if let Some(candidate) = self.candidates.pop_front() {
@@ -158,7 +162,9 @@ impl Suspect {
             if symptom.is_some() {
                 self.best = outcome.fired.iter().map(|fired| fired.part.clone()).collect();
                 self.candidates.clear();
-                (self.repeats, self.reproduced, self.has_waited) = (1, 1, false);
+                self.repeats = 1;
+                self.reproduced = 1;
+                self.has_waited = false;
             }
             return self.add_candidates(outcome.fired.last().filter(|_| symptom.is_some()).map_or(0, |fired| fired.times));
         }
@@ -168,7 +174,9 @@ impl Suspect {
                 return;
             }
             // The short trials before may have been slow recoveries too.
-            (self.repeats, self.reproduced, self.stage) = (self.recoveries, 0, SuspectStage::Confirming);
+            self.repeats = self.recoveries;
+            self.reproduced = 0;
+            self.stage = SuspectStage::Confirming;
         }
         self.repeats += 1;
         if symptom.is_some() {
@@ -179,14 +187,17 @@ impl Suspect {
                 return self.add_candidates(0);
             }
         } else if is_full_wait && !self.has_waited && outcome.waited >= recovery_limit {
-            (self.stage, self.recoveries) = (SuspectStage::Slow(outcome.waited.as_secs()), 1);
+            self.stage = SuspectStage::Slow(outcome.waited.as_secs());
+            self.recoveries = 1;
             return;
         } else if !self.has_recurred && self.tried.len() > 1 {
             // The trials of the isolation did not show it either.
             self.stage = SuspectStage::NotReproduced;
             return;
         } else if self.strengthen() {
-            (self.repeats, self.reproduced, self.stage) = (0, 0, SuspectStage::Confirming);
+            self.repeats = 0;
+            self.reproduced = 0;
+            self.stage = SuspectStage::Confirming;
         }
         let has_waited = self.has_waited || !self.symptom.kind.needs_full_wait();
         if self.reproduced >= REPEATS_MIN && has_waited {
@@ -314,8 +325,9 @@ fn shorter(fault: &HuntFault, times: u64) -> Vec<HuntFault> {
         }
         // Giving up after one error is a defect.
         _ if !fault.is_step() => {
-            variants
-                .push(HuntFault(fault.requests().map(|one| Injection::Request(RequestFault { for_ms: None, ..one.clone() })).collect()));
+            variants.push(HuntFault(
+                fault.requests().map(|request| Injection::Request(RequestFault { for_ms: None, ..request.clone() })).collect(),
+            ));
         }
         _ => {}
     }

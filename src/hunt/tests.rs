@@ -135,13 +135,16 @@ fn a_slow_start_repeats_the_clean_run_and_extends_every_warm_up() {
     // The warm-up of each clean run, that of a repeat without a fault, and the verdict.
     let warm_ups = |start: u64, total: u64| {
         let warm_up = |trial: &Trial| trial.phases().split('"').nth(1).unwrap().trim_end_matches('s').parse::<u64>().unwrap();
-        let (mut search, mut clean) = (new_search(1), Vec::new());
+        let mut search = new_search(1);
+        let mut clean = Vec::new();
         continue_hunt(&mut search, Duration::from_secs(total), |trial| {
             let (mut outcome, took) = simulate(trial, &|_, _| None);
             if trial.is_clean_run() {
                 clean.push(warm_up(trial));
                 outcome.first_work = if start < warm_up(trial) + 12 { FirstWork::After(start) } else { FirstWork::NotYet };
-                outcome.problems.extend((outcome.first_work == FirstWork::NotYet).then(|| "it is idle".to_owned()));
+                if outcome.first_work == FirstWork::NotYet {
+                    outcome.problems.push("it is idle".to_owned());
+                }
             }
             (outcome, took)
         });
@@ -195,7 +198,9 @@ fn a_broken_guarantee_is_first_blamed_on_a_kill() {
     let bug = on("is killed at one Fetch", SymptomKind::BrokenGuarantee);
     let mut broken = Vec::new();
     hunt_changing(TEN_MINUTES, &bug, |trial, outcome| {
-        broken.extend((!outcome.symptoms.is_empty()).then_some((trial.number, trial.parts.len())));
+        if !outcome.symptoms.is_empty() {
+            broken.push((trial.number, trial.parts.len()));
+        }
     });
     assert!(broken[0].1 > 1 && broken[1] == (broken[0].0 + 1, 1), "{broken:?}");
 }
@@ -211,7 +216,8 @@ fn a_race_gets_a_fault_that_fires_often() {
 #[test]
 fn a_race_that_has_shown_twice_gets_more_attempts() {
     for (shows_in, expected) in [([1, 2, 8], (1, 0)), ([1, 0, 0], (0, 1))] {
-        let (mut search, mut attempts) = (new_search(1), 0);
+        let mut search = new_search(1);
+        let mut attempts = 0;
         let bug = on("one OffsetCommit gets ILLEGAL_GENERATION", SymptomKind::Crash);
         // It shows in every trial until its fault is isolated, and then only in these attempts with the most firings.
         let mut is_race = false;
@@ -231,7 +237,8 @@ fn a_race_that_has_shown_twice_gets_more_attempts() {
 
 #[test]
 fn after_a_finding_the_search_goes_on_until_the_time_is_up() {
-    let (mut last, bug) = (Purpose::Clean, on("one OffsetFetch at start-up gets COORDINATOR_NOT_AVAILABLE", SymptomKind::Crash));
+    let mut last = Purpose::Clean;
+    let bug = on("one OffsetFetch at start-up gets COORDINATOR_NOT_AVAILABLE", SymptomKind::Crash);
     let summary = hunt_with(TEN_MINUTES / 2, |trial| {
         last = trial.purpose;
         simulate(trial, &bug)
@@ -245,7 +252,7 @@ fn faults_with_one_cause_are_one_finding() {
     assert!(summary.findings.len() == 1 && !summary.findings[0].also.is_empty(), "{:?}", summary.findings);
 
     let never_times_out = |_: &Trial, fault: &HuntFault| {
-        fault.requests().any(|one| one.action == RuleAction::LoseRequest && one.delay_ms.is_none()).then_some(SymptomKind::Hang)
+        fault.requests().any(|request| request.action == RuleAction::LoseRequest && request.delay_ms.is_none()).then_some(SymptomKind::Hang)
     };
     let summary = hunt_with(10 * TEN_MINUTES, |trial| simulate(trial, &never_times_out));
     assert!(summary.findings.len() == 1 && !summary.findings[0].also.is_empty(), "{:?}", descriptions(&summary.findings));
@@ -305,7 +312,8 @@ fn a_fault_whose_recovery_outlasts_a_short_trial_is_tried_again_with_the_full_wa
 #[test]
 fn where_a_wait_holds_nothing_up_a_single_slow_recovery_is_a_note_on_its_own_fault() {
     for (parallel, uses_spare_time, verdict) in [(4, true, Verdict::Pass), (1, false, Verdict::Pass), (1, true, Verdict::Unknown)] {
-        let (mut search, mut has_stalled) = (new_search(1), false);
+        let mut search = new_search(1);
+        let mut has_stalled = false;
         while let Some(trial) = search.start(Budget { total: TEN_MINUTES, remaining: TEN_MINUTES, parallel, uses_spare_time }) {
             let is_slow = |fault: &HuntFault| !has_stalled && fault.to_string() == "the leaders move at one Fetch";
             let (mut outcome, took) =
@@ -314,9 +322,13 @@ fn where_a_wait_holds_nothing_up_a_single_slow_recovery_is_a_note_on_its_own_fau
             outcome.recoveries_ms = outcome.fired.iter().map(|fired| fired.last_ms).collect();
             if let Some(slow) = slow {
                 let later = outcome.recoveries_ms.iter_mut().filter(|at_ms| **at_ms >= slow.last_ms);
-                later.for_each(|at_ms| *at_ms += 40_000);
+                for at_ms in later {
+                    *at_ms += 40_000;
+                }
                 let slow_ms = slow.last_ms;
-                outcome.fired.iter_mut().filter(|fired| fired.last_ms > slow_ms).for_each(|fired| fired.last_ms += 40_000);
+                for fired in outcome.fired.iter_mut().filter(|fired| fired.last_ms > slow_ms) {
+                    fired.last_ms += 40_000;
+                }
                 has_stalled = true;
             }
             search.record(&trial, &outcome, took);
@@ -338,10 +350,14 @@ fn the_short_wait_covers_a_start_and_a_heartbeat_of_any_group_protocol() {
 #[test]
 fn an_incomplete_hunt_estimates_the_rest_and_can_be_unknown() {
     let run = |time| hunt_with(time, |trial| simulate(trial, &|_, _| None));
-    let (mut short, mut whole) = (run(2 * TEN_MINUTES), run(100 * TEN_MINUTES));
-    let (estimate, rest) = (short.time_left_ms.unwrap(), whole.duration_ms - short.duration_ms);
+    let mut short = run(2 * TEN_MINUTES);
+    let mut whole = run(100 * TEN_MINUTES);
+    let estimate = short.time_left_ms.unwrap();
+    let rest = whole.duration_ms - short.duration_ms;
     assert!(short.faults_left > 0 && (rest / 2..rest * 2).contains(&estimate), "{estimate} for {rest}");
-    [&mut short, &mut whole].into_iter().for_each(Summary::require_complete);
+    for item in [&mut short, &mut whole] {
+        item.require_complete();
+    }
     assert_eq!((short.verdict, whole.verdict, whole.time_left_ms), (Verdict::Unknown, Verdict::Pass, Some(0)));
 }
 
@@ -363,7 +379,9 @@ fn a_fatal_error_may_stop_the_application_but_not_skip_records() {
     assert_eq!(long(SymptomKind::Skipped).verdict, Verdict::Fail);
 
     let both = hunt_changing(10 * TEN_MINUTES, &on("one Fetch gets UNKNOWN_SERVER_ERROR", SymptomKind::Crash), |_, outcome| {
-        outcome.symptoms.extend(outcome.is_interrupted.then(|| symptom(SymptomKind::Loss)));
+        if outcome.is_interrupted {
+            outcome.symptoms.push(symptom(SymptomKind::Loss));
+        }
     });
     assert_eq!(descriptions(&both.findings), ["Loss after one Fetch gets UNKNOWN_SERVER_ERROR after 2s"]);
 }

@@ -58,7 +58,9 @@ impl Tracker {
                 if let Some(id) = &call.client_id {
                     self.identify(at, &mut connection, id, matches!(call.body, Body::ApiVersions(_)));
                 }
-                connection.calls.extend(call.expects_response.then(|| Arc::clone(call)));
+                if call.expects_response {
+                    connection.calls.push(Arc::clone(call));
+                }
             }
             OnWire::Response(id, ..) | OnWire::Unanswered(id) => {
                 call = connection.calls.iter().position(|call| call.correlation_id == *id).map(|at| connection.calls.remove(at));
@@ -132,10 +134,14 @@ impl Tracker {
 
     /// The clients of a group are called `GROUP-0`, `GROUP-1` and so on.
     fn identify(&mut self, at: Moment, connection: &mut Connection, id: &str, names_software: bool) {
-        id.chars().take(200).for_each(|character| connection.client_id.push(character));
+        for character in id.chars().take(200) {
+            connection.client_id.push(character);
+        }
         if connection.instance.is_none() {
             connection.instance = id.rsplit_once('-').and_then(|(_, index)| index.parse().ok());
-            connection.instance.into_iter().for_each(|index| self.count_connection(index, connection.is_bootstrap));
+            if let Some(index) = connection.instance {
+                self.count_connection(index, connection.is_bootstrap);
+            }
         }
         if !names_software {
             self.client(at, connection, None);
@@ -165,7 +171,9 @@ impl Tracker {
         for sent @ (partition, batch) in batches {
             instance.counts.unanswered_batches += 1;
             instance.failed(at, connection.node, sent, ErrorCode::NETWORK_EXCEPTION, &mut self.outbox);
-            self.claims.iter_mut().for_each(|claims| claims.indeterminate(partition, batch));
+            if let Some(claims) = &mut self.claims {
+                claims.indeterminate(partition, batch);
+            }
         }
     }
 
@@ -219,7 +227,9 @@ impl Tracker {
     }
 
     pub(super) fn connections_of(&self, instance: &Instance) -> impl Iterator<Item = &Connection> {
-        self.connections.values().filter(|one| one.instance == Some(instance.index) && one.generation == instance.generation)
+        self.connections
+            .values()
+            .filter(|connection| connection.instance == Some(instance.index) && connection.generation == instance.generation)
     }
 
     /// The open connections of an instance's last process. One with an unanswered request can be cut off by a fault, and is left out.

@@ -56,7 +56,9 @@ impl Tracker {
         let Body::Member(member) = &call.body else { return self.transaction_request(index, call) };
         self.begin_reading(at, index);
         self.resume_group(at, &member.group);
-        member.topics.iter().for_each(|topic| self.reads.subscribe(topic));
+        for topic in &member.topics {
+            self.reads.subscribe(topic);
+        }
         let instance = instance_of(&mut self.instances, index);
         if member.owned.is_some() {
             instance.rebalancing_until = at;
@@ -98,7 +100,9 @@ impl Tracker {
                 self.groups.joined(at, instance.process, &request.group, (member, *generation), &mut self.outbox);
             }
             (_, Content::Partitions(all)) if call.api == ApiKey::OffsetFetch as i16 => {
-                all.iter().for_each(|one| self.reads.looked_up(&one.partition, one.offset, !errors.is_empty()));
+                for one in all {
+                    self.reads.looked_up(&one.partition, one.offset, !errors.is_empty());
+                }
             }
             (request, Content::Assigned(partitions)) if errors.is_empty() && call.api == ApiKey::SyncGroup as i16 => {
                 let event = match (request, instance.joining_since.take()) {
@@ -158,8 +162,9 @@ impl Tracker {
 
     /// An application that returns with another group ID never commits to the former group again, so that shows no progress.
     fn forget_former_groups(&mut self, at: Moment, group: &str) {
-        let has_ended =
-            |process| self.instances.values().all(|one| one.process != process || one.state == Some(apps::ProcessState::Exited));
+        let has_ended = |process| {
+            self.instances.values().all(|instance| instance.process != process || instance.state == Some(apps::ProcessState::Exited))
+        };
         for former in self.groups.predecessors(group, has_ended) {
             if self.reads.replace_group(former, group) {
                 self.outbox.event(at, AppEvent::GroupReplaced { from: one_line(former).into(), to: one_line(group).into() });

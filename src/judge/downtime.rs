@@ -48,7 +48,9 @@ impl Downtime {
     }
 
     pub(super) fn sent(&mut self, of: &TopicPartition, created: Moment) {
-        self.stalls.get_mut(of).into_iter().for_each(|stall| _ = stall.created.get_or_insert(created));
+        if let Some(stall) = self.stalls.get_mut(of) {
+            stall.created.get_or_insert(created);
+        }
     }
 
     /// Takes the stall that the new process itself has had until this acknowledgement, and returns the one to record.

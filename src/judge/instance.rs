@@ -99,7 +99,8 @@ pub(super) fn leader_seen(
     given: KnownLeader,
     has_requests: bool,
 ) -> Event {
-    let ((group, producer), PartitionLeader { node: to, epoch }) = (identity, given.leader);
+    let (group, producer) = identity;
+    let PartitionLeader { node: to, epoch } = given.leader;
     // A source without a matching request is read as a leader hint.
     let node = (has_requests || given.version.is_none()).then_some(given.by);
     let update_version = if has_requests && let Some(version) = given.version { version } else { UpdateVersion(u64::MAX) };
@@ -141,7 +142,9 @@ impl Instance {
     /// From now on, its silence is not a stall.
     pub(super) fn allow_silence(&mut self) {
         self.pace.is_irregular = true;
-        self.pairs.values_mut().for_each(|pair| pair.writes.is_irregular = true);
+        for pair in self.pairs.values_mut() {
+            pair.writes.is_irregular = true;
+        }
     }
 
     /// Whether a commit at this time is part of its work, and not of stopping or of giving up its partitions.
@@ -221,7 +224,8 @@ impl Instance {
                 outbox.client_event(given.at, leader_seen(self.identity(outbox), of, None, given, outbox.role != Role::ForeignProducers));
             }
         }
-        let (instance, pair) = (self.index, self.pairs.entry(of.clone()).or_default());
+        let instance = self.index;
+        let pair = self.pairs.entry(of.clone()).or_default();
         pair.writes.is_irregular = self.pace.is_irregular || is_ignored;
         let from = pair.writes.route.replace(node);
         if from != Some(node) {
@@ -283,7 +287,8 @@ impl Instance {
         writes.returns += u32::from(is_return);
         let mut own = writes.acknowledged(at);
         // One blocked partition can silence the whole instance. That is one stall.
-        if let Some(gap) = own.as_mut().filter(|_| outbox.role == Role::App)
+        if let Some(gap) = own.as_mut()
+            && outbox.role == Role::App
             && let Some(silent_since) = self.pace.stalled_since(at)
         {
             gap.from = gap.from.min(self.pace.expected_at(silent_since));
@@ -315,7 +320,9 @@ impl Instance {
 
     fn report(&self, at: Moment, stalls: Stalls, outbox: &mut Outbox) {
         let stalls = stalls.into_iter().filter(|(_, gap)| gap.until.unwrap_or(at).since(gap.from) >= GAP_MIN);
-        stalls.for_each(|(partition, gap)| outbox.gap(at, self.identity(outbox), &partition, gap));
+        for (partition, gap) in stalls {
+            outbox.gap(at, self.identity(outbox), &partition, gap);
+        }
     }
 
     /// Records the stalls of its former processes, up to this time. `None`: they never ended.
@@ -363,7 +370,9 @@ impl Instance {
     pub(super) fn reassigned(&mut self, at: Moment, outbox: &mut Outbox) {
         let identity = self.identity(outbox);
         for (partition, pair) in &mut self.pairs {
-            pair.writes.reassigned(at).into_iter().for_each(|gap| outbox.gap(at, identity.clone(), partition, gap));
+            if let Some(gap) = pair.writes.reassigned(at) {
+                outbox.gap(at, identity.clone(), partition, gap);
+            }
         }
     }
 
@@ -379,7 +388,9 @@ impl Instance {
         pair.writes.failed(at, batch, code.is_retriable());
         if at.since(pair.error_at) >= EVENT_INTERVAL {
             pair.error_at = at;
-            let ((group, producer), topic, retried) = (self.identity(outbox), of.topic.clone(), code.is_retriable());
+            let (group, producer) = self.identity(outbox);
+            let topic = of.topic.clone();
+            let retried = code.is_retriable();
             outbox.client_event(
                 at,
                 Event::BatchError { group, producer, topic, partition: of.partition, node, code: code.0, retried, records: batch.records },
@@ -391,7 +402,9 @@ impl Instance {
     pub(super) fn interrupt_route(&mut self, node: BrokerId, since: Moment, now: Moment) {
         self.interrupted_at = Some(now);
         self.pace.interrupt(since);
-        self.pairs.values_mut().filter(|pair| pair.writes.route == Some(node)).for_each(|pair| pair.writes.interrupt(since));
+        for pair in self.pairs.values_mut().filter(|pair| pair.writes.route == Some(node)) {
+            pair.writes.interrupt(since);
+        }
     }
 
     /// Excludes the time around an error or a process change from its learned pace.
@@ -422,7 +435,9 @@ impl Instance {
         stalls.extend(
             self.downtime.end(until(at, false).unwrap_or(Some(at))).into_iter().filter(|(_, gap)| gap.from < gap.until.unwrap_or(at)),
         );
-        stalls.iter().for_each(|(partition, gap)| outbox.gap(at, self.identity(outbox), partition, *gap));
+        for (partition, gap) in &stalls {
+            outbox.gap(at, self.identity(outbox), partition, *gap);
+        }
         stalls.into_iter().filter(|(_, gap)| gap.until.is_none()).map(|(partition, _)| partition).collect()
     }
 
@@ -444,7 +459,9 @@ impl Instance {
             let gap = self.downtime.continued(&name, gap);
             gaps.push((name, gap));
         }
-        self.pairs.values_mut().for_each(|pair| pair.writes.forget());
+        for pair in self.pairs.values_mut() {
+            pair.writes.forget();
+        }
         self.pace.restart(at, false);
         gaps
     }

@@ -58,14 +58,16 @@ pub fn during(seconds: &[&AppSecond]) -> Range<i64> {
 
 pub fn by_instance<'a>(seconds: impl IntoIterator<Item = &'a AppSecond>) -> BTreeMap<u32, Vec<&'a AppSecond>> {
     let mut all: BTreeMap<u32, Vec<&AppSecond>> = BTreeMap::new();
-    seconds.into_iter().for_each(|one| all.entry(one.instance).or_default().push(one));
+    for second in seconds {
+        all.entry(second.instance).or_default().push(second);
+    }
     all
 }
 
 pub fn loops(seconds: &[AppSecond]) -> Vec<RequestLoop> {
     let mut all = Vec::new();
     for (instance, seconds) in by_instance(seconds) {
-        for api in BTreeSet::of(seconds.iter().flat_map(|one| one.counts.requests.keys())) {
+        for api in BTreeSet::of(seconds.iter().flat_map(|second| second.counts.requests.keys())) {
             let requests = |one: &AppSecond| one.counts.requests.get(api).copied().unwrap_or(0);
             let is_working = |one: &AppSecond| {
                 DATA_APIS.contains(&api.as_str()) && one.counts.acknowledged + one.counts.fetched + one.counts.commits > 0
@@ -90,7 +92,7 @@ pub fn loops(seconds: &[AppSecond]) -> Vec<RequestLoop> {
                     let must_wait = awaits_failover(one) || awaits_transaction(one);
                     requests(one) >= per_second && !is_working(one) && !must_wait && one.counts.sent_without_acks == 0
                 };
-                all.extend(seconds.split(|one| !is_looping(one)).filter(|run| run.len() >= length).map(|run| RequestLoop {
+                all.extend(seconds.split(|second| !is_looping(second)).filter(|run| run.len() >= length).map(|run| RequestLoop {
                     instance,
                     api: api.clone(),
                     during: during(run),

@@ -114,7 +114,9 @@ impl Groups {
 
     /// The coordinator has commits that were not on the wire. On the application's own partitions, their responses were lost.
     pub(super) fn committed_outside(&mut self, group: &str, partitions: &[TopicPartition]) {
-        partitions.iter().filter(|name| !self.owners.contains_key(*name)).for_each(|name| self.others.committed(group, name));
+        for name in partitions.iter().filter(|name| !self.owners.contains_key(*name)) {
+            self.others.committed(group, name);
+        }
     }
 
     /// In the protocols without JoinGroup, a member has been through a rebalance when its heartbeat has a new epoch.
@@ -129,13 +131,17 @@ impl Groups {
             return false;
         }
         self.uses(&request.group, Some(request.protocol), process);
-        request.topics.iter().for_each(|topic| self.subscribe(&request.group, topic));
+        for topic in &request.topics {
+            self.subscribe(&request.group, topic);
+        }
         self.is_static |= request.is_static;
         self.session_timeout = self.session_timeout.max(request.session_timeout);
         self.rebalance_timeout = self.rebalance_timeout.max(request.rebalance_timeout.unwrap_or_default());
         self.note_member(&request.member, process, (!request.is_leaving).then_some(at));
         if let Some(epoch) = request.epoch.filter(|epoch| *epoch > 0) {
-            self.members.get_mut(&request.member).into_iter().for_each(|member| member.epoch = epoch);
+            if let Some(member) = self.members.get_mut(&request.member) {
+                member.epoch = epoch;
+            }
             self.generation(at, process, &request.group, epoch, outbox);
         }
         let owned = if request.is_leaving { Some(&[][..]) } else { request.owned.as_deref() };
@@ -189,7 +195,9 @@ impl Groups {
         let is_lost = |name, (owner, id): &(usize, String)| *owner == process && (id == member) != owned.contains(name);
         let revoked: Vec<TopicPartition> =
             self.owners.iter().filter(|(name, owner)| is_lost(*name, owner)).map(|(name, _)| name.clone()).collect();
-        revoked.iter().for_each(|name| _ = self.owners.remove(name));
+        for name in &revoked {
+            self.owners.remove(name);
+        }
         let is_new = |name: &&TopicPartition| self.owners.get(*name).is_none_or(|(owner, _)| *owner != process);
         let assigned: Vec<TopicPartition> = owned.into_iter().filter(is_new).cloned().collect();
         self.owners.extend(assigned.iter().map(|name| (name.clone(), (process, member.to_owned()))));

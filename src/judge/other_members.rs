@@ -59,12 +59,18 @@ impl OtherMembers {
 
     /// The coordinator has a commit that was not on the application's wire.
     pub(super) fn committed(&mut self, group: &str, partition: &TopicPartition) {
-        self.of(group).filter(|member| !member.is_described).for_each(|member| _ = member.partitions.insert(partition.clone()));
+        for member in self.of(group).filter(|member| !member.is_described) {
+            member.partitions.insert(partition.clone());
+        }
     }
 
     /// The wire shows that the application owns these partitions, which the coordinator may not report for a while.
     pub(super) fn taken_over(&mut self, group: &str, partitions: &[TopicPartition]) {
-        self.of(group).for_each(|member| partitions.iter().for_each(|name| _ = member.partitions.remove(name)));
+        for member in self.of(group) {
+            for name in partitions {
+                member.partitions.remove(name);
+            }
+        }
     }
 
     fn of(&mut self, group: &str) -> impl Iterator<Item = &mut OtherMember> {

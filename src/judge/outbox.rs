@@ -123,7 +123,9 @@ impl Outbox {
         }
         let last_us = events.last().map_or(in_run(0), |(at_us, _)| *at_us);
         let count = std::mem::take(&mut self.lost);
-        events.extend((count > 0).then_some((last_us, Event::EventsLost { count })));
+        if count > 0 {
+            events.push((last_us, Event::EventsLost { count }));
+        }
         events
     }
 }
@@ -131,10 +133,16 @@ impl Outbox {
 fn rebase(event: &mut Event, shift: &dyn Fn(&mut i64)) {
     match event {
         Event::Gap { last_ok_us, first_due_us, first_error_us, first_ok_us, .. } => {
-            [last_ok_us, first_error_us, first_ok_us].into_iter().flatten().chain([first_due_us]).for_each(shift);
+            for item in [last_ok_us, first_error_us, first_ok_us].into_iter().flatten().chain([first_due_us]) {
+                shift(item);
+            }
         }
         Event::PartitionFirstUsed { due_us, .. } | Event::DeliveredAfterChange { due_us, .. } => shift(due_us),
-        Event::RecordErrors { first_us, last_us, .. } => [first_us, last_us].into_iter().for_each(shift),
+        Event::RecordErrors { first_us, last_us, .. } => {
+            for item in [first_us, last_us] {
+                shift(item);
+            }
+        }
         Event::App(app) => {
             if let AppEvent::Observed { observed } = &mut app.event {
                 rebase(observed, shift);

@@ -229,7 +229,9 @@ impl Pace {
         if self.writes_without_input < INDEPENDENT_WRITES && self.last_input.is_some() {
             self.writes_without_input = if is_without_input { self.writes_without_input + 1 } else { 0 };
         }
-        self.transactions.values_mut().for_each(|open| open.has_stalled = false);
+        for open in self.transactions.values_mut() {
+            open.has_stalled = false;
+        }
         self.since = Some(at);
         self.first.get_or_insert(at);
         self.is_starting = false;

@@ -83,7 +83,8 @@ impl Tracker {
     }
 
     fn pending_writes(&self, instance: &Instance, now: Moment, after: Moment) -> Vec<Pending> {
-        let (pace, mut all) = (&instance.pace, Vec::new());
+        let pace = &instance.pace;
+        let mut all = Vec::new();
         let mut add = |symptom, since, usual| all.push(Pending { work: Work::Write(instance.index), symptom, since, usual });
         for (_, since, is_sent) in instance.stalls(now).filter(|(_, since, _)| now.since(*since) >= OVERDUE_AFTER || *since < after) {
             add(if is_sent { StallKind::Unacknowledged } else { StallKind::Silent }, since, OVERDUE_AFTER);

@@ -99,7 +99,7 @@ impl ProcessFacts {
     /// hardly begun to work.
     pub fn around_faults(&self, instance: u32, faults: &Range<i64>) -> Option<(&[Sample], &[Sample])> {
         let samples = self.samples.get(&instance)?;
-        let (before, after) = samples.split_at(samples.partition_point(|one| one.at_us < faults.start));
+        let (before, after) = samples.split_at(samples.partition_point(|sample| sample.at_us < faults.start));
         let is_first = |one: &Sample| one.cpu_percent.is_none();
         let before = before.rsplit(is_first).next()?;
         let before = &before[before.iter().position(|one| one.has_worked)?..];

@@ -180,7 +180,9 @@ impl PartitionRead {
 
     pub(super) fn report(&mut self, at: Moment, name: &TopicPartition, stalls: Stalls, outbox: &mut Outbox) {
         if !outbox.ignores_read_stalls {
-            stalls.into_iter().for_each(|stall| self.report_one(at, name, stall, true, outbox));
+            for stall in stalls {
+                self.report_one(at, name, stall, true, outbox);
+            }
         }
     }
 

@@ -76,7 +76,9 @@ impl Reads {
         self.all.entry(name.clone()).or_insert_with(|| {
             let mut read = PartitionRead::default();
             read.backlog.committed = self.looked_up.remove(name);
-            self.committers.get(&name.topic).into_iter().flatten().for_each(|group| read.backlog.follow_commits(group));
+            for group in self.committers.get(&name.topic).into_iter().flatten() {
+                read.backlog.follow_commits(group);
+            }
             read
         })
     }

@@ -138,7 +138,9 @@ impl Rejections {
                 continue;
             }
             let (count, first, last) = sums.entry(code).or_insert((0, at, at));
-            (*count, *first, *last) = (*count + 1, at.min(*first), at.max(*last));
+            *count += 1;
+            *first = at.min(*first);
+            *last = at.max(*last);
         }
         for (code, (count, first, last)) in sums {
             let event = Event::RecordErrors {

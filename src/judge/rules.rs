@@ -164,7 +164,8 @@ impl Tracker {
                 _ => None,
             };
             let timeout_ms = timeout.map(|timeout| timeout.as_millis() as u64);
-            let (api, preconditions) = (api_name(call.api), call.preconditions.clone());
+            let api = api_name(call.api);
+            let preconditions = call.preconditions.clone();
             self.outbox.event(call.sent_at, AppEvent::Point(Point { api, phase, nth: (*nth).into(), after, preconditions, timeout_ms }));
         }
     }
@@ -223,7 +224,9 @@ impl Tracker {
         rules.is_interrupted = self.closed_at.is_none();
         rules.must_write |= rules.writes >= WRITER_REQUESTS && at.since(rules.wrote_at) <= WRITER_ACTIVE_FOR && !may_be_silent;
         rules.occurrences.retain(|(phase, _), _| *phase >= ClientPhase::Transaction);
-        rules.recent.drain(..).for_each(|(at, exchange)| self.outbox.event(at, AppEvent::Exchange(exchange)));
+        for (at, exchange) in rules.recent.drain(..) {
+            self.outbox.event(at, AppEvent::Exchange(exchange));
+        }
         rules.to_trace = TRACED_AFTER_MAX;
         self.outbox.event(at, AppEvent::Fired(Firing { rule: rules.specs[rule].name.clone(), instance, node, earlier_us: 0 }));
     }
@@ -267,7 +270,9 @@ impl Tracker {
     /// The last exchanges before the end of the load.
     pub(super) fn end_trace(&mut self) {
         if self.rules.has_fired() {
-            self.rules.recent.drain(..).for_each(|(at, exchange)| self.outbox.event(at, AppEvent::Exchange(exchange)));
+            for (at, exchange) in self.rules.recent.drain(..) {
+                self.outbox.event(at, AppEvent::Exchange(exchange));
+            }
         }
     }
 

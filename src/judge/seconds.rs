@@ -147,7 +147,9 @@ impl Tracker {
         instance.state = Some(state);
         instance.interrupt(at);
         if is_new {
-            (instance.generation, instance.stopping_at, instance.has_connected) = (instance.generation + 1, None, false);
+            instance.generation += 1;
+            instance.stopping_at = None;
+            instance.has_connected = false;
             instance.process = self.metrics.processes;
             instance.is_reading = false;
             instance.lifetime = Default::default();
@@ -176,7 +178,9 @@ impl Tracker {
 
     pub(super) fn drivers_finished(&mut self) {
         self.have_drivers_finished = true;
-        self.instances.values_mut().for_each(Instance::allow_silence);
+        for instance in self.instances.values_mut() {
+            instance.allow_silence();
+        }
     }
 
     /// A `scale` step has set the number of instances.
@@ -207,7 +211,9 @@ impl Tracker {
                 instance.went_down(at, &mut self.outbox);
             }
         }
-        self.retries.exited(index, instance.stopping_at).into_iter().for_each(|(at, event)| self.outbox.event(at, event));
+        if let Some((at, event)) = self.retries.exited(index, instance.stopping_at) {
+            self.outbox.event(at, event);
+        }
         if is_done && instance.pace.is_interrupted && !instance.is_reading {
             self.outbox.event(at, AppEvent::GaveUp { instance: index });
         }
@@ -231,13 +237,17 @@ impl Tracker {
         if self.outbox.role == Role::App {
             let has_process = self.has_process();
             let down = self.instances.values_mut().filter(|instance| !instance.is_up());
-            down.for_each(|instance| instance.stays_down(at, has_process, &mut self.outbox));
+            for instance in down {
+                instance.stays_down(at, has_process, &mut self.outbox);
+            }
             self.conclude_early(at, has_process);
             self.outbox.group(at, GroupEvent::Closing);
             self.end_trace();
         }
         self.closed_at.get_or_insert(at);
-        self.instances.values_mut().for_each(|instance| _ = instance.stopping_at.get_or_insert(at));
+        for instance in self.instances.values_mut() {
+            instance.stopping_at.get_or_insert(at);
+        }
     }
 
     pub(super) fn finish(&mut self, at: Moment) {
@@ -262,13 +272,16 @@ impl Tracker {
     }
 
     pub(super) fn take_second(&mut self, second: i64, at: Moment, is_refusing: bool) -> GroupService {
-        let (mut metadata, mut is_served) = ([0; 3], false);
+        let mut metadata = [0; 3];
+        let mut is_served = false;
         for ((index, api), count) in std::mem::take(&mut self.metrics.requests) {
             self.instance(index).counts.requests.insert(api_name(api), count);
         }
         let mut established: BTreeMap<u32, u64> = BTreeMap::new();
         let open = self.connections.values().filter(|connection| connection.is_established).filter_map(|connection| connection.instance);
-        open.for_each(|index| *established.entry(index).or_default() += 1);
+        for index in open {
+            *established.entry(index).or_default() += 1;
+        }
         for (&index, instance) in &mut self.instances {
             let counts = std::mem::take(&mut instance.counts);
             let failed_connections_max = std::mem::take(&mut instance.failed_connections).into_values().max().unwrap_or(0);

@@ -131,7 +131,8 @@ impl Signals {
     }
 
     fn response(&mut self, at: Moment, connection: &mut Connection, call: &Call, reply: &Reply, is_injected: bool) {
-        let (api, node) = (Some(call.api), Some(connection.node));
+        let api = Some(call.api);
+        let node = Some(connection.node);
         self.second.add(Signal::Responses { api }, node, 1, at.since(call.sent_at), String::new);
         if let Some(ms) = reply.throttle_ms {
             self.second.add(Signal::Throttled { api }, node, 1, Duration::from_millis(ms.into()), String::new);
@@ -152,7 +153,7 @@ impl Signals {
         // A request of a fetch session omits a partition whose offset is unchanged, so only the response shows every repeat.
         let (Body::Fetch(_), Content::Partitions(replies)) = (&call.body, &reply.content) else { return };
         let mut repeated = None;
-        for (partition, end) in replies.iter().filter_map(|one| Some((&one.partition, one.offset?))) {
+        for (partition, end) in replies.iter().filter_map(|reply| Some((&reply.partition, reply.offset?))) {
             let Some((requested, received)) = connection.signals.offsets.get_mut(partition) else { continue };
             if *requested < std::mem::replace(received, end) {
                 repeated.get_or_insert((partition, *requested));
@@ -192,7 +193,9 @@ impl Tracker {
                 }
             }
             (OnWire::Access(event), _) => {
-                failure_of(*event).into_iter().for_each(|(stage, text)| self.signals.failed(at, connection, stage, text));
+                if let Some((stage, text)) = failure_of(*event) {
+                    self.signals.failed(at, connection, stage, text);
+                }
             }
             (OnWire::HandshakeFailed(Handshake::Sasl, why), _) => self.signals.failed(at, connection, Stage::Login, why),
             (OnWire::HandshakeFailed(Handshake::Tls, why), _) => self.signals.failed(at, connection, Stage::Tls, why),

@@ -35,7 +35,8 @@ impl Reads {
 
     pub(super) fn sample_offsets(&mut self, at: Moment, outbox: &mut Outbox) {
         for (partition, read) in self.all.iter_mut().filter(|(_, read)| read.reader.is_some()).take(SAMPLED_MAX) {
-            let (position, committed) = (read.backlog.position, read.backlog.committed);
+            let position = read.backlog.position;
+            let committed = read.backlog.committed;
             if std::mem::replace(&mut read.sampled, (position, committed)) != (position, committed) {
                 outbox.event(at, AppEvent::Offsets { partition: partition.clone(), position, committed });
             }
@@ -64,7 +65,9 @@ impl Reads {
         let mut partitions = Vec::new();
         for (name, read) in self.all.iter_mut().filter(|(_, read)| !read.is_exempt) {
             let backlog = &read.backlog;
-            read.rewinds.finish(name).into_iter().chain(read.jumps.finish(name)).for_each(|(at, event)| outbox.event(at, event));
+            for (at, event) in read.rewinds.finish(name).into_iter().chain(read.jumps.finish(name)) {
+                outbox.event(at, event);
+            }
             if let Some((_, since)) = read.blocked.take() {
                 outbox.group(now, GroupEvent::Blocked { partition: name.clone(), for_us: now.micros_from(since) });
             }

@@ -144,9 +144,12 @@ impl Tracker {
             Input::Concluded(ending) => super::checkers::conclude(self, at, *ending),
             Input::Closed => self.close(at),
             Input::Finished => self.finish(at),
-            Input::Versions(node, versions) => _ = self.versions.0.insert(*node, versions.clone()),
+            Input::Versions(node, versions) => {
+                self.versions.0.insert(*node, versions.clone());
+            }
             Input::GraceExpired(instance, grace) => {
-                let (grace_us, is_at_end) = (grace.as_micros() as i64, self.closed_at.is_some());
+                let grace_us = grace.as_micros() as i64;
+                let is_at_end = self.closed_at.is_some();
                 self.outbox.event(at, AppEvent::GraceExpired { instance: *instance, grace_us, is_at_end });
             }
             Input::Resources(instance, used) => self.outbox.event(at, AppEvent::Resources { instance: *instance, used: *used }),
@@ -161,7 +164,9 @@ impl Tracker {
         self.reads.first_request.get_or_insert(at);
         connection.in_flight.sent(call, self.groups.rebalance_timeout);
         match self.versions.rejection(connection.node, call) {
-            Some(problem) => _ = connection.rejection.get_or_insert(problem),
+            Some(problem) => {
+                connection.rejection.get_or_insert(problem);
+            }
             None => self.check_decoded(at, call),
         }
         match &call.body {
@@ -227,13 +232,15 @@ impl Tracker {
         }
         connection.session.retain(|partition| fetch.is_incremental && !fetch.forgotten.contains(partition));
         connection.session.extend(fetch.offsets.iter().map(|(partition, _)| partition.clone()));
-        fetch.offsets.iter().for_each(|(partition, _)| self.uses(at, &partition.topic));
+        for (partition, _) in &fetch.offsets {
+            self.uses(at, &partition.topic);
+        }
         let Some(instance) = self.instances.get(&index) else { return };
         let is_gone = |(index, generation)| self.instances.get(&index).is_some_and(|one| one.generation != generation || !one.is_up());
         for (partition, offset) in &fetch.offsets {
             let wanted = FetchedPartition { partition, offset: *offset, node: connection.node, max_wait: fetch.max_wait };
             self.reads.requested(at, &wanted, instance, is_gone, &mut self.outbox);
-            let is_up = |process| self.instances.values().any(|one| one.process == process && one.is_up());
+            let is_up = |process| self.instances.values().any(|instance| instance.process == process && instance.is_up());
             self.groups.fetches(at, instance.process, partition, is_up, &mut self.outbox);
         }
     }
@@ -248,8 +255,11 @@ impl Tracker {
         self.follow_access(at, connection, call.api);
         let partitions = partitions_of(reply);
         let topics = if let Content::Metadata(topics) = &reply.content { topics.as_slice() } else { &[] };
-        let errors =
-            reply.error.into_iter().chain(partitions.iter().filter_map(|one| one.error)).chain(topics.iter().filter_map(|one| one.error));
+        let errors = reply
+            .error
+            .into_iter()
+            .chain(partitions.iter().filter_map(|partition| partition.error))
+            .chain(topics.iter().filter_map(|topic| topic.error));
         let errors: BTreeSet<i16> = errors.map(|code| code.0).collect_tree();
         self.note_response(at, index, call.api, &errors);
         if let Some(request) = connection.in_flight.ended(at, call) {
@@ -269,9 +279,9 @@ impl Tracker {
         }
         let counts = &mut self.instance(index).counts;
         counts.responses += 1;
-        errors
-            .iter()
-            .for_each(|code| *counts.errors.entry(format!("{} {}", api_name(call.api), ErrorCode(*code).name())).or_default() += 1);
+        for code in &errors {
+            *counts.errors.entry(format!("{} {}", api_name(call.api), ErrorCode(*code).name())).or_default() += 1;
+        }
         counts.served += u64::from(errors.is_empty() && matches!(call.body, Body::Produce(_) | Body::Fetch(_)));
         match (&call.body, &reply.content) {
             (Body::Metadata(_), _) => self.metadata(at, index, connection.node, (call, bytes), topics),
@@ -280,12 +290,14 @@ impl Tracker {
                 self.produced(at, index, connection.node, call.sent_at, produce, reply);
             }
             (Body::Fetch(fetch), _) => self.fetched(at, index, connection, (call, reply), fetch.max_wait),
-            (_, Content::Capped(apis)) => apis.iter().for_each(|&(api, broker_version, offered_version)| {
-                self.emit_once(at, AppEvent::Capped(Capped { api: api_name(api), broker_version, offered_version }));
-            }),
+            (_, Content::Capped(apis)) => {
+                for &(api, broker_version, offered_version) in apis {
+                    self.emit_once(at, AppEvent::Capped(Capped { api: api_name(api), broker_version, offered_version }));
+                }
+            }
             _ => self.coordinator_response(at, index, call, reply, &errors),
         }
-        for (partition, leader) in partitions.iter().filter_map(|one| Some((&one.partition, one.hint?))) {
+        for (partition, leader) in partitions.iter().filter_map(|partition| Some((&partition.partition, partition.hint?))) {
             self.update_leader(index, partition, KnownLeader { leader, at, by: connection.node, version: None }, false);
         }
         if self.rules.is_on {
@@ -369,7 +381,8 @@ impl Tracker {
     }
 
     fn produced(&mut self, at: Moment, index: u32, node: BrokerId, sent_at: Moment, produce: &Produce, reply: &Reply) {
-        let (mut records, mut is_progress) = (0, false);
+        let mut records = 0;
+        let mut is_progress = false;
         let replies: FxHashMap<_, _> = partitions_of(reply).iter().map(|reply| (&reply.partition, reply)).collect();
         for sent @ (partition, batch) in &produce.batches {
             let is_own_state = self.is_own_state(&partition.topic);
@@ -380,7 +393,9 @@ impl Tracker {
             if let Some(code) = error.filter(|code| *code != ErrorCode::DUPLICATE_SEQUENCE_NUMBER) {
                 instance.counts.rejected_batches += 1;
                 instance.failed(at, node, sent, code, &mut self.outbox);
-                self.claims.iter_mut().for_each(|claims| claims.indeterminate(partition, batch));
+                if let Some(claims) = &mut self.claims {
+                    claims.indeterminate(partition, batch);
+                }
                 continue;
             }
             // A stall of the whole instance is reported on a data topic.
@@ -395,7 +410,9 @@ impl Tracker {
             instance.counts.acknowledged += u64::from(batch.records);
             let is_app = self.outbox.role == Role::App;
             let others = self.instances.values_mut().filter(|other| is_app && other.index != index);
-            others.for_each(|other| other.replaced(at, partition, &mut self.outbox));
+            for other in others {
+                other.replaced(at, partition, &mut self.outbox);
+            }
             self.metrics.acknowledged(partition.partition, batch.records, at.since(sent_at));
             if let Some((claims, offset)) = self.claims.as_mut().zip(offset) {
                 claims.acknowledged(partition, offset, batch);
@@ -417,7 +434,8 @@ impl Tracker {
     }
 
     fn fetched(&mut self, at: Moment, index: u32, connection: &Connection, (call, reply): (&Call, &Reply), max_wait: Duration) {
-        let (error, replies) = (reply.error, partitions_of(reply));
+        let error = reply.error;
+        let replies = partitions_of(reply);
         let since = if is_overdue(call.sent_at + max_wait, at) { at } else { call.sent_at };
         let has_input =
             replies.iter().any(|reply| reply.records > 0 && self.reads.all.get(&reply.partition).is_none_or(|read| !read.is_exempt));
@@ -461,7 +479,9 @@ impl Tracker {
         }
         self.update_reads(now);
         if self.outbox.role == Role::App && !self.has_backlog {
-            self.instances.values_mut().for_each(|instance| instance.has_no_backlog(now, &mut self.outbox));
+            for instance in self.instances.values_mut() {
+                instance.has_no_backlog(now, &mut self.outbox);
+            }
         }
     }
 }

@@ -102,7 +102,11 @@ impl Tracker {
             self.outbox.event(at, AppEvent::LongTransaction { for_us: at.micros_from(open.since) });
         }
         match outcome {
-            TransactionOutcome::Committed => open.commits.iter().for_each(|commit| self.committed(at, index, commit)),
+            TransactionOutcome::Committed => {
+                for commit in &open.commits {
+                    self.committed(at, index, commit);
+                }
+            }
             TransactionOutcome::Aborted => self.transactions.uncommitted += open.records,
             TransactionOutcome::Indeterminate => self.transactions.commit_unknown += open.records,
         }

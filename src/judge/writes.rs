@@ -76,7 +76,8 @@ impl Writes {
         let waited = self.least_age_us.map(|least_us| Duration::from_micros(age_us.saturating_sub(least_us).max(0).unsigned_abs()));
         self.created = self.created.or(waited.map(|waited| at - waited));
         self.waiting_since.get_or_insert(at);
-        (self.in_flight, self.fatal_error) = (self.in_flight + 1, None);
+        self.in_flight += 1;
+        self.fatal_error = None;
         let resent = self.unresolved.min(batch.records.into());
         self.unresolved -= resent;
         let retried = self.failed.iter().position(|failed| *failed == batch.fingerprint).and_then(|at| self.failed.remove(at));
@@ -88,7 +89,8 @@ impl Writes {
         self.in_flight = self.in_flight.saturating_sub(1);
         self.forget();
         self.is_left = false;
-        (self.last_ok, self.waiting_since) = (Some(at), (self.in_flight > 0).then_some(at));
+        self.last_ok = Some(at);
+        self.waiting_since = (self.in_flight > 0).then_some(at);
         gap
     }
 

@@ -247,7 +247,8 @@ impl SnapshotChanges {
     }
 
     fn compare_topic(&mut self, name: &TopicName, old: Option<(&Snapshot, &TopicView)>, new: (&Snapshot, &TopicView)) {
-        let (topic_id, to) = (new.1.id, new.1.partition_count());
+        let topic_id = new.1.id;
+        let to = new.1.partition_count();
         let from = old.map_or(0, |(_, topic)| topic.partition_count());
         let is_recreated = old.is_some_and(|(_, topic)| topic.id != topic_id);
         if from != to || is_recreated {

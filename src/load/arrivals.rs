@@ -174,7 +174,8 @@ mod tests {
         let expected = [250, 750, 0, 500, 250, 750, 0, 500];
         let mut times = scheduled(u64::MAX);
         assert_eq!([1, 2, 3, 4, 5, 6, 7, 8].map(|second| times.advance_past(second * 1_000_000)), expected);
-        let (mut times, mut counts) = (scheduled(u64::MAX), [0; 8]);
+        let mut times = scheduled(u64::MAX);
+        let mut counts = [0; 8];
         while let Some(count) = counts.get_mut((times.next_us() / 1_000_000) as usize) {
             *count += 1;
             times.advance();

@@ -34,7 +34,8 @@ impl Keys {
     pub fn key(&mut self, round: u64) -> &[u8] {
         let mut number = if self.hot_ratio == 0.0 { self.number_at(round) } else { self.number_with_hot_key(round) };
         // The text is built in registers. Reading bytes that were just stored one by one would stall the CPU.
-        let (mut digits, mut length) = (0_u128, PREFIX.len());
+        let mut digits = 0_u128;
+        let mut length = PREFIX.len();
         loop {
             digits = digits << 8 | u128::from(b'0' + (number % 10) as u8);
             length += 1;

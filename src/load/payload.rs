@@ -53,7 +53,8 @@ impl Payload {
     /// Values of `size_bytes` for a producer of a group.
     #[must_use]
     pub fn new(size_bytes: usize, group: &str, producer: ProducerIndex, filler_seed: u64) -> Self {
-        let (group_hash, buffer) = (group_hash(group), buffer_for(size_bytes));
+        let group_hash = group_hash(group);
+        let buffer = buffer_for(size_bytes);
         Self { producer, group_hash, filler_seed, size_bytes, random_share: 1.0, size_bytes_max: size_bytes, buffer }
     }
 
@@ -302,7 +303,8 @@ mod tests {
     #[test]
     fn filler_differs_between_records_and_is_not_constant() {
         let mut payload = Payload::new(100, "steady", ProducerIndex(0), 9);
-        let (first, second) = (payload.write(0, 0).to_vec(), payload.write(1, 0).to_vec());
+        let first = payload.write(0, 0).to_vec();
+        let second = payload.write(1, 0).to_vec();
         assert_ne!(first[FULL_HEADER..], second[FULL_HEADER..]);
         assert!(first[FULL_HEADER..].iter().filter(|byte| **byte == 0).count() < 8);
         assert_eq!(first, payload.write(0, 0));

@@ -37,7 +37,8 @@ pub(super) fn scan(line: &str, found: &mut Vec<Range<usize>>) {
 /// Splits a word at the `://` of each URL that follows one with an `@`.
 fn urls(word: &str) -> Vec<&str> {
     let mut parts = Vec::new();
-    let (mut start, mut previous) = (0, 0);
+    let mut start = 0;
+    let mut previous = 0;
     for (scheme_end, _) in word.match_indices("://") {
         if word[previous..scheme_end].contains('@') {
             parts.push(&word[start..scheme_end]);

@@ -40,7 +40,8 @@ impl Unescaped {
 
     /// `None` if it has no escapes.
     fn of(escaped: &str) -> Option<Self> {
-        let (mut text, mut ends) = (String::new(), Vec::new());
+        let mut text = String::new();
+        let mut ends = Vec::new();
         let mut copied = 0;
         for start in memchr::memchr3_iter(b'\\', b'%', b'&', escaped.as_bytes()) {
             if start >= copied

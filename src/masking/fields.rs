@@ -111,7 +111,8 @@ impl Fields {
 
     /// Returns the offset from which to continue.
     fn read_field(&mut self, line: &str, name: &Name, found: &mut Vec<Range<usize>>) -> usize {
-        let (before, after) = (&line[..name.range.start], &line[name.range.end..]);
+        let before = &line[..name.range.start];
+        let after = &line[name.range.end..];
         if let Some(phrase) = REJECTED_VALUE.find(tail(before), 0) {
             let start = before.len() - tail(before).len() + phrase.start + "value ".len();
             let (word, _) = values::first_word(&line[start..]);

@@ -62,7 +62,7 @@ impl Masked {
     /// At most this many characters from a byte offset on, with spaces for control characters.
     pub fn excerpt(&self, start: usize, chars_max: usize) -> Self {
         // Masking it again makes it equal to what is read back later, wherever the cut was.
-        Self::new(&String::from_iter(self.0[start..].chars().take(chars_max).map(|one| if one.is_control() { ' ' } else { one })))
+        Self::new(&String::from_iter(self.0[start..].chars().take(chars_max).map(|char| if char.is_control() { ' ' } else { char })))
     }
 
     /// An excerpt of the last line that is not blank.
@@ -214,7 +214,8 @@ fn merged(mut ranges: Vec<Range<usize>>) -> Vec<Range<usize>> {
 }
 
 fn replaced(text: &str, ranges: Vec<Range<usize>>) -> String {
-    let (mut masked, mut end) = (String::with_capacity(text.len()), 0);
+    let mut masked = String::with_capacity(text.len());
+    let mut end = 0;
     for range in merged(ranges) {
         masked.extend([&text[end..range.start], MASK]);
         end = range.end;

@@ -118,7 +118,8 @@ fn twice_the_text_takes_twice_the_work() {
         "password:\n",
     ] {
         // The windows at the end of the text are shorter, so the ratio is a little over 2. A quadratic search makes it nearly 4.
-        let (once, twice) = (searched(part, 4_000), searched(part, 8_000));
+        let once = searched(part, 4_000);
+        let twice = searched(part, 8_000);
         assert!(twice * 10 < once * 22, "{part:?}: {once} and {twice} bytes");
     }
 }

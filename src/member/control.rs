@@ -78,6 +78,9 @@ impl Control {
     }
 
     pub fn stable_since(&self, since: Moment) -> Result<(), String> {
-        self.groups.iter().try_for_each(|(name, group)| group.stable_since(since).map_err(|reason| format!("group `{name}`: {reason}")))
+        for (name, group) in &self.groups {
+            group.stable_since(since).map_err(|reason| format!("group `{name}`: {reason}"))?;
+        }
+        Ok(())
     }
 }

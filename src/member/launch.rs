@@ -101,7 +101,9 @@ impl Launcher {
             }
             Self::Container { host, image } => {
                 let mut environment = vec![JAVA_OPTIONS.to_owned(), "CHAOS_MEMBER=1".to_owned()];
-                environment.extend(needs_heartbeats.then(|| format!("CHAOS_SILENCE_MAX={}", heartbeat::SILENCE_MAX.as_secs())));
+                if needs_heartbeats {
+                    environment.push(format!("CHAOS_SILENCE_MAX={}", heartbeat::SILENCE_MAX.as_secs()));
+                }
                 let request = GuestRequest { group: format!("{}-{member}.{process}", settings.group), image: image.clone(), environment };
                 let Guest { input, output, end } = host.start(&request).await.map_err(io::Error::other)?;
                 let output = output.map_err(io::Error::other).boxed();

@@ -71,7 +71,8 @@ impl ClientEvidence {
             // The connection to a coordinator has no ID of its own.
             let same_address = brokers.values().filter(|other| other.nodename == broker.nodename);
             let node = [broker].into_iter().chain(same_address).find_map(|one| one.nodeid.filter(|id| *id >= 0)).map(BrokerId);
-            let (known, observed) = (self.connections.entry((*name).to_owned()).or_default(), &mut self.observed);
+            let known = self.connections.entry((*name).to_owned()).or_default();
+            let observed = &mut self.observed;
             known.node = node;
             observed.add(Signal::Responses { api: None }, node, broker.rtt.cnt, Duration::from_micros(broker.rtt.max), String::new);
             let throttle = Duration::from_millis(broker.throttle.max);
@@ -79,7 +80,8 @@ impl ClientEvidence {
             let attempts = u64::try_from(broker.connects - std::mem::replace(&mut known.connects, broker.connects)).unwrap_or(0);
             let earlier = known.silent.filter(|_| broker.rtt.cnt == 0 && attempts == 0);
             let (since_us, count) = earlier.unwrap_or((now_us, broker.waitresp_cnt));
-            let (waited, count) = (Duration::from_micros(now_us.abs_diff(since_us)), count.min(broker.waitresp_cnt));
+            let waited = Duration::from_micros(now_us.abs_diff(since_us));
+            let count = count.min(broker.waitresp_cnt);
             known.silent = (count > 0).then_some((since_us, count));
             if waited >= WAITING_AFTER {
                 observed.add(Signal::Waiting { api: None }, node, count, waited, String::new);
@@ -98,12 +100,16 @@ impl ClientEvidence {
 
     pub fn log(&mut self, level: RDKafkaLogLevel, facility: &str, line: &str) {
         let line = line.strip_prefix("[thrd:").and_then(|rest| rest.split_once("]: ")).map_or(line, |(_, message)| message);
-        if let Some((name, message)) = line.split_once(": ").filter(|_| facility == "FAIL") {
-            let (stage, known) = (stage_of(message), self.connections.entry(name.to_owned()).or_default());
+        if let Some((name, message)) = line.split_once(": ")
+            && facility == "FAIL"
+        {
+            let stage = stage_of(message);
+            let known = self.connections.entry(name.to_owned()).or_default();
             let node = name.rsplit_once('/').and_then(|(_, id)| id.parse().ok()).map(BrokerId).or(known.node);
             self.observed.add(Signal::Failed { stage }, node, 1, Duration::ZERO, || message.to_owned());
             let is_attempt = !matches!(stage, Stage::Established | Stage::Timeout);
-            (known.failure, known.has_logged) = (is_attempt.then(|| (stage, message.to_owned())), true);
+            known.failure = is_attempt.then(|| (stage, message.to_owned()));
+            known.has_logged = true;
         } else if level as i32 <= RDKafkaLogLevel::Warning as i32 {
             self.observed.add_line(&Masked::new(&format!("WARN {facility} {line}")));
         }
@@ -197,7 +203,8 @@ mod tests {
 
     #[test]
     fn failures_that_the_log_suppresses_are_counted_from_the_attempts() {
-        let (mut evidence, failed) = (ClientEvidence::default(), Signal::Failed { stage: Stage::Connect });
+        let mut evidence = ClientEvidence::default();
+        let failed = Signal::Failed { stage: Stage::Connect };
         evidence.log(RDKafkaLogLevel::Error, "FAIL", &format!("[thrd:b:9092/2]: b:9092/2: {REFUSED}"));
         assert_eq!(feed(&mut evidence, 1, r#""state":"DOWN", "connects":1"#), [(failed.clone(), Some(2), 1, 0)]);
         assert_eq!(feed(&mut evidence, 2, r#""state":"TRY_CONNECT", "connects":4"#), [(failed, Some(2), 3, 0)]);

@@ -173,9 +173,11 @@ impl Line {
             MemberEvent::OffsetsCommitted { duration_us: Some(us), .. } | MemberEvent::Heartbeat { commit_us: Some(us) } => {
                 *us < NUMBER_MAX.unsigned_abs()
             }
-            MemberEvent::Observed { observations, warnings } => {
-                observations.iter().map(|one| one.count).chain(warnings.iter().map(|(count, _)| *count)).all(|count| count < 1 << 32)
-            }
+            MemberEvent::Observed { observations, warnings } => observations
+                .iter()
+                .map(|observation| observation.count)
+                .chain(warnings.iter().map(|(count, _)| *count))
+                .all(|count| count < 1 << 32),
             _ => true,
         };
         if is_valid && line.clock_us.is_none_or(is_time) { Ok(line) } else { Err("an offset, size or time is out of range".to_owned()) }

@@ -46,8 +46,12 @@ impl ClientLinks {
         let faults = self.0.entry(broker).or_default();
         match group {
             None => *faults = BrokerFaults { common: fault, groups: BTreeMap::new() },
-            Some(group) if faults.common == fault => _ = faults.groups.remove(group),
-            Some(group) => _ = faults.groups.insert(group.to_owned(), fault),
+            Some(group) if faults.common == fault => {
+                faults.groups.remove(group);
+            }
+            Some(group) => {
+                faults.groups.insert(group.to_owned(), fault);
+            }
         }
     }
 

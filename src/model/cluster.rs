@@ -91,7 +91,10 @@ pub struct Release {
 impl fmt::Display for Release {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Kafka {}", self.kafka)?;
-        self.image.iter().try_for_each(|image| write!(f, " from image {image}"))
+        if let Some(image) = &self.image {
+            write!(f, " from image {image}")?;
+        }
+        Ok(())
     }
 }
 

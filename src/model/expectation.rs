@@ -41,7 +41,9 @@ impl fmt::Display for ExpectationText<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let unit = self.metric.map_or("", |metric| metric.info().unit.suffix());
         write!(f, "{} {} {}{unit}", self.name, self.comparison, plain(self.value))?;
-        self.group.iter().try_for_each(|group| write!(f, " ({group})"))?;
+        if let Some(group) = &self.group {
+            write!(f, " ({group})")?;
+        }
         let default_window = self.metric.map(|metric| &metric.info().window);
         if let Some(window) = self.window.filter(|window| Some(*window) != default_window) {
             write!(f, " in {}", of_plan(window))?;

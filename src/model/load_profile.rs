@@ -64,7 +64,8 @@ pub fn seconds_at_full_rate(schedule: &[RatePeriod], seconds: f64) -> f64 {
     }
     let cycle: f64 = schedule.iter().map(|period| period.duration.as_secs_f64()).sum();
     let cycles = (seconds / cycle).floor();
-    let (mut rest, mut sum) = (seconds - cycles * cycle, 0.0);
+    let mut rest = seconds - cycles * cycle;
+    let mut sum = 0.0;
     for period in schedule {
         let length = period.duration.as_secs_f64();
         sum += cycles * period.integral(length) + period.integral(rest.clamp(0.0, length));

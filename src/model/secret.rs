@@ -60,12 +60,15 @@ pub fn mask_node_output(output: &str, words: &[String], secrets: &[String]) -> M
 pub fn restore_node_commands(masked: &str, source: &str) -> Option<String> {
     let spans =
         |text| Some(Vec::from_iter(scalars(text, is_node_command)?.into_iter().filter_map(|word| word.is_selected.then_some(word.span))));
-    let (targets, words) = (spans(masked)?, spans(source)?);
+    let targets = spans(masked)?;
+    let words = spans(source)?;
     if !targets.iter().map(Range::len).eq(words.iter().map(Range::len)) {
         return None;
     }
     let mut restored = masked.to_owned();
-    targets.into_iter().zip(words).for_each(|(target, word)| restored.replace_range(target, &source[word]));
+    for (target, word) in targets.into_iter().zip(words) {
+        restored.replace_range(target, &source[word]);
+    }
     Some(restored)
 }
 
@@ -106,7 +109,9 @@ pub fn of_invocation(command: &[String], env: &BTreeMap<String, String>) -> Vec<
     let mut all = Vec::new();
     let mut arguments = Arguments::default();
     for (previous, word) in with_previous(command) {
-        all.extend(is_secret_option(previous).then_some(word));
+        if is_secret_option(previous) {
+            all.push(word);
+        }
         // In a shell script, the value ends with its first word.
         let values = arguments.secrets_in(word).into_iter().map(|range| &word[range]);
         all.extend(values.flat_map(|value| [Some(value), value.split_whitespace().next().filter(|first| *first != "Bearer")]).flatten());
@@ -221,7 +226,8 @@ fn mask_between_values(text: &str) -> String {
 /// Masks text without reliable structure, such as invalid TOML. The end of a secret is uncertain there, so its whole last line is masked.
 pub fn mask_text(text: &str) -> String {
     let is_name = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-    let (mut masked, mut rest) = (String::new(), text);
+    let mut masked = String::new();
+    let mut rest = text;
     while let Some(start) = rest.find(is_name) {
         let after = rest[start..].trim_start_matches(is_name);
         let head = &rest[..rest.len() - after.len()];
@@ -264,13 +270,17 @@ fn secret_after(word: &str, after: &str, starts_line: bool) -> Option<Range<usiz
 
 /// Extends to the first line end that is not escaped, quoted, in brackets or in a PEM block.
 fn value_length(value: &str) -> usize {
-    let (mut closing, mut rest) = (None::<&str>, value);
+    let mut closing = None::<&str>;
+    let mut rest = value;
     while let Some(next) = rest.chars().next() {
         let mut length = next.len_utf8();
         match closing {
             _ if rest.starts_with("\\\r\n") => length = 3,
             _ if next == '\\' => length += rest[1..].chars().next().map_or(0, char::len_utf8),
-            Some(end) if rest.starts_with(end) => (closing, length) = (None, end.len()),
+            Some(end) if rest.starts_with(end) => {
+                closing = None;
+                length = end.len();
+            }
             Some(_) => {}
             None if next == '\n' => break,
             None if next == '[' => closing = Some("]"),

@@ -112,7 +112,8 @@ fn range(text: &str) -> Option<Piece> {
     let [low, high] = [low, high].map(|bound| bound.trim().split_once('.').unwrap_or((bound.trim(), "")));
     let decimals = Some(low.1.len().max(high.1.len())).filter(|decimals| *decimals <= DECIMALS_MAX)?;
     let scaled = |(whole, fraction): (&str, &str)| format!("{whole}{fraction:0<decimals$}").parse().ok().filter(|_| !whole.is_empty());
-    let (low, high) = (scaled(low)?, scaled(high)?);
+    let low = scaled(low)?;
+    let high = scaled(high)?;
     (low <= high).then_some(Piece::Number { low, high, decimals })
 }
 

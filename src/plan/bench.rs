@@ -151,8 +151,12 @@ impl Workload {
                 format!("topics = [\"{TOPIC}\"]")
             }
         };
-        text.extend((self.producers > 0).then(|| self.producers(&topics, rate)));
-        text.extend((self.consumers > 0 && self.groups > 0).then(|| self.consumers(&topics)));
+        if self.producers > 0 {
+            text.push_str(&self.producers(&topics, rate));
+        }
+        if self.consumers > 0 && self.groups > 0 {
+            text.push_str(&self.consumers(&topics));
+        }
         let second = Duration::from_secs(1);
         let phases =
             if has_steps { [warmup, second, (duration * 3 / 2 + second).min(UNLIMITED)] } else { [warmup, duration, Duration::ZERO] };

@@ -82,7 +82,9 @@ pub fn with_prefix(plan: &Scenario, prefix: &str) -> Result<Scenario, Problems> 
         text.insert_str(at + HEADER.len(), &format!("prefix = \"{prefix}\"\n"));
     }
     let mut prefixed = super::read(&plan.source.path, &text)?.plan;
-    (prefixed.seed, prefixed.cluster.kafka, prefixed.source.sha256) = (plan.seed, plan.cluster.kafka.clone(), plan.source.sha256.clone());
+    prefixed.seed = plan.seed;
+    prefixed.cluster.kafka = plan.cluster.kafka.clone();
+    prefixed.source.sha256 = plan.source.sha256.clone();
     prefixed.own_directory.clone_from(&plan.own_directory);
     Ok(prefixed)
 }
@@ -94,21 +96,37 @@ pub(super) fn prefix_topics(root: &mut DeTable<'_>) {
         None => root.get("namespace"),
     };
     let prefix = prefix.and_then(|prefix| prefix.get_ref().as_str()).map(str::to_owned);
-    prefix.iter().for_each(|prefix| in_table(root, &PLAN, prefix));
+    if let Some(prefix) = &prefix {
+        in_table(root, &PLAN, prefix);
+    }
 }
 
 fn in_table(table: &mut DeTable<'_>, grammar: &Table, prefix: &str) {
     for (key, value) in table.iter_mut() {
-        grammar.key(key.get_ref()).into_iter().for_each(|key| in_value(value.get_mut(), &key.kind, prefix));
+        if let Some(key) = grammar.key(key.get_ref()) {
+            in_value(value.get_mut(), &key.kind, prefix);
+        }
     }
 }
 
 fn in_value(value: &mut DeValue<'_>, kind: &Kind, prefix: &str) {
     match (kind, value) {
         (Kind::Table(grammar) | Kind::Tables(grammar), DeValue::Table(table)) => in_table(table, grammar, prefix),
-        (Kind::Tables(_), DeValue::Array(items)) => items.iter_mut().for_each(|item| in_value(item.get_mut(), kind, prefix)),
-        (Kind::List(kind), DeValue::Array(items)) => items.iter_mut().for_each(|item| in_value(item.get_mut(), kind, prefix)),
-        (Kind::TopicList, DeValue::Array(items)) => items.iter_mut().for_each(|item| in_value(item.get_mut(), &TOPIC_NAME, prefix)),
+        (Kind::Tables(_), DeValue::Array(items)) => {
+            for item in items.iter_mut() {
+                in_value(item.get_mut(), kind, prefix);
+            }
+        }
+        (Kind::List(kind), DeValue::Array(items)) => {
+            for item in items.iter_mut() {
+                in_value(item.get_mut(), kind, prefix);
+            }
+        }
+        (Kind::TopicList, DeValue::Array(items)) => {
+            for item in items.iter_mut() {
+                in_value(item.get_mut(), &TOPIC_NAME, prefix);
+            }
+        }
         (Kind::Text { what, .. }, DeValue::String(name)) if *what == TOPIC_NAME.what() => name.to_mut().insert_str(0, prefix),
         (Kind::Target | Kind::Sender | Kind::Text { pattern: CONDITION_PATTERN, .. }, DeValue::String(text)) => {
             // Prefixes every role of the form NAME(TOPIC/PARTITION), except a transaction coordinator, which names a group.

@@ -103,11 +103,12 @@ impl Forecast {
 }
 
 fn producers(group: &ProducerSpec, plan: &Scenario, brokers: u64, end: Duration) -> GroupForecast {
-    let (profile, value_bytes) = (&group.profile, plan.value_bytes(&group.name));
+    let profile = &group.profile;
+    let value_bytes = plan.value_bytes(&group.name);
     let clients = group.share.map_or(group.count, |share| group.count.div_ceil(share.get()));
     let count = f64::from(group.count);
     let sends_for = within(&group.active, end);
-    let sending = producer_seconds(group, &profile, sends_for);
+    let sending = producer_seconds(group, profile, sends_for);
     let records_per_second = match group.load {
         Load::Open { rate_per_second, .. } => Some(rate_per_second * count),
         Load::Closed { every, .. } if !every.is_zero() => Some(count / every.as_secs_f64()),

@@ -102,7 +102,9 @@ pub fn text_of(path: &Path) -> Result<String, PlanError> {
 
 /// The text of a plan file, without the secrets in its comments; or, if there is no such file, of the built-in plan of that name.
 pub fn own_text_of(path: &Path) -> Result<String, PlanError> {
-    if let Some(text) = path.to_str().and_then(built_in::text).filter(|_| !path.is_file()) {
+    if let Some(text) = path.to_str().and_then(built_in::text)
+        && !path.is_file()
+    {
         return Ok(text.to_owned());
     }
     let unreadable = |source| PlanError::Unreadable { path: path.to_owned(), source };

@@ -102,9 +102,12 @@ pub fn read_workload(text: &str, workload: &mut Workload) -> Result<Vec<String>,
     let minutes = |minutes: u32| Duration::from_secs(60 * u64::from(minutes));
     let name = file.name.as_deref().unwrap_or_default().split(|one: char| !one.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
     workload.name = std::iter::once("omb").chain(name).collect::<Vec<_>>().join("-").to_lowercase().chars().take(60).collect();
-    (workload.topics, workload.partitions) = (file.topics, Some(file.partitions_per_topic));
-    (workload.producers, workload.groups) = (file.producers_per_topic, file.subscriptions_per_topic);
-    (workload.consumers, workload.size_bytes) = (file.consumer_per_subscription, file.message_size);
+    workload.topics = file.topics;
+    workload.partitions = Some(file.partitions_per_topic);
+    workload.producers = file.producers_per_topic;
+    workload.groups = file.subscriptions_per_topic;
+    workload.consumers = file.consumer_per_subscription;
+    workload.size_bytes = file.message_size;
     workload.keys = file.key_distributor.filter(|keys| *keys != KeyDistributor::NoKey).map(|_| KEYS);
     workload.compression_ratio = Some(file.random_bytes_ratio).filter(|ratio| file.use_randomized_payloads && *ratio < 1.0);
     workload.rate = match file.producer_rate {
@@ -189,7 +192,8 @@ mod tests {
             [read_workload(WORKLOAD, &mut workload), read_driver(&driver(KAFKA_DRIVER), &mut workload)].map(Result::unwrap).concat();
         let text = workload.text(3, workload.rate.unwrap(), workload.phases(), false);
         let plan = crate::plan::read("p.toml", &text).unwrap_or_else(|problems| panic!("{problems}")).plan;
-        let (group, options) = (&plan.producers[0], &plan.consumers[0]);
+        let group = &plan.producers[0];
+        let options = &plan.consumers[0];
         assert_eq!((plan.name.as_str(), plan.topics.len(), plan.topics[1].partitions), ("omb-4-writers-2-topics", 2, 8));
         assert!(matches!(group.load, Load::Open { rate_per_second: 1_000.0, .. }) && group.count == 8 && group.record.size_bytes == 512);
         assert_eq!((options.count, options.fan_out, group.profile.compression_ratio), (4, 3, Some(0.25)));

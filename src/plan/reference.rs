@@ -62,7 +62,9 @@ codecs are always available.
 pub fn text() -> String {
     let mut page = HEAD.to_owned();
     let mut described = Vec::new();
-    tables().into_iter().for_each(|table| section(&mut page, table, &mut described));
+    for table in tables() {
+        section(&mut page, table, &mut described);
+    }
     page.push_str(VALUES);
     metrics(&mut page);
     properties(&mut page);
@@ -165,8 +167,12 @@ fn section(page: &mut String, table: &'static Table, described: &mut Vec<Describ
     };
     let links = Vec::from_iter(table.keys.iter().filter_map(link));
     let mut sentences = Vec::from_iter(table.choices.iter().filter(|_| links.is_empty()).map(choice));
-    sentences.extend((!links.is_empty()).then(|| format!("Its tables are {}.", links.join(", "))));
-    sentences.extend(table.keys.is_empty().then(|| "It has no keys: `{}`.".to_owned()));
+    if !links.is_empty() {
+        sentences.push(format!("Its tables are {}.", links.join(", ")));
+    }
+    if table.keys.is_empty() {
+        sentences.push("It has no keys: `{}`.".to_owned());
+    }
     let cells = |key: &Key| [format!("`{}`", key.name), accepted_values(&key.kind), default_text(key), key.about.to_owned()];
     let mut rows = Vec::from_iter(table.keys.iter().filter(|key| link(key).is_none()).map(cells));
     while let Some((other, known)) = described.iter().find(|(_, known)| rows.iter().filter(|cells| known.contains(cells)).count() > 1) {
@@ -176,12 +182,16 @@ fn section(page: &mut String, table: &'static Table, described: &mut Vec<Describ
     if !sentences.is_empty() {
         page.push_str(&format!("{}\n\n", sentences.join(" ")));
     }
-    if let Some(action) = STEP.key(table.id).filter(|_| !table.keys.is_empty()) {
+    if let Some(action) = STEP.key(table.id)
+        && !table.keys.is_empty()
+    {
         page.push_str(&format!("Example: `{}`\n\n", action.example));
     }
     if !rows.is_empty() {
         page.push_str("| Key | Value | Default | Description |\n|---|---|---|---|\n");
-        rows.iter().for_each(|cells| row(page, &cells.each_ref().map(String::as_str)));
+        for cells in &rows {
+            row(page, &cells.each_ref().map(String::as_str));
+        }
         page.push('\n');
     }
     described.push((table, rows));

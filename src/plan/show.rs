@@ -65,7 +65,8 @@ fn cluster(plan: &Scenario) -> Vec<String> {
         several => format!("; brokers {} are added", several.join(", ")),
     };
     let mut lines = vec![format!("{}: {}{joining}", cluster.release(), cluster.layout.describe(cluster.uses_zookeeper))];
-    let (memory, heap) = (show_size(cluster.memory_bytes), show_size(cluster.heap_bytes));
+    let memory = show_size(cluster.memory_bytes);
+    let heap = show_size(cluster.heap_bytes);
     lines.push(format!("{memory} memory and {heap} heap per node, {} network", network(cluster.network)));
     lines.extend(cluster.security.as_ref().map(security));
     lines.extend(properties(&shown_properties(cluster)));
@@ -103,7 +104,8 @@ pub(super) fn properties(config: &BTreeMap<String, String>) -> Option<String> {
 fn topics(topics: &[TopicSpec]) -> Vec<String> {
     let alike = |a: &TopicSpec, b: &TopicSpec| a.partitions == b.partitions && a.replication == b.replication && a.config == b.config;
     let line = |chunk: &[TopicSpec]| {
-        let (first, last) = (chunk.first()?, chunk.last()?);
+        let first = chunk.first()?;
+        let last = chunk.last()?;
         let name =
             if chunk.len() == 1 { first.name.to_string() } else { format!("{} to {} ({} topics)", first.name, last.name, chunk.len()) };
         let config = properties(&first.config).map(|config| format!(", {config}")).unwrap_or_default();

@@ -52,12 +52,17 @@ pub(super) fn add_json(effects: &FlowsAndCommands, plan: &mut Value) {
             "dead_letter": flow.dead_letter,
             "guarantee": flow.guarantee.name(),
         });
-        flow.from.command().into_iter().for_each(|source| entry["source"] = json!(command(source)));
-        flow.condition.iter().for_each(|condition| entry["when"] = condition.to_string().into());
+        if let Some(source) = flow.from.command() {
+            entry["source"] = json!(command(source));
+        }
+        if let Some(condition) = &flow.condition {
+            entry["when"] = condition.to_string().into();
+        }
         entry
     });
-    let checks = effects.checks.iter().map(|of| json!({ "name": of.name, "command": command(&of.program), "topics": of.topics }));
-    let helpers = effects.helpers.iter().map(|of| json!({ "name": of.name, "command": command(&of.program) }));
+    let checks =
+        effects.checks.iter().map(|check| json!({ "name": check.name, "command": command(&check.program), "topics": check.topics }));
+    let helpers = effects.helpers.iter().map(|helper| json!({ "name": helper.name, "command": command(&helper.program) }));
     for (key, entries) in [("flows", Vec::from_iter(flows)), ("checks", checks.collect()), ("helpers", helpers.collect())] {
         if !entries.is_empty() {
             plan[key] = entries.into();

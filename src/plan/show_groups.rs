@@ -13,7 +13,8 @@ pub fn text(group: &GroupSpec) -> Vec<String> {
     let GroupSpec { name, count, engine, commit, .. } = group;
     let topics = if group.topics.len() > 4 { format!("{} topics", group.topics.len()) } else { join(&group.topics) };
     let output = group.output.as_ref().map_or_else(String::new, |topic| format!(", writes to {topic}"));
-    let (process, on_assign) = (show_duration(group.process), show_duration(group.on_assign));
+    let process = show_duration(group.process);
+    let on_assign = show_duration(group.on_assign);
     let mut lines = vec![
         format!("{name}: {count} {} member{}, reads {topics}{output}", engine.name(), if *count == 1 { "" } else { "s" }),
         format!("  {process} per record, {on_assign} per assignment, commit {}", commit.name()),
@@ -91,7 +92,9 @@ pub(super) fn app_json(app: &AppSpec) -> Value {
     });
     let compose = app.compose.as_ref().map(|of| {
         let mut compose = json!({ "file": of.file, "service": of.service, "with": of.with });
-        compose_paths(of).for_each(|(key, paths)| compose[key] = json!(paths));
+        for (key, paths) in compose_paths(of) {
+            compose[key] = json!(paths);
+        }
         compose
     });
     if !app.existing_topics.is_empty() {
@@ -118,7 +121,9 @@ pub fn node_text(map: &NodeMap) -> Vec<String> {
         match control {
             NodeControl::Container(name) | NodeControl::Pod(name) => lines.push(format!("node {node}: the container {name}")),
             NodeControl::Commands { commands, shell, .. } => {
-                lines.extend((!shell.is_empty()).then(|| format!("node {node}, shell: {}", describe_node_command(shell))));
+                if !shell.is_empty() {
+                    lines.push(format!("node {node}, shell: {}", describe_node_command(shell)));
+                }
                 lines.extend(
                     commands.iter().map(|(action, words)| format!("node {node}, {}: {}", action.name(), describe_node_command(words))),
                 );

@@ -320,7 +320,8 @@ mod tests {
 
     #[test]
     fn a_command_gets_the_default_topic_unless_it_names_its_own() {
-        let (command, named) = (["true".to_owned()], ["in".to_owned(), "in".to_owned()]);
+        let command = ["true".to_owned()];
+        let named = ["in".to_owned(), "in".to_owned()];
         let options = Options { command: &command, seed: Some(9), kafka: Some("3.9.2"), ..Options::default() };
         let checked = build("suite.toml", options).unwrap();
         assert_eq!(topics(&checked), ["orders", "chaos-reference"]);
@@ -450,7 +451,8 @@ mod tests {
 
     #[test]
     fn a_topic_name_cannot_add_keys() {
-        let (command, topics) = (["true".to_owned()], ["a\"\ncount = 2\n#".to_owned()]);
+        let command = ["true".to_owned()];
+        let topics = ["a\"\ncount = 2\n#".to_owned()];
         assert!(build("suite.toml", Options { command: &command, topics: &topics, ..Options::default() }).is_err());
     }
 }

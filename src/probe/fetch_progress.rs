@@ -62,7 +62,9 @@ impl FetchProgress {
         for node in self.nodes.values_mut() {
             node.log_end_offset = node.log_end_offset.min(end);
             node.reported_end = node.reported_end.min(end);
-            node.history.iter_mut().for_each(|(_, offset)| *offset = (*offset).min(end));
+            for (_, offset) in &mut node.history {
+                *offset = (*offset).min(end);
+            }
         }
     }
 
@@ -97,7 +99,8 @@ impl FetchProgress {
             self.nodes.insert(replica.id, NodeProgress { log_end_offset, reported_end: log_end_offset, history, is_absent });
             return Some(Advance { node: replica.id, is_voter, log_end_offset, not_before: None });
         };
-        (node.log_end_offset, node.is_absent) = (log_end_offset, is_absent);
+        node.log_end_offset = log_end_offset;
+        node.is_absent = is_absent;
         let not_before = self.emitted.range(node.reported_end..log_end_offset.max(node.reported_end)).next().map(|first| {
             node.reported_end = log_end_offset;
             node.history.iter().rfind(|(_, end)| end <= first).map(|(sent_at, _)| *sent_at)
@@ -185,7 +188,9 @@ mod tests {
         let mut progress = FetchProgress::default();
         progress.on_response(&quorum(&[(1, 0), (3, 0)]), at(10));
         let end = EMITTED_MAX as i64 + 5;
-        (0..end).for_each(|offset| progress.note_emitted(offset));
+        for offset in 0..end {
+            progress.note_emitted(offset);
+        }
         assert_eq!(progress.emitted.len(), EMITTED_MAX);
         assert_eq!(progress.on_response(&quorum(&[(1, end), (3, 5)]), at(20)), [advance(1, end, Some(10))]);
         assert_eq!(progress.lagging(), Some((BrokerId(3), 5)), "it is known to lag all the while");

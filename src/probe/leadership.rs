@@ -76,7 +76,9 @@ impl BrokerProbe {
             let partition = partition_of(end);
             let behind = ends.iter().filter(|(_, own)| own.get(&partition).is_some_and(|own| Some(*own) < end.log_end_offset));
             let behind = Vec::from_iter(behind.map(|(broker, _)| *broker));
-            samples.extend((!behind.is_empty()).then_some(FollowerSample { partition, leader, behind }));
+            if !behind.is_empty() {
+                samples.push(FollowerSample { partition, leader, behind });
+            }
         }
         samples
     }

@@ -18,7 +18,9 @@ impl TailObserver for ProbeState {
             TailEvent::Image { image, offset, controller, why } => {
                 for topic in image.topics().values() {
                     self.adopt(&topic.name);
-                    topic.partitions.iter().for_each(|(index, state)| self.internal_isr(at, &topic.name, *index, state));
+                    for (index, state) in &topic.partitions {
+                        self.internal_isr(at, &topic.name, *index, state);
+                    }
                 }
                 let image = ControllerImage { offset: *offset, controller: Some(*controller), ..image_of(image, &self.watched().set) };
                 self.image(at, image, *why);

@@ -34,7 +34,8 @@ type Key<'a> = (Option<&'a TopicName>, Option<PartitionIndex>);
 fn parts(view: &ClusterView) -> impl Iterator<Item = (Key<'_>, BrokerReport)> {
     let brokers = BrokerReport::Brokers { brokers: view.brokers.iter().map(|broker| broker.id).collect() };
     let topics = view.topics.iter().flat_map(|topic| {
-        let partitions = topic.partitions.iter().map(move |one| ((Some(&topic.name), Some(one.partition)), partition_of(topic, one)));
+        let partitions =
+            topic.partitions.iter().map(move |partition| ((Some(&topic.name), Some(partition.partition)), partition_of(topic, partition)));
         once(((Some(&topic.name), None), topic_of(topic))).chain(partitions)
     });
     once(((None, None), brokers)).chain(topics)

@@ -133,7 +133,8 @@ impl Prober {
 
 async fn run(shared: Arc<ProbeState>, config: ProbeConfig, traffic: Traffic, until: CancellationToken) {
     let zookeeper = config.zookeeper.clone();
-    let (broker_identity, controller_identity) = (config.clients.named(CLIENT_ID), config.controllers.named(CLIENT_ID));
+    let broker_identity = config.clients.named(CLIENT_ID);
+    let controller_identity = config.controllers.named(CLIENT_ID);
     let mut tasks = JoinSet::new();
     for node in &config.nodes {
         if let Some(listener) = &node.client_listener {

@@ -24,9 +24,10 @@ pub(super) async fn watch(shared: Arc<ProbeState>, controllers: BTreeMap<BrokerI
             let fresh = || Caller::new(listener.clone(), client.clone(), REQUEST_TIMEOUT, shared.clock.clone(), traffic.clone());
             let mut caller = kept.unwrap_or_else(fresh);
             tokio::select! {
-                has_responded = poll(&shared, node, &mut caller) => match has_responded || controllers.contains_key(&node) {
-                    true => connected = Some((node, caller)),
-                    false => _ = unknown.next(),
+                has_responded = poll(&shared, node, &mut caller) => if has_responded || controllers.contains_key(&node) {
+                    connected = Some((node, caller));
+                } else {
+                    unknown.next();
                 },
                 // The response would come from a controller that is no longer active.
                 () = shared.controller_changed(node) => {}

@@ -72,8 +72,12 @@ impl LayerSnapshot {
                     broker.is_awaited = !after.is_fenced && broker.metadata.is_none() && (was_fenced || broker.is_awaited);
                 }
             }
-            ControllerChange::BrokerUnregistered { broker } => _ = image.brokers.remove(broker),
-            ControllerChange::TopicRemoved { topic, .. } => _ = image.topics.remove(topic),
+            ControllerChange::BrokerUnregistered { broker } => {
+                image.brokers.remove(broker);
+            }
+            ControllerChange::TopicRemoved { topic, .. } => {
+                image.topics.remove(topic);
+            }
             ControllerChange::PartitionCreated(partition) | ControllerChange::PartitionChanged(partition) => image.put(partition),
             ControllerChange::TopicCreated { .. }
             | ControllerChange::Config { .. }
@@ -134,7 +138,9 @@ impl LayerSnapshot {
             return Vec::new();
         }
         let unserved = self.unserved(id);
-        if let Some(broker) = self.brokers.get_mut(&id).filter(|_| unserved.is_empty()) {
+        if let Some(broker) = self.brokers.get_mut(&id)
+            && unserved.is_empty()
+        {
             broker.confirmed_at = Some(version);
         }
         unserved

@@ -99,7 +99,8 @@ async fn each_broker_is_polled_for_its_own_metadata() {
     let (prober, work) = Prober::split(config(nodes, events), &clock);
     tokio::spawn(work);
     let all = |id: i32| ["2 brokers", "orders with 1", "orders/0 led by 1 in 3"].map(|what| format!("{id} shows {what}"));
-    let (first, second) = (all(1), all(2));
+    let first = all(1);
+    let second = all(2);
     let mut expected: Vec<_> = first.iter().chain(&second).map(String::as_str).collect();
     expected.insert(3, "1 serves orders/0 in 3: up to 40");
     expected.sort_unstable();

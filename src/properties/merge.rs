@@ -17,7 +17,8 @@ pub struct Files(BTreeMap<String, Vec<Property>>);
 impl Files {
     pub fn read(root: &Fields<'_>) -> Self {
         let file = |fields: &Fields<'_>| {
-            let (path, lines) = (fields.text("path")?.value, fields.config("lines"));
+            let path = fields.text("path")?.value;
+            let lines = fields.config("lines");
             for entry in &lines {
                 match entry.key.parse::<u32>() {
                     Ok(line) => {
@@ -150,7 +151,8 @@ fn in_effect<'s>(name: &str, security: Option<&'s SecuritySpec>) -> Option<&'s s
 
 /// Why a property is ignored, if it is. Forbidden properties are kept, so that the section's own check rejects them.
 fn ignored(property: &Property, source: Source, scope: Scope, context: Context<'_>) -> Option<Problem> {
-    let (name, span) = (property.key.as_str(), &property.key_span);
+    let name = property.key.as_str();
+    let span = &property.key_span;
     let note = |reason: &str| Some(Problem::note(span.clone(), format!("`{name}` is ignored: {reason}")));
     let warning = |reason: &str, hint: &str| Some(Problem::warning(span.clone(), format!("`{name}` is ignored: {reason}")).hint(hint));
     if let Some(reason) = scope.set_by_run(name) {
@@ -159,7 +161,8 @@ fn ignored(property: &Property, source: Source, scope: Scope, context: Context<'
     // A plan can misconfigure a producer on purpose, which the Java engine passes on.
     let is_passed_on = source == Source::Plan
         && (scope == Scope::Broker || matches!(scope, Scope::Producer(_)) && producer_config::setting(name).is_some());
-    if let Some(value) = in_effect(name, context.security).filter(|_| scope != Scope::Broker)
+    if let Some(value) = in_effect(name, context.security)
+        && scope != Scope::Broker
         && (context.security.is_some() || !is_passed_on)
     {
         return warning(&format!("the cluster uses {value}"), "configure TLS and SASL with `[cluster.security]`");

@@ -50,7 +50,8 @@ impl ConsumerSecond {
     /// If it cannot be encoded.
     pub fn put_times(&mut self, end_to_end: &LatencyHistogram) -> Result<(), HistogramError> {
         if !end_to_end.is_empty() {
-            (self.end_to_end, self.end_to_end_max_us) = (Some(end_to_end.encode()?), end_to_end.max_us());
+            self.end_to_end = Some(end_to_end.encode()?);
+            self.end_to_end_max_us = end_to_end.max_us();
         }
         self.out_of_range = end_to_end.out_of_range();
         Ok(())

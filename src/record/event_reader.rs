@@ -130,7 +130,9 @@ mod tests {
         let path = folder.path().join(EVENTS_GZIP);
         let mut sizes = Vec::new();
         for total in [1_000, 2_000] {
-            (0..1_000).for_each(|_| files.write(&serde_json::from_str(LINE).unwrap()).unwrap());
+            for _ in 0..1_000 {
+                files.write(&serde_json::from_str(LINE).unwrap()).unwrap();
+            }
             files.tick().unwrap();
             assert_eq!(read(), (total, false));
             sizes.push(path.metadata().unwrap().len());

@@ -129,7 +129,8 @@ impl Observations {
             return;
         }
         let (sum, max_us, first) = self.all.entry(key).or_default();
-        (*sum, *max_us) = (*sum + count, (*max_us).max(longest.as_micros() as u64));
+        *sum += count;
+        *max_us = (*max_us).max(longest.as_micros() as u64);
         if first.is_empty() {
             *first = one_line(&text());
         }

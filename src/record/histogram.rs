@@ -244,7 +244,8 @@ mod tests {
     #[test]
     fn merging_keeps_each_value_in_its_bucket() {
         let values = [1, 2_047, 2_048, 70_003, 599_999_999, BOUND_US, BOUND_US + 1];
-        let (mut all, mut merged) = (LatencyHistogram::new(), LatencyHistogram::new());
+        let mut all = LatencyHistogram::new();
+        let mut merged = LatencyHistogram::new();
         for (times, value_us) in (1..).zip(values) {
             let mut one = LatencyHistogram::new();
             one.record_n(value_us, times);

@@ -68,10 +68,12 @@ impl RequesterSecond {
     /// If one cannot be encoded.
     pub fn put_times(&mut self, round_trip: &LatencyHistogram, response: &LatencyHistogram) -> Result<(), HistogramError> {
         if !round_trip.is_empty() {
-            (self.round_trip, self.round_trip_max_us) = (Some(round_trip.encode()?), round_trip.max_us());
+            self.round_trip = Some(round_trip.encode()?);
+            self.round_trip_max_us = round_trip.max_us();
         }
         if !response.is_empty() {
-            (self.response, self.response_max_us) = (Some(response.encode()?), response.max_us());
+            self.response = Some(response.encode()?);
+            self.response_max_us = response.max_us();
         }
         Ok(())
     }

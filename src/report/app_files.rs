@@ -11,14 +11,14 @@ const SECONDS: &str = "app,instance,second,acknowledged,fetched,reported_failed,
 
 pub(super) fn write(folder: &Path, apps: &[App]) -> Result<()> {
     let seconds = apps.iter().flat_map(|app| {
-        app.seconds.iter().map(|one| {
-            let counts = &one.counts;
+        app.seconds.iter().map(|second| {
+            let counts = &second.counts;
             let measured = |count| (!app.is_unmeasured()).then_some(count);
             let records = [measured(counts.acknowledged), measured(counts.fetched), app.is_verifiable().then_some(counts.reported_failed)];
             let requests = [counts.metadata_requests, counts.responses, counts.errors.values().sum()];
-            let connections = [counts.connections, counts.bootstrap_connections, counts.lost_connections, one.established];
+            let connections = [counts.connections, counts.bootstrap_connections, counts.lost_connections, second.established];
             let rest = requests.into_iter().chain(connections).chain([counts.retried_batches, counts.commits, counts.injected_faults]);
-            [app.name.clone(), one.instance.to_string(), one.second.to_string()]
+            [app.name.clone(), second.instance.to_string(), second.second.to_string()]
                 .into_iter()
                 .chain(records.into_iter().chain(rest.map(Some)).map(cell))
         })
@@ -34,14 +34,14 @@ pub(super) fn write(folder: &Path, apps: &[App]) -> Result<()> {
     }
     let offsets = apps.iter().flat_map(|app| app.offsets.iter().map(move |(partition, samples)| (app, partition, samples)));
     let offsets = offsets.flat_map(|(app, of, samples)| {
-        samples.iter().map(|one| {
+        samples.iter().map(|sample| {
             [
                 app.name.clone(),
                 of.topic.to_string(),
                 of.partition.to_string(),
-                one.at_ms.to_string(),
-                cell(one.position),
-                cell(one.committed),
+                sample.at_ms.to_string(),
+                cell(sample.position),
+                cell(sample.committed),
             ]
         })
     });

@@ -58,13 +58,16 @@ pub fn text(search: &Search, folder: &Path, style: Style) -> String {
     let mut lines = vec![style.heading(&format!("{}  capacity: {conclusion_text}", search.plan))];
     lines.extend(wrapped(&detail, 100).into_iter().chain([String::new()]).chain(runs(search).table.lines(style)));
     lines.push(String::new());
-    lines.extend(search.is_unoptimised.then(|| format!("Build       {UNOPTIMISED}")));
+    if search.is_unoptimised {
+        lines.push(format!("Build       {UNOPTIMISED}"));
+    }
     lines.push(format!("Report      {}", folder.join(PAGE).display()));
     lines.join("\n") + "\n"
 }
 
 pub fn json(search: &Search) -> String {
-    let (mut document, (passed, limit)) = (json!(search), search.bounds());
+    let mut document = json!(search);
+    let (passed, limit) = search.bounds();
     document["format"] = 1.into();
     document["is_complete"] = search.next().is_none().into();
     document["highest_passed"] = passed.into();
@@ -75,7 +78,8 @@ pub fn json(search: &Search) -> String {
 /// Replaces all three files.
 pub fn write(search: &Search, folder: &Path) -> Result<()> {
     let row = |point: &SearchRun| {
-        let (rate, latency) = (cell(point.records_per_second), cell(point.latency_p99_us));
+        let rate = cell(point.records_per_second);
+        let latency = cell(point.latency_p99_us);
         [point.run.clone(), point.load.to_string(), code(point.outcome), rate, latency, point.longest_outage_ms.to_string()]
     };
     replace_table(&folder.join("capacity.csv"), COLUMNS, search.runs.iter().map(row))?;

@@ -71,7 +71,9 @@ impl Headline {
         add(true, records);
         add(false, groups(&findings.consumer_groups));
         add(false, transactions(findings));
-        latency.into_iter().for_each(|row| add(true, row));
+        for row in latency {
+            add(true, row);
+        }
         add(false, findings.load_test.as_ref().and_then(traffic::lost_brokers));
         let overload = findings.load_test.as_ref().filter(|test| test.limit.is_some()).and_then(LoadTest::describe_shortfall);
         add(false, overload.map(|text| HeadlineRow { label: "Overload", text, is_alarming: true }));
@@ -150,7 +152,9 @@ fn consumers(findings: &Findings) -> Option<HeadlineRow> {
     let rate = findings.load_test.as_ref().and_then(|test| test.read_per_second);
     text.extend(rate.map(|rate| format!("; they followed at {}", traffic::per_second(rate, None))));
     let truncations: u64 = all.iter().filter_map(|consumer| consumer.errors.get("LOG_TRUNCATION")).sum();
-    text.extend((truncations > 0).then(|| format!("; log truncations after reading: {}", grouped(truncations))));
+    if truncations > 0 {
+        text.push_str(&format!("; log truncations after reading: {}", grouped(truncations)));
+    }
     Some(HeadlineRow { label: "Consumers", text, is_alarming: truncations > 0 })
 }
 
@@ -179,7 +183,9 @@ fn groups(all: &[ConsumerGroup]) -> Option<HeadlineRow> {
     }
     let unaudited: Vec<&str> =
         all.iter().filter(|group| !group.is_app && group.not_audited.is_some()).map(|group| group.name.as_str()).collect();
-    text.extend((!unaudited.is_empty()).then(|| format!("; skipped and reprocessed unknown for {} (not audited)", unaudited.join(", "))));
+    if !unaudited.is_empty() {
+        text.push_str(&format!("; skipped and reprocessed unknown for {} (not audited)", unaudited.join(", ")));
+    }
     Some(HeadlineRow {
         label: "Groups",
         text,

@@ -115,7 +115,11 @@ impl Replay {
         for timed in events.by_ref() {
             let timed = timed.map_err(no_events)?;
             match histories.replace(folder, &timed.event) {
-                Some(derived) => derived.into_iter().for_each(&mut fold),
+                Some(derived) => {
+                    for item in derived {
+                        fold(item);
+                    }
+                }
                 None => fold(timed),
             }
         }
@@ -217,7 +221,9 @@ pub fn sample_run(folder: &Path, is_complete: bool) {
     let stream = if is_complete { stream.end(20_000) } else { stream };
     let folder = crate::record::folder::RunFolder::exactly(folder).unwrap();
     let mut results = crate::report::results::Results::create(folder).unwrap();
-    stream.events.iter().for_each(|event| results.write(event).unwrap());
+    for event in &stream.events {
+        results.write(event).unwrap();
+    }
     results.finish().unwrap();
 }
 

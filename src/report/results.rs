@@ -77,7 +77,8 @@ impl Results {
     pub fn finish(mut self) -> Result<(RunFolder, Analysis, Findings)> {
         write_recovery_rows(&self.folder.file(RECOVERY), self.analysis.iter_recovery_rows(true))?;
         for (tag, series) in outage_series(self.analysis.iter_recovery_rows(false)) {
-            let (start_s, length_s) = (seconds(series.from_us), seconds(series.until_us - series.from_us));
+            let start_s = seconds(series.from_us);
+            let length_s = seconds(series.until_us - series.from_us);
             self.files.write_interval(&Interval { tag: &tag, start_s, length_s, histogram: &series.outages })?;
         }
         self.files.tick()?;
@@ -188,7 +189,8 @@ mod tests {
     #[test]
     fn replaying_the_events_gives_the_same_bytes_in_every_file() {
         let root = tempfile::tempdir().unwrap();
-        let (first, second) = (root.path().join("first"), root.path().join("second"));
+        let first = root.path().join("first");
+        let second = root.path().join("second");
         let (_, _, findings) = write(&first, &sample().events).finish().unwrap();
         let events: Vec<TimedEvent> = EventReader::open(&first).unwrap().map(Result::unwrap).collect();
         let (_, _, replayed) = write(&second, &events).finish().unwrap();

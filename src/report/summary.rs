@@ -74,7 +74,8 @@ impl Summary<'_> {
 
     fn text(self, problems: &[Problem], style: Style) -> Paragraphs {
         let (rest, is_first_stated) = self.first_line();
-        let (name, verdict) = (self.name(), self.findings.verdict);
+        let name = self.name();
+        let verdict = self.findings.verdict;
         let width = WIDTH.saturating_sub(measure_text_width(name) + verdict.word().len() + 2).max(WIDTH / 2);
         let (start, rest) = rest.split_at(rest.find(' ').unwrap_or(0) + 1);
         let mut rest = wrapped(rest, width - start.len()).into_iter();
@@ -93,8 +94,8 @@ impl Summary<'_> {
         let available =
             self.limit(SCREEN_LINES[has_several(problems.len()) * (1 + has_several(apps::overview(self.findings).rows().len()))]);
         // A doubt about the run must not hide the worst thing that happened to a client.
-        let first_of_client = problems.iter().position(|one| !matches!(one.kind, Kind::EndedEarly | Kind::NotMet | Kind::Unknown));
-        let reasons = problems.iter().take_while(|one| !one.reasons.is_empty()).count();
+        let first_of_client = problems.iter().position(|problem| !matches!(problem.kind, Kind::EndedEarly | Kind::NotMet | Kind::Unknown));
+        let reasons = problems.iter().take_while(|problem| !problem.reasons.is_empty()).count();
         let needed = reasons.max(first_of_client.map_or(1, |at| at + 1)).min(ITEMS_MAX);
         let detail = if self.view == View::Screen { Detail::BRIEF } else { Detail::FULL };
         // Whole observations go last. The table of incidents always stays.
@@ -122,10 +123,12 @@ impl Summary<'_> {
         };
         let mut rows = self.rows(problems);
         rows.truncate(if omitted < Figures { usize::MAX } else { 1 });
-        let (mut applications, (listed, footnotes)) = (self.applications(problems), self.listed(problems));
+        let mut applications = self.applications(problems);
+        let (listed, footnotes) = self.listed(problems);
         let mut passed = 0;
         if omitted >= Bystanders {
-            let is_bystander = |row: &[String]| row[1] == Verdict::Pass.word() && !problems.iter().any(|one| one.clients.contains(&row[0]));
+            let is_bystander =
+                |row: &[String]| row[1] == Verdict::Pass.word() && !problems.iter().any(|problem| problem.clients.contains(&row[0]));
             passed = applications.remove_rows(is_bystander, BYSTANDERS_MIN);
         }
         let passed = Vec::from_iter((passed > 0).then(|| format!("{passed} more passed.")));
@@ -155,13 +158,17 @@ impl Summary<'_> {
         let (rest, is_first_stated) = self.first_line();
         let mut paragraphs = vec![vec![format!("## {}: {}{}", escape(self.name()), self.findings.verdict.word(), escape(&rest))]];
         for (at, problem) in problems.iter().enumerate().take(INCIDENTS_MAX) {
-            paragraphs.extend((at > 0 || !is_first_stated).then(|| vec![format!("### {}", escape(&capitalize(&problem.effect)))]));
+            if at > 0 || !is_first_stated {
+                paragraphs.push(vec![format!("### {}", escape(&capitalize(&problem.effect)))]);
+            }
             paragraphs.extend(problem.markdown());
         }
         paragraphs.push(Vec::from_iter(
             (problems.len() > INCIDENTS_MAX).then(|| format!("{} more in run.json.", problems.len() - INCIDENTS_MAX)),
         ));
-        paragraphs.extend((!problems.is_empty()).then(|| vec!["### Figures".to_owned()]));
+        if !problems.is_empty() {
+            paragraphs.push(vec!["### Figures".to_owned()]);
+        }
         paragraphs.push(markdown_lines(&self.applications(problems)));
         let item = |label: &str, text: &str| format!("- **{label}:** {}", escape(text));
         let mut items = Vec::from_iter(self.rows(problems).iter().map(|row| item(row.label, &row.text)));
@@ -174,7 +181,9 @@ impl Summary<'_> {
         }
         let (listed, footnotes) = self.listed(problems);
         let mut table = Table::new(&INCIDENT_COLUMNS);
-        listed.iter().for_each(|incident| table.row(cells(incident, usize::MAX)));
+        for incident in &listed {
+            table.row(cells(incident, usize::MAX));
+        }
         paragraphs.extend([markdown_lines(&consumer_groups::overview(self.findings)), markdown_lines(&table)]);
         paragraphs.push(footnotes.iter().map(|footnote| escape(footnote)).collect());
         paragraphs
@@ -204,9 +213,13 @@ impl Summary<'_> {
         if is_detailed || self.applications(problems).rows().is_empty() {
             all.extend(flows.into_iter().chain(apps.into_iter().flatten()));
         }
-        all.extend(commands.into_iter().filter(|_| is_detailed));
+        if is_detailed {
+            all.extend(commands);
+        }
         let has_problem = problems.iter().flat_map(|problem| &problem.clients).any(|client| self.is_producer_group(client));
-        all.extend(feeder.into_iter().filter(|_| is_detailed || has_problem));
+        if is_detailed || has_problem {
+            all.extend(feeder);
+        }
         all.extend(rows);
         all
     }
@@ -229,7 +242,9 @@ impl Summary<'_> {
 
     fn limited(self, mut items: Vec<String>) -> Vec<String> {
         let more = items.split_off(self.limit(ITEMS_MAX).min(items.len())).len();
-        items.extend((more > 0).then(|| format!("{more} more with --details")));
+        if more > 0 {
+            items.push(format!("{more} more with --details"));
+        }
         items
     }
 
@@ -268,14 +283,20 @@ impl Summary<'_> {
     fn ending_text(self, problems: &[Problem], omitted: Omitted, style: Style) -> Vec<String> {
         let mut warnings = text::head::all_warnings(self.findings);
         let more = warnings.split_off(self.limit(if omitted < FurtherWarnings { ITEMS_MAX } else { 1 }).min(warnings.len())).len();
-        warnings.last_mut().into_iter().filter(|_| more > 0).for_each(|last| *last += &format!(" ({more} more with --details)"));
+        if more > 0
+            && let Some(last) = warnings.last_mut()
+        {
+            *last += &format!(" ({more} more with --details)");
+        }
         let mut end: Vec<String> =
             warnings.iter().flat_map(|warning| labelled("Warning", warning)).map(|line| style.warning(&line)).collect();
         let Place { folder, has_page } = self.location;
         let (label, path) = if has_page { ("Report", folder.join(REPORT)) } else { ("Files", folder.to_path_buf()) };
         end.push(format!("{label:LABEL_WIDTH$}{}", path.display()));
         let needs_hint = self.view == View::Screen && (problems.is_empty() || omitted >= GroupsAndNotes);
-        end.extend(needs_hint.then(|| style.faint("For all tables, run `chaos report --details` on that directory.")));
+        if needs_hint {
+            end.push(style.faint("For all tables, run `chaos report --details` on that directory."));
+        }
         end
     }
 }
@@ -376,7 +397,9 @@ fn causes(incident: &Incident, available: usize) -> String {
         let text = terms.collect::<Vec<_>>().join(" + ");
         let minor = (0..parts.len()).filter(|at| parts[*at].0 != incident.cause && 5 * parts[*at].1 < total_ms);
         match minor.min_by_key(|at| parts[*at].1).filter(|_| text.len() > available) {
-            Some(smallest) => _ = parts.remove(smallest),
+            Some(smallest) => {
+                parts.remove(smallest);
+            }
             None => return text,
         }
     }

@@ -103,8 +103,10 @@ impl BenchRunner<'_> {
         if self.site.existing.is_none() && plan.cluster.is_reusable() {
             self.series.start_cluster(&plan, self.folder).await?;
         }
-        let (began, mut running) = (self.series.clock.now(), FuturesUnordered::new());
-        let (mut first, mut outcome) = (None, Ok(()));
+        let began = self.series.clock.now();
+        let mut running = FuturesUnordered::new();
+        let mut first = None;
+        let mut outcome = Ok(());
         let mut current: Option<Current> = None;
         // Ends the load that is waiting for the next run.
         let mut previous: Option<CancellationToken> = None;
@@ -113,12 +115,17 @@ impl BenchRunner<'_> {
             if current.is_none() && running.len() < RUNS_AT_ONCE {
                 match bench.results().next.filter(|_| outcome.is_ok() && self.series.may_continue()) {
                     Some(next) if running.is_empty() || (can_overlap(bench, &next) && next.pause.is_zero() && !must_run_alone) => {
-                        let (index, is_shared) = (bench.runs.len(), can_overlap(bench, &next));
+                        let index = bench.runs.len();
+                        let is_shared = can_overlap(bench, &next);
                         let started = current.insert(self.begin(bench, next.clone(), previous.clone(), !running.is_empty()));
                         let handover = Arc::clone(&started.handover);
                         running.push(async move { (index, Box::pin(self.run_one(index, &next, is_shared, handover)).await) });
                     }
-                    _ => previous.iter().for_each(CancellationToken::cancel),
+                    _ => {
+                        if let Some(item) = &previous {
+                            item.cancel();
+                        }
+                    }
                 }
             }
             let measuring = current.as_ref().map(|current| Arc::clone(&current.handover)).filter(|handover| !handover.end.is_cancelled());
@@ -151,7 +158,9 @@ impl BenchRunner<'_> {
             first = first.or_else(|| ended.as_ref().ok()?.taken.started().cloned());
             outcome = outcome.and(self.complete(bench, index, new, ended));
             outcome = outcome.and(first.iter().filter(|_| !bench.runs.is_empty()).try_for_each(|first| (self.save)(bench, first)));
-            if let Some(current) = current.as_ref().filter(|_| outcome.is_err()) {
+            if let Some(current) = current.as_ref()
+                && outcome.is_err()
+            {
                 current.handover.end.cancel();
             }
         }
@@ -175,7 +184,8 @@ impl BenchRunner<'_> {
         let namespace = (is_shared && self.series.cluster().is_some()).then(|| format!("run{}-", index + 1));
         let plan = (self.plan)(variation, namespace.as_deref())?;
         let mut options = RunOptions::new(&plan, self.site, self.permissions, Some(self.folder.join(directory(index))));
-        (options.lent, options.handover) = (self.series.cluster(), Some(handover));
+        options.lent = self.series.cluster();
+        options.handover = Some(handover);
         let ended = self.series.run(&options, &self.series.screen.of_a_part()).await?;
         if let Some(namespace) = namespace
             && self.series.may_continue()
@@ -200,8 +210,12 @@ impl BenchRunner<'_> {
             }
         };
         if ended.taken.findings.verdict != Verdict::Interrupted {
-            new.as_mut().or(bench.runs.get_mut(index)).into_iter().for_each(|run| run.complete(&ended.taken.findings));
-            new.into_iter().for_each(|run| self.add(bench, run));
+            if let Some(run) = new.as_mut().or(bench.runs.get_mut(index)) {
+                run.complete(&ended.taken.findings);
+            }
+            if let Some(run) = new {
+                self.add(bench, run);
+            }
         }
         Ok(())
     }

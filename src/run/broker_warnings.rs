@@ -24,7 +24,9 @@ pub(super) async fn record(cluster: &dyn Deployment, load_start: Moment, clock: 
         return tracing::warn!("the nodes' logs could not be read in time, so no incident lists their warnings");
     };
     for (node, log) in logs {
-        evidence(node, &log, steady_us, &during_us).into_iter().for_each(|evidence| events.emit(clock.now(), evidence.into_event()));
+        for evidence in evidence(node, &log, steady_us, &during_us) {
+            events.emit(clock.now(), evidence.into_event());
+        }
     }
 }
 
@@ -67,7 +69,9 @@ fn warnings_during_the_load_are_counted_by_second_and_kind() {
                org.apache.kafka.common.InvalidRecordException: Compacted topic cannot accept message without key\n\
                [1970-01-01 00:00:14,000] WARN Login with password=hunter2 (kafka.B)\n";
     let found = evidence(BrokerId(1), log, 10 * SECOND_US, &(5 * SECOND_US..20 * SECOND_US));
-    let found = Vec::from_iter(found.iter().flat_map(|of| of.observations.iter().map(|one| (of.second, one.count, &*one.text))));
+    let found = Vec::from_iter(
+        found.iter().flat_map(|of| of.observations.iter().map(|observation| (of.second, observation.count, &*observation.text))),
+    );
     let error = "ERROR [ReplicaManager broker=1] Error on partition orders-0 (InvalidRecordException: Compacted topic cannot accept message without key)";
     assert_eq!(found[0], (2, 2, error));
     assert!(found.len() == 2 && found[1].0 == 4 && !found[1].2.contains("hunter2"), "{found:?}");

@@ -28,7 +28,9 @@ pub async fn find_capacity(
             let name = format!("{RUNS}/{number:02}-{load}");
             series.screen.note(Tone::Plain, &format!("{head}: starting"));
             let mut prepared = prepare(load).await?;
-            prepared.existing.iter_mut().for_each(|existing| existing.disk_budget = disk_budget.clone());
+            if let Some(existing) = &mut prepared.existing {
+                existing.disk_budget = disk_budget.clone();
+            }
             let options = prepared.options(workers, Some(folder.join(&name)));
             let ended = series.run(&options, &series.screen.of_a_part()).await?;
             if ended.taken.findings.verdict != Verdict::Interrupted {

@@ -97,7 +97,9 @@ pub(super) async fn run_on(
         ClusterSource::Runtime(runtime) => runtime.supports(&options.plan.cluster, capability),
         ClusterSource::Lent(cluster) => cluster.supports(capability),
     })?;
-    workloads.iter().try_for_each(|workload| workload.check_ports())?;
+    for workload in &workloads {
+        workload.check_ports()?;
+    }
     capabilities::check_machine(&options.plan).await?;
     if options.plan.contents().next().is_some() {
         screen.stage("checking the records");
@@ -109,7 +111,9 @@ pub(super) async fn run_on(
         notes.extend(remarks.notes);
         warnings.extend(remarks.warnings);
     }
-    notes.iter().for_each(|note| screen.note(Tone::Plain, note));
+    for note in &notes {
+        screen.note(Tone::Plain, note);
+    }
     let mut disk = disk::DiskUse::default();
     if options.site.existing.is_some() {
         tokio::select! {
@@ -298,7 +302,9 @@ impl Run<'_> {
         let warnings = match self.unless_stopped(self.prepare(&**cluster)).await {
             Some(Ok(warnings)) => warnings,
             unprepared => {
-                self.tear_down(&**cluster).await.iter().for_each(|warning| self.screen.note(Tone::Warning, warning));
+                for warning in &self.tear_down(&**cluster).await {
+                    self.screen.note(Tone::Warning, warning);
+                }
                 unprepared.transpose()?;
                 return self.empty_results(Some(&**cluster));
             }
@@ -334,7 +340,9 @@ impl Run<'_> {
     /// Creates the topics and prepares the workloads, before the start time of the load is fixed. Returns all warnings so far.
     async fn prepare(&self, cluster: &dyn Deployment) -> Result<Vec<String>, RunError> {
         let plan = &self.options.plan;
-        cluster.topology().iter().for_each(|line| self.screen.note(Tone::Plain, line));
+        for line in &cluster.topology() {
+            self.screen.note(Tone::Plain, line);
+        }
         cluster.identify_nodes().await?;
         // Workers need the schema IDs.
         if !contents::awaits_services(plan) {
@@ -364,7 +372,9 @@ impl Run<'_> {
         } else {
             found.extend(broker_config::warnings(&admin, cluster.nodes(), &plan.cluster, &self.warnings).await);
         }
-        found.iter().for_each(|warning| self.screen.note(Tone::Warning, warning));
+        for warning in &found {
+            self.screen.note(Tone::Warning, warning);
+        }
         for unapplied in self.unapplied.get_or_init(|| created.unapplied) {
             self.screen.note(Tone::Warning, &unapplied.to_string());
         }
@@ -414,7 +424,9 @@ impl Run<'_> {
     async fn audit(&self, cluster: &dyn Deployment, ledger: &Ledger, events: &EventSink) {
         let plan = &self.options.plan;
         // A complete audit repeats these totals with its findings.
-        ledger.claims().transactions.events(None).into_iter().for_each(|event| events.emit(self.clock.now(), event));
+        for event in ledger.claims().transactions.events(None) {
+            events.emit(self.clock.now(), event);
+        }
         let why = if plan.audit.is_on {
             self.screen.stage("auditing topics");
             let audit = audit::audit(plan, cluster, ledger, self.clock, self.screen, events);
@@ -446,7 +458,9 @@ impl Run<'_> {
         let mut run = started::event(&self.options.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));
         run.unapplied = self.unapplied.get().cloned().unwrap_or_default();
         events.emit(now, Event::RunStarted(Box::new(run)));
-        started::criteria(scenario).for_each(|event| events.emit(now, event));
+        for event in started::criteria(scenario) {
+            events.emit(now, event);
+        }
         if let Some(nodes) = cluster.map(Deployment::unkillable_nodes).filter(|nodes| !nodes.is_empty()) {
             events.emit(now, RunEvent::Unkillable { nodes }.into_event());
         }

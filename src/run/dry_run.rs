@@ -66,7 +66,9 @@ impl DryRun {
                     found.notes.extend(remarks.notes);
                     found.warnings.extend(remarks.warnings);
                 }
-                Err(error) => _ = found.rejection.get_or_insert(error.into()),
+                Err(error) => {
+                    found.rejection.get_or_insert(error.into());
+                }
             }
         }
         Ok(found)

@@ -242,13 +242,18 @@ impl Existing {
         let disturbing = steps.iter().find(|step| changes_broker(&step.operation) || !self.faults_of(&step.operation).is_empty());
         // Unsupported steps are reported first, because no permission would help.
         check_steps(plan)?;
-        if let Some(step) = disturbing.filter(|_| !permissions.faults) {
-            let (line, summary) = (step.line, &step.operation.summary);
+        if let Some(step) = disturbing
+            && !permissions.faults
+        {
+            let line = step.line;
+            let summary = &step.operation.summary;
             let reason =
                 format!("the step on line {line} ({summary}) affects every user of the cluster; to allow that, add --allow-faults");
             return Err(ClusterError::misuse(reason));
         }
-        if let Some(topic) = plan.written_existing_topic().filter(|_| !permissions.writes) {
+        if let Some(topic) = plan.written_existing_topic()
+            && !permissions.writes
+        {
             let reason =
                 format!("the run would add records to `{topic}`, and its consumers would read them; to allow that, add --allow-writes");
             return Err(ClusterError::misuse(reason));
@@ -306,7 +311,9 @@ mod tests {
         let broker = |id| BrokerView { id: BrokerId(id), listener: HostPort::new("127.0.0.1", 1), rack: None, is_fenced: false };
         let survey =
             Survey { cluster_id: "id".to_owned(), brokers: vec![broker(0), broker(1)], voters: vec![BrokerId(7)], ..Survey::default() };
-        let (cluster_id, brokers, controllers) = (survey.cluster_id.clone(), survey.broker_ids(), survey.voters.clone());
+        let cluster_id = survey.cluster_id.clone();
+        let brokers = survey.broker_ids();
+        let controllers = survey.voters.clone();
         let additions =
             Additions { cluster: ExistingSpec { cluster_id, brokers, controllers, ..Default::default() }, ..Default::default() };
         let endpoint =

@@ -36,6 +36,8 @@ impl Handover {
     /// Call it when the first record is due.
     pub(super) fn take_over(&self, steady: Moment) {
         self.started.get_or_init(|| (steady, self.previous.as_ref().is_some_and(|end| !end.is_cancelled())));
-        self.previous.iter().for_each(CancellationToken::cancel);
+        if let Some(item) = &self.previous {
+            item.cancel();
+        }
     }
 }

@@ -93,7 +93,9 @@ impl Hunt<'_> {
             search.elapsed = earlier + self.series.clock.now().since(began);
             match &outcome {
                 Ok(Some(outcome)) => {
-                    search.record(&trial, outcome, took).iter().for_each(|line| self.series.screen.note(Tone::Plain, line));
+                    if let Some(line) = &search.record(&trial, outcome, took) {
+                        self.series.screen.note(Tone::Plain, line);
+                    }
                 }
                 _ => search.cancel(&trial),
             }

@@ -108,7 +108,8 @@ impl Intake {
         page: Option<Page>,
         supervisor: Supervisor,
     ) -> Result<Self, RunError> {
-        let (completed, ended) = (supervisor.end(), CancellationToken::new());
+        let completed = supervisor.end();
+        let ended = CancellationToken::new();
         let (load_sender, load_on_links) = watch::channel(None);
         let (tx, outcome) = oneshot::channel();
         let metrics = page.map(|page| (page, Meters::default(), GroupPage::default()));
@@ -222,7 +223,9 @@ impl IntakeThread {
         for (tone, line) in line.into_iter().chain(recovery) {
             self.screen.note(tone, &line);
         }
-        self.supervisor.fold(event).iter().for_each(|detected| self.handle(detected));
+        for detected in &self.supervisor.fold(event) {
+            self.handle(detected);
+        }
     }
 
     fn stop_after_failed_start(&mut self) {

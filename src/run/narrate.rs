@@ -142,7 +142,8 @@ mod tests {
     }
 
     fn request(step: u32, action: &str, target: &str, node: i32, was_controller: Option<bool>) -> Event {
-        let (step, nodes) = (StepNumber(step), vec![BrokerId(node)]);
+        let step = StepNumber(step);
+        let nodes = vec![BrokerId(node)];
         let (effect, subject) = crate::record::migrate::step(action, target);
         Event::StepRequested {
             step,

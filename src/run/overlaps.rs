@@ -13,7 +13,9 @@ pub(super) type Overlaps = BTreeSet<(BrokerId, BTreeSet<BrokerId>)>;
 
 pub(super) fn of(steps: &[Timed], brokers: &[BrokerId]) -> Overlaps {
     let mut walk = Walk { brokers, down: BTreeSet::new(), overlaps: Overlaps::new() };
-    flatten(steps).into_iter().for_each(|step| walk.visit(&step.operation, &step.operation.work));
+    for step in flatten(steps) {
+        walk.visit(&step.operation, &step.operation.work);
+    }
     walk.overlaps
 }
 
@@ -35,10 +37,16 @@ impl Walk<'_> {
 
     fn visit(&mut self, operation: &Operation, work: &Work) {
         match work {
-            Work::Parts(parts) => parts(self.brokers.to_vec()).iter().for_each(|part| self.visit(&part.operation, &part.operation.work)),
+            Work::Parts(parts) => {
+                for part in &parts(self.brokers.to_vec()) {
+                    self.visit(&part.operation, &part.operation.work);
+                }
+            }
             Work::Resolve { targets, then, .. } => {
                 let nodes: Option<Vec<_>> = targets.iter().map(|target| self.fixed_nodes(target)).collect();
-                nodes.and_then(|nodes| then(nodes.concat()).ok()).iter().for_each(|work| self.visit(operation, work));
+                if let Some(work) = &nodes.and_then(|nodes| then(nodes.concat()).ok()) {
+                    self.visit(operation, work);
+                }
             }
             Work::EachNode(target, _) => {
                 let Some(action) = operation.kind.footprint.node_action() else { return };
@@ -46,7 +54,9 @@ impl Walk<'_> {
                 for node in self.fixed_nodes(target).into_iter().flatten() {
                     self.down.remove(&node);
                     if is_fault && operation.only_if.is_none() {
-                        self.overlaps.extend((!self.down.is_empty()).then(|| (node, self.down.clone())));
+                        if !self.down.is_empty() {
+                            self.overlaps.insert((node, self.down.clone()));
+                        }
                         self.down.insert(node);
                     }
                 }

@@ -97,7 +97,9 @@ async fn number(entry @ &Entry { registry, subject, .. }: &Entry<'_>, field: &st
 /// `None` if the records' subject has no version. If it has, registering would change what its other users get as the latest.
 async fn latest_hint(registry: &RegistrySpec) -> Option<String> {
     let (_, latest) = send(registry, &registry.subject, "/versions/latest", None).await.ok()?;
-    let (subject, version, id) = (&registry.subject, latest["version"].as_u64()?, latest["id"].as_u64()?);
+    let subject = &registry.subject;
+    let version = latest["version"].as_u64()?;
+    let id = latest["id"].as_u64()?;
     Some(format!("the latest version of {subject:?} is {version}; if that is the same schema, replace `registry` with `id = {id}`"))
 }
 

@@ -45,7 +45,8 @@ pub(super) fn watched(plan: &Scenario) -> (Vec<WatchedTopic>, Option<String>) {
 /// The topics to trace through all layers, in the same order and within `TRACED_MAX`, and a warning about any omissions.
 pub(super) fn traced(plan: &Scenario) -> (Vec<TopicName>, Option<String>) {
     let sizes = sizes(plan);
-    let (mut traced, mut left) = (Vec::new(), TRACED_MAX);
+    let mut traced = Vec::new();
+    let mut left = TRACED_MAX;
     for (name, partitions) in &sizes {
         if *partitions <= left {
             left -= partitions;
@@ -71,7 +72,8 @@ pub(super) fn sizes(plan: &Scenario) -> Vec<(TopicName, u32)> {
     let of_topics = plan.topics.iter().map(|topic| (&topic.name, topic.partitions));
     let of_steps =
         operation::flatten(&plan.steps).into_iter().filter_map(|step| step.operation.subject.topic().zip(step.operation.partitions));
-    let (mut sizes, mut indices) = (Vec::<(TopicName, u32)>::new(), BTreeMap::new());
+    let mut sizes = Vec::<(TopicName, u32)>::new();
+    let mut indices = BTreeMap::new();
     for (topic, partitions) in of_topics.chain(of_steps) {
         let index = *indices.entry(topic).or_insert(sizes.len());
         match sizes.get_mut(index) {

@@ -59,7 +59,9 @@ pub(super) fn event(
         warnings: warnings.to_vec(),
         unapplied: Vec::new(),
     };
-    workloads.iter().for_each(|workload| workload.describe(&mut run));
+    for workload in workloads {
+        workload.describe(&mut run);
+    }
     run
 }
 

@@ -44,7 +44,11 @@ impl StepObserver for StepRecorder {
     fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>, at: Moment) {
         let operation = &step.operation;
         let effect = operation.effect();
-        self.nudge.iter().filter(|_| effect != Effect::Wait).for_each(StepNudge::step_fired);
+        if effect != Effect::Wait {
+            if let Some(item) = &self.nudge {
+                item.step_fired();
+            }
+        }
         let was_controller = nodes.iter().map(|node| node.was_controller).reduce(|any, one| any.zip(one).map(|(a, b)| a || b)).flatten();
         let request = Event::StepRequested {
             step: step.number,
@@ -71,7 +75,9 @@ impl StepObserver for StepRecorder {
     }
 
     fn acknowledged(&self, step: StepNumber, at: Moment) {
-        self.nudge.iter().for_each(StepNudge::step_done);
+        if let Some(item) = &self.nudge {
+            item.step_done();
+        }
         self.sink.emit(at, Event::StepAcknowledged { step });
     }
 
@@ -134,7 +140,9 @@ mod tests {
         assert_eq!(events[0].event, declared.into_event());
         assert_eq!(events.iter().map(|event| event.time_us / 1_000).collect::<Vec<_>>(), [500, 500, 500, 500, 500, 2_000]);
         let mut ledger = StepLedger::default();
-        events.iter().for_each(|event| _ = ledger.fold(event));
+        for event in &events {
+            ledger.fold(event);
+        }
         let first = ledger.get(StepNumber(1)).unwrap();
         assert_eq!((first.action.as_str(), first.target.as_str()), ("stop", "controller (grace 30s)"));
         assert_eq!((&first.nodes[..], first.was_controller), (&[BrokerId(2)][..], Some(true)));

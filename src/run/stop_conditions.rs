@@ -87,7 +87,8 @@ pub(super) fn start(
     }
     let conditions =
         Conditions { abort_if: plan.abort_if.clone(), detector: plan.watch.map(|_| Detector::default()), ..Conditions::default() };
-    let (source, until) = (events.add_reader(CAPACITY), ended.clone());
+    let source = events.add_reader(CAPACITY);
+    let until = ended.clone();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().map_err(RunError::Thread)?;
     let work = move || {
         let reason = runtime.block_on(until.run_until_cancelled(check(conditions, source, &completed))).flatten();
@@ -104,7 +105,8 @@ pub(super) fn start(
 
 /// Returns why the run must stop. `None`: there are no more events.
 async fn check(mut conditions: Conditions, mut source: EventSource, completed: &CancellationToken) -> Option<(EndCause, String)> {
-    let (mut completion, mut abort) = (interval(COMPLETION_INTERVAL), interval(ABORT_INTERVAL));
+    let mut completion = interval(COMPLETION_INTERVAL);
+    let mut abort = interval(ABORT_INTERVAL);
     completion.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
@@ -147,7 +149,8 @@ mod tests {
     #[tokio::test]
     async fn a_condition_stops_a_run_whose_other_reader_takes_no_events() {
         let (mut events, _unread) = channel(Moment(0), 0, 1);
-        let (stop, screen) = (Stop::default(), Screen::new(Style::Quiet, false, Clock::real()));
+        let stop = Stop::default();
+        let screen = Screen::new(Style::Quiet, false, Clock::real());
         let _checking = start(&plan(), &mut events, CancellationToken::new(), stop.clone(), screen).unwrap();
         for timed in load(3) {
             events.emit_us(timed.time_us, timed.event);

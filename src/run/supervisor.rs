@@ -39,7 +39,9 @@ impl Supervisor {
     pub(super) fn before(&mut self, timed: &TimedEvent, analysis: &Analysis) -> Option<TimedEvent> {
         let (choice, handover) = self.bench.as_mut()?;
         let Decision::Measure(window) = choice.before(timed, analysis)? else {
-            analysis.load_test().into_iter().for_each(|test| _ = handover.result.set(test));
+            if let Some(test) = analysis.load_test() {
+                let _ = handover.result.set(test);
+            }
             handover.measured.cancel();
             return None;
         };

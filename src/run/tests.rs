@@ -29,7 +29,8 @@ async fn cluster() -> Arc<FakeCluster> {
     let cluster = FakeCluster::start(3).await;
     cluster.topic("orders", &[&[2, 3, 1]]);
     let mut state = cluster.state.lock().unwrap();
-    (state.supported, state.level) = ([(1, 21), (2, 21), (3, 21)].into(), 21);
+    state.supported = [(1, 21), (2, 21), (3, 21)].into();
+    state.level = 21;
     drop(state);
     Arc::new(cluster)
 }

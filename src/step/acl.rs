@@ -100,7 +100,9 @@ async fn perform(step: Attempt, (mut deny, revokes): (Acl, bool)) -> Confirmed {
     step.request();
     if revokes {
         let acls = to_create(&deny, before.iter().any(|(_, state)| state.is_restricted));
-        acls.iter().for_each(|acl| guards.hold(undo(acl)));
+        for acl in &acls {
+            guards.hold(undo(acl));
+        }
         admin.create_acls(&acls).await?;
     } else {
         admin.delete_acl(&deny).await?;
@@ -159,7 +161,8 @@ mod tests {
 
     #[test]
     fn only_a_resource_without_acls_gets_an_allow_entry_and_it_comes_first() {
-        let (name, principal) = ("orders".to_owned(), "User:chaos".to_owned());
+        let name = "orders".to_owned();
+        let principal = "User:chaos".to_owned();
         let deny = Acl { resource: AclResource::Topic, name, principal, operation: AclOperation::Write, permission: AclPermission::Deny };
         let created = |is_restricted| to_create(&deny, is_restricted).iter().map(|acl| (acl.permission, acl.operation)).collect::<Vec<_>>();
         assert_eq!(created(false), [(AclPermission::Allow, AclOperation::All), (AclPermission::Deny, AclOperation::Write)]);

@@ -43,7 +43,9 @@ async fn perform(step: Attempt, (topic, partition, before): (TopicName, Option<P
     let id =
         step.injector.topic(&topic).await?.0.id.ok_or_else(|| Outcome::Failed(format!("the brokers report no id for topic {topic}")))?;
     // Recorded before the request, which may take effect even if it fails.
-    wanted.iter().for_each(|(partition, offset)| step.injector.ledger.record_deletion(id, partition.partition, *offset));
+    for (partition, offset) in &wanted {
+        step.injector.ledger.record_deletion(id, partition.partition, *offset);
+    }
     let attempt = || delete(&step, &topic, partition, &wanted).unwrap_or_else(PollResult::NotYet);
     step.inject(step.poller.until(RETRY_BACKOFF, RETRY_TIMEOUT, attempt).map_err(Outcome::Failed)).await?;
     let count: i64 = wanted.iter().map(|(partition, offset)| offset - starts[partition]).sum();
@@ -64,7 +66,9 @@ fn new_starts(starts: &Offsets, ends: Offsets, before: Option<i64>) -> Result<Of
                 "offset {offset} is above the high watermark of {partition} ({end}); nothing was deleted"
             )));
         }
-        wanted.extend(starts.get(&partition).is_some_and(|start| *start < offset).then_some((partition, offset)));
+        if starts.get(&partition).is_some_and(|start| *start < offset) {
+            wanted.insert(partition, offset);
+        }
     }
     if wanted.is_empty() { Err(Outcome::NoOp("there are no records to delete".to_owned())) } else { Ok(wanted) }
 }

@@ -68,7 +68,9 @@ async fn elect(
     if let Some(wanted) = partition {
         before.retain(|(partition, _)| *partition == wanted);
         // This broker may not show the partition yet, so let the controller decide whether it exists.
-        before.extend(before.is_empty().then_some((wanted, None)));
+        if before.is_empty() {
+            before.push((wanted, None));
+        }
     }
     let partitions: Vec<PartitionIndex> = before.iter().map(|(partition, _)| *partition).collect();
     let (kind, state) = match election {

@@ -74,7 +74,8 @@ mod tests {
     fn the_oldest_node_limits_the_level() {
         let node =
             |id, highest| (BrokerId(id), Features { supported: [("f".into(), highest)].into(), finalized: [("f".into(), 21)].into() });
-        let (upgraded, mixed) = ([node(1, 30), node(2, 30)], [node(1, 30), node(2, 21)]);
+        let upgraded = [node(1, 30), node(2, 30)];
+        let mixed = [node(1, 30), node(2, 21)];
         assert_eq!(change("f", None, &upgraded), Ok((21, 30)));
         assert_eq!(change("f", Some(20), &mixed), Ok((21, 20)));
         assert_eq!(change("f", None, &mixed), Err(Outcome::NoOp("f is already at level 21, the highest that node 2 supports".into())));

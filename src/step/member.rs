@@ -51,7 +51,9 @@ fn named(arguments: &Fields<'_>, acts: &[Act], scene: &mut Scene<'_>) -> Option<
         return scene.reject(span, format!("member `{value}` does not exist at this step"), hint);
     }
     let member = Member { group: group.to_owned(), index };
-    acts.iter().for_each(|act| apply(&member, *act, &span, scene));
+    for act in acts {
+        apply(&member, *act, &span, scene);
+    }
     Some(member)
 }
 

@@ -173,9 +173,10 @@ impl Poller {
     /// Confirms that the listener of a node that is down, paused or disconnected does not respond.
     pub(super) async fn poll_unresponsive(&self, node: BrokerId, detail: String) -> PollResult<String> {
         let Some((listener, probe)) = self.listener_of(node) else { return PollResult::Met(detail) };
-        let responds = match self.cluster.zookeeper().contains(&listener) {
-            true => zookeeper::status(&listener).await.is_ok(),
-            false => probe.api_versions(&listener).await.err().is_none_or(|error| is_from_running_node(&error)),
+        let responds = if self.cluster.zookeeper().contains(&listener) {
+            zookeeper::status(&listener).await.is_ok()
+        } else {
+            probe.api_versions(&listener).await.err().is_none_or(|error| is_from_running_node(&error))
         };
         if responds { PollResult::NotYet(format!("{listener} still responds")) } else { PollResult::Met(detail) }
     }
@@ -184,9 +185,10 @@ impl Poller {
     pub(super) async fn serves(&self, node: BrokerId, state: NodeState) -> PollResult<String> {
         match (state, self.listener_of(node)) {
             (NodeState::Running, Some((listener, probe))) => {
-                let responded = match self.cluster.zookeeper().contains(&listener) {
-                    true => zookeeper::status(&listener).await.map(drop),
-                    false => probe.api_versions(&listener).await.map(drop).map_err(|error| error.to_string()),
+                let responded = if self.cluster.zookeeper().contains(&listener) {
+                    zookeeper::status(&listener).await.map(drop)
+                } else {
+                    probe.api_versions(&listener).await.map(drop).map_err(|error| error.to_string())
                 };
                 responded.map(|()| format!("{listener} responds")).into()
             }

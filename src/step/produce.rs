@@ -88,7 +88,8 @@ async fn perform(step: Attempt, (topic, only, records): (TopicName, Option<Parti
     step.request();
     let view = step.injector.topic(&topic).await?.0;
     let partitions = view.partitions.iter().map(|view| view.partition).filter(|index| only.is_none_or(|only| only == *index));
-    let (mut count, mut positions) = (0, Vec::new());
+    let mut count = 0;
+    let mut positions = Vec::new();
     for partition in Vec::from_iter(partitions.map(|partition| TopicPartition { topic: topic.clone(), partition })) {
         let batches = batches(&step, &partition, &records).await?;
         count += batches.records;

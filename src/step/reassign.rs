@@ -40,11 +40,14 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let topic = arguments.text("topic")?;
     let partitions = scene.topic(&topic)?;
     let to = if arguments.has("to") { to_replicas(arguments, &topic, partitions, scene) } else { over_brokers(arguments, &topic, scene) };
-    let (topic, to, within) = (TopicName::from(topic.value), to?, within?);
+    let topic = TopicName::from(topic.value);
+    let to = to?;
+    let within = within?;
     let unthrottled = operation(topic.clone(), to.clone(), within);
     let Some(rate) = throttle? else { return Some(unthrottled) };
     let limit = format!("at {}/s", crate::digits::bytes(rate));
-    let (summary, work) = (format!("{} {limit}", unthrottled.summary), Work::Call(Call::new(perform, (topic, to, within, Some(rate)))));
+    let summary = format!("{} {limit}", unthrottled.summary);
+    let work = Work::Call(Call::new(perform, (topic, to, within, Some(rate))));
     Some(Operation { summary, work, ..unthrottled }.details(limit).needs(Capability::Throttle))
 }
 

@@ -28,7 +28,8 @@ pub(super) static KIND: Definition = define(&KEYS, Effect::Group, Footprint::OWN
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let how = shutdown_method("how", arguments, scene);
     let down = arguments.duration("down");
-    let (disk, address) = (arguments.choice("disk"), arguments.choice("address"));
+    let disk = arguments.choice("disk");
+    let address = arguments.choice("address");
     // The grammar has reported this key: only brokers can be replaced.
     if arguments.has("node") {
         return None;

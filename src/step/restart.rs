@@ -68,7 +68,8 @@ pub(super) fn downtime(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Dura
 
 /// Reads the shutdown method: `kill`, or `stop` with its grace period.
 pub(super) fn shutdown_method(key: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Down> {
-    let (how, grace) = (arguments.choice(key), arguments.duration("grace"));
+    let how = arguments.choice(key);
+    let grace = arguments.duration("grace");
     if let Some(how) = how.filter(|how| *how != "stop" && arguments.has("grace")) {
         let message = format!("`grace` applies to \"stop\", not to \"{how}\"");
         scene.error(arguments.key_span("grace"), message, format!("set `{key} = \"stop\"`, or remove `grace`"));

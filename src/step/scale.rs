@@ -28,7 +28,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         let message = format!("scaling `{group}` to {to} starts or stops no member at this step");
         scene.error(arguments.span_of("to"), message, "choose another size; `start` brings back a member that is down");
     }
-    stopped.into_iter().for_each(|index| member::apply(&Member { group: group.clone(), index }, Act::Stop(grace), &name.span, scene));
+    for index in stopped {
+        member::apply(&Member { group: group.clone(), index }, Act::Stop(grace), &name.span, scene);
+    }
     scene.members.groups.get_mut(&group)?.resize(to as usize, NodeEffect::Running);
     let more = if arguments.has("grace") { format!(", grace {}", show_duration(grace)) } else { String::new() };
     let call = Call::new(perform, (group.clone(), to, grace));

@@ -28,7 +28,8 @@ async fn set(admin: &Admin, cluster: &dyn Cluster, topic: &TopicName, rate: Opti
 
 /// Does the work under the throttle.
 pub(super) async fn during(step: &Attempt, topic: &TopicName, rate: u64, work: impl Future<Output = Confirmed>) -> Confirmed {
-    let (Injector { admin, guards, .. }, name) = (&step.injector, topic.clone());
+    let Injector { admin, guards, .. } = &step.injector;
+    let name = topic.clone();
     let undo = Undo::new(UndoKey::Throttle(topic.clone()), move |cluster, clock| {
         let admin = Admin::new(crate::cluster::bootstrap(cluster.nodes()), cluster.access().clients.named(ADMIN_CLIENT_ID), clock.clone());
         let topic = name.clone();

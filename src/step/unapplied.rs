@@ -93,7 +93,8 @@ fn property_differences(
 
 /// Kafka reports a value as it has parsed it, such as `1.0` for `1`, or a list without its spaces.
 fn is_same(planned: &str, actual: &str) -> bool {
-    let (planned, actual) = (planned.trim(), actual.trim());
+    let planned = planned.trim();
+    let actual = actual.trim();
     if let (Ok(planned), Ok(actual)) = (planned.parse::<i64>(), actual.parse::<i64>()) {
         return planned == actual;
     }
@@ -118,7 +119,8 @@ mod tests {
     fn only_the_parts_of_a_placement_that_the_plan_states_must_match() {
         use TopicSetting::{Assignment, Partitions, Replication};
         let topic = TopicView::orders(vec![PartitionView::sample(0, None, &[1, 2], &[1]), PartitionView::sample(1, None, &[2, 1], &[2])]);
-        let (actual, swapped) = (rows(&[&[1, 2], &[2, 1]]), rows(&[&[2, 1], &[1, 2]]));
+        let actual = rows(&[&[1, 2], &[2, 1]]);
+        let swapped = rows(&[&[2, 1], &[1, 2]]);
         let counted = |partitions, replication_factor| Placement::Counted { partitions, replication_factor };
         for (planned, expected) in [
             (counted(2, 2), None),

@@ -57,7 +57,8 @@ mod tests {
     #[test]
     fn a_line_names_trouble_only_when_there_is_some() {
         let mut group = LiveGroup::default();
-        (group.totals.sent, group.totals.ok) = (1_200, 1_190);
+        group.totals.sent = 1_200;
+        group.totals.ok = 1_190;
         group.in_flight = 10;
         group.metadata_requests = Some(3);
         let painter = Painter { enabled: false };

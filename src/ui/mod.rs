@@ -228,7 +228,9 @@ pub mod tests {
         let (parent, lines) = recorded(Style::Lines);
         let part = parent.of_a_part();
         for _ in 0..2 {
-            (0..=SHOWN_WARNINGS_MAX).for_each(|number| part.note(Tone::Warning, &format!("warning {number}")));
+            for number in 0..=SHOWN_WARNINGS_MAX {
+                part.note(Tone::Warning, &format!("warning {number}"));
+            }
         }
         let drawn = lines.lock().clone();
         assert_eq!(drawn.len(), SHOWN_WARNINGS_MAX + 2);

@@ -122,7 +122,9 @@ impl Fleet {
                 continue;
             }
             for (group, producers) in link.share.groups(ClientKind::Producers) {
-                producers.for_each(|producer| ledger.add_unknown(group, ProducerIndex(producer)));
+                for producer in producers {
+                    ledger.add_unknown(group, ProducerIndex(producer));
+                }
             }
             let mut claims = ledger.claims();
             for group in claims.groups.iter_mut().filter(|group| link.share.divided(&group.name).is_some()) {
@@ -147,7 +149,9 @@ impl Workload for Fleet {
             let [load_start, steady] = [context.load_start, context.steady].map(|moment| link.offset().remote(moment));
             link.send(Command::Load(LoadCommand::Start { load_start, steady }));
             // Reports a worker that was lost while the other workloads were being prepared.
-            link.loss().into_iter().for_each(|reason| link.emit(WorkerEvent::Lost { reason }));
+            if let Some(reason) = link.loss() {
+                link.emit(WorkerEvent::Lost { reason });
+            }
         }
         Box::pin(async { Ok(Box::new(self.links.clone()) as _) })
     }
@@ -155,11 +159,15 @@ impl Workload for Fleet {
 
 impl GroupHandle for WorkerLinks {
     fn stop_sending(&self, end: Moment) {
-        self.0.iter().for_each(|link| link.send(Command::Load(LoadCommand::StopSending(link.offset().remote(end)))));
+        for link in self.0.iter() {
+            link.send(Command::Load(LoadCommand::StopSending(link.offset().remote(end))));
+        }
     }
 
     fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
-        self.0.iter().for_each(|link| link.send(Command::Load(LoadCommand::Finish(drain))));
+        for link in self.0.iter() {
+            link.send(Command::Load(LoadCommand::Finish(drain)));
+        }
         Box::pin(async move { _ = join_all(self.0.iter().map(|link| link.reached(WorkerStage::Drained))).await })
     }
 }

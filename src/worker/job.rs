@@ -68,7 +68,8 @@ impl Job {
         let mut waiting = (1..=self.count).collect_tree::<BTreeSet<u32>>();
         let mut pull_failed_after = BTreeMap::new();
         loop {
-            let (pods, elapsed) = (self.pods(kube).await?, self.clock.now().since(began));
+            let pods = self.pods(kube).await?;
+            let elapsed = self.clock.now().since(began);
             let mut running = Vec::new();
             for (worker, pod) in pods.iter().filter_map(|pod| Some((worker_of(pod)?, pod))) {
                 let failed = |why: String| ClusterError::unusable(format!("the worker pod {} {why}", name_of(pod)));

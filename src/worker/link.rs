@@ -54,7 +54,8 @@ pub(super) struct WorkerLink {
 impl WorkerLink {
     /// Commands wait until the worker is connected.
     pub(super) fn new(worker: u32, share: Share, clock: Clock) -> Self {
-        let ((commands, unsent), (pipes, name, offset, results)) = (mpsc::unbounded_channel(), Default::default());
+        let (commands, unsent) = mpsc::unbounded_channel();
+        let (pipes, name, offset, results) = Default::default();
         let stage = watch::Sender::new(WorkerStage::Starting);
         Self { worker, share, stage, pipes, name, clock, commands, unsent: Mutex::new(Some(unsent)), offset, results }
     }
@@ -86,9 +87,9 @@ impl WorkerLink {
     /// Connects the worker to the run's results.
     pub(super) fn begin(&self, events: &EventSink, ledger: &Arc<Ledger>) {
         self.results.get_or_init(|| (events.of_worker(self.worker), Arc::clone(ledger)));
-        self.share
-            .groups(ClientKind::Producers)
-            .for_each(|(group, _)| ledger.service.report_of(self.worker, group, GroupService::default()));
+        for (group, _) in self.share.groups(ClientKind::Producers) {
+            ledger.service.report_of(self.worker, group, GroupService::default());
+        }
         let [producers, requesters, members] = self.share.counts();
         let name = self.name.get().cloned().unwrap_or_default();
         let system_clock_offset_us = self.offset().fix().system_offset_us;
@@ -119,7 +120,9 @@ impl WorkerLink {
         let explained = platform.explain(self.worker).await;
         let reason = explained.map_or_else(|| error.to_string(), |explained| format!("{error}; {explained}"));
         self.pipes.close(&format!("{} was lost", self.title()));
-        self.results.get().into_iter().for_each(|(_, ledger)| ledger.service.remove_worker(self.worker));
+        if let Some((_, ledger)) = self.results.get() {
+            ledger.service.remove_worker(self.worker);
+        }
         self.emit(WorkerEvent::Lost { reason: reason.clone() });
         self.stage.send_replace(WorkerStage::Lost(reason));
     }
@@ -146,7 +149,8 @@ impl WorkerLink {
     }
 
     async fn read(&self, reader: &mut (dyn AsyncBufRead + Send + Unpin)) -> io::Result<Infallible> {
-        let (mut line, mut is_prepared) = (Vec::new(), false);
+        let mut line = Vec::new();
+        let mut is_prepared = false;
         loop {
             let results = || self.results.get().ok_or_else(|| io::Error::other("it sent results before the load began"));
             match protocol::receive(reader, &mut line, protocol::SILENCE_MAX).await? {

@@ -32,7 +32,8 @@ impl Processes {
     }
 
     async fn start_one(&self, worker: u32) -> io::Result<Connection> {
-        let ((ours, theirs), errors) = (UnixStream::pair()?, tempfile::tempfile()?);
+        let (ours, theirs) = UnixStream::pair()?;
+        let errors = tempfile::tempfile()?;
         // A separate process group shields the worker from the terminal's Ctrl-C.
         let child = Command::new(own_program())
             .args(["worker", "--", &worker.to_string()])

@@ -135,7 +135,8 @@ impl JobSettings {
 
     /// The Job owns the Secret, so both are removed together. `credentials` are in Base64.
     pub(super) fn secret(&self, run: &str, job_uid: &str, credentials: &str) -> Value {
-        let (mut metadata, (_, file)) = (self.metadata(run), CREDENTIALS_FILE.rsplit_once('/').unwrap_or_default());
+        let mut metadata = self.metadata(run);
+        let (_, file) = CREDENTIALS_FILE.rsplit_once('/').unwrap_or_default();
         metadata["ownerReferences"] = json!([{ "apiVersion": "batch/v1", "kind": "Job", "name": name(run), "uid": job_uid }]);
         json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "immutable": true, "data": { file: credentials } })
     }

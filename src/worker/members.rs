@@ -40,7 +40,9 @@ impl Pipes {
     }
 
     pub(super) fn open(&self) -> io::Result<Pipe> {
-        let (mut state, (output, outputs), (exit, exited)) = (self.state(), mpsc::unbounded_channel(), oneshot::channel());
+        let mut state = self.state();
+        let (output, outputs) = mpsc::unbounded_channel();
+        let (exit, exited) = oneshot::channel();
         state.closed.clone().map_or(Ok(()), |reason| Err(io::Error::other(reason)))?;
         state.next_id += 1;
         let id = state.next_id;
@@ -57,7 +59,12 @@ impl Pipes {
             MemberReport::Out(text) => decoded(text).map(GuestOutput::Out),
             MemberReport::Err(text) => decoded(text).map(GuestOutput::Err),
             MemberReport::Failed(reason) => Err(io::Error::other(reason)),
-            MemberReport::Exited(code) => return state.open.remove(&id).into_iter().for_each(|(_, exit)| _ = exit.send(code)),
+            MemberReport::Exited(code) => {
+                if let Some((_, exit)) = state.open.remove(&id) {
+                    let _ = exit.send(code);
+                }
+                return;
+            }
         };
         let _ = state.open.get(&id).map(|(output, _)| output.send(chunk));
         if is_last {
@@ -68,7 +75,9 @@ impl Pipes {
     pub(super) fn close(&self, reason: &str) {
         let mut state = self.state();
         state.closed = Some(reason.to_owned());
-        std::mem::take(&mut state.open).into_values().for_each(|(output, _)| _ = output.send(Err(io::Error::other(reason))));
+        for (output, _) in std::mem::take(&mut state.open).into_values() {
+            let _ = output.send(Err(io::Error::other(reason)));
+        }
     }
 }
 

@@ -66,5 +66,5 @@ trait Platform: Debug + Send + Sync {
 /// The last error line of a process's output, or else its last line, sanitized for use in a message.
 fn last_line(output: &str) -> String {
     let line = output.lines().rfind(|line| line.starts_with("error")).or_else(|| output.lines().rfind(|line| !line.trim().is_empty()));
-    Masked::new(line.unwrap_or_default()).chars().filter(|one| !one.is_control()).take(300).collect()
+    Masked::new(line.unwrap_or_default()).chars().filter(|char| !char.is_control()).take(300).collect()
 }

@@ -76,7 +76,8 @@ mod tests {
 
     /// A ping at `at` to a worker whose clocks are ahead by `ahead`.
     fn ping(at: u64, there: u64, back: u64, ahead: u64) -> ClockSample {
-        let (remote, received) = (at + there + ahead, at + there + back);
+        let remote = at + there + ahead;
+        let received = at + there + back;
         ClockSample::new(Moment(at), (remote, remote.cast_signed()), (Moment(received), received.cast_signed()))
     }
 

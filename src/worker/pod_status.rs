@@ -32,7 +32,8 @@ pub(super) fn status_of(pod: &Value) -> PodStatus {
     let container = items(&status["containerStatuses"]).iter().find(|container| container["name"] == "worker");
     let state = container.map_or(&Value::Null, |container| &container["state"]);
     let message = |of: &Value| last_line(text(&of["message"]));
-    let (ended, waiting) = (&state["terminated"], &state["waiting"]);
+    let ended = &state["terminated"];
+    let waiting = &state["waiting"];
     PodStatus::Failed(match text(&waiting["reason"]) {
         _ if is_deleted(pod) => {
             condition("DisruptionTarget", "True").map_or_else(|| "was deleted".to_owned(), |by| format!("was evicted: {}", message(by)))

@@ -87,9 +87,10 @@ struct Worker {
 /// Returns when the stream ends. That is an error unless the worker has sent its last report.
 pub(super) async fn serve(stream: Box<dyn Stream>, credentials: Option<ClientFiles>, clock: Clock) -> io::Result<()> {
     let (reader, mut writer) = tokio::io::split(stream);
-    let ((urgent, urgent_reports), (results, result_reports)) = (mpsc::channel(REPORTS_MAX), mpsc::channel(REPORTS_MAX));
-    let (worker, (commands, load_commands)) =
-        (Worker { clock, credentials, access: OnceLock::new(), urgent, results }, mpsc::unbounded_channel());
+    let (urgent, urgent_reports) = mpsc::channel(REPORTS_MAX);
+    let (results, result_reports) = mpsc::channel(REPORTS_MAX);
+    let worker = Worker { clock, credentials, access: OnceLock::new(), urgent, results };
+    let (commands, load_commands) = mpsc::unbounded_channel();
     let mut reader = BufReader::new(reader);
     let is_over = OnceLock::new();
     let load = async {
@@ -218,7 +219,11 @@ impl Worker {
             let drain = loop {
                 match commands.recv().await {
                     // Records sent while the command was in flight must count as due.
-                    Some(LoadCommand::StopSending(end)) => handles.iter().for_each(|of| of.stop_sending(Moment(end).max(self.clock.now()))),
+                    Some(LoadCommand::StopSending(end)) => {
+                        for of in &handles {
+                            of.stop_sending(Moment(end).max(self.clock.now()));
+                        }
+                    }
                     Some(LoadCommand::Finish(drain)) => break drain,
                     _ => return Err(unexpected()),
                 }

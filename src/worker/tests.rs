@@ -17,7 +17,9 @@ fn outcomes_survive_the_stream() {
     let pair = |partition, failed: &[u32]| {
         let mut outcomes = Outcomes::default();
         outcomes.acknowledged = (0..100_000).step_by(3).collect();
-        failed.iter().for_each(|number| _ = outcomes.failed_mut().insert(*number));
+        for number in failed {
+            outcomes.failed_mut().insert(*number);
+        }
         PairOutcomes { topic: "t".into(), partition: PartitionIndex(partition), outcomes }
     };
     let entry =
@@ -46,7 +48,8 @@ async fn a_worker_exits_when_its_coordinator_is_silent_or_gone() {
     for (is_closed, expected, duration) in
         [(false, "no message for 15 s", SILENCE_MAX), (true, "the connection was closed", Duration::ZERO)]
     {
-        let ((ours, theirs), clock) = (duplex(1_024), Clock::real());
+        let (ours, theirs) = duplex(1_024);
+        let clock = Clock::real();
         let began = clock.now();
         let worker = tokio::spawn(serve(Box::new(theirs), None, clock.clone()));
         let _open = Some(Connection::open(String::new(), Box::new(ours)).await.unwrap()).filter(|_| !is_closed);
@@ -57,8 +60,10 @@ async fn a_worker_exits_when_its_coordinator_is_silent_or_gone() {
 
 #[tokio::test(start_paused = true)]
 async fn a_worker_with_a_load_exits_after_four_seconds_of_silence() {
-    let ((mut ours, theirs), clock) = (duplex(1 << 16), Clock::real());
-    let (began, mut start) = (clock.now(), Vec::new());
+    let (mut ours, theirs) = duplex(1 << 16);
+    let clock = Clock::real();
+    let began = clock.now();
+    let mut start = Vec::new();
     protocol::encode(&Command::Load(LoadCommand::Start { load_start: 0, steady: 0 }), &mut start).unwrap();
     ours.write_all(&start).await.unwrap();
     let _ = serve(Box::new(theirs), None, clock.clone()).await;

@@ -166,7 +166,8 @@ async fn run_against_hostile_brokers(seed: u64, valid_ratio: f64) -> (usize, usi
 #[test]
 fn a_producer_survives_hostile_brokers_and_gives_every_record_one_outcome() {
     let _lock = lock_allocator();
-    let (mut all_accepted, mut all_ok) = (0, [0; 4]);
+    let mut all_accepted = 0;
+    let mut all_ok = [0; 4];
     for seed in 0..40 {
         let kind = usize::try_from(seed / 2 % 4).unwrap();
         let valid_ratio = [0.0, 0.3, 0.7, 0.9][kind];

@@ -83,7 +83,8 @@ fn with_checksum(mut batch: Vec<u8>) -> Bytes {
 
 /// Reads a log as the metadata log tailer does. Returns the number of records replayed into the image.
 fn read(mut log: Bytes) -> usize {
-    let (mut image, mut replayed) = (Image::default(), 0);
+    let mut image = Image::default();
+    let mut replayed = 0;
     while let Ok(Some(batch)) = next_batch(&mut log) {
         for record in batch.records().map_while(Result::ok) {
             let value = record.value.unwrap_or_default();

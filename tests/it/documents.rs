@@ -56,7 +56,8 @@ fn links_lead_to_existing_files_and_headings() {
 /// A file of the reader's own is a word in capitals, such as `FILE`.
 #[test]
 fn the_files_in_commands_exist() {
-    let (root, mut missing) = (Path::new(env!("CARGO_MANIFEST_DIR")), Vec::new());
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let mut missing = Vec::new();
     for document in examples::documents(root) {
         let text = fs::read_to_string(&document).unwrap();
         let blocks = text.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());

@@ -7,7 +7,9 @@ use crate::program::text;
 /// Runs `chaos` with 1 GB of address space. It has one allocator arena, because each reserves 128 MB.
 fn outcome(arguments: &str, files: &[(&str, &str)]) -> (Option<i32>, String) {
     let folder = tempfile::tempdir().unwrap();
-    files.iter().for_each(|(name, content)| std::fs::write(folder.path().join(name), content).unwrap());
+    for (name, content) in files {
+        std::fs::write(folder.path().join(name), content).unwrap();
+    }
     let script = format!("ulimit -v 1000000; MALLOC_ARENA_MAX=1 exec \"$0\" {arguments}");
     let output = Command::new("sh").args(["-c", &script, env!("CARGO_BIN_EXE_chaos")]).current_dir(&folder).output().unwrap();
     (output.status.code(), text(&output))

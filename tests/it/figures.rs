@@ -43,13 +43,16 @@ fn check(name: &str, run: &Path, violations: &mut Vec<String>) -> String {
 /// Returns `run.json` and the summary, and adds their contradictions.
 fn replay(name: &str, run: &Path, violations: &mut Vec<String>) -> (String, String) {
     let replay = Replay::read(run).unwrap();
-    let (json, summary) = (replay.json().unwrap(), replay.text(false, false));
+    let json = replay.json().unwrap();
+    let summary = replay.text(false, false);
     assert!(!json.contains("plan_unreadable"), "{name}: {summary}");
     replay.write_page().unwrap();
     let problems = serde_json::from_str::<Value>(&json).unwrap()["problems"].as_array().unwrap().clone();
     let repeated = problems.iter().enumerate().filter(|(at, problem)| problems[..*at].contains(problem));
     violations.extend(repeated.map(|(_, problem)| format!("{name}: listed twice: {}", problem["effect"])));
-    violations.extend((problems.len() == 1 && summary.lines().count() > 20).then(|| format!("{name}: over 20 lines for one problem")));
+    if problems.len() == 1 && summary.lines().count() > 20 {
+        violations.push(format!("{name}: over 20 lines for one problem"));
+    }
     violations.extend(consistency::violations(run, &json, &summary).into_iter().map(|violation| format!("{name}: {violation}")));
     violations.extend(Views::of(&replay).violations().into_iter().map(|violation| format!("{name}: {violation}")));
     (json, summary)
@@ -61,7 +64,8 @@ fn assert_none(violations: &[String]) {
 
 #[test]
 fn the_runs_of_the_releases() {
-    let (mut count, mut violations) = (0, Vec::new());
+    let mut count = 0;
+    let mut violations = Vec::new();
     for archive in stored("released", ".tar.xz") {
         let folder = unpack(&archive);
         for run in runs_in(folder.path()) {
@@ -75,7 +79,8 @@ fn the_runs_of_the_releases() {
 
 #[test]
 fn the_recordings_of_other_tests() {
-    let (names, mut violations) = (stored("", ".jsonl.gz"), Vec::new());
+    let names = stored("", ".jsonl.gz");
+    let mut violations = Vec::new();
     assert!(names.len() >= 62, "{names:?}");
     for name in names {
         let folder = tempfile::tempdir().unwrap();
@@ -167,7 +172,9 @@ fn a_loss_of_a_flow_that_is_removed_from_the_events_is_in_no_view() {
     assert_eq!((names_a_loss(&lossy, effect), lossy.junit.contains(effect), lost_in_scorecard(&lossy)), ([true; 4], true, 83));
     let whole = views_with(folder.path(), &events, |event| {
         if event["event"] == "flow" && event["counts"]["missing"] == 83 {
-            (event["counts"]["missing"], event["counts"]["delivered"], event["counts"]["outputs"]) = (0.into(), 381.into(), 381.into());
+            event["counts"]["missing"] = 0.into();
+            event["counts"]["delivered"] = 381.into();
+            event["counts"]["outputs"] = 381.into();
             event["findings"] = Value::Array(Vec::new());
         }
         true

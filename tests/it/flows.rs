@@ -169,7 +169,8 @@ fn a_protobuf_schema_is_also_looked_up_in_its_normal_form_and_the_latest_version
 #[test]
 fn a_stored_flow_opens_without_its_files_and_its_ids_stay_text() {
     let (folder, run) = replayed("flows/store");
-    let (flow, finding) = (&run["flows"][0], &run["flows"][0]["findings"][0]);
+    let flow = &run["flows"][0];
+    let finding = &run["flows"][0]["findings"][0];
     assert_eq!(json!([run["verdict"], run["apps"][0]["reason_codes"]]), json!(["FAIL", ["flow_broken"]]));
     assert_eq!(json!([finding["kind"], finding["count"], finding["incident"]]), json!(["missing", flow["missing"], 1]));
     let read = |name: &str| std::fs::read_to_string(folder.path().join(name)).unwrap();

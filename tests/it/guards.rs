@@ -58,7 +58,8 @@ impl Fake {
 
 async fn with_cluster(state: State, check: impl AsyncFnOnce(matrix::Cluster<'_>)) -> Fake {
     let fake = Fake::start(state);
-    let (listeners, folder) = (&fake.listeners[..], fake.folder.path());
+    let listeners = &fake.listeners[..];
+    let folder = fake.folder.path();
     let chaos = &|arguments: &str| fake.chaos(arguments);
     check(matrix::Cluster { state, listeners, folder, fault_options: FAULT_OPTIONS, chaos }).await;
     fake
@@ -172,7 +173,8 @@ async fn a_watch_under_nohup_ignores_a_hangup_and_says_that_it_ended_early() {
     let plan = "name = 'w'\nwatch = { for = '30m' }\naudit = { read = 'none' }\nphases = { warmup = '0s', steady = '1s', recovery = '1s' }\n\
                 topic = [{ name = 't', partitions = 1, replication = 3 }]\nproducers = [{ name = 'g', topics = ['t'], rate = '10/s' }]";
     std::fs::write(fake.folder.path().join("watch.toml"), plan).unwrap();
-    let (watch, mut nohup) = (fake.chaos("run watch.toml --out watch"), Command::new("nohup"));
+    let watch = fake.chaos("run watch.toml --out watch");
+    let mut nohup = Command::new("nohup");
     nohup.arg(watch.get_program()).args(watch.get_args()).current_dir(&fake.folder).env("XDG_STATE_HOME", fake.folder.path());
     let mut started = Started::of(nohup);
     let seconds = || std::fs::read_to_string(fake.folder.path().join("watch/facts.jsonl")).unwrap_or_default().matches("\"ok\"").count();

@@ -210,7 +210,9 @@ fn the_keyboard_moves_the_cursor_announces_values_and_zooms() {
     browser.press("ArrowRight");
     assert!(status(&mut browser).contains(" %"), "{}", status(&mut browser));
     // The longest curve ends at its maximum, so no record took longer.
-    (0..80).for_each(|_| browser.press("ArrowRight"));
+    for _ in 0..80 {
+        browser.press("ArrowRight");
+    }
     assert!(status(&mut browser).contains("(maximum of ") && !status(&mut browser).contains("took longer"), "{}", status(&mut browser));
     // The first producer finishes five seconds before the run ends.
     browser.run("document.querySelector('#fig-caches .canvas').focus();");
@@ -219,7 +221,9 @@ fn the_keyboard_moves_the_cursor_announces_values_and_zooms() {
     browser.run("document.querySelector('#fig-outages canvas').focus();");
     browser.press("ArrowRight");
     assert!(status(&mut browser).contains("steady 0, orders/"), "{}", status(&mut browser));
-    (1..ORDINARY.partitions).for_each(|_| browser.press("ArrowRight"));
+    for _ in 1..ORDINARY.partitions {
+        browser.press("ArrowRight");
+    }
     assert_eq!(status(&mut browser), "steady 0, orders/5: never used");
     assert_eq!(browser.complaints(), [""; 0]);
 }

@@ -107,7 +107,8 @@ fn brokers_and_consumer_groups_take_files() {
 
 #[test]
 fn unusable_files_are_rejected_without_showing_their_content() {
-    let (large, many) = ("#".repeat(300_000), "a.b=1\n".repeat(1_001));
+    let large = "#".repeat(300_000);
+    let many = "a.b=1\n".repeat(1_001);
     for (path, file, expected) in [
         ("conf/b.properties", "", "conf/b.properties: No such file"),
         ("conf", "", "not a regular file"),

@@ -85,9 +85,12 @@ fn recordings() -> impl Iterator<Item = (String, TempDir)> {
         fs::copy(root.join(format!("{name}.jsonl.gz")), folder.path().join("facts.jsonl.gz")).unwrap();
         (name, folder)
     });
-    plain.chain(names(".tar.xz").filter(is_taken).map(|(_, name)| match name.starts_with("matrix/") {
-        true => (name.clone(), crate::matrix::unpack(&Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/data/{name}.tar.xz")))),
-        false => (name.clone(), with_histories(&name)),
+    plain.chain(names(".tar.xz").filter(is_taken).map(|(_, name)| {
+        if name.starts_with("matrix/") {
+            (name.clone(), crate::matrix::unpack(&Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/data/{name}.tar.xz"))))
+        } else {
+            (name.clone(), with_histories(&name))
+        }
     }))
 }
 
@@ -116,7 +119,9 @@ fn misleading(text: &str) -> String {
         plan.remove(key);
     }
     let mut change = |list: &str, edit: &dyn Fn(&mut Table)| {
-        plan.get_mut(list).into_iter().flat_map(|list| list.as_array_mut().unwrap()).for_each(|one| edit(one.as_table_mut().unwrap()));
+        for one in plan.get_mut(list).into_iter().flat_map(|list| list.as_array_mut().unwrap()) {
+            edit(one.as_table_mut().unwrap());
+        }
     };
     let set = |entry: &mut Table, key: &str, value: toml::Value| {
         entry.entry("config").or_insert(Table::new().into()).as_table_mut().unwrap().insert(key.to_owned(), value);
@@ -149,7 +154,10 @@ fn the_text_of_the_plan_and_the_names_of_its_steps_change_no_cause() {
             if let Some(plan) = event["plan_text"].as_str().map(misleading) {
                 event["plan_text"] = json!(plan);
             }
-            if let Some(action) = event["action"].as_str().filter(|_| has_effects && event["fact"] == "step_requested") {
+            if let Some(action) = event["action"].as_str()
+                && has_effects
+                && event["fact"] == "step_requested"
+            {
                 event["action"] = json!(if action == "kill" { "power-loss".to_owned() } else { format!("other-{action}") });
             }
             event

@@ -32,8 +32,10 @@ fn from_proxy_events(results: &Results, group: &str) -> Value {
     let unwrapped = |line: &str| {
         let mut event: Value = serde_json::from_str(line).unwrap();
         if event["app"] == group && event["event"] == "observed" {
-            let (time_us, mut observed) = (event["time_us"].take(), event["observed"].take());
-            (observed["time_us"], observed["worker"]) = (time_us, json!(0));
+            let time_us = event["time_us"].take();
+            let mut observed = event["observed"].take();
+            observed["time_us"] = time_us;
+            observed["worker"] = json!(0);
             return Some(format!("{observed}\n"));
         }
         (event["group"] != group).then(|| format!("{line}\n"))
@@ -85,7 +87,8 @@ fn with_faults_checked(results: Results) -> Results {
     assert_eq!(app(run, "silent")["exits"].as_array().unwrap().iter().map(|exit| &exit["code"]).collect::<Vec<_>>(), [137]);
     assert_eq!(text(&Command::new("pgrep").args(["-fx", "sleep 987"]).output().unwrap()), "");
 
-    let (idempotent, plain) = (app(run, "idempotent"), app(run, "plain"));
+    let idempotent = app(run, "idempotent");
+    let plain = app(run, "plain");
     assert!(idempotent["errors"]["Produce NOT_ENOUGH_REPLICAS"].is_number() && plain["errors"]["Produce NOT_ENOUGH_REPLICAS"].is_null());
     assert_eq!(impact(run, "idempotent", "protocol idempotent: Produce")["cause"], "protocol_fault");
     assert!(
@@ -97,9 +100,9 @@ fn with_faults_checked(results: Results) -> Results {
     assert_eq!([&idempotent["out_of_order"], &audited["out_of_order"], &run["consumer_groups"][0]["skipped"]], [0; 3]);
     assert!(plain["errors"]["Produce NOT_LEADER_OR_FOLLOWER"].is_number() && app(run, "readers")["failed_commits"].as_u64() > Some(0));
     assert!(results.events(&["rebootstrapped"]).iter().any(|event| event["group"] == "idempotent"));
-    ["idempotent", "plain"]
-        .into_iter()
-        .for_each(|name| assert_eq!(app(run, name)["acknowledged"], results.group(name)["totals"]["ok"], "{name}"));
+    for name in ["idempotent", "plain"] {
+        assert_eq!(app(run, name)["acknowledged"], results.group(name)["totals"]["ok"], "{name}");
+    }
     results
 }
 
@@ -136,7 +139,8 @@ mod full {
             results.events(&["route_changed"]).iter().any(|event| event["group"] == "foreign" && event["from"] == 2 && event["to"] == 1)
         );
 
-        let (producer, consumer) = (app(run, "producer"), app(run, "consumer"));
+        let producer = app(run, "producer");
+        let consumer = app(run, "consumer");
         assert_eq!(json!([producer["clients"][0]["software"], producer["clients"][0]["version"]]), json!(["apache-kafka-java", KAFKA]));
         assert!(producer["acknowledged"].as_u64() > Some(0) && producer["acknowledged"] == producer["found"], "{producer}");
         assert_eq!(["lost", "duplicated", "out_of_order"].map(|field| &producer[field]), [0; 3], "{producer}");

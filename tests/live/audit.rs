@@ -174,7 +174,8 @@ fn consumed(node: &str, records: i64) -> Consumed {
 
 /// Undoes `org.apache.kafka.common.utils.Bytes.toString`.
 fn bytes_of(text: &str) -> Vec<u8> {
-    let (mut bytes, mut rest) = (Vec::new(), text);
+    let mut bytes = Vec::new();
+    let mut rest = text;
     while let Some(letter) = rest.chars().next() {
         if let Some(escaped) = rest.strip_prefix("\\x") {
             bytes.push(u8::from_str_radix(&escaped[..2], 16).unwrap());
@@ -207,7 +208,8 @@ fn assert_counts_agree(results: &Results, read: &Consumed) {
     }
     for row in results.rows("audit-partitions.csv") {
         let offsets = &read.offsets[&row["partition"].parse().unwrap()];
-        let (first, last) = (offsets.iter().min().unwrap(), offsets.iter().max().unwrap());
+        let first = offsets.iter().min().unwrap();
+        let last = offsets.iter().max().unwrap();
         let columns = ["log_start_offset", "end_offset", "records", "missing_offsets", "foreign", "corrupt", "unread"];
         let expected =
             [first.to_string(), (last + 1).to_string(), offsets.len().to_string(), "0".into(), "0".into(), "0".into(), String::new()];

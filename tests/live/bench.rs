@@ -34,7 +34,8 @@ async fn an_existing_topic_is_written_only_with_permission_and_read_without_a_co
     spec.config.insert("auto.create.topics.enable".to_owned(), "true".to_owned());
     let cluster = DockerCluster::create(&spec, &run_id("bench"), &up_options()).await.unwrap();
     let bootstrap = cluster.bootstrap()[0].to_string();
-    let (on, wait) = (["--bootstrap", &bootstrap, "--topic", "orders"], Duration::from_secs(30));
+    let on = ["--bootstrap", &bootstrap, "--topic", "orders"];
+    let wait = Duration::from_secs(30);
     let write = [&on[..], &["--records", "2001", "--size", "200", "--producers", "2"]].concat();
     let allowed = [&write[..], &["--allow-writes"]].concat();
     for (arguments, reason) in [(&write, "add --allow-writes"), (&allowed, "the cluster has no topic `orders`")] {

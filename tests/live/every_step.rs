@@ -147,7 +147,8 @@ async fn every_step_completes_and_is_observed() {
         assert!(requested <= acknowledged && acknowledged <= observed, "{action}: {row:?}");
     }
     assert_eq!(rows.len(), STEPS.len(), "{rows:?}");
-    let (bootstrap, controller) = (kept.listener(1, "9094/tcp"), kept.listener(CONTROLLER, "9093/tcp"));
+    let bootstrap = kept.listener(1, "9094/tcp");
+    let controller = kept.listener(CONTROLLER, "9093/tcp");
     crate::tail::assert_matches_dump(bootstrap, controller, &format!("chaos-{}-{CONTROLLER}", kept.0)).await;
     drop(kept);
     assert_eq!(leftovers(&results.run), [""; 0]);

@@ -100,7 +100,9 @@ fn clients_use_only_prefixed_names(project: &Project) {
     let controller = project.all("CONTROLLER");
     let results = project.results(project.spawn(&format!("run clients.toml --out clients --controller {controller}")), "clients");
     assert!(results.rows("steps.csv").iter().all(|step| step["outcome"] == "done"), "{}", results.stdout);
-    ["steady", "atomic"].into_iter().for_each(|group| results.assert_all_acknowledged(group));
+    for group in ["steady", "atomic"] {
+        results.assert_all_acknowledged(group);
+    }
     let topic = format!("chaos-{}-orders", results.run["run_id"].as_str().unwrap());
     assert!(results.events(&["audit_partition"]).iter().map(|event| &event["topic"]).eq([&topic; 3].map(String::as_str)));
     assert_eq!((&results.run["audit"]["totals"]["lost"], results.run["versions"].get("kafka")), (&0.into(), None));

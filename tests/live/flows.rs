@@ -38,7 +38,8 @@ async fn every_engine_sends_a_template_and_the_flow_accounts_for_each_input() {
 }
 
 fn checked(results: Results) -> Results {
-    let (run, flow) = (&results.run, &results.run["flows"][0]);
+    let run = &results.run;
+    let flow = &results.run["flows"][0];
     assert_eq!([&run["totals"]["ok"], &run["audit"]["totals"]["found"]], [240, 240]);
     assert_eq!(run["audit"]["foreign"], 7, "the steps write six repeated records and one tombstone");
     let counts = ["inputs", "delivered", "missing", "duplicated", "repeated_inputs", "poison", "without_input"].map(|count| &flow[count]);

@@ -147,7 +147,8 @@ async fn a_kill_is_measured_and_every_count_agrees() {
 /// was a follower can its restart end the stall sooner. This reads the recorded gaps, because the outage threshold depends on the
 /// machine's speed.
 pub(crate) fn assert_stalled_until_fenced(results: &Results, kill: &Row, group: &str, pairs: usize) {
-    let (node, killed_ms) = (number(kill, "resolved_node"), number(kill, "requested_ms"));
+    let node = number(kill, "resolved_node");
+    let killed_ms = number(kill, "requested_ms");
     let log = results.events(&["controller_image", "controller_record"]);
     let (before, after) = log.split_at(log.partition_point(|event| time_ms(event) < killed_ms));
     let fenced = after.iter().find(|event| event["broker"] == node && event["is_fenced"] == true).unwrap();

@@ -49,7 +49,8 @@ pub(crate) fn assert_kill_is_traced(results: &Results, killed: i64, partitions: 
     }
 
     for event in records.iter().chain(&fetched).chain(&shown).chain(&served) {
-        let (seen, not_before) = (event["time_us"].as_i64(), event["not_before_us"].as_i64());
+        let seen = event["time_us"].as_i64();
+        let not_before = event["not_before_us"].as_i64();
         assert!(not_before <= seen, "the old state was seen before the new one: {event}");
     }
 }

@@ -122,7 +122,8 @@ fn losses<'a>(results: &'a Results, topic: &str) -> Vec<&'a Value> {
 /// Asserts that a group lost the records acknowledged between the follower's removal and the leader's kill. The lower bound counts the
 /// whole seconds between the two; the upper bound counts every second that overlaps them, and the one before.
 fn assert_lost_since(results: &Results, group: &str, action: &str) {
-    let (gone, kill) = (results.step(action), results.step("kill"));
+    let gone = results.step(action);
+    let kill = results.step("kill");
     let seconds = results.rows_with("seconds.csv", "group", group);
     let acknowledged = |from_ms: f64, until_ms: f64| -> f64 {
         seconds.iter().filter(|row| (from_ms..until_ms).contains(&(number(row, "second") * 1e3))).map(|row| number(row, "ok")).sum()

@@ -30,7 +30,9 @@ pub(crate) fn raise_cluster(cluster: &DockerCluster) {
 /// Gives real-time priority to the threads that generate load in a process and its workers. Without root they keep their priority.
 pub(crate) fn raise_generator(pid: u32) {
     let workers = Command::new("pgrep").args(["-P", &pid.to_string(), "-f", "worker -- "]).output().unwrap().stdout;
-    String::from_utf8_lossy(&workers).lines().for_each(|worker| raise_generator(worker.parse().unwrap()));
+    for worker in String::from_utf8_lossy(&workers).lines() {
+        raise_generator(worker.parse().unwrap());
+    }
     for thread in std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten() {
         let name = std::fs::read_to_string(thread.path().join("comm")).unwrap_or_default();
         if matches!(name.trim(), "chaos" | "chaos-requester" | "tokio-rt-worker") && thread.file_name() != pid.to_string().as_str() {

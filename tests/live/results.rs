@@ -135,7 +135,9 @@ impl Results {
 
 impl Drop for Results {
     fn drop(&mut self) {
-        if let Some(folder) = self.owned.take().filter(|_| std::thread::panicking()) {
+        if let Some(folder) = self.owned.take()
+            && std::thread::panicking()
+        {
             eprintln!("the results are kept in {}", folder.keep().display());
         }
     }

@@ -148,7 +148,7 @@ async fn assert_matches_metadata(image: &Image, admin: &Admin) {
     let mut theirs = Vec::new();
     for _ in 0..600 {
         let view = admin.metadata(None).await.unwrap();
-        let partitions = view.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |of| (topic, of)));
+        let partitions = view.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)));
         theirs = partitions
             .map(|(topic, of)| {
                 (topic.name.clone(), topic.id, of.partition, of.leader, of.leader_epoch, of.replicas.clone(), of.isr.clone())

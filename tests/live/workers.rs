@@ -42,7 +42,8 @@ pub(crate) fn assert_all_finished(results: &Results, count: usize) {
     results.assert_passed();
     assert_eq!(results.run["expectations"][0]["met"], true, "{}", results.stdout);
     results.assert_all_acknowledged("native");
-    let (workers, audit) = (results.run["workers"].as_array().unwrap(), &results.run["audit"]);
+    let workers = results.run["workers"].as_array().unwrap();
+    let audit = &results.run["audit"];
     assert_eq!(workers.iter().map(|worker| worker["state"].as_str().unwrap()).collect::<Vec<_>>(), vec!["finished"; count]);
     for worker in workers {
         let rows = results.rows_with("seconds.csv", "worker", &worker["worker"].to_string());
@@ -55,7 +56,8 @@ pub(crate) fn assert_all_finished(results: &Results, count: usize) {
 /// Only worker 2 was lost. Its records are in the log, and count as neither lost nor foreign.
 pub(crate) fn assert_second_is_lost(results: &Results, why: &str) {
     results.assert_verdict("UNKNOWN", 4);
-    let (run, reason) = (&results.run, results.run["reasons"][0].as_str().unwrap());
+    let run = &results.run;
+    let reason = results.run["reasons"][0].as_str().unwrap();
     assert!(run["reason_codes"][0] == "worker_lost" && reason.starts_with("worker 2 (") && reason.contains(why), "{reason}");
     assert!(run["workers"].as_array().unwrap().iter().all(|of| (of["state"] == "finished") == (of["worker"] != 2)), "{}", run["workers"]);
     assert_eq!(json!([run["audit"]["totals"]["lost"], run["audit"]["foreign"], run["expectations"][0]["met"]]), json!([0, 0, null]));
@@ -81,8 +83,11 @@ fn worker_pid(running: &Running, worker: u32) -> String {
 async fn workers_send_the_same_records_and_a_lost_one_is_named() {
     let _turn = support::turn(2).await;
     let project = Project::start(1).await;
-    ["alone", "divided"].into_iter().for_each(|name| project.write(&format!("{name}.toml"), &plan(1, OTHER_CLIENTS)));
-    let (alone, divided) = (run(&project, "alone", ""), run(&project, "divided", " --workers 3"));
+    for name in ["alone", "divided"] {
+        project.write(&format!("{name}.toml"), &plan(1, OTHER_CLIENTS));
+    }
+    let alone = run(&project, "alone", "");
+    let divided = run(&project, "divided", " --workers 3");
     assert_all_finished(&divided, 3);
     divided.assert_all_acknowledged("shared");
     assert_eq!((identities(&divided), &divided.run["requesters"][0]["due"]), (identities(&alone), &alone.run["requesters"][0]["due"]));

@@ -29,7 +29,9 @@ pub(crate) fn violations(folder: &Path, run_json: &str, summary: &str) -> Vec<St
     let words = Vec::from_iter(summary.split_whitespace()).join(" ");
     let mut outputs = Outputs { run: &run, summary, words, page, folder, violations: Vec::new() };
     outputs.durations(&run, "run", false);
-    list(&run["incidents"]).iter().for_each(|incident| outputs.incident(incident));
+    for incident in list(&run["incidents"]) {
+        outputs.incident(incident);
+    }
     outputs.failures();
     outputs.problems();
     outputs.damage();
@@ -59,13 +61,19 @@ fn grouped(count: i64) -> String {
 
 impl Outputs<'_> {
     fn require(&mut self, holds: bool, rule: &str, evidence: impl std::fmt::Display) {
-        self.violations.extend((!holds).then(|| format!("{rule}: {evidence}")));
+        if !holds {
+            self.violations.push(format!("{rule}: {evidence}"));
+        }
     }
 
     fn durations(&mut self, value: &Value, path: &str, is_duration: bool) {
         match value {
             Value::Number(_) => self.require(!is_duration || number(value) >= 0, "a duration is negative", path),
-            Value::Array(items) => items.iter().for_each(|item| self.durations(item, path, is_duration)),
+            Value::Array(items) => {
+                for item in items {
+                    self.durations(item, path, is_duration);
+                }
+            }
             Value::Object(fields) => {
                 let ends_first = value["start_ms"].as_i64().zip(value["end_ms"].as_i64()).is_some_and(|(start, end)| end < start);
                 self.require(!ends_first, "an interval ends before it starts", path);
@@ -78,7 +86,9 @@ impl Outputs<'_> {
     }
 
     fn incident(&mut self, incident: &Value) {
-        let (name, parts, length_ms) = (&incident["name"], list(&incident["breakdown"]), number(&incident["longest_outage_ms"]));
+        let name = &incident["name"];
+        let parts = list(&incident["breakdown"]);
+        let length_ms = number(&incident["longest_outage_ms"]);
         let claims_no_stall = incident["explanation"].as_str().unwrap().starts_with("No producer stalled");
         self.require(!claims_no_stall || incident["stalled_pairs"] == 0, "an incident with stalled pairs denies them", name);
         let start_ms = parts.first().map_or(0, |first| number(&first["start_ms"]));
@@ -118,7 +128,8 @@ impl Outputs<'_> {
     }
 
     fn problems(&mut self) {
-        let (run, problems) = (self.run, list(&self.run["problems"]));
+        let run = self.run;
+        let problems = list(&self.run["problems"]);
         let mut reasons = Vec::from_iter(problems.iter().flat_map(|problem| list(&problem["reasons"])).map(number));
         reasons.sort_unstable();
         let has_each = reasons.into_iter().eq((0..).take(list(&run["reasons"]).len()));
@@ -147,8 +158,10 @@ impl Outputs<'_> {
         for group in list(&run["consumer_groups"]).iter().filter(|group| group["engine"] != "app") {
             self.require(sum("skipped", group) == number(&group["skipped"]), "skipped records have two counts", &group["name"]);
         }
-        for group in list(&run["audit"]["groups"]).iter().filter(|_| run["audit"]["lost_untold"] == 0) {
-            self.require(sum("lost", group) == number(&group["lost"]), "lost records have two counts", &group["name"]);
+        if run["audit"]["lost_untold"] == 0 {
+            for group in list(&run["audit"]["groups"]) {
+                self.require(sum("lost", group) == number(&group["lost"]), "lost records have two counts", &group["name"]);
+            }
         }
         let first_line = self.summary.lines().next().unwrap();
         let words = Vec::from_iter(first_line.split(' '));
@@ -162,7 +175,8 @@ impl Outputs<'_> {
     fn applications(&mut self) {
         let run = self.run;
         for app in list(&run["apps"]).iter().filter(|app| app["kind"] == "process") {
-            let (name, longest_ms) = (app["name"].as_str().unwrap(), number(&app["longest_outage_ms"]));
+            let name = app["name"].as_str().unwrap();
+            let longest_ms = number(&app["longest_outage_ms"]);
             let clients = list(&run["incidents"]).iter().flat_map(|incident| list(&incident["clients"]));
             let shared = clients.filter(|client| client["name"] == name).map(|client| &client["overlap"]["outage_ms"]);
             let own = list(&app["incidents"]).iter().map(|impact| &impact["longest_outage_ms"]);
@@ -214,8 +228,8 @@ impl Outputs<'_> {
 
     /// An incident's own length is that of its worst affected client. A table that omits rows says so.
     fn worst_clients(&mut self) {
-        let (lengths, is_complete) =
-            (self.lengths(), self.words.contains(" Stalled Longest ") && !self.words.contains(" more with --details, "));
+        let lengths = self.lengths();
+        let is_complete = self.words.contains(" Stalled Longest ") && !self.words.contains(" more with --details, ");
         for incident in list(&self.run["incidents"]).iter().filter(|incident| is_complete && incident["longest_outage_ms"] != 0) {
             let row = (number(&incident["incident"]), seconds(number(&incident["longest_outage_ms"])));
             self.require(lengths.contains(&row), "the summary omits the worst affected client", &incident["name"]);

@@ -74,7 +74,9 @@ fn events(folder: &Path) -> impl Iterator<Item = Value> {
 
 impl<'a> Files<'a> {
     fn read(name: &'a str, folder: &'a Path) -> Self {
-        let (mut phases_us, mut ended_us, mut reported_us) = (Value::Null, i64::MAX, i64::MIN);
+        let mut phases_us = Value::Null;
+        let mut ended_us = i64::MAX;
+        let mut reported_us = i64::MIN;
         for event in events(folder) {
             let time_us = event["time_us"].as_i64().unwrap();
             match (event["fact"].as_str().unwrap(), event["phase"].as_str()) {
@@ -125,29 +127,35 @@ impl<'a> Files<'a> {
         ];
         for (clients, file, columns) in files {
             let mut rows = rows(self.folder, file);
-            rows.iter_mut().for_each(|row| row.extend(row.get("app").map(|app| ("group".to_owned(), app.clone()))));
+            for row in &mut rows {
+                row.extend(row.get("app").map(|app| ("group".to_owned(), app.clone())));
+            }
             for (client, column) in list(clients).iter().flat_map(|client| columns.iter().map(move |column| (client, *column))) {
                 assert_eq!(client[column], sum(&rows, &client["name"], column, &WHOLE_RUN), "{name}: {column} of {}", client["name"]);
             }
         }
         let audited = rows(self.folder, "audit.csv");
-        for column in ["acknowledged", "found", "lost", "duplicated", "out_of_order"].into_iter().filter(|_| run["audit"].is_object()) {
-            assert_eq!(
-                run["audit"]["totals"][column],
-                audited.iter().map(|row| row[column].parse::<u64>().unwrap()).sum::<u64>(),
-                "{name}"
-            );
+        if run["audit"].is_object() {
+            for column in ["acknowledged", "found", "lost", "duplicated", "out_of_order"] {
+                assert_eq!(
+                    run["audit"]["totals"][column],
+                    audited.iter().map(|row| row[column].parse::<u64>().unwrap()).sum::<u64>(),
+                    "{name}"
+                );
+            }
         }
     }
 
     fn assert_rates(&self, run: &Value) {
-        let (name, traffic) = (self.name, &run["traffic"]);
+        let name = self.name;
+        let traffic = &run["traffic"];
         let has_producers = list(&run["groups"]).iter().any(|group| group["engine"] != "app");
         let writers = Vec::from_iter(list(&run["groups"]).iter().filter(|group| group["engine"] != "app" || !has_producers));
         if run["plan_text"].as_str().is_some_and(|text| text.lines().any(|line| line.starts_with("records = "))) {
             // The time of a number of records ends within the last second that has an acknowledgement.
             let until = |end: f64| writers.iter().map(|group| sum(&self.seconds, &group["name"], "ok", &(0..end as i64))).sum::<u64>();
-            let (window, length) = (&traffic["baseline"], traffic["baseline"]["seconds"].as_f64().unwrap());
+            let window = &traffic["baseline"];
+            let length = traffic["baseline"]["seconds"].as_f64().unwrap();
             let records = until(self.load_end as f64);
             assert!(
                 window["records"] == records && until(length.ceil()) == records && until(length.ceil() - 1.0) < records,
@@ -177,12 +185,15 @@ impl<'a> Files<'a> {
 
     /// The count, median, 99th percentile and maximum of these series, by nearest rank.
     fn latency(&self, is_wanted: impl Fn(&str) -> bool, seconds: &Range<i64>) -> Value {
-        let (mut counts, mut max_us) = (BTreeMap::<u64, u64>::new(), 0);
+        let mut counts = BTreeMap::<u64, u64>::new();
+        let mut max_us = 0;
         for (_, _, interval_max_us, histogram) in
             self.intervals.iter().filter(|(tag, second, ..)| is_wanted(tag) && seconds.contains(second))
         {
             max_us = max_us.max(*interval_max_us);
-            histogram.iter_recorded().for_each(|step| *counts.entry(step.value_iterated_to()).or_default() += step.count_at_value());
+            for step in histogram.iter_recorded() {
+                *counts.entry(step.value_iterated_to()).or_default() += step.count_at_value();
+            }
         }
         let count: u64 = counts.values().sum();
         let at = |percent: u64| {
@@ -194,7 +205,8 @@ impl<'a> Files<'a> {
     }
 
     fn assert_percentiles(&self, run: &Value) {
-        let (name, traffic) = (self.name, &run["traffic"]);
+        let name = self.name;
+        let traffic = &run["traffic"];
         for group in list(&run["groups"]) {
             let group_name = group["name"].as_str().unwrap();
             for (window, seconds) in [("warmup", &self.warm_up), ("baseline", &self.baseline), ("after", &self.after)] {
@@ -218,7 +230,8 @@ impl<'a> Files<'a> {
 
 /// Each rate and p99 of the summary is that of its window in `run.json`, to the digits that it shows.
 fn assert_summary(name: &str, run: &Value, summary: &str) {
-    let (baseline, after) = (&run["traffic"]["baseline"], &run["traffic"]["after"]);
+    let baseline = &run["traffic"]["baseline"];
+    let after = &run["traffic"]["after"];
     let rows = match (list(&run["steps"]).is_empty(), baseline["seconds"].is_null()) {
         _ if run["totals"]["due"] == 0 => return assert!(!summary.contains("records/s"), "{name}: {summary}"),
         (false, _) => [("Throughput", "Throughput", baseline), ("With faults", "With faults", after)].to_vec(),

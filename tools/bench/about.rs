@@ -54,7 +54,9 @@ impl Environment {
     pub(crate) fn write(&self, folder: &Path, part: Option<&str>) -> anyhow::Result<()> {
         fs::create_dir_all(folder)?;
         if part.is_none() {
-            PARTS.iter().map(|part| file_of(folder, part)).filter(|file| file.exists()).try_for_each(fs::remove_file)?;
+            for item in PARTS.iter().map(|part| file_of(folder, part)).filter(|file| file.exists()) {
+                fs::remove_file(item)?;
+            }
         }
         let path = part.map_or_else(|| folder.join(FILE), |part| file_of(folder, part));
         Ok(fs::write(path, serde_json::to_string_pretty(self)? + "\n")?)

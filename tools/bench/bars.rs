@@ -57,7 +57,8 @@ pub(crate) fn draw(description: &str, panels: &[Panel]) -> String {
 
 fn draw_bar(svg: &mut String, bar: &Bar, top: f64, scaled: impl Fn(f64) -> f64) {
     let colour = if bar.is_ours { "#2f81f7" } else { "#8b949e" };
-    let (text_y, middle) = (top + 12.5, top + BAR_HEIGHT / 2.0);
+    let text_y = top + 12.5;
+    let middle = top + BAR_HEIGHT / 2.0;
     let [min, end, max] = [bar.spread.min, bar.spread.median, bar.spread.max].map(|value| LABEL_WIDTH + scaled(value));
     let _ = writeln!(svg, r#"<text x="{:.1}" y="{text_y:.1}" text-anchor="end">{}</text>"#, LABEL_WIDTH - 8.0, escaped(&bar.label));
     let _ = writeln!(
@@ -65,7 +66,8 @@ fn draw_bar(svg: &mut String, bar: &Bar, top: f64, scaled: impl Fn(f64) -> f64) 
         r#"<rect x="{LABEL_WIDTH}" y="{top:.1}" width="{:.1}" height="{BAR_HEIGHT}" rx="2" fill="{colour}"/>"#,
         end - LABEL_WIDTH
     );
-    let (from, to) = (middle - CAP_HEIGHT / 2.0, middle + CAP_HEIGHT / 2.0);
+    let from = middle - CAP_HEIGHT / 2.0;
+    let to = middle + CAP_HEIGHT / 2.0;
     for (start, stop, cap, colour) in [(min, end, min, ON_BAR), (end, max, max, TEXT)] {
         let _ = writeln!(
             svg,

@@ -148,7 +148,8 @@ fn main() -> anyhow::Result<()> {
 /// Runs until the work is done or interrupted. Either way, it removes what it has started.
 fn run_until_signal(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-        let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        let mut terminate = signal(SignalKind::terminate())?;
         tokio::select! {
             done = work => done,
             _ = interrupt.recv() => anyhow::bail!("interrupted"),

@@ -80,7 +80,9 @@ pub(crate) async fn run(args: &ManyArgs, out: &mut impl Write) -> anyhow::Result
     let largest = args.cases.iter().filter(|case| case.engine == "native").max_by_key(|case| case.producers);
     for case in &args.cases {
         let mut row = measure(&chaos, case, args).await?;
-        if let Some(released) = args.released.as_ref().filter(|_| Some(case) == largest) {
+        if let Some(released) = args.released.as_ref()
+            && Some(case) == largest
+        {
             row.released_cpu_percent = measure(released, case, args).await?.cpu_percent;
         }
         row.memory_bytes_per_producer = base_of(&rows, &row).and_then(|base| row.memory_per_producer_above(base));

@@ -37,7 +37,8 @@ pub(crate) struct Latency {
 impl Latency {
     /// `None` for an empty histogram.
     pub(crate) fn of(histogram: &LatencyHistogram) -> Option<Self> {
-        let (p50, p99) = (histogram.quantile_us(0.5)?, histogram.quantile_us(0.99)?);
+        let p50 = histogram.quantile_us(0.5)?;
+        let p99 = histogram.quantile_us(0.99)?;
         Some(Self { count: Some(histogram.count()), p50, p99, max: histogram.max_us() })
     }
 }

@@ -66,7 +66,8 @@ fn find(folder: &Path, depth: usize, into: &mut Vec<PathBuf>) -> anyhow::Result<
 
 fn read(folder: &Path) -> anyhow::Result<Row> {
     let json = |name: &str| -> anyhow::Result<Value> { Ok(serde_json::from_str(&fs::read_to_string(folder.join(name))?)?) };
-    let (about, estimates) = (json("benchmark.json")?, json("estimates.json")?);
+    let about = json("benchmark.json")?;
+    let estimates = json("estimates.json")?;
     let number = |pointer: &str| {
         estimates.pointer(pointer).and_then(Value::as_f64).with_context(|| format!("{}: no {pointer} in estimates.json", folder.display()))
     };

@@ -153,7 +153,8 @@ impl Sender<'_> {
                 return Ok(());
             }
             write_sequence(&mut self.value, number);
-            let (value, headers) = (Some(&self.value[..]), Headers::default());
+            let value = Some(&self.value[..]);
+            let headers = Headers::default();
             let record = Record { topic: self.topic, partition: None, key: None, value, headers, timestamp_ms, mark, number };
             let sent = self.producer.burst()(now, &record);
             match sent {

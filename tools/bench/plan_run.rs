@@ -85,7 +85,9 @@ pub(crate) fn program(named: Option<&Path>) -> anyhow::Result<PathBuf> {
 
 pub(crate) fn write_rows(path: &Path, rows: &[impl serde::Serialize]) -> anyhow::Result<()> {
     let mut writer = csv::Writer::from_path(path)?;
-    rows.iter().try_for_each(|row| writer.serialize(row))?;
+    for row in rows {
+        writer.serialize(row)?;
+    }
     Ok(writer.flush()?)
 }
 

@@ -112,11 +112,15 @@ fn comparison(subject: ComparisonKey, rows: &[&MetricRow]) -> Comparison {
     for row in rows {
         let shown = row.values.0.iter().filter_map(|value| if *value == MetricValue::Never { Some(f64::INFINITY) } else { number(value) });
         by_client.entry(row.client.clone()).or_default().extend(shown);
-        row.values.0.iter().for_each(|value| value_counts.entry(row.client.clone()).or_default().count(*value));
+        for value in &row.values.0 {
+            value_counts.entry(row.client.clone()).or_default().count(*value);
+        }
         let numbers = row.values.0.iter().filter_map(number);
         by_run.entry(row.repeat).or_default().entry(row.client.as_str()).or_default().extend(numbers);
     }
-    let (mut ours, mut pairs, mut control) = (Vec::new(), Vec::new(), Vec::new());
+    let mut ours = Vec::new();
+    let mut pairs = Vec::new();
+    let mut control = Vec::new();
     for clients in by_run.values() {
         let of = |client: &str| clients.get(client).map_or(&[][..], Vec::as_slice);
         let java = [of(REFERENCE), of(CONTROL)].concat();
@@ -129,7 +133,8 @@ fn comparison(subject: ComparisonKey, rows: &[&MetricRow]) -> Comparison {
     let clients = by_client.into_iter().filter_map(|(client, values)| Some((client, Spread::of(values)?))).collect();
     let p95_difference = p95(ours.iter().map(|difference| difference.abs()).collect());
     let tolerance = p95(pairs).map(|tolerance| tolerance.max(min_tolerance(subject.metric)));
-    let (ours, control) = (Spread::of(ours), Spread::of(control));
+    let ours = Spread::of(ours);
+    let control = Spread::of(control);
     let verdict =
         if JUDGED.contains(&subject.metric) { verdict(&value_counts, ours, p95_difference, tolerance) } else { Verdict::NotJudged };
     Comparison { subject, clients, value_counts, ours, p95_difference, control, tolerance, verdict }

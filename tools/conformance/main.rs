@@ -132,20 +132,26 @@ fn measure_missing(arguments: &Arguments, store: &mut Store) -> anyhow::Result<(
     }
     let clock = Clock::real();
     let bench = Runner { program: &arguments.chaos, work: &arguments.work, clock: &clock, stop: StopFlag::on_signals()? };
-    for (index, (run_key, variant)) in missing.iter().enumerate().filter(|_| !arguments.dry_run) {
-        let label = format!("{}/{} {} on Kafka {}, run {}", index + 1, missing.len(), run_key.plan, run_key.kafka, run_key.repeat);
-        progress(&format!("{label}; about {} to go", show_duration(minutes(left(index)))));
-        for attempt in 1..=ATTEMPTS {
-            let (folder, run) = bench.run(run_key, variant)?;
-            let row = metrics::run_row(run_key, &run, variant, (&build, &commit), attempt);
-            let metrics = metrics::metric_rows(run_key, &folder, variant)?;
-            let hides_outages = metrics.iter().any(|of| row.hides(of.metric));
-            let exclusion = row.exclusion_reason(store.late_ms_max).or(hides_outages.then(|| "its outages".to_owned()));
-            progress(&format!("{label}: {}{}", row.verdict, exclusion.as_ref().map_or(String::new(), |why| format!(", not used: {why}"))));
-            store.put(row, metrics);
-            store.write(&arguments.out)?;
-            if exclusion.is_none() {
-                break;
+    if !arguments.dry_run {
+        for (index, (run_key, variant)) in missing.iter().enumerate() {
+            let label = format!("{}/{} {} on Kafka {}, run {}", index + 1, missing.len(), run_key.plan, run_key.kafka, run_key.repeat);
+            progress(&format!("{label}; about {} to go", show_duration(minutes(left(index)))));
+            for attempt in 1..=ATTEMPTS {
+                let (folder, run) = bench.run(run_key, variant)?;
+                let row = metrics::run_row(run_key, &run, variant, (&build, &commit), attempt);
+                let metrics = metrics::metric_rows(run_key, &folder, variant)?;
+                let hides_outages = metrics.iter().any(|metric| row.hides(metric.metric));
+                let exclusion = row.exclusion_reason(store.late_ms_max).or(hides_outages.then(|| "its outages".to_owned()));
+                progress(&format!(
+                    "{label}: {}{}",
+                    row.verdict,
+                    exclusion.as_ref().map_or(String::new(), |why| format!(", not used: {why}"))
+                ));
+                store.put(row, metrics);
+                store.write(&arguments.out)?;
+                if exclusion.is_none() {
+                    break;
+                }
             }
         }
     }

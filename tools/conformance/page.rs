@@ -87,7 +87,9 @@ impl Report<'_> {
         let plans: BTreeSet<&str> = self.comparisons.iter().map(|comparison| comparison.subject.plan.as_str()).collect();
         for plan in plans {
             let _ = write!(page, "\n## {plan}\n\n| Kafka | group | metric | step |");
-            CLIENTS.iter().for_each(|client| page.push_str(&format!(" {} |", client.name)));
+            for client in &CLIENTS {
+                page.push_str(&format!(" {} |", client.name));
+            }
             page += " measured | native − Java | java-b − java | p95 | tolerance | |\n|---|---|---|---|";
             page += &"---:|".repeat(CLIENTS.len() + 5);
             page += "---|\n";
@@ -159,7 +161,9 @@ impl Report<'_> {
 
     fn overview(&self) -> String {
         let mut page = String::from("| plan | Kafka | attempts used |");
-        COLUMNS.iter().for_each(|(name, _)| page.push_str(&format!(" {name} |")));
+        for (name, _) in &COLUMNS {
+            page.push_str(&format!(" {name} |"));
+        }
         page += " counts agree | notes |\n|---|---|---:|---|---|---|---|---|---|\n";
         let cells: BTreeSet<(&str, &str)> = self.store.runs.iter().map(|run| (run.plan.as_str(), run.kafka.as_str())).collect();
         for (plan, kafka) in cells {
@@ -184,7 +188,9 @@ impl Report<'_> {
     }
 
     fn column(&self, plan: &str, kafka: &str, metrics: &[Metric]) -> String {
-        let (mut all, mut outside, mut unknown) = (0, 0, 0);
+        let mut all = 0;
+        let mut outside = 0;
+        let mut unknown = 0;
         for comparison in self.comparisons_of(plan, kafka, metrics) {
             all += 1;
             outside += u32::from(is_outside(comparison.verdict));
@@ -255,7 +261,9 @@ impl Report<'_> {
 
     fn clients_table(&self, wanted: impl Fn(&Comparison) -> bool) -> String {
         let mut page = String::from("| plan | group | Kafka | metric |");
-        CLIENTS.iter().for_each(|client| page.push_str(&format!(" {} |", client.name)));
+        for client in &CLIENTS {
+            page.push_str(&format!(" {} |", client.name));
+        }
         page += &format!("\n|---|---|---|---|{}\n", "---:|".repeat(CLIENTS.len()));
         let rows: Vec<&Comparison> = self.comparisons.iter().filter(|comparison| wanted(comparison)).collect();
         if rows.is_empty() {
@@ -265,7 +273,9 @@ impl Report<'_> {
             let subject = &comparison.subject;
             let mark = if comparison.verdict == Verdict::NotJudged { " (not judged)" } else { "" };
             let _ = write!(page, "| {} | {} | {} | {}{mark} |", subject.plan, subject.group, subject.kafka, metric_label(comparison));
-            CLIENTS.iter().for_each(|client| page.push_str(&format!(" {} |", range(comparison.clients.get(client.name).copied()))));
+            for client in &CLIENTS {
+                page.push_str(&format!(" {} |", range(comparison.clients.get(client.name).copied())));
+            }
             page.push('\n');
         }
         page
@@ -290,7 +300,8 @@ impl Report<'_> {
         let lines: Vec<String> = bad
             .map(|counts| {
                 let RequestCounts { plan, kafka, repeat, client, group, producer, brokers, .. } = counts;
-                let (own, cut_off) = (format_count(counts.own), format_count(counts.cut_off));
+                let own = format_count(counts.own);
+let cut_off = format_count(counts.cut_off);
                 format!(
                     "{plan} on {kafka}, run {repeat}, {group}: producer {producer} of {client} counts {own}, of which {cut_off} cut off; brokers \
                      {brokers}"

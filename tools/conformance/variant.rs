@@ -222,7 +222,8 @@ mod tests {
                 assert_eq!(clone.count as usize, described.count);
             }
             let producers = |plan: &Scenario| plan.producers.iter().map(|group| group.count).sum::<u32>();
-            let (before, now) = (producers(&original), producers(&derived));
+            let before = producers(&original);
+            let now = producers(&derived);
             let groups = original.producers.len() as u32;
             assert!(
                 left_out > 0 || before <= now && now < before + CLIENTS.len() as u32 * groups,

@@ -61,9 +61,11 @@ struct Axis {
 impl Axis {
     /// An axis that covers the positive, finite values and ends at ticks.
     fn around(values: impl Iterator<Item = f64>, from: f64, to: f64) -> Option<Self> {
-        let (mut least, mut greatest) = (f64::INFINITY, 0.0_f64);
+        let mut least = f64::INFINITY;
+        let mut greatest = 0.0_f64;
         for value in values.filter(|value| *value > 0.0 && value.is_finite()) {
-            (least, greatest) = (least.min(value), greatest.max(value));
+            least = least.min(value);
+            greatest = greatest.max(value);
         }
         if greatest == 0.0 {
             return None;
@@ -142,7 +144,8 @@ fn draw_point(svg: &mut String, point: &Point, style: (&str, Shape), x: Axis, y:
     let at = x.at(point.x);
     let median = y.at(point.median);
     let max = y.at(point.max);
-    let (from, to) = (at - 4.0, at + 4.0);
+    let from = at - 4.0;
+    let to = at + 4.0;
     let _ = writeln!(
         svg,
         r#"<path d="M{at:.1} {median:.1}V{max:.1}M{from:.1} {max:.1}H{to:.1}" stroke="{}" stroke-width="1.5" fill="none"/>"#,
@@ -159,7 +162,8 @@ fn mark(svg: &mut String, (colour, shape): (&str, Shape), x: f64, y: f64) {
         Shape::Disc => writeln!(svg, r#"<circle cx="{x:.1}" cy="{y:.1}" r="5" fill="{colour}"/>"#),
         Shape::Square => writeln!(svg, r#"<rect x="{:.1}" y="{:.1}" width="9" height="9" fill="{colour}"/>"#, x - 4.5, y - 4.5),
         Shape::Triangle => {
-            let (top, bottom) = (y - 6.0, y + 4.5);
+            let top = y - 6.0;
+            let bottom = y + 4.5;
             writeln!(svg, r#"<path d="M{x:.1} {top:.1}L{:.1} {bottom:.1}H{:.1}Z" fill="{colour}"/>"#, x + 6.0, x - 6.0)
         }
     };

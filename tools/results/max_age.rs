@@ -59,7 +59,9 @@ pub(crate) struct PauseRow {
 /// # Errors
 /// A run cannot be read, a file cannot be written, or a claim does not hold.
 pub(crate) fn write(folders: &[PathBuf], out: &Path) -> anyhow::Result<()> {
-    let (mut runs, mut growth, mut pause) = (Vec::new(), Vec::new(), Vec::new());
+    let mut runs = Vec::new();
+    let mut growth = Vec::new();
+    let mut pause = Vec::new();
     for folder in folders {
         let context = || format!("cannot use the run {}; delete it, and run it again", folder.display());
         let run = gather::run(folder).with_context(context)?;
@@ -94,7 +96,8 @@ fn growth_rows(run: &Run) -> anyhow::Result<Vec<GrowthRow>> {
 
 fn pause_rows(run: &Run) -> anyhow::Result<Vec<PauseRow>> {
     let step = |action: &str| run.findings.steps.iter().find(|step| step.action == action).with_context(|| format!("it has no `{action}`"));
-    let (pause, unpause) = (step("pause")?, step("unpause")?);
+    let pause = step("pause")?;
+    let unpause = step("unpause")?;
     let mut rows = Vec::new();
     for outage in pause.outages.iter().filter(|outage| run.findings.growth.iter().all(|growth| growth.group != outage.group)) {
         let spread = outage.outage_ms.with_context(|| format!("`{}` had no pairs in use", outage.group))?;

@@ -26,7 +26,9 @@ impl Page {
     /// # Errors
     /// A file cannot be written, or a claim does not hold.
     pub(crate) fn write(&self, out: &Path) -> anyhow::Result<()> {
-        self.files.iter().try_for_each(|(name, text)| crate::table::write_text(&out.join(name), text))?;
+        for (name, text) in &self.files {
+            crate::table::write_text(&out.join(name), text)?;
+        }
         check_claims(&self.claims)
     }
 }
@@ -117,7 +119,9 @@ fn range(values_ms: impl Iterator<Item = i64>) -> String {
 
 fn by<Row, Key: Ord>(rows: &[Row], key: impl Fn(&Row) -> Key) -> BTreeMap<Key, Vec<&Row>> {
     let mut by: BTreeMap<Key, Vec<&Row>> = BTreeMap::new();
-    rows.iter().for_each(|row| by.entry(key(row)).or_default().push(row));
+    for row in rows {
+        by.entry(key(row)).or_default().push(row);
+    }
     by
 }
 
@@ -146,7 +150,9 @@ mod tests {
     fn the_published_pages_match_their_data() {
         let [of_age, of_roll] = ["max-age", "rolling-restart"].map(crate::generated::published);
         for (page, folder) in [(roll::of(&of_roll).unwrap(), &of_roll), (max_age::of(&of_age).unwrap(), &of_age)] {
-            page.files.iter().for_each(|(name, text)| crate::generated::assert_current(&folder.join(name), text));
+            for (name, text) in &page.files {
+                crate::generated::assert_current(&folder.join(name), text);
+            }
             check_claims(&page.claims).unwrap();
         }
     }

@@ -93,7 +93,9 @@ fn page(about: &About<'_>, outcomes: &[Row]) -> String {
 /// Each value with its count: `0 (3), 130 (2)`.
 fn counted<'a>(values: impl Iterator<Item = &'a str>) -> String {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    values.for_each(|value| *counts.entry(value).or_default() += 1);
+    for value in values {
+        *counts.entry(value).or_default() += 1;
+    }
     counts.into_iter().map(|(value, count)| format!("{value} ({count})")).collect::<Vec<_>>().join(", ")
 }
 

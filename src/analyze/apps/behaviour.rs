@@ -75,7 +75,7 @@ fn repeated_errors(app: &App, wanted: &[&str], cause: Cause) -> Periods {
     for key in app.counts.errors.keys() {
         let Some((api, error)) = key.split_once(' ').filter(|(_, error)| wanted.contains(error)) else { continue };
         let Some((api, code)) = api_key(api).zip(error_named(error)) else { continue };
-        let failing: Vec<&AppSecond> = app.seconds.iter().filter(|one| one.counts.errors.contains_key(key)).collect();
+        let failing: Vec<&AppSecond> = app.seconds.iter().filter(|second| second.counts.errors.contains_key(key)).collect();
         let runs = failing.chunk_by(|one, next| next.second <= one.second + 1).filter(|run| run.len() >= ERROR_SECONDS);
         periods.extend(runs.map(|run| (during(run), reason(cause, Layer::Delivery, None, Why::Repeats(api, code.0)))));
     }
@@ -87,13 +87,13 @@ fn lost_contact(app: &App) -> Vec<Range<i64>> {
     let mut periods = Vec::new();
     for seconds in by_instance(&app.seconds).values() {
         let mut is_cut_off = false;
-        for one in seconds {
-            is_cut_off = one.counts.lost_connections > 0 || (is_cut_off && one.established == 0);
-            let is_trying = is_cut_off && (one.is_refusing || one.counts.connections + one.counts.lost_connections > 0);
+        for second in seconds {
+            is_cut_off = second.counts.lost_connections > 0 || (is_cut_off && second.established == 0);
+            let is_trying = is_cut_off && (second.is_refusing || second.counts.connections + second.counts.lost_connections > 0);
             match periods.last_mut() {
                 _ if !is_trying => {}
-                Some(Range { end, .. }) if *end == one.second * SECOND_US => *end += SECOND_US,
-                _ => periods.push(during(&[one])),
+                Some(Range { end, .. }) if *end == second.second * SECOND_US => *end += SECOND_US,
+                _ => periods.push(during(&[second])),
             }
         }
     }
@@ -165,7 +165,7 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
     }
     let ended = waits.down.iter().filter(|(_, during)| during.end == i64::MAX);
     behaviour.ended_us = ended.map(|(instance, during)| (*instance, during.start)).collect_tree();
-    let have_all_ended = app.seconds.iter().all(|one| behaviour.ended_us.contains_key(&one.instance));
+    let have_all_ended = app.seconds.iter().all(|second| behaviour.ended_us.contains_key(&second.instance));
     behaviour.all_ended_us = behaviour.ended_us.values().copied().max().filter(|_| have_all_ended);
     for one in waits.misrouted.iter().filter(|one| one.is_repeated()) {
         let misrouted = reason(Cause::StaleClientMetadata, Layer::Route, Some(one.node), Why::Misrouted);
@@ -227,8 +227,8 @@ pub(super) fn hangs(
 fn repeats(app: &App, loops: &[RequestLoop], stall: &Stall, during: &Range<i64>) -> Option<String> {
     let own = loops.iter().filter(|one| one.lasts_within(during) && stall.instance.is_none_or(|only| only == one.instance));
     let RequestLoop { api, instance, .. } = own.max_by_key(|one| one.requests)?;
-    let seconds = app.seconds.iter().filter(|one| one.instance == *instance && during.contains(&(one.second * SECOND_US)));
-    let requests: u64 = seconds.filter_map(|one| one.counts.requests.get(api)).sum();
+    let seconds = app.seconds.iter().filter(|second| second.instance == *instance && during.contains(&(second.second * SECOND_US)));
+    let requests: u64 = seconds.filter_map(|second| second.counts.requests.get(api)).sum();
     Some(format!("it sent {} {api} requests in that time", grouped(requests)))
 }
 

@@ -17,7 +17,7 @@ const FAILING_SECONDS_MIN: i64 = 10;
 /// From the first to the last second with a failure, of the longest series without a successful commit.
 fn longest_series(seconds: &[AppSecond]) -> Option<Range<i64>> {
     let mut has_succeeded: BTreeMap<i64, bool> = BTreeMap::new();
-    for one in seconds.iter().filter(|one| one.counts.commits + one.counts.failed_commits > 0) {
+    for one in seconds.iter().filter(|second| second.counts.commits + second.counts.failed_commits > 0) {
         *has_succeeded.entry(one.second).or_default() |= one.counts.commits > 0;
     }
     let seconds = Vec::from_iter(has_succeeded);

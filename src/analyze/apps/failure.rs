@@ -31,7 +31,9 @@ pub(super) fn describe(LastFailure { failure, node, ago_us, .. }: &LastFailure, 
 /// `None` unless the wire shows that it stopped trying.
 pub(super) fn gave_up(last: &LastFailure, now_us: i64) -> Option<String> {
     let silent_us = last.silent_us.filter(|us| *us > BACKOFF_MAX.as_micros() as i64)?;
-    let (failure, since, length) = (describe(last, now_us), seconds(now_us - silent_us), seconds(silent_us));
+    let failure = describe(last, now_us);
+    let since = seconds(now_us - silent_us);
+    let length = seconds(silent_us);
     Some(format!("{failure}; after {since} s, no request or connection attempt followed for {length} s"))
 }
 
@@ -39,13 +41,13 @@ impl App {
     /// Each instance that never read or wrote a record while others did, with its most frequent error. One without errors is only idle.
     pub fn never_served(&self) -> Vec<(u32, &str)> {
         let instances = by_instance(&self.seconds);
-        let is_unserved = |seconds: &[&AppSecond]| seconds.iter().all(|one| one.counts.served + one.counts.sent_without_acks == 0);
+        let is_unserved = |seconds: &[&AppSecond]| seconds.iter().all(|second| second.counts.served + second.counts.sent_without_acks == 0);
         let has_served = self.is_process() && !instances.values().all(|seconds| is_unserved(seconds));
         let unserved = instances.into_iter().filter(|(_, seconds)| has_served && is_unserved(seconds));
         let is_routine = |(api, name)| error_named(name).is_some_and(|code| code.is_routine(api_key(api)) || code.is_retriable());
         unserved
             .filter_map(|(instance, seconds)| {
-                let errors = seconds.into_iter().flat_map(|one| &one.counts.errors);
+                let errors = seconds.into_iter().flat_map(|second| &second.counts.errors);
                 let errors = errors.filter(|(error, _)| !error.split_once(' ').is_some_and(is_routine));
                 Some((instance, errors.max_by_key(|(_, count)| **count)?.0.as_str()))
             })

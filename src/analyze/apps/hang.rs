@@ -58,8 +58,10 @@ impl AppHang {
             let uncommitted = uncommitted.map(|count| format!(" and {} read but uncommitted", grouped(count))).unwrap_or_default();
             text += &format!("; {unread} unread{uncommitted} on {named}{rest}");
         } else if matches!(self.symptom, StallKind::Silent | StallKind::NotResumed) && may_be_pause {
-            let later =
-                of.seconds.iter().filter(|one| one.second * 1_000 > self.start_ms && self.instance.is_none_or(|own| own == one.instance));
+            let later = of
+                .seconds
+                .iter()
+                .filter(|second| second.second * 1_000 > self.start_ms && self.instance.is_none_or(|own| own == second.instance));
             text += &match later.map(|one| one.counts.fetched).sum::<u64>() {
                 0 => "; if it may pause, declare `writes = \"irregular\"`".to_owned(),
                 fetched => format!("; it fetched at least {} in that time", counted(fetched as usize, "record")),

@@ -71,7 +71,9 @@ impl Apps {
             && flow.to.is_some()
         {
             let names = model::apps_of_flow(flow, self.all.values());
-            self.all.values_mut().filter(|app| names.contains(&app.name)).for_each(App::leave_duplicates_to_flow);
+            for item in self.all.values_mut().filter(|app| names.contains(&app.name)) {
+                item.leave_duplicates_to_flow();
+            }
             self.repeating.extend(names);
         }
         if let Event::RecordErrors { group, code: Some(code), text, count, first_us, .. } = event
@@ -96,7 +98,9 @@ impl Apps {
                 _ = if *state == ProcessState::Running { app.active.insert(*instance) } else { app.active.remove(instance) };
                 waits.record_state(*time_us, *instance, *state == ProcessState::Running);
             }
-            (AppEvent::Process { state: ProcessState::Stopping, .. }, Some(_)) => _ = app.final_stop_ms.get_or_insert(at_ms),
+            (AppEvent::Process { state: ProcessState::Stopping, .. }, Some(_)) => {
+                app.final_stop_ms.get_or_insert(at_ms);
+            }
             (AppEvent::Exit(exit), None) => {
                 app.running.remove(&exit.instance);
                 app.active.remove(&exit.instance);
@@ -151,8 +155,12 @@ impl Apps {
                 app.audit = AppAudit { skipped, reprocessed, not_audited, ..AppAudit::default() };
                 app.is_audited = true;
             }
-            AppEvent::Acks { acks } => _ = app.acks.insert(acks),
-            AppEvent::GaveUp { instance } => _ = app.given_up.insert(instance),
+            AppEvent::Acks { acks } => {
+                app.acks.insert(acks);
+            }
+            AppEvent::GaveUp { instance } => {
+                app.given_up.insert(instance);
+            }
             AppEvent::ExitedAfter { instance, last } => {
                 app.exit_failures.push(Timed { at_ms, what: (instance, failure::describe(&last, *time_us)) });
             }
@@ -160,7 +168,9 @@ impl Apps {
                 app.hangs_after_failure |= stall.last_failure.is_some();
                 waits.stalls.push((*time_us, *stall));
             }
-            AppEvent::LastOutput { instance, lines, error } => _ = waits.last_output.insert(instance, (lines, error)),
+            AppEvent::LastOutput { instance, lines, error } => {
+                waits.last_output.insert(instance, (lines, error));
+            }
             AppEvent::Observed { observed } => {
                 if let Event::Gap { first_due_us: from_us @ 0.., first_ok_us, .. } = *observed {
                     let longest_us = self.observed_us.entry(event.app.clone()).or_default();
@@ -172,15 +182,25 @@ impl Apps {
                 None => app.rules.push(RuleResult { name, description, fired, failure: None }),
             },
             AppEvent::RuleFailed { rule, why } => {
-                app.rules.iter_mut().filter(|one| one.name == rule).for_each(|one| _ = one.failure.get_or_insert_with(|| why.clone()));
+                for one in app.rules.iter_mut().filter(|one| one.name == rule) {
+                    one.failure.get_or_insert_with(|| why.clone());
+                }
             }
-            AppEvent::NotDecoded { api, version } => _ = app.not_decoded.get_or_insert((api, version)),
-            AppEvent::GroupReplaced { from, to } => _ = app.replaced_group.get_or_insert((from, to)),
+            AppEvent::NotDecoded { api, version } => {
+                app.not_decoded.get_or_insert((api, version));
+            }
+            AppEvent::GroupReplaced { from, to } => {
+                app.replaced_group.get_or_insert((from, to));
+            }
             AppEvent::GroupResumed { group } => _ = app.replaced_group.take_if(|(former, _)| *former == group),
             AppEvent::SecondGroup => app.has_joined_several_groups = true,
             AppEvent::Undecided => app.is_undecided = true,
-            AppEvent::OffsetHeld { partition, offset } => _ = app.held_offset.get_or_insert((partition, offset)),
-            AppEvent::TransactionalId { id } => _ = app.transactional_ids.insert(id),
+            AppEvent::OffsetHeld { partition, offset } => {
+                app.held_offset.get_or_insert((partition, offset));
+            }
+            AppEvent::TransactionalId { id } => {
+                app.transactional_ids.insert(id);
+            }
             AppEvent::TransactionLeftOpen { instance, id, partitions, for_us } => {
                 app.open_transactions.push(Timed { at_ms: millis(time_us - for_us), what: OpenTransaction { instance, id, partitions } });
             }
@@ -188,7 +208,7 @@ impl Apps {
                 app.hidden.insert(partition, Timed { at_ms: millis(time_us - for_us), what: offsets });
             }
             AppEvent::CrashLoop => {
-                if let Some(last) = app.exits.iter_mut().rfind(|one| one.what.exit.is_restarted) {
+                if let Some(last) = app.exits.iter_mut().rfind(|exit| exit.what.exit.is_restarted) {
                     last.what.is_crash = true;
                 }
             }
@@ -210,7 +230,9 @@ impl Apps {
             }
             AppEvent::Fired(what) => {
                 // A run that is cut short has no final count.
-                app.rules.iter_mut().filter(|one| one.name == what.rule).for_each(|one| one.fired += 1);
+                for one in app.rules.iter_mut().filter(|rule| rule.name == what.rule) {
+                    one.fired += 1;
+                }
                 app.trace.firings.push(Timed { at_ms: millis(time_us - what.earlier_us), what });
             }
             AppEvent::Recovered => app.trace.recoveries_ms.push(at_ms),
@@ -220,29 +242,38 @@ impl Apps {
                 app.exits.push(Timed { at_ms, what: AppExit { is_crash: exit.is_crash(), exit } });
             }
             AppEvent::ResolverLost => app.has_lost_resolver = true,
-            AppEvent::Input { topic } => _ = app.inputs.insert(topic),
+            AppEvent::Input { topic } => {
+                app.inputs.insert(topic);
+            }
             AppEvent::Progress(what) => app.progress.push(Timed { at_ms, what }),
             AppEvent::Unanswered { instance, api, node, for_us, is_late } => {
                 waits.unanswered.push(Unanswered { instance, during: time_us - for_us..*time_us, api, node, is_late });
             }
             AppEvent::CoordinatorLost { node, for_us } => waits.lost_coordinators.push((time_us - for_us..*time_us, node)),
             AppEvent::LongTransaction { for_us } => waits.transactions.push(time_us - for_us..*time_us),
-            AppEvent::Client(client) => _ = app.clients.insert(client),
+            AppEvent::Client(client) => {
+                app.clients.insert(client);
+            }
             AppEvent::Topic { topic, is_output } => {
                 if is_output {
                     app.outputs.insert(topic.clone());
                 }
                 app.topics.insert(topic);
             }
-            AppEvent::UnknownTopic { topic } => _ = app.unknown_topics.insert(topic),
-            AppEvent::Capped(capped) => _ = app.capped_versions.insert(capped),
+            AppEvent::UnknownTopic { topic } => {
+                app.unknown_topics.insert(topic);
+            }
+            AppEvent::Capped(capped) => {
+                app.capped_versions.insert(capped);
+            }
             AppEvent::Violation { detail, .. } => app.protocol_errors.push(detail),
             AppEvent::Second(second) => {
                 app.counts.add(&second.counts);
                 app.seconds.push(*second);
             }
             AppEvent::Rebalance { took_us, .. } if *time_us >= 0 && self.drain_us.is_none() => {
-                (app.assignments, app.longest_rebalance_ms) = (app.assignments + 1, app.longest_rebalance_ms.max(millis(took_us)));
+                app.assignments += 1;
+                app.longest_rebalance_ms = app.longest_rebalance_ms.max(millis(took_us));
             }
             AppEvent::Rejoined if *time_us >= 0 && self.drain_us.is_none() => app.assignments += 1,
             AppEvent::Offsets { partition, position, committed } => {
@@ -260,7 +291,10 @@ impl Apps {
                 let is_same =
                     |one: &&mut Misrouted| (one.instance, &one.partition, one.known_since_us) == (instance, &partition, known_since_us);
                 match all.iter_mut().rev().take(1_000).find(is_same) {
-                    Some(one) => (one.during.end, one.requests) = (*time_us, one.requests + 1),
+                    Some(one) => {
+                        one.during.end = *time_us;
+                        one.requests += 1;
+                    }
                     None => {
                         all.push(Misrouted { instance, partition, node, leader, known_since_us, during: *time_us..*time_us, requests: 1 });
                     }
@@ -305,7 +339,8 @@ impl Analysis {
                 }
             } else {
                 let wire_us = self.apps.observed_us.get(&app.name).filter(|us| **us > self.basis(&app.name).threshold_us);
-                (app.longest_outage_ms, app.failed) = (wire_us.copied().map_or(0, millis), group.map(|group| group.totals.failed));
+                app.longest_outage_ms = wire_us.copied().map_or(0, millis);
+                app.failed = group.map(|group| group.totals.failed);
                 let audit = findings.audit.as_ref().filter(|audit| group.is_some() && audit.is_complete(Some(&app.name)));
                 if let Some(counts) = audit.map(|audit| audit.counts(Some(&app.name))) {
                     let [found, lost, duplicated, out_of_order] =
@@ -335,7 +370,9 @@ impl Analysis {
             app.unseen_recoveries = checkers::unseen_recoveries(&evidence);
             app.bugs = checkers::of(&evidence);
             for event_bug in self.apps.event_bugs.get(&app.name).into_iter().flatten() {
-                app.bugs.extend(app.bugs.iter().all(|known| known.bug != event_bug.bug).then(|| event_bug.clone()));
+                if app.bugs.iter().all(|known| known.bug != event_bug.bug) {
+                    app.bugs.push(event_bug.clone());
+                }
             }
             if let Some(work) = &mut app.work {
                 work.stalls = behaviour::hangs(known, waits, &loops, |stall, from_us| self.outage_of(&known.name, stall, from_us));
@@ -387,13 +424,15 @@ impl Analysis {
         let all = &self.intervals;
         let open = self.attribution().outages.iter().map(|at| &all.intervals[*at]).filter(|interval| interval.first_ok_us.is_none());
         let own = open.filter(|OutageInterval { pair, .. }| {
-            let (group, topic) = (all.groups.name(pair.group), all.topics.name(pair.topic));
+            let group = all.groups.name(pair.group);
+            let topic = all.topics.name(pair.topic);
             let is_of_client = if stall.symptom.is_of_reads() {
                 app_of_reader(group) == Some(app)
             } else {
                 group == app && stall.instance == Some(pair.producer)
             };
-            is_of_client && stall.partitions.iter().any(|one| one.topic.as_str() == topic && one.partition.0 == pair.partition)
+            is_of_client
+                && stall.partitions.iter().any(|partition| partition.topic.as_str() == topic && partition.partition.0 == pair.partition)
         });
         let from_us = own.map(|interval| interval.first_due_us).min().unwrap_or(from_us);
         from_us..self.end_us().max(from_us)
@@ -428,7 +467,7 @@ impl Analysis {
 fn impact(app: &App, incident: &Incident, next: Option<&Incident>) -> AppImpact {
     let start = incident.start_ms.div_euclid(1_000);
     let end = next.map_or(i64::MAX, |next| next.start_ms.div_euclid(1_000));
-    let seconds = |range: Range<i64>| app.seconds.iter().filter(move |one| range.contains(&one.second));
+    let seconds = |range: Range<i64>| app.seconds.iter().filter(move |second| range.contains(&second.second));
     let own = incident.by_client.get(&app.name);
     AppImpact {
         incident: incident.incident,

@@ -313,7 +313,7 @@ impl App {
     /// The offsets that it committed after this time.
     pub fn committed_after(&self, at_ms: i64) -> u64 {
         let of_partition = |samples: &Vec<OffsetSample>| {
-            let before = samples.iter().rfind(|one| one.at_ms <= at_ms)?.committed?;
+            let before = samples.iter().rfind(|sample| sample.at_ms <= at_ms)?.committed?;
             u64::try_from(samples.last()?.committed? - before).ok()
         };
         self.offsets.values().filter_map(of_partition).sum()
@@ -327,7 +327,7 @@ impl App {
     }
 
     pub fn rejected(&self) -> u64 {
-        self.rejected_records.iter().map(|one| one.records).sum()
+        self.rejected_records.iter().map(|record| record.records).sum()
     }
 
     /// The offsets that it passed without fetching them. It can also skip records that it has fetched.
@@ -350,7 +350,7 @@ impl App {
 
     /// Whether it needs a missing topic: it uses no other, or kept requesting it. A single request may be a check for an optional topic.
     pub fn lacks_topic(&self) -> bool {
-        let requesting = self.seconds.iter().filter(|one| one.counts.errors.contains_key("Metadata UNKNOWN_TOPIC_OR_PARTITION"));
+        let requesting = self.seconds.iter().filter(|second| second.counts.errors.contains_key("Metadata UNKNOWN_TOPIC_OR_PARTITION"));
         let is_unused = self.topics.is_empty() && self.inputs.is_empty();
         self.missing_topics().next().is_some() && (is_unused || requesting.count() >= TOPIC_REQUESTED_SECONDS)
     }
@@ -371,7 +371,7 @@ impl App {
     pub fn first_record_second(&self) -> Option<i64> {
         self.seconds
             .iter()
-            .find(|one| one.counts.acknowledged + one.counts.fetched + one.counts.sent_without_acks > 0)
+            .find(|second| second.counts.acknowledged + second.counts.fetched + second.counts.sent_without_acks > 0)
             .map(|one| one.second)
     }
 

@@ -24,8 +24,11 @@ impl Analysis {
         }
         let mut all = Vec::new();
         for (instance, seconds) in instances {
-            let (name, mut own) = (format!("{client}/{instance}"), Signals::default());
-            seconds.iter().for_each(|second| own.add_instance_second(&name, second));
+            let name = format!("{client}/{instance}");
+            let mut own = Signals::default();
+            for second in &seconds {
+                own.add_instance_second(&name, second);
+            }
             for one in waits.unanswered.iter().filter(|one| one.instance == instance) {
                 own.add_unanswered(&name, &one.api, one.node, &one.during);
             }

@@ -69,7 +69,7 @@ impl Analysis {
                 let grace = seconds(kill.grace_us);
                 format!("`{name}/{}` did not exit within {grace} s of its stop signal at the end of the run, and was killed", kill.instance)
             }));
-            let done = app.exits.iter().filter(|one| one.what.exit.is_done() && !self.settings.may_be_job(name));
+            let done = app.exits.iter().filter(|exit| exit.what.exit.is_done() && !self.settings.may_be_job(name));
             warnings.extend(done.map(|one| {
                 format!("`{name}/{}` exited by itself at {:.1} s, with code 0", one.what.exit.instance, one.at_ms as f64 / 1e3)
             }));
@@ -91,10 +91,11 @@ fn rejections(app @ App { name, counts, .. }: &App) -> Option<String> {
         return None;
     }
     let errors = counts.errors.iter().filter_map(|(key, requests)| Some((error_named(key.strip_prefix("Produce ")?)?, *requests)));
-    let is_counted = |code: ErrorCode| app.rejected_records.iter().any(|one| one.error == code.name());
+    let is_counted = |code: ErrorCode| app.rejected_records.iter().any(|record| record.error == code.name());
     let rejected = errors.filter(|(code, _)| !code.is_retriable() && !OF_SEQUENCES.contains(code) && !is_counted(*code));
     let (code, requests) = rejected.max_by_key(|(_, requests)| *requests)?;
-    let (requests, error) = (counted(requests as usize, "Produce request"), code.name());
+    let requests = counted(requests as usize, "Produce request");
+    let error = code.name();
     Some(format!(
         "{requests} of `{name}` failed with {error}, which is not retriable; the rejected records are missing unless it sent them again"
     ))

@@ -74,7 +74,9 @@ impl Elections {
 
     /// Discards the records that the new active controller lacks: they were never committed.
     fn truncated(&mut self, end_offset: i64) {
-        self.by_partition.values_mut().for_each(|elections| elections.retain(|_, election| election.offset < end_offset));
+        for elections in self.by_partition.values_mut() {
+            elections.retain(|_, election| election.offset < end_offset);
+        }
         self.deleted.retain(|_, (offset, _)| *offset < end_offset);
     }
 

@@ -74,7 +74,9 @@ impl Audit {
     pub fn finding(&self, steps: &StepLedger) -> Option<AuditFinding> {
         let ended = self.ended.as_ref()?;
         let mut totals = AuditCounts::default();
-        self.groups.values().for_each(|counts| totals.add(counts));
+        for counts in self.groups.values() {
+            totals.add(counts);
+        }
         let read = || self.partitions.values().filter(|partition| partition.unread.is_none());
         let sum = |of: fn(&AuditPartition) -> u64| read().map(of).sum();
         let unread = |partition: &AuditPartition| {

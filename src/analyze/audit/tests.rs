@@ -29,7 +29,10 @@ const CHANGE: LostPlace = LostPlace::LeaderChange { epoch_before: Some(LeaderEpo
 fn counts_are_summed_by_group_and_in_total() {
     let sample =
         steady_run().audited(21_000, 0, "steady", clean(10)).audited(21_000, 1, "steady", clean(5)).audited(21_000, 1, "burst", clean(7));
-    let found = audit(sample.audit_ended(21_000, |ended| (ended.sent, ended.outcomes) = (22, 22)));
+    let found = audit(sample.audit_ended(21_000, |ended| {
+        ended.sent = 22;
+        ended.outcomes = 22;
+    }));
     assert_eq!((found.totals, found.counts(Some("steady")), found.counts(Some("burst"))), (clean(22), clean(15), clean(7)));
     assert_eq!((found.partitions, found.sent, found.outcomes), (2, 22, 22));
     assert!(found.is_complete(None) && found.lost.is_empty());
@@ -118,7 +121,10 @@ fn no_loss_in_an_incomplete_audit_is_unknown() {
 
 #[test]
 fn missing_record_outcomes_make_the_verdict_unknown() {
-    let sample = steady_run().audited(21_000, 0, "steady", clean(10)).audit_ended(21_000, |ended| (ended.sent, ended.outcomes) = (12, 10));
+    let sample = steady_run().audited(21_000, 0, "steady", clean(10)).audit_ended(21_000, |ended| {
+        ended.sent = 12;
+        ended.outcomes = 10;
+    });
     let found = findings(sample);
     assert_eq!(found.verdict, Verdict::Unknown);
     assert_eq!(found.reasons, ["clients reported the outcome of 10 records, but 12 were sent"]);

@@ -85,7 +85,9 @@ pub fn remarks(audit: &AuditFinding) -> Vec<String> {
     remark(audit.refused, "record was", "records were", "not audited because the audit reached its record limit");
     let unread = audit.unread.len();
     if let Some(first) = audit.unread.first() {
-        let (topic, partition, why) = (&first.topic, first.partition, &first.why);
+        let topic = &first.topic;
+        let partition = first.partition;
+        let why = &first.why;
         remarks.push(format!("{unread} of {} partitions could not be read: {topic}/{partition}: {why}", audit.partitions));
     }
     for group in &audit.unidentified {

@@ -164,7 +164,8 @@ pub struct CatchUp {
 impl CatchUp {
     fn of(steps: &[StepFinding], test: &LoadTest) -> Option<Self> {
         let [stop, start, wait] = ["stop", "start", "wait"].map(|action| steps.iter().rfind(|step| step.action == action));
-        let (started_ms, ended_ms) = (start.filter(|start| start.observed_ms.is_some())?.requested_ms, wait?.observed_ms);
+        let started_ms = start.filter(|start| start.observed_ms.is_some())?.requested_ms;
+        let ended_ms = wait?.observed_ms;
         let during =
             test.curves.timeline.iter().filter(|point| (started_ms..ended_ms.unwrap_or(i64::MAX)).contains(&(1_000 * point.second)));
         let rates = Vec::from_iter(during.filter_map(|point| point.written_per_second));
@@ -202,7 +203,8 @@ impl BenchRun {
         self.backlogs.clone_from(&findings.backlogs);
         if let Some(test) = &findings.load_test {
             let own = self.load_test.get_or_insert_with(|| test.clone());
-            (own.curves, own.lost_brokers) = (test.curves.clone(), test.lost_brokers.clone());
+            own.curves = test.curves.clone();
+            own.lost_brokers = test.lost_brokers.clone();
             self.catch_up = CatchUp::of(&findings.steps, test);
         }
     }

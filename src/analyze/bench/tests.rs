@@ -221,7 +221,8 @@ fn a_stall_is_no_hang_if_the_benchmark_did_not_wait_for_it() {
         let throttle = Vec::from_iter(is_throttled.then_some((Signal::Throttled { api: Some(0) }, 2, 1, 900, "")));
         let sample = cluster().started(|run| run.plan_text = plan.to_owned()).at(0, event.into_event()).observed(second..40, &throttle);
         let analysis = Analysis::of_sample(&sample.gap(STEADY, second * 1_000, None).end(40_000));
-        let (findings, mut run) = (analysis.finish(), BenchRun::new(String::new(), Variation::PLAN));
+        let findings = analysis.finish();
+        let mut run = BenchRun::new(String::new(), Variation::PLAN);
         run.complete(&findings);
         let problem = (verdict == Verdict::Hang).then_some("1 producer-partition pair of group `steady` had not recovered by the end");
         assert_eq!((findings.verdict, run.problem.as_deref(), run.records_per_second()), (verdict, problem, Some(100.0)), "{second}");
@@ -245,8 +246,11 @@ fn writes_that_nobody_could_read_in_time_are_no_burst() {
         bench(),
         |_, _| 2_000.0,
         |run| {
-            for point in run.load_test.iter_mut().flat_map(|test| &mut test.curves.timeline).filter(|_| !run.variation.changes.is_empty()) {
-                (point.written_per_second, point.read_per_second) = (Some(50_000.0), Some(2_000.0));
+            if !run.variation.changes.is_empty() {
+                for point in run.load_test.iter_mut().flat_map(|test| &mut test.curves.timeline) {
+                    point.written_per_second = Some(50_000.0);
+                    point.read_per_second = Some(2_000.0);
+                }
             }
         },
     );
@@ -261,7 +265,9 @@ fn the_time_before_a_step_sets_its_limit_is_no_burst() {
         |run| {
             let test = run.load_test.as_mut().unwrap();
             test.from_second = 3;
-            test.curves.timeline[..3].iter_mut().for_each(|point| point.written_per_second = Some(50_000.0));
+            for point in &mut test.curves.timeline[..3] {
+                point.written_per_second = Some(50_000.0);
+            }
         },
     );
     assert!(bench.results().burst.is_none());

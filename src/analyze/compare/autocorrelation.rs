@@ -68,7 +68,9 @@ struct Design<'a> {
 impl<'a> Design<'a> {
     fn of(observations: &'a [WeightedResidual]) -> Self {
         let mut counts = vec![0.0; observations.iter().map(|observation| observation.variant + 1).max().unwrap_or(0)];
-        observations.iter().for_each(|observation| counts[observation.variant] += 1.0);
+        for observation in observations {
+            counts[observation.variant] += 1.0;
+        }
         Self { observations, counts }
     }
 
@@ -99,18 +101,21 @@ impl<'a> Design<'a> {
         for column in 0..length {
             let mut values: Vec<f64> = matrix.iter().map(|row| row[column]).collect();
             self.centre(&mut values);
-            matrix.iter_mut().zip(values).for_each(|(row, value)| row[column] = value);
+            for (row, value) in matrix.iter_mut().zip(values) {
+                row[column] = value;
+            }
         }
         matrix
     }
 
     fn centre(&self, values: &mut [f64]) {
         let mut sums = vec![0.0; self.counts.len()];
-        values.iter().zip(self.observations).for_each(|(value, observation)| sums[observation.variant] += value);
-        values
-            .iter_mut()
-            .zip(self.observations)
-            .for_each(|(value, observation)| *value -= sums[observation.variant] / self.counts[observation.variant]);
+        for (value, observation) in values.iter().zip(self.observations) {
+            sums[observation.variant] += value;
+        }
+        for (value, observation) in values.iter_mut().zip(self.observations) {
+            *value -= sums[observation.variant] / self.counts[observation.variant];
+        }
     }
 
     /// Expected sum of squared residuals for unit variance.
@@ -132,7 +137,8 @@ impl<'a> Design<'a> {
             let lagged: f64 = (1..covariances.len()).map(|i| covariances[i][i - 1]).sum();
             lagged / trace(&covariances)
         };
-        let (mut low, mut high) = (0.0, RHO_MAX);
+        let mut low = 0.0;
+        let mut high = RHO_MAX;
         if expected(low) >= observed {
             return low;
         }

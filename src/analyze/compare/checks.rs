@@ -85,10 +85,13 @@ fn runs(variant: &VariantRuns) -> Vec<String> {
     let count = |predicate: &dyn Fn(&RunMetrics) -> bool| variant.runs.iter().filter(|run| predicate(run)).count();
     let with = |verdict: Verdict| count(&|run| run.verdict == verdict && !run.has_sound_measurements());
     let used_with = |verdict: Verdict| count(&|run| run.verdict == verdict && is_usable(run));
-    let (unknown, interrupted) = (with(Verdict::Unknown), with(Verdict::Interrupted));
+    let unknown = with(Verdict::Unknown);
+    let interrupted = with(Verdict::Interrupted);
     let excluded = count(&|run| !is_usable(run));
-    let (failed, hanging) = (used_with(Verdict::Fail), used_with(Verdict::Hang));
-    let (all, name) = (variant.runs.len(), &variant.name);
+    let failed = used_with(Verdict::Fail);
+    let hanging = used_with(Verdict::Hang);
+    let all = variant.runs.len();
+    let name = &variant.name;
     let mut warnings = Vec::new();
     if excluded > 0 {
         let unapplied = count(&|run| run.is_variant_unapplied && run.has_sound_measurements());

@@ -27,7 +27,9 @@ pub(super) fn drift(variants: &[UsableVariant<'_>], controls: &UsableVariant<'_>
         if metric.is_main {
             metric.drift = test.detected();
         }
-        metric.variants.iter_mut().zip(trends).for_each(|(variant, trend)| variant.trend = trend);
+        for (variant, trend) in metric.variants.iter_mut().zip(trends) {
+            variant.trend = trend;
+        }
         let detected = metric.drift.iter().cloned();
         all.extend(detected.map(|detected| DriftFinding { name: metric.name.clone(), unit: metric.unit, seen: detected }));
     }
@@ -76,7 +78,8 @@ impl DriftTest<'_> {
 
     /// The pooled within-variant variance, or 0 if no variant has two runs.
     fn pooled_variance(&self) -> f64 {
-        let (mut squares, mut degrees) = (0.0, 0.0);
+        let mut squares = 0.0;
+        let mut degrees = 0.0;
         for variant in self.variants {
             let values = variant.known_values(self.name);
             let Some(mean) = mean(&values) else { continue };
@@ -134,7 +137,8 @@ struct LinearFit {
 impl LinearFit {
     /// Fits each variant's (position, value) pairs. `None` if no variant has two positions.
     fn fit(variants: &[Vec<(u32, f64)>]) -> Option<Self> {
-        let (mut points, mut intercepts) = (Vec::new(), 0.0);
+        let mut points = Vec::new();
+        let mut intercepts = 0.0;
         for observations in variants {
             let mean_position = mean(&observations.iter().map(|(position, _)| f64::from(*position)).collect::<Vec<_>>());
             let mean_value = mean(&observations.iter().map(|(_, value)| *value).collect::<Vec<_>>());

@@ -89,7 +89,7 @@ impl Gate {
             }
             gate.unknown.extend(now.caveats.iter().map(|caveat| format!("{}: {caveat}", now.name)));
             for ((metric, scope), values) in &now.values {
-                let own: Vec<Tolerance> = tolerances.iter().copied().filter(|one| one.metric.name() == *metric).collect();
+                let own: Vec<Tolerance> = tolerances.iter().copied().filter(|tolerance| tolerance.metric.name() == *metric).collect();
                 let stored = before.values.get(&(*metric, scope.clone())).map_or(&[][..], Vec::as_slice);
                 let name = format!("{}: {metric} {scope}", now.name);
                 if own.is_empty() {
@@ -101,7 +101,7 @@ impl Gate {
         }
         let all_values = || current.iter().flat_map(|now| &now.values);
         let is_measured = |name: &str| all_values().any(|((metric, _), values)| *metric == name && !values.is_empty());
-        let unmeasured = tolerances.iter().map(|one| one.metric.name()).filter(|name| !is_measured(name));
+        let unmeasured = tolerances.iter().map(|tolerance| tolerance.metric.name()).filter(|name| !is_measured(name));
         gate.unknown.extend(unmeasured.map(|name| format!("no run has measured {name}")));
         gate
     }
@@ -127,7 +127,7 @@ impl Gate {
         };
         let Some(now) = mean(values) else { return self.unknown.push(format!("{name} was not measured")) };
         let worse_by = metric.info().direction.worse_by(now - before.mean);
-        let allowed = tolerances.iter().map(|one| one.allowed(before.mean)).fold(0.0, f64::max);
+        let allowed = tolerances.iter().map(|tolerance| tolerance.allowed(before.mean)).fold(0.0, f64::max);
         // A one-sided t-test. A regression may also add variance, which must not excuse it, so only the baseline's counts.
         let error = (before.variance * (1.0 / before.count + 1.0 / float(values.len()))).sqrt();
         let noise = two_sided_quantile(2.0 * SIGNIFICANCE, before.count - 1.0) * error;
@@ -160,7 +160,10 @@ impl Gate {
 impl fmt::Display for Gate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "Against the baseline: {}", self.verdict().word())?;
-        self.lines().try_for_each(|(label, line)| writeln!(f, "  {label:<7}  {}", line.replace(char::is_control, " ")))
+        for (label, line) in self.lines() {
+            writeln!(f, "  {label:<7}  {}", line.replace(char::is_control, " "))?;
+        }
+        Ok(())
     }
 }
 
@@ -183,7 +186,8 @@ mod tests {
 
     #[test]
     fn a_metric_is_worse_only_beyond_the_tolerance_and_the_noise() {
-        let (steady, noisy) = ([990.0, 1_000.0, 1_010.0], [500.0, 1_000.0, 1_500.0]);
+        let steady = [990.0, 1_000.0, 1_010.0];
+        let noisy = [500.0, 1_000.0, 1_500.0];
         let verdict = |tolerances: &[&str], before: &[f64], now: &[f64]| gate(tolerances, before, now).verdict();
         assert_eq!(verdict(&["outage.max=20%"], &steady, &[1_250.0]), Verdict::Fail);
         assert_eq!(verdict(&["outage.max=20%"], &steady, &[1_150.0]), Verdict::Pass);

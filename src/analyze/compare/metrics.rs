@@ -72,7 +72,9 @@ pub(super) fn metrics(variants: &[UsableVariant<'_>], basis: Basis, options: Opt
     let [of_main, of_others] = weights(main, tests.len() - main);
     let weight = |test: &Test| if test.is_main { of_main } else { of_others };
     let p = adjusted(&tests.iter().map(|test| (test.welch.p(), weight(test))).collect::<Vec<_>>());
-    tests.iter().zip(p).for_each(|(test, p)| difference_of(&mut metrics, test).p_adjusted = Some(p));
+    for (test, p) in tests.iter().zip(p) {
+        difference_of(&mut metrics, test).p_adjusted = Some(p);
+    }
     let permutations = if basis == Basis::Runs { permutation_test(variants, &mut metrics, &tests, options) } else { None };
     let all: f64 = tests.iter().map(weight).sum();
     for test in &tests {
@@ -150,7 +152,8 @@ fn known_in_few(variants: [(usize, usize); 2]) -> Option<Judgement> {
 /// Whether the two ranges of values do not overlap.
 fn are_disjoint(one: &[f64], other: &[f64]) -> bool {
     let ends = |values: &[f64]| values.iter().fold((f64::INFINITY, f64::NEG_INFINITY), |(min, max), v| (min.min(*v), max.max(*v)));
-    let ((one_min, one_max), (other_min, other_max)) = (ends(one), ends(other));
+    let (one_min, one_max) = ends(one);
+    let (other_min, other_max) = ends(other);
     one_max < other_min || other_max < one_min
 }
 
@@ -202,7 +205,8 @@ fn permutation_test(
         }
         let samples: Vec<MetricSample> =
             of_pair.iter().map(|test| metric_sample(&variants[0], &variants[pair + 1], &metrics[test.metric])).collect();
-        let (first, second) = (variants[0].runs.len(), variants[pair + 1].runs.len());
+        let first = variants[0].runs.len();
+        let second = variants[pair + 1].runs.len();
         let result = p_values(&samples, first, first + second, permutations_max(options.permutations, pairs), options.seed);
         let permutations = Permutations {
             ways: combinations(first, second),

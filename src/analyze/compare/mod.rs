@@ -141,7 +141,8 @@ fn suggested_runs(basis: Basis, metrics: &[MetricFinding]) -> Option<usize> {
         let metrics = metrics.iter().filter(move |metric| metric.is_main == is_main);
         metrics.flat_map(|metric| &metric.differences).filter(is_tested).count()
     };
-    let (main, others) = (tested(true), tested(false));
+    let main = tested(true);
+    let others = tested(false);
     let pairs = metrics.first().map_or(0, |metric| metric.differences.len());
     let share = if others > 0 { 2.0 } else { 1.0 };
     (basis == Basis::Runs && main > 0).then(|| runs_needed(share * float(main), pairs))
@@ -162,7 +163,9 @@ fn is_interleaved(used: &[UsableVariant<'_>]) -> bool {
 
 fn variant_finding((variant, used): (&VariantRuns, &UsableVariant<'_>)) -> VariantFinding {
     let mut verdicts = BTreeMap::new();
-    variant.runs.iter().for_each(|run| *verdicts.entry(run.verdict.word().to_owned()).or_default() += 1);
+    for run in &variant.runs {
+        *verdicts.entry(run.verdict.word().to_owned()).or_default() += 1;
+    }
     let unused = |run: &RunMetrics| Some(LeftOutRun { name: run.name.clone(), verdict: run.verdict, why: exclusion_reason(run)? });
     VariantFinding {
         name: variant.name.clone(),

@@ -98,12 +98,15 @@ fn with_known(unit: Unit, median: f64, variant: &VariantMetric) -> String {
 
 /// Says that there are too few runs, and lists the main metrics whose ranges do not overlap.
 fn too_few(findings: &ComparisonFindings) -> Option<String> {
-    let (mut needed, mut names) = (None, Vec::new());
+    let mut needed = None;
+    let mut names = Vec::new();
     for metric in &findings.metrics {
         for difference in &metric.differences {
             let Judgement::TooFewRuns { needed: runs, is_apart } = difference.judgement else { continue };
             needed = needed.max(Some(runs));
-            names.extend((metric.is_main && is_apart).then(|| metric.name.to_string()));
+            if metric.is_main && is_apart {
+                names.push(metric.name.to_string());
+            }
         }
     }
     let needed = needed?;
@@ -165,7 +168,8 @@ pub fn drift(name: &MetricName, unit: Unit, seen: &Drift, is_interleaved: bool) 
     let changed = |by: f64| format!("it {} by {}", if by > 0.0 { "rose" } else { "fell" }, value(unit, by.abs()));
     match seen {
         Drift::Control { run, order, value: of_control, mean } => {
-            let (of_control, mean) = (value(unit, *of_control), value(unit, *mean));
+            let of_control = value(unit, *of_control);
+            let mean = value(unit, *mean);
             format!(
                 "{name} drifted: control {run} (run {order}) measured {of_control} against a mean of {mean} in the first variant; {effect}"
             )

@@ -77,7 +77,8 @@ impl ClientEvidence {
 
     /// The end of a sentence about the stall, with the message that came with the reason if that says more. Also its parts.
     pub fn sentence(&self, proof: &Proof, group: &str, stall_us: &Range<i64>) -> (String, Parts) {
-        let (ending, mut parts) = (proof.ending(group), proof.parts(group));
+        let ending = proof.ending(group);
+        let mut parts = proof.parts(group);
         let periods = self.causes.iter().filter(|period| period.reason.cause == proof.reason.cause && period.is_within(stall_us));
         let message = periods.map(|period| period.message.trim_end_matches('.')).find(|message| !ending.contains(message));
         parts.message = message.map(str::to_owned);
@@ -177,7 +178,8 @@ impl Signals {
 
 /// When a sample's observation was in force, and how long before that it can have begun. `None` if it was too short to matter.
 fn seen(what: &What, sample: &Sample) -> Option<(Range<i64>, i64)> {
-    let (from_us, until_us) = (sample.second * SECOND_US, (sample.second + 1) * SECOND_US);
+    let from_us = sample.second * SECOND_US;
+    let until_us = (sample.second + 1) * SECOND_US;
     let max_us = sample.max_us.min(i32::MAX as u64).cast_signed();
     match what {
         What::Throttled(_) => (sample.max_us.saturating_mul(sample.count) >= DELAY_MIN_US).then_some((from_us..until_us + max_us, 0)),

@@ -63,7 +63,8 @@ impl Signals {
         let during_us = during_us.start..during_us.end.min(end_us);
         let around_us = during_us.start - MARGIN_US..(during_us.end + MARGIN_US).min(end_us);
         let is_healthy = |second: &i64| {
-            let (from_us, until_us) = (second * SECOND_US, (second + 1) * SECOND_US);
+            let from_us = second * SECOND_US;
+            let until_us = (second + 1) * SECOND_US;
             self.is_complete(*second) && !unhealthy.iter().any(|period| period.start < until_us && from_us < period.end + MARGIN_US)
         };
         let earlier = load_us.start.div_euclid(SECOND_US)..around_us.start.div_euclid(SECOND_US);
@@ -220,7 +221,8 @@ impl Comparison<'_> {
             series.at(second).is_some_and(|sample| weight(sample) > 0)
         });
         let samples = Vec::from_iter(series.within(&seconds).iter().copied().filter(|sample| weight(sample) > 0));
-        let (first, last) = (samples.first()?, samples.last()?);
+        let first = samples.first()?;
+        let last = samples.last()?;
         let texts = if key.what.is_membership() {
             samples.iter().filter_map(|sample| series.texts.get(&sample.second)).flatten().take(MEMBER_IDS_MAX).cloned().collect()
         } else {

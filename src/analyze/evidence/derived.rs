@@ -91,7 +91,7 @@ impl Signals {
             Event::ConsumerGroup(envelope) => match &envelope.event {
                 GroupEvent::Joined { .. } => self.add(Some(&envelope.group), key(What::Rebalanced, None), once, ""),
                 GroupEvent::Process { state: ProcessState::Exited, .. } => {
-                    self.add(Some(&envelope.group), key(What::Exited, None), once, "")
+                    self.add(Some(&envelope.group), key(What::Exited, None), once, "");
                 }
                 // The joins that form the group are no change.
                 GroupEvent::Formed { .. } => {

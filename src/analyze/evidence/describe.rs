@@ -98,8 +98,8 @@ fn times(count: u64) -> String {
 pub(super) fn change(client: Option<&str>, differences: &[Difference]) -> Change {
     let first = &differences[0];
     let nodes = Vec::from_iter(BTreeSet::of(differences.iter().flat_map(|difference| difference.nodes.iter().copied())));
-    let (starts, ends) =
-        (differences.iter().map(|difference| difference.during_us.start), differences.iter().map(|difference| difference.during_us.end));
+    let starts = differences.iter().map(|difference| difference.during_us.start);
+    let ends = differences.iter().map(|difference| difference.during_us.end);
     // Requests of all these APIs had stopped only in the time that they share.
     let (from_us, until_us) = if first.kind == ChangeKind::Stopped { (starts.max(), ends.min()) } else { (starts.min(), ends.max()) };
     let (from_us, until_us) = (from_us.unwrap_or_default(), until_us.max(from_us).unwrap_or_default());

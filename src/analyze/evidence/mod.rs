@@ -323,7 +323,8 @@ impl Signals {
         let load = 0..self.closing_us.map_or(i64::MAX, |closing_us| closing_us.div_euclid(SECOND_US));
         let lines = |(key, series): (&Key, &Series)| {
             let samples = series.within(&load);
-            let (first, last) = (samples.first()?.second, samples.last()?.second);
+            let first = samples.first()?.second;
+            let last = samples.last()?.second;
             let is_error = log::is_error(series.text_at(first));
             // Without a level, a line of the warm-up can be a mere status report, such as `failed=0`.
             let has_error_level = is_error && log::level(series.text_at(first)).is_some();

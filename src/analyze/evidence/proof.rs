@@ -159,7 +159,8 @@ impl Proof {
 pub(in crate::analyze) fn breakdown(proofs: &[Proof]) -> Vec<CauseSegment> {
     let from_us = proofs.first().map_or(0, |first| first.from_us);
     let rounded = |proof: &Proof| {
-        let ((layer, node), after_ms) = (location(proof.reason), millis(proof.from_us - from_us));
+        let (layer, node) = location(proof.reason);
+        let after_ms = millis(proof.from_us - from_us);
         let duration_ms = millis(proof.until_us - from_us) - after_ms;
         CauseSegment { cause: proof.reason.cause, layer, node, start_ms: millis(from_us) + after_ms, duration_ms }
     };

@@ -196,7 +196,9 @@ fn only_a_brokers_error_is_named_by_its_code() {
 fn a_quiet_run_of_any_length_keeps_a_bounded_number_of_samples() {
     let stream = Sample::new(&[]).observed(0..5_000, RESPONSES);
     let mut signals = Signals::default();
-    stream.events.iter().for_each(|event| signals.fold(event));
+    for event in &stream.events {
+        signals.fold(event);
+    }
     // The 70 s after the start of the baseline, and everything since the eviction at 4,800 s, which kept 600 s.
     assert_eq!(signals.samples, 70 + 800);
     assert_eq!([69, 70, 4_199, 4_200].map(|second| signals.is_complete(second)), [true, false, false, true]);
@@ -208,7 +210,9 @@ fn the_most_frequent_error_is_not_one_that_healthy_clients_get() {
     let errors = [(0..20, 51), (0..4, 10), (0..2, 6)];
     let stream = errors.into_iter().fold(Sample::new(&[]), |stream, (seconds, code)| stream.observed(seconds, &[error(PRODUCE, code, "")]));
     let mut signals = Signals::default();
-    stream.events.iter().for_each(|event| signals.fold(event));
+    for event in &stream.events {
+        signals.fold(event);
+    }
     assert_eq!(signals.most_frequent_error(&(0..20_000_000)).unwrap(), "`steady` got 12 MESSAGE_TOO_LARGE errors");
     assert_eq!(signals.most_frequent_error(&(10_000_000..20_000_000)), None);
 }
@@ -226,7 +230,9 @@ fn log_lines_are_bounded_masked_and_grouped_without_their_numbers() {
         "%3|1700000000.123|FAIL|rdkafka#producer-1| \x1b[31msasl.password=hunter2",
         &long,
     ];
-    lines.iter().for_each(|line| all.add_line(&(*line).into()));
+    for line in &lines {
+        all.add_line(&(*line).into());
+    }
     let found = all.take(Source::Client("app".to_owned()), 0).unwrap().observations;
     assert_eq!(Vec::from_iter(found.iter().map(|one| one.count)), [1, 1, 2]);
     assert_eq!((found[0].text.len(), &*found[2].text), (1_000, "WARN retry 1 of offset 17"));

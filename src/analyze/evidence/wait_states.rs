@@ -54,7 +54,8 @@ fn described(client: &str, key: &Key, series: &Series, samples: &[Sample]) -> Op
 impl Signals {
     /// Consecutive states that cover the stall. `down_us` has the periods without a running process, if those are known.
     pub(in crate::analyze) fn wait_states(&self, client: &str, stall_ms: &Range<i64>, down_us: Option<&[Range<i64>]>) -> Vec<WaitState> {
-        let (client_series, seconds) = (self.best_series(client), seconds_of(&(stall_ms.start * 1_000..stall_ms.end * 1_000)));
+        let client_series = self.best_series(client);
+        let seconds = seconds_of(&(stall_ms.start * 1_000..stall_ms.end * 1_000));
         let reports_requests = client_series.iter().any(|(key, _)| matches!(key.what, What::Responses(Some(_))));
         // The state of a second in which the client had no error and no late response.
         let quiet = |second: i64| {

@@ -148,7 +148,8 @@ impl Change {
 
     /// `3.0 to 12.0 s`, or `at 3.0 s`.
     pub fn time(&self) -> String {
-        let (start, end) = (seconds(self.start_ms * 1_000), seconds(self.end_ms * 1_000));
+        let start = seconds(self.start_ms * 1_000);
+        let end = seconds(self.end_ms * 1_000);
         if start == end { format!("at {start} s") } else { format!("{start} to {end} s") }
     }
 }

@@ -22,7 +22,8 @@ pub(super) fn describe(spec: &GroupSpec, timeline: &Timeline, history: &History)
     let (earlier_us, earlier) = lags().rfind(|(at_us, _)| peak_us - at_us >= GROWING_US)?;
     let processed: u64 = behind().filter(|(at_us, _)| (earlier_us + 1..=peak_us).contains(at_us)).map(|(_, sample)| sample.processed).sum();
     let per_second = |records: u64| records as f64 * 1e6 / (peak_us - earlier_us) as f64;
-    let (rate, growth) = (per_second(processed), per_second(peak - earlier));
+    let rate = per_second(processed);
+    let growth = per_second(peak - earlier);
     let owners = history.owners.values().flatten().filter(|(_, during)| during.contains(&peak_us));
     let owners = owners.map(|(member, _)| *member).collect_tree::<BTreeSet<_>>().len();
     // A rebalance moves positions back, which would count as input.

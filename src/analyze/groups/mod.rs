@@ -64,7 +64,9 @@ impl Groups {
     pub(super) fn fold(&mut self, timed: &TimedEvent) {
         let Event::ConsumerGroup(envelope) = &timed.event else { return };
         match envelope.event.clone() {
-            GroupEvent::Transactions(counts) => _ = self.transactions.insert(envelope.group.clone(), counts),
+            GroupEvent::Transactions(counts) => {
+                self.transactions.insert(envelope.group.clone(), counts);
+            }
             event => self.timelines.entry(envelope.group.clone()).or_default().fold(timed.time_us, event),
         }
     }
@@ -143,7 +145,8 @@ impl GroupBuilder<'_> {
             None => Some(analysis.audit.skipped().unwrap_or("the run ended before the audit").to_owned()),
         };
         let audit = timeline.audit.as_ref().filter(|_| not_audited.is_none());
-        let ((initial_generation, history), last) = (self.history(audit.is_some()), timeline.samples.last().map(|(_, sample)| sample));
+        let (initial_generation, history) = self.history(audit.is_some());
+        let last = timeline.samples.last().map(|(_, sample)| sample);
         ConsumerGroup {
             name: spec.name.clone(),
             group_id: timeline.formed.as_ref().map_or(&spec.name, |(_, id)| id).clone(),
@@ -217,7 +220,9 @@ impl GroupBuilder<'_> {
             rebalances: rebalances.iter().map(|(rebalance, origin)| (self.source(*origin), rebalance.clone())).collect(),
             pauses,
         };
-        timeline.offsets.iter().for_each(|offsets| _ = history.owners.entry(offsets.partition.clone()).or_default());
+        for offsets in &timeline.offsets {
+            history.owners.entry(offsets.partition.clone()).or_default();
+        }
         (initial, history)
     }
 
@@ -257,7 +262,7 @@ impl GroupBuilder<'_> {
         let proofs = Proof::from_candidates(&during, observations);
         let proof = Proof::dominant(&proofs)?;
         let cause = proof.reason.cause;
-        let first_us = proofs.iter().find(|one| one.reason.cause == cause)?.from_us;
+        let first_us = proofs.iter().find(|proof| proof.reason.cause == cause)?.from_us;
         let &(_, (_, origin)) = parts.iter().find(|(part, _)| part.contains(&first_us))?;
         let origin = (cause == Cause::OpenTransaction).then(|| self.abandonment(&during)).flatten().unwrap_or(origin);
         let breakdown = breakdown(&proofs).into_iter().map(|part| CauseSegment { layer: None, ..part }).collect();
@@ -276,7 +281,8 @@ impl GroupBuilder<'_> {
 
     /// The tolerance is what the group processes between two samples.
     fn caught_up_us(&self) -> Vec<i64> {
-        let (samples, steady_us) = (&self.timeline.samples, self.analysis.parts.steady_us());
+        let samples = &self.timeline.samples;
+        let steady_us = self.analysis.parts.steady_us();
         let baseline = samples.iter().filter(|(at_us, _)| (0..steady_us).contains(at_us));
         let usual = baseline.filter_map(|(_, sample)| Some(sample.lag? + sample.processed)).max().unwrap_or(0);
         samples.iter().filter(|(_, sample)| sample.lag.is_some_and(|lag| lag <= usual)).map(|(at_us, _)| *at_us).collect()

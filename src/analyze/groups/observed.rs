@@ -12,8 +12,12 @@ use crate::record::apps::APP_ENGINE;
 pub(super) fn spec(app: &App) -> Option<GroupSpec> {
     let group = app.work.as_ref()?.group.as_ref()?;
     let mut config = BTreeMap::new();
-    config.extend(group.is_static.then(|| ("group.instance.id".to_owned(), app.name.clone())));
-    config.extend(group.reads_committed.then(|| ("isolation.level".to_owned(), "read_committed".to_owned())));
+    if group.is_static {
+        config.insert("group.instance.id".to_owned(), app.name.clone());
+    }
+    if group.reads_committed {
+        config.insert("isolation.level".to_owned(), "read_committed".to_owned());
+    }
     Some(GroupSpec {
         name: app.name.clone(),
         count: 0,

@@ -84,7 +84,10 @@ impl<'a> PauseExplainer<'a> {
         let Some(ownership) = ownership else {
             // The wire does not show every assignment, so a member that is down may have had the partition.
             let absent = self.timeline.processes.values().find_map(|process| self.absent(process, at_us));
-            if let Some(reason) = absent.filter(|_| self.is_app && self.timeline.has_running_member(at_us)) {
+            if let Some(reason) = absent
+                && self.is_app
+                && self.timeline.has_running_member(at_us)
+            {
                 return reason;
             }
             let added = self.timeline.added.get(&pause.partition).map(|(added_us, _)| CauseOrigin::at(*added_us));

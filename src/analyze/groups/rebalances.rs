@@ -79,7 +79,9 @@ impl RebalanceBuilder<'_> {
             let until_us = next.map_or(self.timeline.measured().end, |next| next.within.start);
             let is_abandoned = next.and_then(|next| next.view.as_ref()).is_some_and(|next| next.processes.is_empty());
             let at = if view.state == "PreparingRebalance" { self.next(from_us - SKEW_US) } else { self.latest(from_us + SKEW_US) };
-            if let Some(at) = at.filter(|_| !is_abandoned) {
+            if let Some(at) = at
+                && !is_abandoned
+            {
                 self.extend(at, from_us);
                 self.extend(at, until_us.max(from_us));
             }
@@ -96,7 +98,9 @@ impl RebalanceBuilder<'_> {
             // So does a follower that rejoins with an unchanged subscription: the coordinator repeats its assignment.
             let at =
                 at.filter(|at| before.is_none_or(|before| before.process != ownership.process || before.from_us < self.starts_us[*at]));
-            if let Some(at) = at.filter(|_| ownership.from_us < self.timeline.measured().end) {
+            if let Some(at) = at
+                && ownership.from_us < self.timeline.measured().end
+            {
                 let loaded_us =
                     process.loads.iter().find(|load| load.start == ownership.from_us).map_or(ownership.from_us, |load| load.end);
                 self.extend(at, loaded_us).moved +=
@@ -120,7 +124,8 @@ impl RebalanceBuilder<'_> {
         let timeline = self.timeline;
         let earliest =
             |seen_us: i64| timeline.view_changes.iter().find(|seen| seen.within.end == seen_us).map_or(seen_us, |seen| seen.within.start);
-        let (mut changes, mut replaced) = (Vec::new(), Vec::new());
+        let mut changes = Vec::new();
+        let mut replaced = Vec::new();
         for (process, listed) in timeline.processes.values().flat_map(|process| process.listed.iter().map(move |listed| (process, listed)))
         {
             let of_member = |at_us| CauseOrigin { at_us, member: Some(process.member) };
@@ -179,7 +184,8 @@ impl RebalanceBuilder<'_> {
     /// Keeps the first trigger.
     fn set_trigger(&mut self, at: Option<usize>, trigger: Trigger, origin: CauseOrigin) {
         if let Some(found) = at.map(|at| &mut self.rebalances[at]).filter(|(rebalance, _)| rebalance.trigger == Trigger::Unknown) {
-            (found.0.trigger, found.1) = (trigger, origin);
+            found.0.trigger = trigger;
+            found.1 = origin;
         }
     }
 }

@@ -154,7 +154,9 @@ impl Timeline {
                 }
             },
             GroupEvent::Blocked { for_us, .. } => self.blocked.push(at_us - for_us..at_us),
-            GroupEvent::PartitionAdded { partition } => _ = self.added.insert(partition, (at_us, None)),
+            GroupEvent::PartitionAdded { partition } => {
+                self.added.insert(partition, (at_us, None));
+            }
             GroupEvent::FirstConsumed { partition } => self.added.entry(partition).or_insert((at_us, None)).1 = Some(at_us),
             GroupEvent::FinalOffsets { partitions } => self.offsets = partitions,
             GroupEvent::Anomaly(anomaly) => self.anomalies.push(anomaly),

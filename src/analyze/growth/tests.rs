@@ -31,7 +31,8 @@ fn findings(stream: &Sample) -> Vec<GrowthFinding> {
 fn each_group_has_its_own_discovery_time_and_reason() {
     for target in ["orders 3 -> 6", "orders (to 6)"] {
         let findings = findings(&grown(target));
-        let (fast, slow) = (&findings[0], &findings[1]);
+        let fast = &findings[0];
+        let slow = &findings[1];
         assert_eq!((fast.from, fast.to, fast.producers, fast.never), (Some(3), 6, 2, 0), "{target}");
         let cached = fast.cached_ms.unwrap();
         assert_eq!((cached.min, cached.max), (0, 4_000), "the first cache knew before the step was observed");

@@ -196,7 +196,8 @@ impl Attribution {
 
     /// The fault on the segment's node: the latest one in force at its start, or else the first one during it.
     fn fault_behind(&self, segment: &OutageSegment, group: &str) -> Option<usize> {
-        let (node, cause) = (segment.origin.node?, segment.reason.cause);
+        let node = segment.origin.node?;
+        let cause = segment.reason.cause;
         let can_be_link = matches!(
             cause,
             Cause::UnreachableLeader

@@ -43,7 +43,8 @@ fn near(longest: &[CauseSegment], mut changes: Vec<Change>) -> Vec<Change> {
 
 impl<'a> Changes<'a> {
     pub(super) fn new(analysis: &'a Analysis) -> Self {
-        let (attribution, end_us) = (analysis.attribution(), analysis.end_us());
+        let attribution = analysis.attribution();
+        let end_us = analysis.end_us();
         let mut stalls: BTreeMap<&str, Vec<Range<i64>>> = BTreeMap::new();
         for share in &attribution.shares {
             let group = analysis.intervals.groups.name(analysis.intervals.intervals[share.interval].pair.group);

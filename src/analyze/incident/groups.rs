@@ -119,7 +119,8 @@ fn costly_commits(history: &History, spec: &GroupSpec, pause: &PartitionPause) -
     let is_costly = u128::from(commit_us) > spec.process.as_micros() * u128::from(processed)
         && 2 * commit_us.cast_signed() > pause.during.end - pause.during.start;
     (pause.proof.reason.cause == Cause::SlowProcessing && is_costly).then(|| {
-        let (commits, records) = (counted(commits as usize, "commit"), counted(processed as usize, "record"));
+        let commits = counted(commits as usize, "commit");
+        let records = counted(processed as usize, "record");
         format!("during the pause, its members waited for {commits} of {mean} on average, for {records}")
     })
 }

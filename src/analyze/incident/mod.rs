@@ -124,7 +124,8 @@ fn numbered(analysis: &Analysis, all: Vec<(Incident, Vec<OutageShare>)>) -> Vec<
     };
     // A client's outage can also have begun in the warm-up, which has no incidents.
     let shared_outage = |share: &OutageShare, name: &str| {
-        let (interval, (incidents, us)) = (&analysis.intervals.intervals[share.interval], &outages[&share.interval]);
+        let interval = &analysis.intervals.intervals[share.interval];
+        let (incidents, us) = &outages[&share.interval];
         let whole_us = interval.first_ok_us.unwrap_or(analysis.end_us()) - interval.first_due_us;
         let is_same_client = owner_of(analysis.intervals.groups.name(interval.pair.group)) == name;
         (is_same_client && (incidents.len() > 1 || whole_us > *us)).then_some((incidents, whole_us))
@@ -178,7 +179,8 @@ impl IncidentBuilder<'_> {
     }
 
     fn episode_incident(&self, at: usize, shares: &[OutageShare]) -> Incident {
-        let (episode, mut incident) = (&self.attribution.episodes[at], self.unmeasured_incident(at));
+        let episode = &self.attribution.episodes[at];
+        let mut incident = self.unmeasured_incident(at);
         let until_us = episode.windows.iter().map(|at| self.attribution.windows[*at].until_us).max().unwrap_or(i64::MAX);
         self.measure(&mut incident, shares, episode.start_us(), until_us);
         // The bottleneck of a step is mentioned only if no outage describes its impact.

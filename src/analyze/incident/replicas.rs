@@ -25,7 +25,8 @@ fn early_stop(analysis: &Analysis, main: &OutageSegment, partition: &TopicPartit
 
 /// Several replicas share one rack, although the cluster has others.
 fn only_rack(analysis: &Analysis, partition: &TopicPartition) -> Option<String> {
-    let (plan, replicas) = (analysis.settings.plan.as_ref()?, analysis.layers.replicas_of(partition));
+    let plan = analysis.settings.plan.as_ref()?;
+    let replicas = analysis.layers.replicas_of(partition);
     let brokers = plan.existing.as_ref().map_or_else(|| plan.cluster.layout.brokers(), |existing| existing.brokers.clone());
     let racks = || brokers.iter().copied().zip(plan.cluster.racks.iter().cycle());
     let used = BTreeSet::of(racks().filter(|(node, _)| replicas.contains(node)).map(|(_, rack)| rack));

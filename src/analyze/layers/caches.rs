@@ -200,13 +200,17 @@ mod tests {
     use crate::record::sample::layers::PartitionSpec as Partition;
 
     fn folded(stream: &Sample) -> (BrokerCaches, MetadataLog) {
-        let (mut caches, (log, mut index)) = (BrokerCaches::default(), log(stream));
-        stream.events.iter().for_each(|timed| caches.fold(timed, &mut index));
+        let mut caches = BrokerCaches::default();
+        let (log, mut index) = log(stream);
+        for timed in &stream.events {
+            caches.fold(timed, &mut index);
+        }
         (caches, log)
     }
 
     fn moved() -> Sample {
-        let (old, new) = (Partition(0, 2, 4, &[1, 2, 3]), Partition(0, 3, 5, &[1, 3]));
+        let old = Partition(0, 2, 4, &[1, 2, 3]);
+        let new = Partition(0, 3, 5, &[1, 3]);
         (1..=2)
             .fold(Sample::new(&[]).image(&[old], -1_000), |stream, node| stream.reports_partition(node, old, -900))
             .record(501, new.changed(), 9_000)
@@ -215,7 +219,8 @@ mod tests {
 
     #[test]
     fn a_broker_reports_a_change_or_a_later_state() {
-        let (new, later) = (Partition(0, 3, 5, &[1, 3]), Partition(0, 2, 7, &[1, 2, 3]));
+        let new = Partition(0, 3, 5, &[1, 3]);
+        let later = Partition(0, 2, 7, &[1, 2, 3]);
         let (caches, log) = folded(&moved().reports_partition(1, new, 9_020).reports_partition(2, later, 30_000));
         let change = &log.changes()[0];
         let report = |node: i32| caches.first_reported(BrokerId(node), change).map(|bounds| bounds.time_us / 1000);
@@ -226,7 +231,8 @@ mod tests {
 
     #[test]
     fn an_isr_shrink_is_detected_from_the_reported_isr() {
-        let (old, new) = (Partition(0, 1, 4, &[1, 2, 3]), Partition(0, 1, 4, &[1, 3]));
+        let old = Partition(0, 1, 4, &[1, 2, 3]);
+        let new = Partition(0, 1, 4, &[1, 3]);
         let stream = Sample::new(&[])
             .image(&[old], -1_000)
             .reports_partition(1, old, -900)
@@ -238,7 +244,8 @@ mod tests {
 
     #[test]
     fn a_broker_that_missed_an_isr_shrink_already_reports_the_expansion() {
-        let (full, small) = (Partition(0, 1, 4, &[1, 2, 3]), Partition(0, 1, 4, &[1, 3]));
+        let full = Partition(0, 1, 4, &[1, 2, 3]);
+        let small = Partition(0, 1, 4, &[1, 3]);
         let stream = Sample::new(&[]).image(&[full], -1_000).reports_partition(2, full, -900).record(501, small.changed(), 9_000).record(
             502,
             full.changed(),

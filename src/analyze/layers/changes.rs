@@ -60,7 +60,8 @@ impl Layers {
             Some(before) if change.kind != log::ChangeKind::Created => before,
             _ => return vec![Move::Created],
         };
-        let (had, has) = (self.index.nodes(before.isr), self.index.nodes(change.after.isr));
+        let had = self.index.nodes(before.isr);
+        let has = self.index.nodes(change.after.isr);
         let leader_move = match (before.leader, change.after.leader) {
             (before, after) if before == after => None,
             (_, None) => Some(Move::NoLeader),

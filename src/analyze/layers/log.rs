@@ -272,8 +272,12 @@ impl MetadataLog {
         while let Some(change) = self.changes.pop_if(|change| change.offset >= offset) {
             self.changes_of.get_mut(&change.partition).and_then(Vec::pop);
             match change.before {
-                Some(before) => _ = self.states.insert(change.partition, before),
-                None => _ = self.states.remove(&change.partition),
+                Some(before) => {
+                    self.states.insert(change.partition, before);
+                }
+                None => {
+                    self.states.remove(&change.partition);
+                }
             }
         }
         self.events.retain(|event| event.offset < offset);

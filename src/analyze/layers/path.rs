@@ -113,7 +113,8 @@ impl<'a> OutageExplainer<'a> {
     /// Consecutive parts that cover the whole outage.
     pub fn explain(&self, interval: &OutageInterval) -> Vec<Proof> {
         let outage = interval.first_due_us..interval.first_ok_us.unwrap_or(self.end_us);
-        let (group, wait) = (self.intervals.groups.name(interval.pair.group), self.wait(interval));
+        let group = self.intervals.groups.name(interval.pair.group);
+        let wait = self.wait(interval);
         let mut candidates = Vec::new();
         if let Some(wait) = wait {
             for segment in self.walk(wait) {

@@ -112,7 +112,9 @@ mod tests {
 
     fn quorum(stream: &Sample) -> Quorum {
         let mut quorum = Quorum::default();
-        stream.events.iter().for_each(|event| quorum.fold(event));
+        for event in &stream.events {
+            quorum.fold(event);
+        }
         quorum
     }
 

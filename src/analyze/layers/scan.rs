@@ -154,7 +154,8 @@ pub(super) fn describe(layers: &Layers, step: &LayerStep<'_>, late: &LateLayer<'
     let still = cached
         .map_or_else(String::new, |cached| format!("; it still reported {} for {partition}", describe_leader(cached.leader, cached.epoch)));
     let silent = late.node.and_then(|node| layers.caches.silent(node, late.until_us.unwrap_or(step.end_us))).map(|(_, why)| why);
-    let (group, (missing, all)) = (late.group.map_or("", |group| layers.index.group_name(group)), late.producers);
+    let group = late.group.map_or("", |group| layers.index.group_name(group));
+    let (missing, all) = late.producers;
     match (late.layer, late.until_us) {
         (Layer::Committed, None) if late.is_without_controller => format!("no controller was active from {since} s to the end of the run"),
         (Layer::Committed, None) => format!("offset {offset} of the metadata log, written at {since} s, was never committed"),

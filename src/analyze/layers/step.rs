@@ -91,7 +91,8 @@ fn weight(change: &PartitionChange) -> u8 {
 
 /// A step's shares of outages with their interval indices, and the number of shares on partitions that were not observed.
 fn waits(analysis: &Analysis, explainer: &OutageExplainer<'_>, window: usize) -> (Vec<(Wait, usize)>, u64) {
-    let (mut waits, mut unobserved) = (Vec::new(), 0);
+    let mut waits = Vec::new();
+    let mut unobserved = 0;
     for step_outage in analysis.attribution().step_outages.iter().filter(|step_outage| step_outage.window == Some(window)) {
         let Some((from_us, until_us)) = step_outage.share else { continue };
         match explainer.wait(&analysis.intervals.intervals[step_outage.interval]) {

@@ -321,7 +321,8 @@ fn a_late_observation_is_bounded_by_its_dependent_stages() {
 
 #[test]
 fn flaps_skipped_and_unclean_elections_and_ignored_responses_are_reported() {
-    let (none, back) = (PartitionSpec(0, 0, 5, &[2]), PartitionSpec(0, 2, 6, &[2]));
+    let none = PartitionSpec(0, 0, 5, &[2]);
+    let back = PartitionSpec(0, 2, 6, &[2]);
     let mut unclean = PartitionSpec(2, 1, 5, &[1]).state();
     unclean.is_unclean = true;
     let stream = cluster()
@@ -348,7 +349,8 @@ fn flaps_skipped_and_unclean_elections_and_ignored_responses_are_reported() {
 /// Broker 2 was frozen while the ISR of a partition that it does not lead shrank and grew again, so it reports the same state throughout.
 #[test]
 fn a_broker_that_missed_a_reverted_change_is_not_stuck() {
-    let (full, small) = (PartitionSpec(2, 1, 4, &[1, 2, 3]), PartitionSpec(2, 1, 4, &[1, 3]));
+    let full = PartitionSpec(2, 1, 4, &[1, 2, 3]);
+    let small = PartitionSpec(2, 1, 4, &[1, 3]);
     let away = || {
         let stream = cluster().reports_partition(2, full, 9_000).step(1, "pause", "2", 10_000).record(501, small.changed(), 19_000);
         let stream = [1, 3]

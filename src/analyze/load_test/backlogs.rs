@@ -55,7 +55,9 @@ impl Backlogs {
                     writes.seconds.insert(second.second);
                     writes.records += second.counts.ok;
                     // `Loads` counts a histogram that cannot be merged.
-                    histograms.response_ok.iter().for_each(|latencies| _ = add(&mut writes.latencies, latencies));
+                    if let Some(latencies) = &histograms.response_ok {
+                        let _ = add(&mut writes.latencies, latencies);
+                    }
                 }
                 _ => {}
             }

@@ -46,12 +46,11 @@ impl LostBrokers {
         }
         match event {
             Event::StepRequested { nodes, .. } => self.planned.extend(nodes),
-            Event::BrokerReported { node, report: BrokerReport::Nothing { is_timeout, .. }, .. } => {
+            Event::BrokerReported { node, report: BrokerReport::Nothing { is_timeout, .. }, .. }
                 // A busy broker can be slow to respond, so a timeout alone is no failure.
-                if !is_timeout && self.listed.contains_key(node) {
+                if !is_timeout && self.listed.contains_key(node) => {
                     self.refusing_since_us.insert(*node, *time_us);
                 }
-            }
             Event::BrokerReported { node, report, .. } => {
                 self.refusing_since_us.remove(node);
                 let BrokerReport::Brokers { brokers } = report else { return };
@@ -85,7 +84,9 @@ mod tests {
         let mut fold = LostBrokers::default();
         let all =
             [1, 3].map(|node| (0, report(node, Some(&[1, 3])))).into_iter().chain(events).chain([(20_000, Event::EventsLost { count: 0 })]);
-        all.for_each(|(ms, event)| fold.fold(&TimedEvent { time_us: ms * 1_000, worker: 0, event }));
+        for (ms, event) in all {
+            fold.fold(&TimedEvent { time_us: ms * 1_000, worker: 0, event });
+        }
         fold.findings().iter().map(LostBroker::describe).collect()
     }
 

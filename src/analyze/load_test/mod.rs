@@ -106,11 +106,15 @@ impl LoadTestFold {
                 if *from != self.window.start {
                     self.observed = Observed::default();
                 }
-                (self.window, self.recovery_us, self.has_chosen_window) = (*from..*until.max(from), None, true);
+                self.window = *from..*until.max(from);
+                self.recovery_us = None;
+                self.has_chosen_window = true;
             }
             _ if !self.is_load_test => {}
             (_, Some(LoadEvent::Configured(configuration))) => self.configuration.clone_from(configuration),
-            (_, Some(LoadEvent::LinkProbed { node, link })) => _ = self.links.insert(*node, *link),
+            (_, Some(LoadEvent::LinkProbed { node, link })) => {
+                self.links.insert(*node, *link);
+            }
             (_, Some(LoadEvent::Metrics { node, sample })) if parts.is_under_load(timed.time_us / SECOND_US - 1) => {
                 let reading = (timed.time_us, (**sample).clone());
                 self.metrics.entry(*node).and_modify(|both| both[1] = reading.clone()).or_insert_with(|| [reading.clone(), reading]);
@@ -122,7 +126,9 @@ impl LoadTestFold {
             }
             // The first third is left to the queues that the steps have changed.
             (Event::PhaseStarted { phase: Phase::Recovery }, _) => {
-                self.recovery_us.iter().for_each(|recovery_us| self.window = (timed.time_us + recovery_us / 3) / SECOND_US + 1..i64::MAX);
+                if let Some(recovery_us) = &self.recovery_us {
+                    self.window = (timed.time_us + recovery_us / 3) / SECOND_US + 1..i64::MAX;
+                }
             }
             _ => {}
         }
@@ -190,8 +196,8 @@ impl Analysis {
 
     /// `None` if the group has no `records`.
     fn has_sent_all(&self, plan: &Scenario, group: &str) -> Option<bool> {
-        let (records, counts) =
-            (plan.producer(group)?.profile.records?, self.loads.get(group).map(|load| load.seconds).unwrap_or_default());
+        let records = plan.producer(group)?.profile.records?;
+        let counts = self.loads.get(group).map(|load| load.seconds).unwrap_or_default();
         Some(counts.ok + counts.failed + counts.indeterminate >= records)
     }
 

@@ -56,11 +56,17 @@ impl Observed {
     /// `end_to_end` is the decoded histogram of a consumer's second.
     pub(super) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms, end_to_end: Option<&LatencyHistogram>) {
         // Other folds count a histogram that cannot be merged.
-        histograms.response_ok.iter().for_each(|more| _ = add(&mut self.latencies, more));
-        end_to_end.iter().for_each(|more| _ = add(&mut self.end_to_end, more));
+        if let Some(more) = &histograms.response_ok {
+            let _ = add(&mut self.latencies, more);
+        }
+        if let Some(more) = &end_to_end {
+            let _ = add(&mut self.end_to_end, more);
+        }
         match (&timed.event, LoadEvent::of(&timed.event)) {
             (Event::Second(second), _) => {
-                second.blocked_memory.iter().for_each(|sends| *self.is_blocked.entry(second.second).or_default() |= *sends > 0);
+                if let Some(sends) = &second.blocked_memory {
+                    *self.is_blocked.entry(second.second).or_default() |= *sends > 0;
+                }
             }
             (Event::Generator(second), _) => add_reading(&mut self.generators, (timed.worker, None), (timed.time_us, second.cpu_us_total)),
             (Event::ClientProcess(process), _) => {
@@ -68,7 +74,9 @@ impl Observed {
             }
             (Event::Broker(second), _) => {
                 let reading = second.usage.and_then(|usage| Some((usage.read_at_us, usage.cpu_us_total?)));
-                reading.into_iter().for_each(|reading| add_reading(&mut self.brokers, second.node, reading));
+                if let Some(reading) = reading {
+                    add_reading(&mut self.brokers, second.node, reading);
+                }
             }
             (_, Some(LoadEvent::Produce { group, second, throttle_ms, requests })) => {
                 self.produce_throttle.add(*second, *throttle_ms);
@@ -85,7 +93,9 @@ impl Observed {
             }
             (_, Some(LoadEvent::Followers { behind, .. })) => {
                 self.comparisons += 1;
-                behind.iter().for_each(|node| *self.behind.entry(*node).or_default() += 1);
+                for node in behind {
+                    *self.behind.entry(*node).or_default() += 1;
+                }
             }
             _ => {}
         }
@@ -104,7 +114,9 @@ impl Observed {
 
 impl Throttle {
     fn add(&mut self, second: i64, throttle_ms: u64) {
-        self.seconds.extend((throttle_ms > 0).then_some(second));
+        if throttle_ms > 0 {
+            self.seconds.insert(second);
+        }
         self.max_ms = self.max_ms.max(throttle_ms);
     }
 }

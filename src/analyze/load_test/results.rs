@@ -34,15 +34,19 @@ impl Analysis {
         if !self.load_test.has_window() {
             return None;
         }
-        let (fold, plan) = (&self.load_test, self.settings.plan.as_deref()?);
+        let fold = &self.load_test;
+        let plan = self.settings.plan.as_deref()?;
         let measured = || fold.seconds.range(fold.window.clone());
-        let (from_us, until_us) = (measured().next()?.0 * SECOND_US, (measured().next_back()?.0 + 1) * SECOND_US);
+        let from_us = measured().next()?.0 * SECOND_US;
+        let until_us = (measured().next_back()?.0 + 1) * SECOND_US;
         let [writing, reading] = self.work_ended_us().map(|end_us| (until_us.min(end_us) - from_us) as f64 / 1e6);
         let per_second = |records: f64, seconds: f64| (seconds > 0.0).then(|| records / seconds);
         let seconds = Vec::from_iter(fold.measured());
-        let (written, read) = (written_in(&seconds), fold.least_read_in(&seconds));
+        let written = written_in(&seconds);
+        let read = fold.least_read_in(&seconds);
         let is_max = plan.producers.iter().any(|group| group.load == Load::Max);
-        let (queue_growth, lag_growth) = (fold.queue_growth(|_| true), fold.lag_growth());
+        let queue_growth = fold.queue_growth(|_| true);
+        let lag_growth = fold.lag_growth();
         let unacknowledged = fold.unacknowledged();
         let failures = self.failures(unacknowledged, from_us..until_us);
         let shortfall = shortfall(failures.clone(), queue_growth, lag_growth);
@@ -167,7 +171,8 @@ impl LoadTestFold {
 
     /// Whether the records that are due but unread have become more, or fewer, by a long queue.
     pub(super) fn long_queue_change(&self) -> Ordering {
-        let (seconds, due) = (Vec::from_iter(self.measured()), self.due_per_second());
+        let seconds = Vec::from_iter(self.measured());
+        let due = self.due_per_second();
         // Consumers that catch up read more than is written.
         let gained = due * seconds.len() as f64 - self.least_read_in(&seconds).unwrap_or_else(|| written_in(&seconds));
         if due > 0.0 && gained.abs() > (LONG_QUEUE_SECONDS * due).max(GROWTH_RECORDS_MIN) {
@@ -235,7 +240,8 @@ impl LoadTestFold {
 ///
 /// It compares the shortest queue of the last third with the queue at the start, so a pause from which the queue recovers is no growth.
 pub(super) fn growth(seconds: impl Iterator<Item = (f64, f64)>) -> Option<f64> {
-    let (mut entered, mut lengths) = (0.0, vec![0.0]);
+    let mut entered = 0.0;
+    let mut lengths = vec![0.0];
     for (more, less) in seconds {
         entered += more;
         lengths.push(lengths[lengths.len() - 1] + more - less);

@@ -35,14 +35,20 @@ fn measure_with(
          producers = [{{ name = 'g', topics = ['t'], rate = '{}' }}]\n",
         if is_max { "max" } else { "1000/s" }
     );
-    let sample = Sample::new(&[("g", 1)]).started(|run| (run.plan_text, run.phases_us) = (plan, [2_000_000, 200_000_000, 0]));
-    let (mut analysis, mut choice) = (Analysis::of_sample(&sample.at(0, LoadEvent::Started.into_event())), WindowChoice::new(measurement));
-    let (mut events, mut queue) = (vec![(0, Event::PhaseStarted { phase: Phase::Steady })], 0);
+    let sample = Sample::new(&[("g", 1)]).started(|run| {
+        run.plan_text = plan;
+        run.phases_us = [2_000_000, 200_000_000, 0];
+    });
+    let mut analysis = Analysis::of_sample(&sample.at(0, LoadEvent::Started.into_event()));
+    let mut choice = WindowChoice::new(measurement);
+    let mut events = vec![(0, Event::PhaseStarted { phase: Phase::Steady })];
+    let mut queue = 0;
     for second in -2..=measurement.longest() {
         let due = if is_max { capacity(second) } else { 1_000 };
         let ok = capacity(second).min(queue + due);
         queue = queue + due - ok;
-        let (group, counts) = ("g".to_owned(), Totals { due, sent: due, ok, ..Totals::default() });
+        let group = "g".to_owned();
+        let counts = Totals { due, sent: due, ok, ..Totals::default() };
         let requests =
             LoadEvent::Produce { group: group.clone(), second, throttle_ms: is_throttled.into(), requests: ProduceCounts::default() };
         let row = Event::Second(Box::new(GroupSecond { group, second, counts, ..GroupSecond::default() }));
@@ -100,7 +106,8 @@ fn names_a_limit(outcomes: [(u64, u64, &str); 2]) -> bool {
                 topic = [{ name = 't', partitions = 6, replication = 3 }]\n\
                 producers = [{ name = 'a', topics = ['t'], rate = '1000/s' }, { name = 'b', topics = ['t'], rate = '1000/s' }]\n";
     let mut sample = Sample::new(&[("a", 1), ("b", 1)]).started(|run| {
-        (run.plan_text, run.phases_us) = (plan.to_owned(), [0, 10_000_000, 0]);
+        run.plan_text = plan.to_owned();
+        run.phases_us = [0, 10_000_000, 0];
     });
     sample = sample.at(0, LoadEvent::Started.into_event());
     for second in 0..10 {
@@ -121,7 +128,9 @@ fn names_a_limit(outcomes: [(u64, u64, &str); 2]) -> bool {
 
 #[test]
 fn only_records_that_wait_for_a_working_topic_show_a_limit() {
-    let (healthy, queueing, missing_topic) = ((1_000, 0, ""), (700, 0, ""), (0, 1, "TimeoutException"));
+    let healthy = (1_000, 0, "");
+    let queueing = (700, 0, "");
+    let missing_topic = (0, 1, "TimeoutException");
     assert!(names_a_limit([healthy, queueing]));
     assert!(names_a_limit([healthy, (700, 300, "TimeoutException")]));
     assert!(names_a_limit([missing_topic, queueing]));
@@ -133,7 +142,10 @@ fn only_records_that_wait_for_a_working_topic_show_a_limit() {
 fn failures_in_the_warm_up_are_errors_but_no_shortfall() {
     let plan = "name = 'p'\nphases = { warmup = '2s', steady = '10s', recovery = '0s' }\n\
                 topic = [{ name = 't', partitions = 6, replication = 3 }]\nproducers = [{ name = 'a', topics = ['t'], rate = '100/s' }]\n";
-    let sample = Sample::new(&[("a", 1)]).started(|run| (run.plan_text, run.phases_us) = (plan.to_owned(), [2_000_000, 10_000_000, 0]));
+    let sample = Sample::new(&[("a", 1)]).started(|run| {
+        run.plan_text = plan.to_owned();
+        run.phases_us = [2_000_000, 10_000_000, 0];
+    });
     let sample = (-2..10).fold(sample.at(-2_000, LoadEvent::Started.into_event()), |sample, second| {
         let failed = if second < 0 { 7 } else { 0 };
         sample.second("a", second, |row| row.counts = Totals { due: 100, sent: 100, ok: 100 - failed, failed, ..Totals::default() })

@@ -73,8 +73,10 @@ impl WindowChoice {
         if self.is_done {
             return None;
         }
-        let (fold, plan) = (&analysis.load_test, analysis.settings.plan.as_ref()?);
-        let (window, now) = (fold.window.clone(), timed.time_us / SECOND_US);
+        let fold = &analysis.load_test;
+        let plan = analysis.settings.plan.as_ref()?;
+        let window = fold.window.clone();
+        let now = timed.time_us / SECOND_US;
         let Some(began) = self.began else {
             let from = match (&timed.event, self.measurement) {
                 (Event::StepFinished { outcome: StepOutcome::Done, .. }, Measurement::WithoutBroker(_)) => now + ADAPTING_SECONDS,
@@ -130,7 +132,8 @@ fn next_at_maximum(fold: &LoadTestFold, seconds: i64, began: i64) -> Option<Rang
 
 fn next_at_fixed_rate(fold: &LoadTestFold, seconds: i64, began: i64) -> Option<Range<i64>> {
     let Range { start, end } = fold.window;
-    let (length, queue) = (end - start, fold.long_queue_change());
+    let length = end - start;
+    let queue = fold.long_queue_change();
     if fold.unacknowledged() > 0 {
         return None;
     }

@@ -90,7 +90,8 @@ impl Scope<'_> {
                 Audited::IndeterminateFound => None,
                 Audited::Corrupt | Audited::Foreign => Some(0),
             };
-            (sum, is_counted) = (sum + count.unwrap_or(0), is_counted || count.is_some());
+            sum += count.unwrap_or(0);
+            is_counted = is_counted || count.is_some();
         }
         if is_counted { Ok(sum) } else { Err(Unknown::NotReported) }
     }

@@ -22,7 +22,8 @@ impl Scope<'_> {
 
     /// As for producers: the records that arrived in the window while the load ran, over the length of that time.
     pub(super) fn consumed_per_second(&self) -> Result<f64, Unknown> {
-        let (analysis, is_in) = (self.measured.analysis, self.selection()?.parts()?);
+        let analysis = self.measured.analysis;
+        let is_in = self.selection()?.parts()?;
         let [_, ended_us] = analysis.work_ended_us();
         let seconds = seconds(analysis.consumers.under_load.ranges_us(is_in).map(|range| range.start..range.end.min(ended_us)))?;
         let mut consumers = analysis.consumers.named(self.group).peekable();

@@ -9,7 +9,8 @@ use crate::record::groups::TransactionCounts;
 
 impl Scope<'_> {
     pub(super) fn of_groups(&self, metric: GroupMetric) -> Result<f64, Unknown> {
-        let (analysis, selection) = (self.measured.analysis, self.selection()?);
+        let analysis = self.measured.analysis;
+        let selection = self.selection()?;
         let values: Vec<f64> = if matches!(metric, Committed | Aborted | Indeterminate | NotAtomic | OpenMax) {
             let has_planned = analysis.settings.plan.as_ref().is_some_and(|plan| plan.has_transactional_producers());
             let groups = self.groups().filter(|group| self.covers(group.engine == APP_ENGINE, has_planned));

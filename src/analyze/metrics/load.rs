@@ -45,7 +45,9 @@ impl Scope<'_> {
 
     /// The failures that the clients report, and those that the audit or the wire proves. The second kind has no times.
     fn failed(&self) -> Result<u64, Unknown> {
-        let (absent, dropped, is_whole_run) = (self.indeterminate_absent(), self.dropped_by_apps(), self.is_whole_run()?);
+        let absent = self.indeterminate_absent();
+        let dropped = self.dropped_by_apps();
+        let is_whole_run = self.is_whole_run()?;
         let reported = match self.totals(Fate::Failed) {
             Err(Unknown::NotReported) if is_whole_run => {
                 return Err(Unknown::AtLeast { count: dropped, why: Unknown::NotReported.to_string() });
@@ -107,7 +109,8 @@ impl Scope<'_> {
 
     /// The definition of throughput: the records that were acknowledged in the window while the load ran, and the length of that time.
     pub(super) fn throughput(&self) -> Result<Throughput, Unknown> {
-        let (analysis, is_in) = (self.measured.analysis, self.selection()?.parts()?);
+        let analysis = self.measured.analysis;
+        let is_in = self.selection()?.parts()?;
         let [ended_us, _] = analysis.work_ended_us();
         let seconds = seconds(analysis.loads.under_load.ranges_us(is_in).map(|range| range.start..range.end.min(ended_us)))?;
         let mut throughput = Throughput { records: 0, bytes: Some(0), seconds };
@@ -154,7 +157,9 @@ impl Scope<'_> {
             return self.totals_of_seconds(outcome);
         }
         let mut sum = Totals::default();
-        self.groups_counting(outcome)?.iter().for_each(|group| sum.add(&group.totals));
+        for group in &self.groups_counting(outcome)? {
+            sum.add(&group.totals);
+        }
         Ok(sum)
     }
 
@@ -164,7 +169,9 @@ impl Scope<'_> {
         let mut parts = loads.flat_map(GroupLoad::parts).filter(|(part, _)| is_in(*part)).peekable();
         parts.peek().ok_or(Unknown::NotSeen)?;
         let mut sum = Totals::default();
-        parts.for_each(|(_, load)| sum.add(&load.counts));
+        for (_, load) in parts {
+            sum.add(&load.counts);
+        }
         Ok(sum)
     }
 

@@ -39,7 +39,8 @@ impl Selection {
         if included.is_empty() && !whole.is_empty() {
             return Err(Unknown::NothingLeft);
         }
-        let (steady_us, more_steps) = (parts.steady_us(), parts.more_steps().collect_tree());
+        let steady_us = parts.steady_us();
+        let more_steps = parts.more_steps().collect_tree();
         Ok(Self { included, excluded, steady_us, more_steps, has_exceptions: !except.is_empty() })
     }
 

@@ -243,7 +243,8 @@ type Exception<'a> = (&'a Sample, &'a str, &'a str, &'a [&'a str], Result<f64, &
 
 #[test]
 fn excluded_windows_are_not_counted() {
-    let (loaded, stalled) = (loaded(), stalled());
+    let loaded = loaded();
+    let stalled = stalled();
     let table: [Exception<'_>; 12] = [
         (&loaded, "records.failed", "run", &["step 1"], Ok(36.0)),
         (&loaded, "records.failed", "run", &["step 1", "warm-up"], Ok(35.0)),

@@ -84,7 +84,8 @@ type Round = Vec<usize>;
 
 /// The metrics of every step, including those with child steps.
 pub fn report(analysis: &Analysis) -> OutageReport {
-    let (Analysis { intervals: all, steps, .. }, Attribution { windows, basis, step_outages, .. }) = (analysis, analysis.attribution());
+    let Analysis { intervals: all, steps, .. } = analysis;
+    let Attribution { windows, basis, step_outages, .. } = analysis.attribution();
     let mut report = OutageReport::default();
     let mut by_window = vec![Impacts::new(); windows.len()];
     let mut outside = Impacts::new();
@@ -108,11 +109,15 @@ pub fn report(analysis: &Analysis) -> OutageReport {
         let mut totals = ImpactsByGroup::default();
         for round in rounds(steps, windows, step.step) {
             let mut affected = Impacts::new();
-            round.iter().flat_map(|at| &by_window[*at]).for_each(|(pair, impact)| merge_into(&mut affected, *pair, *impact));
+            for (pair, impact) in round.iter().flat_map(|at| &by_window[*at]) {
+                merge_into(&mut affected, *pair, *impact);
+            }
             let is_in_use =
                 |pair, usage| round.iter().any(|at| is_in_use(pair, usage, windows[*at].requested_us..windows[*at].until_us, basis));
             let unaffected = all.pairs.iter().filter(|(pair, usage)| is_in_use(**pair, **usage) && !affected.contains_key(pair));
-            unaffected.for_each(|(pair, _)| totals.add_unaffected(*pair));
+            for (pair, _) in unaffected {
+                totals.add_unaffected(*pair);
+            }
             totals.add(affected);
         }
         report.by_step.insert(step.step, totals.metrics(all));
@@ -154,7 +159,9 @@ struct GroupImpacts {
 
 impl ImpactsByGroup {
     fn add(&mut self, impacts: Impacts) -> &Self {
-        impacts.into_iter().for_each(|(pair, impact)| self.0.entry(pair.group).or_default().affected.push(impact));
+        for (pair, impact) in impacts {
+            self.0.entry(pair.group).or_default().affected.push(impact);
+        }
         self
     }
 
@@ -183,13 +190,16 @@ impl ImpactsByGroup {
 
 /// The rows of `recovery.csv`: one per outage and step. With `zeros`, also one for each pair that a step did not affect.
 pub fn rows(analysis: &Analysis, zeros: bool) -> impl Iterator<Item = RecoveryRow> {
-    let (all, Attribution { windows, basis, step_outages, .. }) = (&analysis.intervals, analysis.attribution());
+    let all = &analysis.intervals;
+    let Attribution { windows, basis, step_outages, .. } = analysis.attribution();
     // Steps in order, then the outages that belong to none.
     (0..windows.len()).map(Some).chain([None]).flat_map(move |at| {
         let window = at.map(|at| &windows[at]);
         let of_window = step_outages.iter().filter(|step_outage| step_outage.window == at);
         let mut listed: Vec<_> = of_window.map(|step_outage| (all.intervals[step_outage.interval].pair, Some(step_outage))).collect();
-        if let Some(window) = window.filter(|_| zeros) {
+        if let Some(window) = window
+            && zeros
+        {
             let affected = all.affected(listed.iter().map(|(pair, _)| *pair), window.until_us);
             let unaffected = all.in_use(window.requested_us, window.until_us, basis).filter(|pair| !affected.contains(pair));
             listed.extend(unaffected.map(|pair| (pair, None)));

@@ -30,7 +30,8 @@ fn an_outage_is_listed_at_both_a_kill_and_its_start() {
         .gap(Pair("steady", 1, 0), 14_020, Some(23_000))
         .end(40_000);
     let findings = findings(&stream);
-    let (kill, start) = (outage(&findings, 1), outage(&findings, 2));
+    let kill = outage(&findings, 1);
+    let start = outage(&findings, 2);
     assert_eq!((kill.pairs, kill.stalled, kill.began_before), (4, 2, 0));
     assert_eq!(statistics(kill), (0, 0, 10_010, Some(10_000)));
     assert_eq!((start.stalled, start.began_before), (2, 2));
@@ -161,7 +162,9 @@ fn pairs_and_intervals_beyond_the_limit_are_counted_and_make_the_run_unknown() {
     let mut analysis = Analysis::new();
     // There are four pairs.
     analysis.intervals.capacity = 3;
-    stream.events.iter().for_each(|event| analysis.fold(event));
+    for event in &stream.events {
+        analysis.fold(event);
+    }
     assert_eq!((analysis.intervals.pairs.len(), analysis.intervals.intervals.len(), analysis.intervals.dropped), (3, 1, 2), "each once");
     let findings = analysis.finish();
     assert_eq!(findings.verdict, Verdict::Unknown);

@@ -38,7 +38,8 @@ fn of_app(app: &App) -> Option<Problem> {
     }
     let first = app.progress.iter().find(|sample| sample.at_ms >= 0)?;
     let last = app.progress.iter().rfind(|sample| sample.what.input.is_some())?;
-    let (done, input) = (grouped(last.what.done), grouped(last.what.input?));
+    let done = grouped(last.what.done);
+    let input = grouped(last.what.input?);
     let effect = format!("`{name}` fell behind its input: at {}, it had got through {done} of {input} offsets", moment_ms(last.at_ms));
     let mut problem = Problem::of_client(Kind::Lag, name, effect);
 

@@ -124,7 +124,8 @@ fn of_flow(flow: &Flow, finding_kind: FindingKind, how: &str) -> Problem {
     let in_flow = format!("in the flow `{}`, {how}", flow.name);
     let (kind, count, effect) = match (finding_kind, flow.counts.missing) {
         (FindingKind::Missing, Some(missing)) if !flow.may_be_filter && !flow.apps.is_empty() => {
-            let (apps, inputs) = (joined(&flow.apps, "` and `"), counted(flow.counts.inputs.unwrap_or(0) as usize, "record"));
+            let apps = joined(&flow.apps, "` and `");
+            let inputs = counted(flow.counts.inputs.unwrap_or(0) as usize, "record");
             (Kind::Lost, Some(missing), format!("`{apps}` lost {} of {inputs}{sent}", grouped(missing)))
         }
         (FindingKind::Missing, missing) => (Kind::Lost, missing, in_flow),

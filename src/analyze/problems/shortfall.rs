@@ -89,7 +89,8 @@ fn downtimes(app: &App, written: &BTreeMap<i64, u64>) -> Vec<Range<i64>> {
 fn estimate(written: &BTreeMap<i64, u64>, fault_second: i64, downtimes: &[Range<i64>]) -> Option<Shortfall> {
     let is_due = |second: &i64| !downtimes.iter().any(|downtime| downtime.contains(second));
     let baseline = Vec::from_iter((0..fault_second).filter(is_due).map(|second| written.get(&second).copied().unwrap_or(0)));
-    let (fewest, most) = (*baseline.iter().min()?, *baseline.iter().max()?);
+    let fewest = *baseline.iter().min()?;
+    let most = *baseline.iter().max()?;
     let per_second = baseline.iter().sum::<u64>() as f64 / baseline.len() as f64;
     let jitter = (most - fewest).max(1) as f64;
     // A record near the end of a second can count in the next one, which makes a difference of two.

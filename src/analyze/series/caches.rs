@@ -137,7 +137,8 @@ impl CacheSeries {
     fn unreported(&self) -> Vec<UnreportedCaches> {
         let of_group = |(group, clients): &(usize, u32)| {
             let clients = u64::from(*clients);
-            let (counts, leaders) = (self.counts.reporting_in(*group), self.leaders.reporting_in(*group));
+            let counts = self.counts.reporting_in(*group);
+            let leaders = self.leaders.reporting_in(*group);
             UnreportedCaches {
                 group: self.groups.name(*group).to_owned(),
                 clients,

@@ -84,11 +84,15 @@ impl PartitionLanes {
     /// Applies a full metadata image. A missing partition was deleted unobserved, or a new controller rolled back its creation.
     fn image(&mut self, time_ms: i64, image: &ControllerImage) {
         self.unfollowed_since_ms = None;
-        image.partitions.iter().for_each(|state| self.state(time_ms, state));
+        for state in &image.partitions {
+            self.state(time_ms, state);
+        }
         let present: BTreeSet<(&TopicName, PartitionIndex)> =
             image.partitions.iter().map(|state| (&state.topic, state.partition)).collect_tree();
         let missing = self.lanes.iter_mut().filter(|((topic, partition), lane)| !present.contains(&(topic, *partition)) && lane.exists());
-        missing.for_each(|(_, lane)| lane.deleted(time_ms));
+        for (_, lane) in missing {
+            lane.deleted(time_ms);
+        }
     }
 
     /// Records the high watermarks of the partitions that a node leads.
@@ -103,7 +107,9 @@ impl PartitionLanes {
     }
 
     pub(super) fn halve(&mut self) {
-        self.lanes.values_mut().for_each(|lane| lane.high_watermark.halve());
+        for lane in self.lanes.values_mut() {
+            lane.high_watermark.halve();
+        }
     }
 
     fn state(&mut self, time_ms: i64, state: &PartitionState) {
@@ -116,7 +122,9 @@ impl PartitionLanes {
 
     fn deleted(&mut self, time_ms: i64, topic: &TopicName) {
         let of_topic = self.lanes.range_mut((topic.clone(), PartitionIndex(i32::MIN))..=(topic.clone(), PartitionIndex(i32::MAX)));
-        of_topic.filter(|(_, lane)| lane.exists()).for_each(|(_, lane)| lane.deleted(time_ms));
+        for (_, lane) in of_topic.filter(|(_, lane)| lane.exists()) {
+            lane.deleted(time_ms);
+        }
     }
 
     fn lane(&mut self, topic: &TopicName, partition: PartitionIndex) -> Option<&mut PartitionLane> {

@@ -92,9 +92,15 @@ impl Series {
 
     fn bucket(&mut self, second: i64) -> i64 {
         for _ in 0..self.scale.admit(second) {
-            self.groups.values_mut().for_each(load::GroupSeries::halve);
-            self.requesters.values_mut().for_each(load::RequesterSeries::halve);
-            self.nodes.values_mut().for_each(nodes::NodeSeries::halve);
+            for group in self.groups.values_mut() {
+                load::GroupSeries::halve(group);
+            }
+            for requester in self.requesters.values_mut() {
+                load::RequesterSeries::halve(requester);
+            }
+            for node in self.nodes.values_mut() {
+                nodes::NodeSeries::halve(node);
+            }
             self.generator.halve();
             self.lanes.halve();
         }

@@ -81,7 +81,8 @@ fn by_step(all: &OutageIntervals, step_outages: &[StepOutage]) -> BTreeMap<usize
 
 /// Selects producers and partitions by their longest outage.
 fn axes(all: &OutageIntervals, steps: &BTreeMap<usize, Cells>) -> (Axis<Producer>, Axis<Partition>) {
-    let (mut rows, mut columns) = (BTreeMap::<Producer, i64>::new(), BTreeMap::<Partition, i64>::new());
+    let mut rows = BTreeMap::<Producer, i64>::new();
+    let mut columns = BTreeMap::<Partition, i64>::new();
     for pair in all.pairs.keys() {
         rows.entry(producer(*pair)).or_default();
         columns.entry(partition(*pair)).or_default();
@@ -89,7 +90,8 @@ fn axes(all: &OutageIntervals, steps: &BTreeMap<usize, Cells>) -> (Axis<Producer
     for (pair, (outage_us, _)) in steps.values().flatten() {
         let row = rows.entry(producer(*pair)).or_default();
         let column = columns.entry(partition(*pair)).or_default();
-        (*row, *column) = ((*row).max(*outage_us), (*column).max(*outage_us));
+        *row = (*row).max(*outage_us);
+        *column = (*column).max(*outage_us);
     }
     (heaviest(rows), heaviest(columns))
 }

@@ -58,7 +58,9 @@ mod tests {
     #[test]
     fn a_curve_has_the_nines_that_its_count_resolves_and_ends_at_the_maximum() {
         let mut histogram = LatencyHistogram::new();
-        (1..=1_000).for_each(|value_us| histogram.record(value_us));
+        for value_us in 1..=1_000 {
+            histogram.record(value_us);
+        }
         histogram.record(70_003);
         let points = points(&histogram);
         assert_eq!((points[0], points.last()), ((0.0, 1), Some(&(100.0, 70_003))));

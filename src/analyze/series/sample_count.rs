@@ -36,9 +36,9 @@ mod tests {
     #[test]
     fn a_second_that_several_workers_report_counts_once() {
         let mut samples = SampleCount::once(0);
-        [SampleCount::once(1), SampleCount::once(0), SampleCount::once(1), SampleCount::once(0)]
-            .into_iter()
-            .for_each(|more| samples.merge(more));
+        for more in [SampleCount::once(1), SampleCount::once(0), SampleCount::once(1), SampleCount::once(0)] {
+            samples.merge(more);
+        }
         assert_eq!((samples.seconds(), SampleCount::default().seconds()), (3, 0));
     }
 }

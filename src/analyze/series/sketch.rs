@@ -113,7 +113,9 @@ mod tests {
 
     fn sketch(values: &[(u64, u32)]) -> Sketch {
         let mut histogram = LatencyHistogram::new();
-        values.iter().for_each(|(value_us, times)| histogram.record_n(*value_us, *times));
+        for (value_us, times) in values {
+            histogram.record_n(*value_us, *times);
+        }
         Sketch::of(Some(&histogram))
     }
 

@@ -24,7 +24,8 @@ fn numbers(line: &[Option<Number>]) -> Vec<Option<f64>> {
 fn a_second_is_a_bucket_and_unreported_values_are_unknown() {
     let stream = Sample::new(&[("steady", 1), ("other", 1)]).load("steady", -2, 0).second("steady", 2, |second| {
         second.counts.failed = 7;
-        (second.metadata_requests, second.stalled_pairs) = (None, None);
+        second.metadata_requests = None;
+        second.stalled_pairs = None;
         second.histograms.clear();
     });
     let timeline = series(&stream.second("other", 0, |second| second.metadata_requests = None)).timeline;
@@ -73,7 +74,10 @@ fn wider_buckets_keep_counts_and_maxima() {
 fn the_gauges_of_workers_add_up() {
     let mut stream = Sample::new(&[("steady", 2)]);
     for (worker, in_flight, stalled) in [(1, 30, 1), (2, 40, 2)] {
-        stream = stream.second("steady", 0, |second| (second.in_flight, second.stalled_pairs) = (in_flight, Some(stalled)));
+        stream = stream.second("steady", 0, |second| {
+            second.in_flight = in_flight;
+            second.stalled_pairs = Some(stalled);
+        });
         stream.events.last_mut().unwrap().worker = worker;
     }
     let group = series(&stream).timeline.groups.remove(0);
@@ -153,8 +157,15 @@ fn unreported_node_metrics_and_high_watermarks_are_unknown() {
     let usage =
         |at: i64, cpu_us: u64| Some(Usage { read_at_us: at, cpu_us_total: Some(cpu_us), memory_bytes: Some(7), ..Usage::default() });
     let stream = Sample::new(&[])
-        .broker(1, 0, |seen| (seen.state, seen.usage, seen.led) = (Some("running".to_owned()), usage(0, 0), Some(led(0, 4, Some(10)))))
-        .broker(1, 1, |seen| (seen.usage, seen.led) = (usage(1_000_000, 250_000), Some(led(0, 4, Some(20)))))
+        .broker(1, 0, |seen| {
+            seen.state = Some("running".to_owned());
+            seen.usage = usage(0, 0);
+            seen.led = Some(led(0, 4, Some(10)));
+        })
+        .broker(1, 1, |seen| {
+            seen.usage = usage(1_000_000, 250_000);
+            seen.led = Some(led(0, 4, Some(20)));
+        })
         .broker(2, 1, |seen| seen.led = Some(led(0, 5, Some(25))))
         .broker(1, 3, |seen| seen.led = Some(led(0, 6, None)));
     let found = series(&stream);

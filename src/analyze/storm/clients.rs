@@ -180,7 +180,9 @@ impl GroupTraffic {
         let later = self.waiting.split_off(&(second + 1));
         for (second, by_client) in std::mem::replace(&mut self.waiting, later) {
             let known = &mut self.parts.entry(parts.of(second)).or_default().by_client;
-            by_client.into_iter().for_each(|(client, sent)| known.entry(client).or_default().add(sent));
+            for (client, sent) in by_client {
+                known.entry(client).or_default().add(sent);
+            }
         }
     }
 

@@ -11,7 +11,8 @@ pub(super) struct Peak {
 impl Peak {
     pub(super) fn add(&mut self, second: i64, more: u64) {
         if second != self.second {
-            (self.second, self.in_second) = (second, 0);
+            self.second = second;
+            self.in_second = 0;
         }
         self.in_second += more;
         self.max = self.max.max(self.in_second);

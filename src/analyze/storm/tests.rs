@@ -73,7 +73,8 @@ fn a_request_belongs_to_the_step_to_which_its_second_belongs() {
 fn requesters_are_reported_separately_and_not_per_client() {
     let stream = killed().requesters("storm", -2, 13, |second| {
         if second.second == 11 {
-            (second.sent, second.response_bytes) = (130, 650_000);
+            second.sent = 130;
+            second.response_bytes = 650_000;
         }
     });
     let findings = findings(&stream.end(13_000));
@@ -88,7 +89,9 @@ fn requesters_are_reported_separately_and_not_per_client() {
 #[test]
 fn an_unreported_metric_is_unknown_only_in_that_part() {
     let stream = killed().second("steady", 13, |metrics| {
-        (metrics.metadata_requests, metrics.metadata_request_bytes, metrics.metadata_response_bytes) = (None, None, None);
+        metrics.metadata_requests = None;
+        metrics.metadata_request_bytes = None;
+        metrics.metadata_response_bytes = None;
     });
     let findings = findings(&stream.end(14_000));
     assert_eq!(findings[1].clients[0].requests, Some(1));

@@ -32,7 +32,8 @@ fn producers(findings: &Findings) -> Option<String> {
         format!("{} requests/s{bytes}", grouped(requests))
     };
     let each = client.per_client.map_or_else(String::new, |each| {
-        let (median, max) = (grouped(each.median.unsigned_abs()), grouped(each.max.unsigned_abs()));
+        let median = grouped(each.median.unsigned_abs());
+        let max = grouped(each.max.unsigned_abs());
         format!(", {median} per producer (median; {max} at most)")
     });
     Some(format!(

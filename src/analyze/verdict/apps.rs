@@ -177,7 +177,7 @@ pub(super) fn exited(run: &Evidence<'_>, app @ App { name, .. }: &App) -> Vec<St
     };
     let instance = exit.what.exit.instance;
     // Declaring it a job would hide that it gave up.
-    let remark = match app.exit_failures.iter().find(|one| (one.at_ms, one.what.0) == (exit.at_ms, instance)) {
+    let remark = match app.exit_failures.iter().find(|failure| (failure.at_ms, failure.what.0) == (exit.at_ms, instance)) {
         Some(Timed { what: (_, failure), .. }) => format!(" ({failure})"),
         None if app.given_up.contains(&instance) => String::new(),
         None => " (if it may, declare `kind = \"job\"`)".to_owned(),

@@ -297,7 +297,7 @@ impl Evidence<'_> {
     pub(super) fn unrecovered(&self, group: &GroupFinding) -> Unrecovered {
         // Without a process, an outage never ends, but nothing hangs. Only a process that left writes unacknowledged has given up.
         let down = self.app(&group.name).filter(|app| app.ends_without_process());
-        let counts = |name: &str| down.is_none_or(|app| name == app.name && app.exits.iter().any(|one| one.what.exit.is_done()));
+        let counts = |name: &str| down.is_none_or(|app| name == app.name && app.exits.iter().any(|exit| exit.what.exit.is_done()));
         let numbers = self.analysis.intervals.groups.iter().filter(|(_, name)| owner_of(name) == group.name && counts(name));
         let pairs: usize = numbers.filter_map(|(number, _)| self.outages.never.get(&number)).map(BTreeSet::len).sum();
         Unrecovered { pairs: pairs as u64, is_cut_short: self.has_not_waited_for(&group.name) }
@@ -305,7 +305,10 @@ impl Evidence<'_> {
 
     fn has_not_waited_for(&self, group: &str) -> bool {
         let Analysis { load_test, intervals, signals, .. } = self.analysis;
-        let open = intervals.intervals.iter().filter(|one| one.first_ok_us.is_none() && intervals.groups.name(one.pair.group) == group);
+        let open = intervals
+            .intervals
+            .iter()
+            .filter(|interval| interval.first_ok_us.is_none() && intervals.groups.name(interval.pair.group) == group);
         let is_throttled = |from_us: i64| signals.is_throttled(group, &(from_us..self.analysis.end_us()));
         load_test.chosen_end_us().is_some_and(|end_us| open.map(|one| one.first_due_us).filter(|us| *us < end_us).all(is_throttled))
     }

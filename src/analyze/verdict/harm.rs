@@ -93,7 +93,8 @@ pub(super) fn rejected(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
     }
     let mut reasons = Vec::new();
     for RejectedRecords { error, records, message, .. } in &app.rejected_records {
-        let (records, message) = (Count::exactly(*records).records(), message.trim_end_matches('.'));
+        let records = Count::exactly(*records).records();
+        let message = message.trim_end_matches('.');
         reasons.push(format!("`{name}` got {error} for {records}, and did not send them again: {message}"));
     }
     reasons

@@ -46,9 +46,9 @@ pub(super) fn app_without_work(run: &Evidence<'_>, app @ App { name, counts, .. 
     let Some(first_step) = run.analysis.steps.steps().next() else { return Vec::new() };
     let from_second = first_step.requested_us.div_euclid(SECOND_US);
     let is_work = |one: &AppSecond| one.second >= from_second && APIS_WITH_RECORDS.iter().any(|api| one.counts.requests.contains_key(*api));
-    let has_exited = app.exits.iter().any(|one| !one.what.exit.is_planned && one.at_ms.div_euclid(1_000) >= from_second);
+    let has_exited = app.exits.iter().any(|exit| !exit.what.exit.is_planned && exit.at_ms.div_euclid(1_000) >= from_second);
     let is_affected = (has_exited && app.tracks_progress) || !app.stalls().is_empty();
-    let had_work = app.seconds.iter().any(|one| APIS_WITH_RECORDS.iter().any(|api| one.counts.requests.contains_key(*api)));
+    let had_work = app.seconds.iter().any(|second| APIS_WITH_RECORDS.iter().any(|api| second.counts.requests.contains_key(*api)));
     reason_if(
         counts.connections > 0 && had_work && !is_affected && !app.seconds.iter().any(is_work),
         format!("`{name}` sent no Produce or Fetch request after the first step, so the faults did not test it; lengthen its load"),

@@ -110,7 +110,9 @@ impl GroupHistory {
             if self.output.is_some() {
                 let source = format!("{}/{partition}", self.name);
                 let mut copies = Copies::default();
-                logs.shapes.values().filter_map(|shape| shape.copies.get(&source)).for_each(|more| copies.merge(more));
+                for more in logs.shapes.values().filter_map(|shape| shape.copies.get(&source)) {
+                    copies.merge(more);
+                }
                 let mut expected = log.visible(self.reads_committed);
                 expected.remove_range(history.committed.unwrap_or(0)..);
                 duplicated += copies.count - copies.committed.len();

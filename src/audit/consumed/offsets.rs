@@ -31,7 +31,10 @@ pub(super) fn check(partition: &TopicPartition, history: &PartitionHistory, log:
         let Some((first_offset, last_offset)) = offsets.min().zip(offsets.max()) else { return };
         let last = anomalies.iter_mut().rfind(|last| last.kind == kind);
         match last.filter(|last| at_us - last.at_us < MERGE_WINDOW_US && last.last_offset < first_offset) {
-            Some(last) => (last.last_offset, last.records) = (last_offset, last.records + offsets.len()),
+            Some(last) => {
+                last.last_offset = last_offset;
+                last.records += offsets.len();
+            }
             None => {
                 anomalies.push(Anomaly { kind, partition: partition.clone(), first_offset, last_offset, records: offsets.len(), at_us });
             }
@@ -40,9 +43,11 @@ pub(super) fn check(partition: &TopicPartition, history: &PartitionHistory, log:
     let records = log.visible(false);
     let mut processed = RoaringTreemap::new();
     // Where the group moved forward without reading. It may come back for those offsets.
-    let (mut furthest, mut jumps) = (0, Vec::new());
+    let mut furthest = 0;
+    let mut jumps = Vec::new();
     for (at, segment) in history.segments.iter().enumerate() {
-        let (Range { start, end }, [from_us, until_us]) = (segment.offsets.clone(), segment.times_us);
+        let Range { start, end } = segment.offsets.clone();
+        let [from_us, until_us] = segment.times_us;
         let cut = truncation(segment, history.segments.get(at + 1), log);
         found(AnomalyKind::Truncated, set(cut..end), until_us);
         if cut == start {

@@ -63,7 +63,8 @@ impl LogShape {
     }
 
     pub(in crate::audit) fn record(&mut self, entry @ RecordEntry { record, .. }: &RecordEntry<'_>, transaction_of: Option<i64>) {
-        let (offset, value) = (record.offset.unsigned_abs(), record.value.unwrap_or_default());
+        let offset = record.offset.unsigned_abs();
+        let value = record.value.unwrap_or_default();
         self.data.insert(offset);
         if self.sampled_offsets.contains(&offset) {
             self.fingerprints.insert(offset, payload::fingerprint(value));
@@ -91,7 +92,9 @@ impl LogShape {
             *if commits { &mut known.committed } else { &mut known.aborted } |= sequences;
         }
         if commits {
-            pending.copies.into_iter().for_each(|(source, copies)| self.copies.entry(source).or_default().merge(&copies));
+            for (source, copies) in pending.copies {
+                self.copies.entry(source).or_default().merge(&copies);
+            }
         } else {
             self.aborted |= pending.offsets;
         }
@@ -99,8 +102,12 @@ impl LogShape {
 
     pub(in crate::audit) fn finish(mut self, offsets: Range<u64>, epochs: Vec<u64>) -> Self {
         for pending in std::mem::take(&mut self.pending).into_values() {
-            pending.sequences.into_iter().for_each(|(author, sequences)| self.sequences.entry(author).or_default().open |= sequences);
-            pending.copies.into_iter().for_each(|(source, copies)| self.copies.entry(source).or_default().open |= copies.committed);
+            for (author, sequences) in pending.sequences {
+                self.sequences.entry(author).or_default().open |= sequences;
+            }
+            for (source, copies) in pending.copies {
+                self.copies.entry(source).or_default().open |= copies.committed;
+            }
         }
         Self { offsets, epochs, sampled_offsets: BTreeSet::new(), ..self }
     }

@@ -36,7 +36,9 @@ impl Transactions {
     }
 
     pub fn merge(&mut self, more: Self) {
-        more.0.into_iter().for_each(|(group, producers)| self.0.entry(group).or_default().extend(producers));
+        for (group, producers) in more.0 {
+            self.0.entry(group).or_default().extend(producers);
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -48,7 +50,9 @@ impl Transactions {
         let of_group = |(group, producers): (&String, &BTreeMap<ProducerIndex, Vec<Transaction>>)| {
             let not_atomic = logs.and_then(|logs| producers.iter().map(|(producer, all)| not_atomic(group, *producer, all, logs)).sum());
             let mut counts = TransactionCounts { not_atomic, ..TransactionCounts::default() };
-            producers.values().flatten().for_each(|transaction| counts.add(transaction.outcome, transaction.duration_us));
+            for transaction in producers.values().flatten() {
+                counts.add(transaction.outcome, transaction.duration_us);
+            }
             GroupEvent::Transactions(counts).of(group)
         };
         self.0.iter().map(of_group).collect()

@@ -64,7 +64,9 @@ impl FlowFindings {
 
     pub(super) fn add(&mut self, kind: FindingKind, at_ms: Option<i32>, slot: u32) {
         let slots = &mut self.count(kind, at_ms).slots;
-        slots.extend((slots.len() < EXAMPLES_MAX).then_some(slot));
+        if slots.len() < EXAMPLES_MAX {
+            slots.push(slot);
+        }
     }
 
     pub(super) fn add_repeat(&mut self, input_ms: i32, output_ms: i32) {
@@ -75,7 +77,9 @@ impl FlowFindings {
 
     pub(super) fn add_output(&mut self, at_ms: Option<i32>, example: impl FnOnce() -> Example) {
         let outputs = &mut self.count(FindingKind::WithoutInput, at_ms).outputs;
-        outputs.extend((outputs.len() < EXAMPLES_MAX).then(example));
+        if outputs.len() < EXAMPLES_MAX {
+            outputs.push(example());
+        }
     }
 
     pub(super) fn finish(self) -> (Vec<FlowFinding>, ExampleSlots) {
@@ -89,7 +93,9 @@ impl FlowFindings {
                 spans = merged(spans, gap_ms);
             }
             for FindingSpan { count, times_ms, slots, outputs } in spans {
-                slots.into_iter().for_each(|slot| wanted.entry(slot).or_default().push(findings.len()));
+                for slot in slots {
+                    wanted.entry(slot).or_default().push(findings.len());
+                }
                 let (first_ms, last_ms) = times_ms.unzip();
                 let repeated_ms = match times_ms {
                     Some((first_ms, last_ms)) if kind == FindingKind::Duplicated => {

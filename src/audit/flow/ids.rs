@@ -41,7 +41,9 @@ fn generated(seed: u64, entry: &RecordEntry<'_>, found: &mut dyn FnMut(RecordId)
     }
     if count == 0 {
         let of_header = headers().find(|(is_id_header, _)| *is_id_header).and_then(|(_, value)| RecordId::all_in(value).next());
-        of_header.or_else(|| RecordId::of(payload::parse(entry.value())?, seed)).into_iter().for_each(found);
+        if let Some(item) = of_header.or_else(|| RecordId::of(payload::parse(entry.value())?, seed)) {
+            found(item);
+        }
     }
 }
 
@@ -102,7 +104,11 @@ pub(super) fn of_input(source: &IdSource, seed: u64, partition: &TopicPartition,
 pub(super) fn of_output(source: &IdSource, seed: u64, partition: &TopicPartition, entry: &RecordEntry<'_>, found: &mut dyn FnMut(Id)) {
     match source {
         IdSource::Generated => generated(seed, entry, &mut |id| found(Id::Generated(id))),
-        _ => of_input(source, seed, partition, entry).into_iter().for_each(found),
+        _ => {
+            if let Some(item) = of_input(source, seed, partition, entry) {
+                found(item);
+            }
+        }
     }
 }
 
@@ -117,8 +123,16 @@ pub(super) fn named_in_line<'a>(source: &IdSource, line: &'a [u8]) -> Option<Cow
 
 pub(super) fn of_line(source: &IdSource, line: &[u8], found: &mut dyn FnMut(Id)) {
     match source {
-        IdSource::Generated => RecordId::all_in(line).map(Id::Generated).for_each(found),
-        _ => named_in_line(source, line).into_iter().for_each(|id| found(Id::Named(hash(&id)))),
+        IdSource::Generated => {
+            for item in RecordId::all_in(line).map(Id::Generated) {
+                found(item);
+            }
+        }
+        _ => {
+            if let Some(id) = named_in_line(source, line) {
+                found(Id::Named(hash(&id)));
+            }
+        }
     }
 }
 
@@ -134,7 +148,9 @@ pub fn stale_ids(source: &IdSource, seed: u64, line: &[u8], named: &mut FxHashSe
     let mut is_stale = false;
     of_line(source, line, &mut |id| match id {
         Id::Generated(id) => is_stale |= id.author.has_seed(seed),
-        Id::Named(hash) => _ = named.insert(hash),
+        Id::Named(hash) => {
+            named.insert(hash);
+        }
     });
     is_stale
 }

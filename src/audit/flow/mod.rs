@@ -196,7 +196,9 @@ impl FlowCheck {
     pub fn hidden_output(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
         self.tally.hidden += 1;
         self.look_up_record(source, partition, entry);
-        self.named.iter().for_each(|slot| self.inputs.set_state(*slot, InputState::Unread));
+        for slot in &self.named {
+            self.inputs.set_state(*slot, InputState::Unread);
+        }
     }
 
     /// Processes one line of a command's output. It may contain a payload, so it is never quoted as an example.
@@ -210,13 +212,17 @@ impl FlowCheck {
             self.tally.without_input += 1;
             self.findings.add_output(None, || Example { id: None, place: format!("line {number}") });
         }
-        self.named.iter().for_each(|slot| _ = self.inputs.count_output(*slot));
+        for slot in &self.named {
+            self.inputs.count_output(*slot);
+        }
     }
 
     /// A dead letter is usually the input record itself, so its ID is in the same location.
     pub fn dead_letter(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
         self.look_up_record(source, partition, entry);
-        self.named.iter().for_each(|slot| self.inputs.set_state(*slot, InputState::DeadLettered));
+        for slot in &self.named {
+            self.inputs.set_state(*slot, InputState::DeadLettered);
+        }
     }
 
     /// Some outputs may not have been seen, so an input without one is not known to be missing.
@@ -239,7 +245,10 @@ impl FlowCheck {
             };
             self.gaps.push(format!("no output has the ID of an input; {hint}"));
         }
-        if let Some(condition) = self.setup.spec.condition.as_ref().filter(|_| self.usable_condition().is_none() && self.inputs.len() > 0) {
+        if let Some(condition) = self.setup.spec.condition.as_ref()
+            && self.usable_condition().is_none()
+            && self.inputs.len() > 0
+        {
             self.gaps.push(format!("no input has a value for the condition `{condition}`; compare its place with the records"));
         }
         let (counts, ambiguous) = self.count();
@@ -314,7 +323,8 @@ impl FlowCheck {
     }
 
     fn unknown_reasons(&self, counts: &FlowCounts, ambiguous: u64) -> Vec<Masked> {
-        let (from, keeps_order) = (self.setup.spec.from.topic().map_or("`source`", TopicName::as_str), self.setup.spec.keeps_order);
+        let from = self.setup.spec.from.topic().map_or("`source`", TopicName::as_str);
+        let keeps_order = self.setup.spec.keeps_order;
         let feed_hint = if self.setup.spec.from.topic().is_some() { "feed it with a producer or --feed" } else { "check its query" };
         let of = |count: u64, noun, rest: &str| (count > 0).then(|| format!("{} {rest}", counted(count as usize, noun)));
         let when = |holds: bool, text: String| holds.then_some(text);

@@ -28,7 +28,10 @@ impl KeyOrder {
             |other: &Position| if other.partition == input.partition { other.slot > input.slot } else { other.time_ms > input.time_ms };
         let is_overtaken = latest.iter().any(is_later);
         match latest.iter_mut().find(|other| other.partition == input.partition) {
-            Some(own) => (own.slot, own.time_ms) = (own.slot.max(input.slot), own.time_ms.max(input.time_ms)),
+            Some(own) => {
+                own.slot = own.slot.max(input.slot);
+                own.time_ms = own.time_ms.max(input.time_ms);
+            }
             None => latest.push(input),
         }
         is_overtaken

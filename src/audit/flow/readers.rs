@@ -56,7 +56,9 @@ impl Readers {
         let mut readers = Self { behind, ..Self::default() };
         for (app, progress) in all.iter().filter(|(app, _)| only.is_none_or(|only| only == *app)) {
             let own = Vec::from_iter(progress.positions.iter().filter(|(partition, _)| partition.topic == *from));
-            readers.apps.extend((!own.is_empty()).then(|| app.clone()));
+            if !own.is_empty() {
+                readers.apps.push(app.clone());
+            }
             for (partition, position) in own {
                 let slowest = readers.positions.entry(partition.clone()).or_insert(*position);
                 slowest.start = slowest.start.max(position.start);

@@ -32,10 +32,9 @@ impl Log {
             let words = Vec::from_iter(text.split(' '));
             let mut headers = HeaderBuffer::default();
             headers.begin(words.len() - 2);
-            words[2..]
-                .iter()
-                .filter_map(|word| word.split_once('='))
-                .for_each(|(name, value)| headers.push(name.as_bytes(), Some(value.as_bytes())));
+            for (name, value) in words[2..].iter().filter_map(|word| word.split_once('=')) {
+                headers.push(name.as_bytes(), Some(value.as_bytes()));
+            }
             let record = LogRecord {
                 offset,
                 timestamp_ms: from_ms + 100 * offset,
@@ -96,10 +95,9 @@ const FOUR: &str = "a #0; a #1; b #2; a #3";
 fn each_outcome_of_an_input_is_counted_once() {
     let outcome = check(setup("generated", committed(3)), FOUR, "#0 #0; x invoice-#0; x none", "x #2");
     assert_eq!(counts(&outcome), "dead_lettered=1 delivered=1 duplicated=1 missing=1 surplus_outputs=1 unread=1 without_input=1");
-    let examples = outcome
-        .findings
-        .iter()
-        .map(|of| (of.kind, of.first_ms, of.examples[0].id.clone().map(String::from), of.examples[0].place.as_str()));
+    let examples = outcome.findings.iter().map(|finding| {
+        (finding.kind, finding.first_ms, finding.examples[0].id.clone().map(String::from), finding.examples[0].place.as_str())
+    });
     let expected = [
         (FindingKind::Missing, Some(100), Some(id(1)), "in/0@1"),
         (FindingKind::Duplicated, Some(0), Some(id(0)), "in/0@0"),
@@ -182,7 +180,8 @@ fn the_inputs_of_a_partition_that_another_member_reads_are_not_lag() {
         setup.readers.positions.insert(TopicPartition { partition: PartitionIndex(1), ..partition("in") }, committed(0).unwrap());
         check(setup, FOUR, outputs, "")
     };
-    let (broken, healthy) = (outcome("x #0"), outcome("x #0; x #1; x #2; x #3"));
+    let broken = outcome("x #0");
+    let healthy = outcome("x #0; x #1; x #2; x #3");
     assert_eq!((broken.counts.unconfirmed, broken.counts.unread, broken.counts.missing), (Some(3), Some(0), None));
     assert!(broken.unknown.len() == 1 && broken.unknown[0].starts_with("3 inputs had no output, in partitions of in"), "{broken:?}");
     assert_eq!((counts(&healthy).as_str(), healthy.unknown.len()), ("delivered=4", 0));
@@ -261,13 +260,18 @@ fn a_condition_divides_the_inputs_into_those_with_and_without_an_output() {
 fn the_lines_of_a_command_are_inputs_without_a_time() {
     let mut setup = setup("value", None);
     setup.spec.from = FlowEnd::Command(crate::model::Program::default());
-    let (lines, mut check) = (["1\n", "2\r\n", "\n", "3"], FlowCheck::new(setup));
-    lines.iter().for_each(|line| check.input_line(line.as_bytes()));
+    let lines = ["1\n", "2\r\n", "\n", "3"];
+    let mut check = FlowCheck::new(setup);
+    for line in &lines {
+        check.input_line(line.as_bytes());
+    }
     let source = IdSource::parse("/after/id").unwrap();
     Log::of(r#"k {"after":{"id":1}}; k {"after":{"id":1}}; k {"after":{"id":2}}"#)
         .visit(0, |entry| check.output(&source, &partition("out"), entry));
     let (mut outcome, mut examples) = check.finish();
-    (1..).zip(lines).for_each(|(number, line)| examples.input_line(number, line.as_bytes(), &mut outcome.findings));
+    for (number, line) in (1..).zip(lines) {
+        examples.input_line(number, line.as_bytes(), &mut outcome.findings);
+    }
     assert_eq!(counts(&outcome), "delivered=2 duplicated=1 missing=1 out_of_order=null surplus_outputs=1");
     assert_eq!((outcome.latency, outcome.findings[0].first_ms), (None, None));
     assert_eq!(outcome.findings[0].examples, [Example { id: Some("3".into()), place: "line 4".to_owned() }]);

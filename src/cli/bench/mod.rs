@@ -97,7 +97,9 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let screen = globals.screen(arguments.quiet, &clock);
     let painter = globals.painter_for(&std::io::stderr());
     let warn = |warning: &String| writeln!(Output::stderr(), "{} {warning}", painter.paint(Tone::Warning, "warning:"));
-    warnings.iter().try_for_each(warn)?;
+    for warning in &warnings {
+        warn(warning)?;
+    }
     let first = plans.parsed(&Variation::PLAN, None)?;
     if !first.plan.is_load_test() {
         let reason = "a benchmark has no faults or applications; save its plan with --dry-run, add them there, and use `chaos run`";
@@ -121,20 +123,28 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     };
     let broker_down = arguments.broker_down.map(BrokerId);
     let with_fault = broker_down.map(|broker| plan_without(broker, goal, &plans, permissions)).transpose()?;
-    if let Some(plan) = with_fault.as_ref().filter(|_| !arguments.dry_run) {
+    if let Some(plan) = with_fault.as_ref()
+        && !arguments.dry_run
+    {
         // The guards' answer comes now, and not after minutes of load.
         BenchRunner::check(plan, site, permissions)?;
         DryRun::require(plan, site, permissions, &screen).await?;
     }
     let missing_metrics =
         metrics.check().await.map_err(|why| ClusterError::unusable(format!("{why}\n  correct --broker-metrics, or omit it")))?;
-    missing_metrics.iter().try_for_each(warn)?;
+    for metric in &missing_metrics {
+        warn(metric)?;
+    }
     warnings.extend(missing_metrics);
     if arguments.dry_run {
         let found = DryRun::of(&with_fault.unwrap_or(plans.parsed(&Variation::PLAN, None)?.plan), site, permissions).await?;
         super::plan::print_notes(&first.warnings);
-        found.topology.iter().flat_map(Topology::lines).try_for_each(|line| writeln!(Output::stderr(), "{line}"))?;
-        first.warnings.lines().iter().chain(&found.warnings).try_for_each(|warning| writeln!(Output::stderr(), "warning: {warning}"))?;
+        for line in found.topology.iter().flat_map(Topology::lines) {
+            writeln!(Output::stderr(), "{line}")?;
+        }
+        for warning in first.warnings.lines().iter().chain(&found.warnings) {
+            writeln!(Output::stderr(), "warning: {warning}")?;
+        }
         write!(Output::stdout(), "{printed}")?;
         return found.rejection.map_or(Ok(Exit::Success), |error| Err(error.into()));
     }
@@ -164,7 +174,8 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         runs: Vec::new(),
     };
     let worker_count = workers.as_ref().map_or(1, |workers| workers.count);
-    let (output, style) = (RefCell::new(String::new()), Style { colour: globals.colours_on(&std::io::stdout()) });
+    let output = RefCell::new(String::new());
+    let style = Style { colour: globals.colours_on(&std::io::stdout()) };
     let save = |bench: &Bench, first: &_| {
         let report = report::Report {
             bench,

@@ -97,7 +97,9 @@ impl Plans<'_> {
             before_sets(std::slice::from_ref(change)).is_some_and(|text| table(&text) != unchanged && self.read(&text).is_ok())
         };
         let tuning = |(kind, mut values): (LimitKind, Vec<Vec<String>>)| {
-            values.iter_mut().for_each(|changes| changes.retain(is_open));
+            for changes in &mut values {
+                changes.retain(is_open);
+            }
             values.retain(|changes| !(changes.is_empty() || is_set(kind)));
             Tuning { kind, values }
         };
@@ -134,7 +136,8 @@ mod tests {
             first_trials(&workload, &["producers.*.count=1", "producers.0.config.batch.size=16384", "topic.bench.partitions=6"]),
             "2 consumers"
         );
-        (workload.has_given_counts, workload.partitions) = ([false, true], Some(6));
+        workload.has_given_counts = [false, true];
+        workload.partitions = Some(6);
         workload.set_property("batch.size", "16384").unwrap();
         assert_eq!(first_trials(&workload, &[]), "2 producers");
     }

@@ -67,7 +67,8 @@ type OmbReader = (fn(String) -> Task, fn(&str, &mut Workload) -> Result<Vec<Stri
 impl WorkloadArgs {
     /// Also returns what has no effect.
     pub(super) fn workload(&self) -> anyhow::Result<(Workload, Vec<String>)> {
-        let (mut workload, mut warnings) = (Workload::default(), Vec::new());
+        let mut workload = Workload::default();
+        let mut warnings = Vec::new();
         workload.engine = EngineKind::of_name(&self.engine).unwrap_or(workload.engine);
         let readers: [OmbReader; 2] = [(Task::OmbWorkload, omb::read_workload), (Task::OmbDriver, omb::read_driver)];
         for (path, read) in [&self.omb, &self.omb_driver].into_iter().zip(readers) {
@@ -89,7 +90,8 @@ impl WorkloadArgs {
         workload.warmup = workload.warmup.filter(|_| self.duration.is_none());
         workload.backlog_bytes = self.backlog.or(workload.backlog_bytes);
         workload.partitions = self.partitions.or(workload.partitions);
-        (workload.records, workload.existing_topic) = (self.records, self.topic.clone());
+        workload.records = self.records;
+        workload.existing_topic = self.topic.clone();
         self.check(&workload)?;
         warnings.extend(workload.unused_properties().map(|name| format!("`{name}` has no effect: the run has no such client or topic")));
         Ok((workload, warnings))

@@ -32,9 +32,10 @@ pub(super) fn text(manifest: &Manifest, variants: &[Variant], states: &[State], 
             progress(states, remaining.len(), rerun),
             describe_time(time)
         ),
-        match manifest.one_cluster {
-            true => "All runs share one cluster. Faults are undone and topics recreated between runs.".to_owned(),
-            false => "Each run starts its own cluster, because cluster settings vary or the plan adds brokers.".to_owned(),
+        if manifest.one_cluster {
+            "All runs share one cluster. Faults are undone and topics recreated between runs.".to_owned()
+        } else {
+            "Each run starts its own cluster, because cluster settings vary or the plan adds brokers.".to_owned()
         },
         String::new(),
         "Variants (the first is the baseline)".to_owned(),

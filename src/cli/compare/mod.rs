@@ -176,7 +176,9 @@ async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyho
         let (Change::Vary(text) | Change::Along(text)) = change;
         text.split(['.', '=']).next().is_some_and(|table| ["cluster", "existing"].contains(&table.trim().trim_matches(['"', '\''])))
     };
-    if let Some(change) = arguments.changes.0.iter().find(varies_cluster).filter(|_| existing.is_some()) {
+    if let Some(change) = arguments.changes.0.iter().find(varies_cluster)
+        && existing.is_some()
+    {
         return Err(UsageError(format!("{change}: an existing cluster cannot be varied; omit --bootstrap, or use a `config` step")).into());
     }
     // A variant may name another `config-file`, and the stored plan must embed all of them.
@@ -188,14 +190,20 @@ async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyho
         variants = started.variants_for_resume(&base, &changes, variants);
     }
     let manifest = Manifest::of(&base, &changes, arguments.repeat.unwrap_or(REPEATS), arguments.seed, &variants);
-    variants.iter().try_for_each(|variant| crate::run::samples(&variant.checked.plan).map(drop))?;
+    for variant in &variants {
+        crate::run::samples(&variant.checked.plan).map(drop)?;
+    }
     if arguments.dry_run {
         let started = arguments.out.as_deref().map(|out| compare::begun(out, &manifest)).transpose()?;
         let finished = dry_run(&manifest, &variants, &started.unwrap_or_default(), false)?;
         return check_variants(&variants, existing.as_ref(), permissions, arguments).await.map(|()| finished);
     }
-    variants.iter().try_for_each(|variant| permissions.check_programs(&variant.checked.plan))?;
-    variants.iter().try_for_each(|variant| crate::run::check_cluster(existing.as_ref(), permissions, &variant.checked.plan))?;
+    for variant in &variants {
+        permissions.check_programs(&variant.checked.plan)?;
+    }
+    for variant in &variants {
+        crate::run::check_cluster(existing.as_ref(), permissions, &variant.checked.plan)?;
+    }
     let clock = Clock::real();
     let opened = Opened::make(arguments.out.as_deref(), manifest, clock.wall_time_of(clock.now()))?;
     execute(opened, &variants, existing, permissions, &clock, arguments, globals).await
@@ -215,7 +223,9 @@ async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyho
     let opened = Opened::resume(folder)?;
     let variants = stored_variants(&opened.manifest, &opened.path, arguments)?;
     let permissions = arguments.cluster.permissions(arguments.apps.allow_exec);
-    variants.iter().try_for_each(|variant| permissions.check_programs(&variant.checked.plan))?;
+    for variant in &variants {
+        permissions.check_programs(&variant.checked.plan)?;
+    }
     let existing = arguments.cluster.connect().await?;
     execute(opened, &variants, existing, permissions, &Clock::real(), arguments, globals).await
 }
@@ -242,7 +252,9 @@ async fn check_variants(
     for variant in variants {
         let found = crate::run::DryRun::of(&variant.checked.plan, Site { existing, workers: workers.as_ref() }, permissions).await?;
         let lines = found.notes.into_iter().chain(found.warnings.iter().map(|warning| format!("warning: {warning}")));
-        lines.filter(|line| printed.insert(line.clone())).try_for_each(|line| writeln!(Output::stdout(), "{line}"))?;
+        for line in lines.filter(|line| printed.insert(line.clone())) {
+            writeln!(Output::stdout(), "{line}")?;
+        }
         found.rejection.map_or(Ok(()), Err)?;
     }
     Ok(())
@@ -266,7 +278,9 @@ async fn execute(
     let series = Series::with_signals(screen.clone(), clock)?;
     announce(&opened, arguments.again, &screen)?;
     if !opened.is_resumed {
-        dry_run::warnings(variants).iter().for_each(|warning| screen.note(Tone::Warning, warning));
+        for warning in &dry_run::warnings(variants) {
+            screen.note(Tone::Warning, warning);
+        }
     }
     let Opened { path, manifest, .. } = &opened;
     let workers = arguments.workers()?;
@@ -289,7 +303,8 @@ async fn execute(
         warn_of_unusable(&opened.path, &opened.manifest, globals)?;
         return Ok((exit, Some(opened.path.clone())));
     }
-    let (all, path) = (opened.manifest.runs.len(), opened.path.clone());
+    let all = opened.manifest.runs.len();
+    let path = opened.path.clone();
     let next = if opened.remove_if_empty() { String::new() } else { format!("; resume with: chaos compare --resume {}", path.display()) };
     let text = format!("stopped after {} of {all} runs{next}", loaded.finished);
     warn(&text, globals)?;
@@ -339,7 +354,8 @@ fn warn(text: &str, globals: Globals) -> std::io::Result<()> {
 fn warn_of_unusable(folder: &Path, manifest: &Manifest, globals: Globals) -> anyhow::Result<()> {
     let unusable = compare::states(folder, manifest)?.into_iter().filter(|state| matches!(state, State::Unusable(_))).count();
     if unusable > 0 {
-        let (all, folder) = (manifest.runs.len(), folder.display());
+        let all = manifest.runs.len();
+        let folder = folder.display();
         warn(&format!("{unusable} of {all} runs are unusable; repeat them with: chaos compare --resume {folder} --again"), globals)?;
     }
     Ok(())
@@ -358,7 +374,8 @@ fn compare_folders(folders: &[PathBuf], arguments: &Arguments, globals: Globals)
         && let Some(manifest) = Manifest::read(folder)?
     {
         let loaded = compare::load(folder, &manifest)?;
-        let (all, missing) = (manifest.runs.len(), manifest.runs.len() - loaded.finished);
+        let all = manifest.runs.len();
+        let missing = manifest.runs.len() - loaded.finished;
         if missing > 0 {
             warn(&format!("{missing} of {all} runs are missing; run them with: chaos compare --resume {}", folder.display()), globals)?;
         }

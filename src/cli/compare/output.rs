@@ -77,7 +77,9 @@ pub(super) fn print_report(
         Format::Text => screen::render(&findings, &alerts(variants), options.colours),
     };
     write!(out, "{report}")?;
-    if let Some(folder) = written.filter(|_| options.format == Format::Text) {
+    if let Some(folder) = written
+        && options.format == Format::Text
+    {
         writeln!(out, "Report: {}", folder.join(COMPARE).display())?;
     }
     Ok(if findings.has_usable_runs() { Exit::Success } else { Exit::Unknown })
@@ -122,7 +124,8 @@ mod tests {
     use super::*;
 
     fn printed(files: Destination<'_>, json: bool) -> (anyhow::Result<Exit>, String, String) {
-        let (mut out, mut warnings) = (Vec::new(), Vec::new());
+        let mut out = Vec::new();
+        let mut warnings = Vec::new();
         let format = if json { Format::Json } else { Format::Text };
         let exit = print_report(
             &[],

@@ -54,7 +54,9 @@ pub(super) fn run(dir: Option<&Path>, json: bool, out: &mut dyn Write, colour: b
     };
     if json {
         writeln!(out, "{:#}", Value::from_iter(rows.iter().map(value)))?;
-    } else if let Some(dir) = dir.filter(|_| rows.is_empty()) {
+    } else if let Some(dir) = dir
+        && rows.is_empty()
+    {
         writeln!(out, "no plans in {}; create one with `chaos plan new NAME`, or add --built-in", dir.display())?;
     } else {
         write!(out, "{}", text(&rows, width(), Painter { enabled: colour }))?;
@@ -79,7 +81,8 @@ fn width() -> usize {
 fn text(rows: &[PlanRow], width: usize, painter: Painter) -> String {
     let cells: Vec<[String; 3]> = rows.iter().map(PlanRow::cells).collect();
     let widest = |column: usize| cells.iter().map(|row| measure_text_width(&row[column])).max().unwrap_or_default();
-    let (files, lengths) = (widest(0), widest(1));
+    let files = widest(0);
+    let lengths = widest(1);
     let column = files + lengths + 4;
     let is_beside = width >= column + ABOUT_MIN;
     let (indent, text_width) = if is_beside { (column, width - column) } else { (INDENT, width.saturating_sub(INDENT).max(ABOUT_MIN)) };

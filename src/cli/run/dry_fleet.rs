@@ -30,7 +30,8 @@ impl Preview {
         }
         if let Some(workers) = workers {
             let division = workers.divide(plan)?;
-            (preview.workers, preview.undivided) = (division.counts(), division.undivided);
+            preview.workers = division.counts();
+            preview.undivided = division.undivided;
             preview.manifests.extend(workers.job.iter().flat_map(|job| job.preview(workers.count, plan)));
         }
         Ok(preview)

@@ -47,7 +47,10 @@ pub(super) fn print(
     for (title, section) in [("Records", &sample_lines(samples)), ("Notes", notes)] {
         push_section(&mut lines, title, section.iter().map(|line| format!("  {line}")).collect(), Style { colour });
     }
-    lines.iter().try_for_each(|line| writeln!(out, "{line}"))
+    for line in &lines {
+        writeln!(out, "{line}")?;
+    }
+    Ok(())
 }
 
 pub(in crate::cli) fn sample_lines(all: &[Samples]) -> Vec<String> {

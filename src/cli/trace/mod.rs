@@ -107,7 +107,8 @@ pub(super) async fn run(args: TraceArgs, out: &mut Output, colour: bool) -> anyh
     let mut tracer = Tracer::new(args.bootstrap, args.controller, scope, security, clock.clone()).with_zookeeper(args.zookeeper);
     let view = Printer { as_json: args.json, painter: Painter { enabled: colour } };
     if args.watch {
-        let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        let mut terminate = signal(SignalKind::terminate())?;
         return tokio::select! {
             exit = watch(&mut tracer, &clock, args.timeout * WATCH_PERCENT / 100, view) => exit,
             _ = interrupt.recv() => Ok(Exit::Interrupted),
@@ -116,9 +117,10 @@ pub(super) async fn run(args: TraceArgs, out: &mut Output, colour: bool) -> anyh
     }
     let (observation, diagnosis) = poll(&mut tracer, &clock, args.timeout * QUERY_PERCENT / 100).await;
     let report = ClusterSnapshot::of(&observation, &diagnosis);
-    match args.json {
-        true => writeln!(out, "{}", serde_json::to_string_pretty(&report)?)?,
-        false => write!(out, "{}", page::render(&report, colour))?,
+    if args.json {
+        writeln!(out, "{}", serde_json::to_string_pretty(&report)?)?;
+    } else {
+        write!(out, "{}", page::render(&report, colour))?;
     }
     Ok(exit_of(diagnosis.outcome))
 }
@@ -216,9 +218,10 @@ async fn pipe_closed(reader: Option<&pipe::Sender>) {
 
 impl Printer {
     fn first(self, report: &ClusterSnapshot, out: &mut impl Write) -> anyhow::Result<()> {
-        match self.as_json {
-            true => writeln!(out, "{}", serde_json::to_string(&WatchLine::Snapshot(report))?)?,
-            false => writeln!(out, "{}\nWatching for changes; press Ctrl-C to stop.", page::render(report, self.painter.enabled))?,
+        if self.as_json {
+            writeln!(out, "{}", serde_json::to_string(&WatchLine::Snapshot(report))?)?;
+        } else {
+            writeln!(out, "{}\nWatching for changes; press Ctrl-C to stop.", page::render(report, self.painter.enabled))?;
         }
         Ok(())
     }

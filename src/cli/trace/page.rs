@@ -339,8 +339,10 @@ mod tests {
         fixture::last_fetch(&mut observation, 3, 12_000);
         fixture::fence(&mut observation, &[1, 2], 3);
         fixture::edit(&mut observation, &[1, 2], 2, |p| {
-            (p.leader, p.leader_epoch, p.isr, p.offline) =
-                (Some(BrokerId(1)), Some(LeaderEpoch(5)), fixture::ids(&[1, 2]), fixture::ids(&[3]));
+            p.leader = Some(BrokerId(1));
+            p.leader_epoch = Some(LeaderEpoch(5));
+            p.isr = fixture::ids(&[1, 2]);
+            p.offline = fixture::ids(&[3]);
         });
         fixture::reject(&mut observation, 1, 2, 75);
         fixture::extra_bootstrap(&mut observation, Err(fixture::failure(FailureKind::Closed)));
@@ -359,7 +361,8 @@ mod tests {
     fn long_addresses_are_shown_whole_in_every_table() {
         let long = |name: &str| crate::ids::HostPort::new(&format!("{name}.{}example.com", "kafka-brokers.".repeat(8)), 9092);
         let mut observation = with_every_row_kind();
-        (observation.responses[3].address, observation.controllers[0].0) = (long("lb"), long("controller"));
+        observation.responses[3].address = long("lb");
+        observation.controllers[0].0 = long("controller");
         fixture::view_of(&mut observation, 1).brokers[2].listener = long("b3");
         observation.responses[2].address = long("b3");
         let text = page(&observation);
@@ -379,11 +382,17 @@ mod tests {
     /// Collects all keys in a JSON value, recursively.
     fn keys(value: &serde_json::Value, into: &mut std::collections::BTreeSet<String>) {
         match value {
-            serde_json::Value::Object(fields) => fields.iter().for_each(|(name, field)| {
-                into.insert(name.clone());
-                keys(field, into);
-            }),
-            serde_json::Value::Array(elements) => elements.iter().for_each(|element| keys(element, into)),
+            serde_json::Value::Object(fields) => {
+                for (name, field) in fields {
+                    into.insert(name.clone());
+                    keys(field, into);
+                }
+            }
+            serde_json::Value::Array(elements) => {
+                for element in elements {
+                    keys(element, into);
+                }
+            }
             _ => {}
         }
     }
@@ -415,7 +424,8 @@ mod tests {
         let mut observation = fixture::healthy();
         let many = (0..500).map(|index| {
             let mut view = fixture::partition(0);
-            (view.partition, view.isr) = (crate::ids::PartitionIndex(index), fixture::ids(&[1]));
+            view.partition = crate::ids::PartitionIndex(index);
+            view.isr = fixture::ids(&[1]);
             view
         });
         let shown = std::sync::Arc::new(fixture::topic("many", many.collect()));

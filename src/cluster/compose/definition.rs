@@ -65,7 +65,9 @@ impl Definition {
         let warnings = check_engine(daemon, &private, spec, directory).await.map_err(Unusable::Environment)?;
         let mut notes = Vec::from_iter(files[1..].iter().map(|file| format!("{} is merged into {}", file.display(), spec.file)));
         let left_out = Vec::from_iter(file::left_out(&original, spec));
-        notes.extend((!left_out.is_empty()).then(|| format!("`with` leaves out {}, which the services depend on", listed(&left_out))));
+        if !left_out.is_empty() {
+            notes.push(format!("`with` leaves out {}, which the services depend on", listed(&left_out)));
+        }
         Ok(Self { compose, original, private, inline_files, notes, warnings })
     }
 }

@@ -15,7 +15,8 @@ const DROPPED: [&str; 11] =
 
 pub(super) fn private_model(model: &Value, spec: &ComposeService, labels: &HashMap<String, String>) -> Result<Value, String> {
     let names: BTreeSet<&str> = spec.with.iter().chain([&spec.service]).map(String::as_str).collect_tree();
-    let (mut services, mut volumes) = (Map::new(), Map::new());
+    let mut services = Map::new();
+    let mut volumes = Map::new();
     for &name in &names {
         let Some(mut service) = model["services"][name].as_object().cloned() else {
             let known = Vec::from_iter(model["services"].as_object().into_iter().flat_map(Map::keys).map(String::as_str));
@@ -44,7 +45,9 @@ pub(super) fn private_model(model: &Value, spec: &ComposeService, labels: &HashM
         let named = mounts.filter(|mount| mount["type"] == "volume").filter_map(|mount| mount["source"].as_str());
         volumes.extend(named.map(|volume| (volume.to_owned(), json!({ "labels": labels }))));
         let own = service.entry("labels").or_insert_with(|| json!({}));
-        labels.iter().for_each(|(label, value)| own[label] = value.as_str().into());
+        for (label, value) in labels {
+            own[label] = value.as_str().into();
+        }
         services.insert(name.to_owned(), service.into());
     }
     let mut private_model = json!({ "services": services, "volumes": volumes, "networks": { "default": { "labels": labels } } });
@@ -89,25 +92,38 @@ pub(super) fn connect_to_kafka(model: &mut Value, spec: &ComposeService, servers
             service["environment"]["KAFKA_BOOTSTRAP_SERVERS"] = "{bootstrap}".into();
         }
         for key in ["environment", "command", "entrypoint", "healthcheck"] {
-            service.get_mut(key).into_iter().for_each(|value| change_strings(value, &fill));
+            if let Some(value) = service.get_mut(key) {
+                change_strings(value, &fill);
+            }
         }
     }
     let configs = model.get_mut("configs").and_then(Value::as_object_mut).into_iter().flat_map(Map::values_mut);
-    configs.filter_map(|config| config.get_mut("content")).for_each(|content| change_strings(content, &fill));
+    for content in configs.filter_map(|config| config.get_mut("content")) {
+        change_strings(content, &fill);
+    }
 }
 
 pub(super) fn change_strings(value: &mut Value, change: &dyn Fn(&str) -> String) {
     match value {
         Value::String(text) => *text = change(text),
-        Value::Array(items) => items.iter_mut().for_each(|item| change_strings(item, change)),
-        Value::Object(fields) => fields.values_mut().for_each(|field| change_strings(field, change)),
+        Value::Array(items) => {
+            for item in items.iter_mut() {
+                change_strings(item, change);
+            }
+        }
+        Value::Object(fields) => {
+            for field in fields.values_mut() {
+                change_strings(field, change);
+            }
+        }
         _ => {}
     }
 }
 
 /// Replaces `host` with any port, but not in another host name, or as a user with a password or an image with a version.
 fn with_address(text: &str, host: &str, address: &str) -> String {
-    let (mut replaced, mut copied) = (String::new(), 0);
+    let mut replaced = String::new();
+    let mut copied = 0;
     for (start, found) in text.match_indices(&format!("{host}:")) {
         let port = &text[start + found.len()..];
         let after = port.trim_start_matches(|next: char| next.is_ascii_digit());

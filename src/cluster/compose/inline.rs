@@ -41,7 +41,8 @@ pub(super) async fn of_service(compose: &Compose, model: &Value, service: &str) 
 pub(super) fn archive(files: &[InlineFile], fill: &dyn Fn(&str) -> String) -> std::io::Result<Vec<u8>> {
     let mut archive = tar::Builder::new(Vec::new());
     for InlineFile { path, content, is_secret, mode, owner: [uid, gid] } in files {
-        let (mut header, content) = (tar::Header::new_gnu(), if *is_secret { content.clone() } else { fill(content) });
+        let mut header = tar::Header::new_gnu();
+        let content = if *is_secret { content.clone() } else { fill(content) };
         header.set_size(content.len() as u64);
         header.set_mode(*mode);
         header.set_uid(*uid);

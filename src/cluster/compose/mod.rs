@@ -76,14 +76,16 @@ impl Project {
         listens: bool,
         start_proxy: StartProxy<'_>,
     ) -> Result<Self, String> {
-        let (daemon, name) = (host.daemon(), run.network_name());
+        let daemon = host.daemon();
+        let name = run.network_name();
         let Definition { compose, original, mut private, inline_files, .. } = definition;
         let cleanup = CleanupGuard(LastResort::armed(daemon.address(), run));
         compose.apply(&name, &private, &["up", "--no-start"]).await?;
         let has_network = |service: &serde_json::Value| service["network_mode"].is_null();
-        let subnet = match file::services(&private).any(|(_, service)| has_network(service)) {
-            true => Some(subnet_of(daemon, &format!("{name}_default")).await?),
-            false => None,
+        let subnet = if file::services(&private).any(|(_, service)| has_network(service)) {
+            Some(subnet_of(daemon, &format!("{name}_default")).await?)
+        } else {
+            None
         };
         let no_proxy = |error| format!("cannot give the other services a bootstrap server: {error}");
         let proxy = (!spec.with.is_empty()).then(|| start_proxy(subnet)).transpose().map_err(no_proxy)?;
@@ -105,7 +107,9 @@ impl Project {
         let subnet = subnet.filter(|_| has_network(&private["services"][&spec.service]));
         let address = subnet.map_or(std::net::Ipv4Addr::LOCALHOST, |subnet| subnet.gateway);
         let hosts = template.host_config.get_or_insert_default().extra_hosts.get_or_insert_default();
-        hosts.extend(listens.then(|| format!("{}:{address}", spec.kafka_host)));
+        if listens {
+            hosts.push(format!("{}:{address}", spec.kafka_host));
+        }
         let services = spec.with.iter().filter(|other| !file::is_one_off(&original, other)).cloned().collect();
         Ok(Self { host, template, inline_files, subnet, names: None, run: run.clone(), services, _cleanup: cleanup, proxy })
     }
@@ -113,7 +117,8 @@ impl Project {
     /// Gives the service a name server. Its containers reach this machine only at gateways, so each address takes an empty network.
     pub async fn serve_names(&mut self) -> Result<(), String> {
         let server = if let Some(subnet) = self.subnet {
-            let (daemon, mut addresses) = (self.host.daemon(), Vec::new());
+            let daemon = self.host.daemon();
+            let mut addresses = Vec::new();
             for name in (0..NAMED_ADDRESSES).map(|number| format!("{}-address-{number}", self.run.network_name())) {
                 let labels = Some(labels::of_run(&self.run, &Owner::current()));
                 let created = daemon.client().create_network(NetworkCreateRequest { name: name.clone(), labels, ..Default::default() });
@@ -135,7 +140,9 @@ impl Project {
         for service in &self.services {
             exits.extend(services::exit_of(self.host.daemon(), &self.run, service).await);
         }
-        self.proxy.iter().for_each(|(proxy, _)| proxy.close());
+        if let Some((proxy, _)) = &self.proxy {
+            proxy.close();
+        }
         exits
     }
 
@@ -157,16 +164,20 @@ impl Project {
         shared: Option<&Path>,
         fill: &(dyn Fn(&str) -> String + Sync),
     ) -> Result<Guest, ClusterError> {
-        let (mut body, guest) = (self.template.clone(), self.host.body(request));
+        let mut body = self.template.clone();
+        let guest = self.host.body(request);
         share(&mut body, shared);
         for words in [&mut body.env, &mut body.cmd, &mut body.entrypoint] {
-            words.iter_mut().flatten().for_each(|word| *word = fill(word));
+            for word in words.iter_mut().flatten() {
+                *word = fill(word);
+            }
         }
         let name = |variable: &str| variable.split('=').next().unwrap_or_default().to_owned();
         let variables = body.env.iter().flatten().chain(&request.environment).map(|variable| (name(variable), variable.clone()));
         body.env = Some(BTreeMap::of(variables).into_values().collect());
         if !command.is_empty() {
-            (body.entrypoint, body.cmd) = (Some(command.to_vec()), None);
+            body.entrypoint = Some(command.to_vec());
+            body.cmd = None;
         }
         body.labels.get_or_insert_default().extend(guest.labels.clone().unwrap_or_default());
         let own = guest.host_config.clone().unwrap_or_default();

@@ -86,12 +86,14 @@ pub(super) fn make_private(
             let known = Vec::from_iter(bind_mounts(model).map(|(_, mount)| mount.source.display().to_string()));
             return Err(format!("no service has the bind mount {name:?}; their bind mounts are {known:?}"));
         }
-        for mount in named.into_iter().filter(|_| is_private) {
-            if !mount.can_become_volume() {
-                return Err(format!("{name:?} cannot become a volume, because it is not a directory; mount it with `:ro`"));
+        if is_private {
+            for mount in named {
+                if !mount.can_become_volume() {
+                    return Err(format!("{name:?} cannot become a volume, because it is not a directory; mount it with `:ro`"));
+                }
+                let volume = format!("chaos-private-{}", volumes.len());
+                volumes.entry(mount.source).or_insert(volume);
             }
-            let volume = format!("chaos-private-{}", volumes.len());
-            volumes.entry(mount.source).or_insert(volume);
         }
     }
     let all = model["services"].as_object_mut().into_iter().flatten();
@@ -100,14 +102,18 @@ pub(super) fn make_private(
             *mount = json!({ "type": "volume", "source": volume, "target": mount["target"], "read_only": mount["read_only"] == true });
         }
     }
-    volumes.values().for_each(|volume| model["volumes"][volume] = json!({ "labels": labels }));
+    for volume in volumes.values() {
+        model["volumes"][volume] = json!({ "labels": labels });
+    }
     Ok(())
 }
 
 /// Refuses every writable mount that the plan does not share, with the lines to add. Returns a warning for each shared one.
 pub(super) fn check(model: &Value, spec: &ComposeService, directory: &Path, running: &[ContainerSummary]) -> Result<Vec<String>, String> {
-    let (mut warnings, mut refusal) = (Vec::new(), Vec::new());
-    let (mut private, mut shared) = (spec.private_mounts.clone(), spec.shared_mounts.clone());
+    let mut warnings = Vec::new();
+    let mut refusal = Vec::new();
+    let mut private = spec.private_mounts.clone();
+    let mut shared = spec.shared_mounts.clone();
     for (service, mount) in bind_mounts(model).filter(|(_, mount)| mount.is_writable) {
         let mut writes = format!("the service `{service}` can write to {}", mount.source.display());
         if let Some(user) = mount.user(running) {
@@ -187,7 +193,8 @@ mod tests {
     #[test]
     fn a_writable_mount_is_refused_and_a_container_that_uses_any_part_of_it_is_named() {
         let folder = tempfile::tempdir().unwrap();
-        let (root, data) = (folder.path(), folder.path().join("data"));
+        let root = folder.path();
+        let data = folder.path().join("data");
         std::fs::create_dir(&data).unwrap();
         std::os::unix::fs::symlink(&data, root.join("link")).unwrap();
         for (other, is_writable, is_named) in [

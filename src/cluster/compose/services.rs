@@ -45,7 +45,9 @@ impl Definition {
 
 pub(super) fn give_access(model: &mut Value, spec: &ComposeService, access: &dyn ServiceAccess) {
     let with_paths = |value: &mut Value| change_strings(value, &|text| access.with_paths(text.to_owned()));
-    model.get_mut("configs").into_iter().for_each(with_paths);
+    if let Some(item) = model.get_mut("configs") {
+        with_paths(item);
+    }
     for name in &spec.with {
         let service = &mut model["services"][name];
         with_paths(service);

@@ -42,10 +42,12 @@ impl DockerCluster {
         if let Some(proxy) = self.link_proxy() {
             proxy.heal();
         }
-        for node in self.nodes().iter().filter(|_| spec.links.nodes) {
-            let cut = self.links_cut(node.id).await?;
-            if !cut.is_empty() {
-                self.restore_links(node.id, &cut).await?;
+        if spec.links.nodes {
+            for node in self.nodes() {
+                let cut = self.links_cut(node.id).await?;
+                if !cut.is_empty() {
+                    self.restore_links(node.id, &cut).await?;
+                }
             }
         }
         self.ready(options).await

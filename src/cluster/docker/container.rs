@@ -38,7 +38,8 @@ pub(super) struct ContainerSettings<'a> {
 
 /// The request that creates a node's anchor. Any image with a shell would do, and Kafka's is already present.
 pub(super) fn anchor(common: &ContainerSettings<'_>, node: &Wiring, subnet: Subnet) -> ContainerCreateBody {
-    let (run, name) = (common.run, common.run.container_name(node.id));
+    let run = common.run;
+    let name = common.run.container_name(node.id);
     let bindings = published(node);
     let own_labels = [(labels::ANCHOR_OF, node.id.to_string()), (labels::PORTS, joined(node.ports(), ","))];
     ContainerCreateBody {
@@ -171,7 +172,8 @@ mod tests {
 
     #[test]
     fn an_empty_disk_is_formatted_on_a_restart_only_and_gets_no_directory_id() {
-        let (data, disk) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let data = tempfile::tempdir().unwrap();
+        let disk = tempfile::tempdir().unwrap();
         let start = || {
             let status =
                 std::process::Command::new("/bin/sh").args(["-c", FORMAT_EMPTY_DISK, "sh"]).args([data.path(), disk.path()]).status();

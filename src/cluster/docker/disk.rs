@@ -32,7 +32,8 @@ impl DockerCluster {
 
     pub(super) async fn write_directly(&self, node: BrokerId, bytes: u64) -> Result<(), ClusterError> {
         // Kafka ignores a plain file in a log directory.
-        let (file, size) = (format!("{LOG_DIR}/chaos-probe"), bytes.next_multiple_of(4_096));
+        let file = format!("{LOG_DIR}/chaos-probe");
+        let size = bytes.next_multiple_of(4_096);
         let command = format!("dd if=/dev/zero of={file} bs={size} count=1 oflag=direct && rm {file}");
         let (code, output) = self.daemon.shell(&self.container(node)?, None, &command).await?;
         if code == 0 {
@@ -92,7 +93,10 @@ fn write_limit(pid: i64, container: &str, rate: Option<u64>) -> io::Result<()> {
     let disk = disk_of(&pid.to_string(), Path::new(LOG_DIR))?;
     let files = limit_files(&std::fs::read_to_string(format!("/proc/{pid}/cgroup"))?, container, &disk, rate);
     let files = files.ok_or_else(|| io::Error::other("the container has no cgroup of its own on this machine"))?;
-    files.into_iter().try_for_each(|(path, line)| std::fs::write(path, line))
+    for (path, line) in files {
+        std::fs::write(path, line)?;
+    }
+    Ok(())
 }
 
 /// The files to write, each with its line. `None` unless the cgroup is that container's.

@@ -193,7 +193,9 @@ mod tests {
     fn a_log_keeps_its_tail_and_counts_the_omitted_bytes() {
         for (lines, kept, bytes_cut) in [(&["one\n", "two\n", "three\n"][..], "three\n", 8), (&["one\n", "two\n"], "one\ntwo\n", 0)] {
             let mut log = LogTail { bytes_max: 8, ..LogTail::default() };
-            lines.iter().for_each(|line| log.push(Bytes::from_static(line.as_bytes())));
+            for line in lines {
+                log.push(Bytes::from_static(line.as_bytes()));
+            }
             assert_eq!((log.contents().as_slice(), log.bytes_cut), (kept.as_bytes(), bytes_cut));
         }
     }

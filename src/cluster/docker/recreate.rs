@@ -23,7 +23,8 @@ impl DockerCluster {
         let name = self.container(node)?;
         let old = self.daemon.inspect(&name).await?;
         let request = self.replacement_request(node, &old, replacement).await?;
-        let (next, retired) = (format!("{name}-next"), format!("{name}-retired"));
+        let next = format!("{name}-next");
+        let retired = format!("{name}-retired");
         self.daemon.create(&next, request).await?;
         if (data_volume(&self.daemon.inspect(&next).await?) != data_volume(&old)) != replacement.has_empty_disk {
             return Err(ClusterError::refused(node, "replaced", "the container engine did not attach the requested data volume"));
@@ -65,7 +66,9 @@ impl DockerCluster {
             let proxy =
                 self.link_proxy().ok_or_else(|| ClusterError::refused(node, "moved", "the cluster was started without a client proxy"))?;
             let client = proxy.move_listener(node).map_err(|source| ClusterError::LinkProxy { source })?;
-            request.env.iter_mut().flatten().for_each(|variable| *variable = moved(variable, &client));
+            for variable in request.env.iter_mut().flatten() {
+                *variable = moved(variable, &client);
+            }
         }
         Ok(request)
     }

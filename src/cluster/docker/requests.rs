@@ -78,7 +78,9 @@ mod tests {
 
     fn count(text: &str, chunk_bytes: usize) -> Option<Vec<(String, String, u64)>> {
         let mut counter = RequestCounter::default();
-        text.as_bytes().chunks(chunk_bytes).for_each(|chunk| counter.push(chunk));
+        for chunk in text.as_bytes().chunks(chunk_bytes) {
+            counter.push(chunk);
+        }
         Some(counter.finish()?.into_iter().map(|((client, kind), count)| (client, kind, count)).collect())
     }
 

@@ -58,7 +58,9 @@ pub(super) fn tails(listing: &str, flushed: &BTreeSet<TopicName>) -> Vec<Unflush
         ))
     };
     let mut logs: BTreeMap<(&str, u32), Vec<LogSegment>> = BTreeMap::new();
-    listing.lines().filter_map(segment).for_each(|(partition, segment)| logs.entry(partition).or_default().push(segment));
+    for (partition, segment) in listing.lines().filter_map(segment) {
+        logs.entry(partition).or_default().push(segment);
+    }
     logs.retain(|(topic, _), _| *topic != METADATA_LOG && !flushed.contains(&TopicName::from(*topic)));
     let tail = |(partition, mut segments): (_, Vec<LogSegment>)| {
         let recovery_point = points.get(&partition).copied().unwrap_or(0);
@@ -133,7 +135,9 @@ mod tests {
         for (recovery_point, expected) in [(100, 0), (110, 20), (115, 40), (130, 60)] {
             for chunk in 1..=segment.len() {
                 let mut boundary = BatchBoundary::at(recovery_point);
-                segment.chunks(chunk).for_each(|chunk| boundary.read(chunk));
+                for chunk in segment.chunks(chunk) {
+                    boundary.read(chunk);
+                }
                 assert_eq!(boundary.position(), expected, "{recovery_point}, pieces of {chunk}");
             }
         }

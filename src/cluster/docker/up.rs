@@ -168,7 +168,9 @@ impl DockerCluster {
                 self.upload(name, file_name, content).await?;
             }
         }
-        warnings.into_iter().for_each(|message| (options.progress)(Progress::EngineWarning { message }));
+        for message in warnings {
+            (options.progress)(Progress::EngineWarning { message });
+        }
         try_join_all(wirings.iter().zip(&nodes).filter(|(node, _)| !node.joins_later).map(async |(node, name)| {
             self.daemon.start(name).await?;
             (options.progress)(Progress::Started { node: node.id });
@@ -254,7 +256,8 @@ fn node_container(
 }
 
 fn check(spec: &ClusterConfig, run: &RunId) -> Result<(), ClusterError> {
-    let (brokers, controllers) = (spec.layout.brokers().len(), spec.layout.controllers().len());
+    let brokers = spec.layout.brokers().len();
+    let controllers = spec.layout.controllers().len();
     if brokers == 0 || controllers == 0 || spec.layout.nodes().len() + usize::from(spec.joining) > NODES_MAX {
         return Err(ClusterError::BadLayout { brokers, controllers, max: NODES_MAX });
     }

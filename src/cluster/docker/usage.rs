@@ -13,7 +13,8 @@ use crate::ids::BrokerId;
 
 impl DockerCluster {
     pub(super) async fn read_usage(&self, node: BrokerId) -> Result<NodeUsage, ClusterError> {
-        let (container, anchor) = (self.container(node)?, self.run.anchor_name(node));
+        let container = self.container(node)?;
+        let anchor = self.run.anchor_name(node);
         if let Some(usage) = self.process_usage(&container).await? {
             return Ok(usage);
         }

@@ -163,8 +163,12 @@ impl AclCheck<'_> {
         let unused: TopicName = self.unused_name().as_str().into();
         let mut names: BTreeSet<TopicName> = topics.iter().chain(read_topics).chain(written_topics).cloned().collect_tree();
         names.extend(steps.iter().filter_map(|step| step.topic.clone()));
-        names.extend(self.needs.changes_brokers().then(|| lease.clone()));
-        names.extend(self.needs.has_programs.then(|| unused.clone()));
+        if self.needs.changes_brokers() {
+            names.insert(lease.clone());
+        }
+        if self.needs.has_programs {
+            names.insert(unused.clone());
+        }
         if names.is_empty() {
             return Ok(());
         }

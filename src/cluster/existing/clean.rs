@@ -104,8 +104,12 @@ pub async fn clean(endpoint: &ClusterEndpoint, journals: &Path, scope: CleanScop
     }
     let (mut runs, unlisted) = Restorer::new(endpoint).leftovers().await?;
     runs.retain(|run, _| scope.selects(run) && !doubted.contains(run));
-    journals.iter().for_each(|journal| _ = runs.entry(journal.run.clone()).or_default());
-    unlisted.into_iter().for_each(&mut *report);
+    for journal in &journals {
+        runs.entry(journal.run.clone()).or_default();
+    }
+    for problem in unlisted {
+        report(problem);
+    }
     if runs.is_empty() && doubted.is_empty() {
         report("nothing to clean".to_owned());
     }
@@ -140,7 +144,8 @@ async fn running_holders(
     for lease in leases.iter().filter(|lease| scope.accepts_doubt() && scope.selects(lease.run())) {
         let journal = journals.iter().find(|journal| journal.run == lease.run());
         if journal.is_none_or(|journal| journal.liveness() == Liveness::Unknown) {
-            let (verb, seconds) = (scope.verb("waiting", "would first wait"), PING_TIMEOUT.as_secs());
+            let verb = scope.verb("waiting", "would first wait");
+            let seconds = PING_TIMEOUT.as_secs();
             report(format!("{}: {verb} up to {seconds} s for a sign that its process is running", lease.run()));
             asked.push(Signals { admin: &admin, lease, config: journal.and_then(|journal| journal.lease_config.as_ref()) });
         }
@@ -194,9 +199,11 @@ async fn connect(
     let is_own = |journal: &&mut Journal| journal.has_any(&endpoint.bootstrap) && scope.skips(journal.liveness()).is_none();
     let mut own = Vec::from_iter(journals.iter_mut().filter(is_own));
     // Starting the journal's own nodes cannot harm another cluster.
-    for journal in own.iter_mut().filter(|_| !scope.dry_run) {
-        let endpoint = endpoint.with_brokers(&Vec::from_iter(journal.servers()));
-        undo_faults(&endpoint, journal, scope, report).await.map_err(|error| with_remains(error, [&**journal].into_iter()))?;
+    if !scope.dry_run {
+        for journal in &mut own {
+            let endpoint = endpoint.with_brokers(&Vec::from_iter(journal.servers()));
+            undo_faults(&endpoint, journal, scope, report).await.map_err(|error| with_remains(error, [&**journal].into_iter()))?;
+        }
     }
     if !own.is_empty()
         && let Ok(connected) = with_all_brokers(&endpoint.with_brokers(&Vec::from_iter(own.iter().flat_map(|one| one.servers())))).await
@@ -220,7 +227,9 @@ fn report_names(Leftovers { topics, groups }: &Leftovers, report: Report<'_>) {
     for topic in BTreeSet::of(topics.iter().filter(|topic| !Lease::includes(topic))) {
         report(format!("  topic {topic}"));
     }
-    groups.iter().for_each(|(group, _)| report(format!("  group {}", group.escape_debug())));
+    for (group, _) in groups {
+        report(format!("  group {}", group.escape_debug()));
+    }
 }
 
 /// Restores a run's properties, and deletes its topics and groups.
@@ -238,7 +247,8 @@ async fn remove(
         }
         report(format!("  property {name}: {}", value.map_or_else(|| "unset".to_owned(), |value| format!("set to {value}"))));
     }
-    let (topics, groups) = (leftovers.topics.iter().filter(|topic| !Lease::includes(topic)).count(), leftovers.groups.len());
+    let topics = leftovers.topics.iter().filter(|topic| !Lease::includes(topic)).count();
+    let groups = leftovers.groups.len();
     report(format!("{run}: {} {topics} topics and {groups} groups", scope.verb("deleting", "would delete")));
     report_names(leftovers, report);
     for group in journal.iter().flat_map(|journal| &journal.configured_groups) {

@@ -108,13 +108,16 @@ impl ClusterEndpoint {
     /// Checks that each bootstrap server that responds lists the topic as the advertised brokers do. Cluster IDs are not unique.
     /// Without a topic, they must have one in common, unless neither has any.
     pub async fn check_lists(&self, survey: &Survey, topic: Option<&TopicName>) -> Result<(), ClusterError> {
-        let (admin, advertised) = (self.admin(Vec::new()), survey.listeners());
-        let ids_in =
-            |view: ClusterView| BTreeSet::of(view.topics.into_iter().filter(|one| one.error.is_none()).map(|one| (one.name, one.id)));
+        let admin = self.admin(Vec::new());
+        let advertised = survey.listeners();
+        let ids_in = |view: ClusterView| {
+            BTreeSet::of(view.topics.into_iter().filter(|topic| topic.error.is_none()).map(|topic| (topic.name, topic.id)))
+        };
         let topics = topic.map(std::slice::from_ref);
         let subject = topic.map_or("the topics".to_owned(), |topic| format!("the topic {topic}"));
         for server in self.bootstrap.iter().filter(|server| !advertised.contains(server)) {
-            let (broker, deadline) = (&advertised[0], self.clock.now() + LISTING_TIMEOUT);
+            let broker = &advertised[0];
+            let deadline = self.clock.now() + LISTING_TIMEOUT;
             let expected =
                 admin.metadata_of(broker, topics).await.map(ids_in).map_err(|error| ClusterError::unusable(error.to_string()))?;
             let agrees = |found: BTreeSet<_>| found == expected || !found.is_disjoint(&expected);
@@ -140,7 +143,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_bootstrap_server_must_list_the_topic_of_the_advertised_brokers() {
-        let ((named_state, named), (advertised_state, advertised)) = (one_broker().await, one_broker().await);
+        let (named_state, named) = one_broker().await;
+        let (advertised_state, advertised) = one_broker().await;
         named_state.lock().unwrap().brokers.insert(1, advertised.host_port().port);
         advertised_state.lock().unwrap().topics.insert("new".into(), vec![vec![1]]);
         let endpoint = endpoint(vec![named.host_port()]);

@@ -103,8 +103,11 @@ impl ActionContext {
     async fn perform(&self, node: BrokerId, is_broker: bool, action: NodeAction, grace: Duration) -> Result<(), ClusterError> {
         let controlled = self.mapping.controlled(node).ok_or(ClusterError::NoSuchNode(node))?;
         let set_stage = |is_selected: &dyn Fn(&NodeFault) -> bool, stage| {
-            let faults =
-                |journal: &mut Journal| journal.faults.iter_mut().filter(|fault| is_selected(fault)).for_each(|fault| fault.stage = stage);
+            let faults = |journal: &mut Journal| {
+                for fault in journal.faults.iter_mut().filter(|fault| is_selected(fault)) {
+                    fault.stage = stage;
+                }
+            };
             self.state().journal.note(faults);
         };
         if action.repair().is_none() {
@@ -120,7 +123,9 @@ impl ActionContext {
             }
             let written = state.journal.update(|journal| {
                 journal.faults.push(NodeFault { node, action, grace, control: controlled.control.clone(), stage: FaultStage::Begun });
-                journal.disturbed.extend(is_broker.then_some(node));
+                if is_broker {
+                    journal.disturbed.insert(node);
+                }
                 journal.has_topics = self.has_topics;
             });
             written.inspect_err(|_| state.journal.forget(node, is_begun))?;

@@ -74,7 +74,10 @@ impl SafetyCheck<'_> {
         let health = health(self, down).await.map_err(|obstacle| obstacle.with_context("node faults are refused"))?;
         let check =
             |one: &Candidate| health.check(one, down).map_err(|why| why.with_context(&format!("a fault on node {} is refused", one.node)));
-        candidates.iter().try_for_each(check)
+        for candidate in candidates {
+            check(candidate)?;
+        }
+        Ok(())
     }
 
     /// Waits until the check passes, giving replicas time to catch up and repairs time to finish.
@@ -131,17 +134,16 @@ async fn health(SafetyCheck { endpoint, survey, prefix }: SafetyCheck<'_>, down:
         return Ok(Health::default());
     }
     let min_isr = min_isr(&admin, &view).await?;
-    let quorum = match survey.voters.is_empty() {
-        true => None,
-        false => Some(admin.describe_quorum().await.map_err(failed("describe the metadata quorum"))?),
-    };
+    let quorum =
+        if survey.voters.is_empty() { None } else { Some(admin.describe_quorum().await.map_err(failed("describe the metadata quorum"))?) };
     let can_list = up
         .iter()
         .any(|broker| survey.versions.get(&broker.id).is_some_and(|of| of.range(ApiKey::ListPartitionReassignments as i16).is_some()));
-    let adding = match can_list && view.topics.iter().flat_map(|topic| &topic.partitions).any(|partition| !partition.is_full()) {
+    let adding = if can_list && view.topics.iter().flat_map(|topic| &topic.partitions).any(|partition| !partition.is_full()) {
         // Without the list, a replica that is being added counts as one that lags.
-        true => admin.adding_replicas().await.unwrap_or_default().into_iter().collect_tree(),
-        false => BTreeSet::new(),
+        admin.adding_replicas().await.unwrap_or_default().into_iter().collect_tree()
+    } else {
+        BTreeSet::new()
     };
     Ok(Health { topics: view.topics, adding, min_isr, brokers: survey.broker_ids().into_iter().collect_tree(), quorum })
 }

@@ -87,7 +87,9 @@ impl Mapping {
                 if targets.contains(&node) {
                     let storage = this.storage_of(node, None).await?;
                     let is_in_memory = |directory: &String| container.in_memory.iter().any(|mount| Path::new(directory).starts_with(mount));
-                    this.volatile.extend(storage.iter().flat_map(|storage| &storage.directories).any(is_in_memory).then_some(node));
+                    if storage.iter().flat_map(|storage| &storage.directories).any(is_in_memory) {
+                        this.volatile.insert(node);
+                    }
                 }
             }
         }
@@ -110,7 +112,9 @@ impl Mapping {
                 return Err(wrong(format!("runs node {node}, and so does {other}")));
             }
             self.controls.insert(node, NodeControl::Pod(name.to_owned()));
-            self.volatile.extend(directories.iter().any(|directory| !pods.is_persistent(name, directory)).then_some(node));
+            if directories.iter().any(|directory| !pods.is_persistent(name, directory)) {
+                self.volatile.insert(node);
+            }
         }
         Ok(())
     }

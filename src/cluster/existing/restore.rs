@@ -136,19 +136,29 @@ impl<'a> Restorer<'a> {
     }
 
     async fn list(&self, with_groups: bool) -> Result<(BTreeMap<String, Leftovers>, Vec<(BrokerId, AdminError)>), Failure> {
-        let (view, mut runs, mut errors) = (self.admin.metadata(None).await?, BTreeMap::<String, Leftovers>::new(), Vec::new());
+        let view = self.admin.metadata(None).await?;
+        let mut runs = BTreeMap::<String, Leftovers>::new();
+        let mut errors = Vec::new();
         for topic in view.topics {
-            run_of(topic.name.as_str()).into_iter().for_each(|run| runs.entry(run.to_owned()).or_default().topics.push(topic.name.clone()));
+            if let Some(run) = run_of(topic.name.as_str()) {
+                runs.entry(run.to_owned()).or_default().topics.push(topic.name.clone());
+            }
         }
-        for broker in view.brokers.iter().filter(|_| with_groups) {
-            let groups = self.admin.groups_of(&broker.listener).await.unwrap_or_else(|error| {
-                // A run with groups would not have started on a broker that cannot list them.
-                errors.extend((!matches!(error, AdminError::Rpc(RpcError::Unsupported { .. }))).then_some((broker.id, error)));
-                Vec::new()
-            });
-            for group in groups.into_iter().collect_tree::<BTreeSet<_>>() {
-                let entry = (group.clone(), broker.listener.clone());
-                run_of(&group).into_iter().for_each(|run| runs.entry(run.to_owned()).or_default().groups.push(entry.clone()));
+        if with_groups {
+            for broker in &view.brokers {
+                let groups = self.admin.groups_of(&broker.listener).await.unwrap_or_else(|error| {
+                    // A run with groups would not have started on a broker that cannot list them.
+                    if !matches!(error, AdminError::Rpc(RpcError::Unsupported { .. })) {
+                        errors.push((broker.id, error));
+                    }
+                    Vec::new()
+                });
+                for group in groups.into_iter().collect_tree::<BTreeSet<_>>() {
+                    let entry = (group.clone(), broker.listener.clone());
+                    if let Some(run) = run_of(&group) {
+                        runs.entry(run.to_owned()).or_default().groups.push(entry.clone());
+                    }
+                }
             }
         }
         Ok((runs, errors))

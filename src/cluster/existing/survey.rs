@@ -107,12 +107,13 @@ impl ClusterEndpoint {
             return Err(failures("the cluster is too old", &errors, "Metadata version 4 is needed, as in Kafka 0.11 and later"));
         }
         let is_insecure = |error: &AdminError| !matches!(error, AdminError::Rpc(RpcError::Connect { .. } | RpcError::TimedOut { .. }));
-        let hint = match errors.iter().any(is_insecure) {
-            true => format!(
+        let hint = if errors.iter().any(is_insecure) {
+            format!(
                 "check the TLS and SASL settings in --command-config, and the broker's connection limits; the protocol in use is {}",
                 self.security.protocol()
-            ),
-            false => "check the address in --bootstrap, and that the broker is running".to_owned(),
+            )
+        } else {
+            "check the address in --bootstrap, and that the broker is running".to_owned()
         };
         Err(failures("no bootstrap server can be used", &errors, &hint))
     }
@@ -128,7 +129,8 @@ impl ClusterEndpoint {
         let check = async |(address, timeout, hint): (&HostPort, Duration, String)| {
             let view = self.admin(Vec::new()).with_call_timeout(timeout).metadata_of(address, Some(&[])).await;
             let other = view.ok().map(|view| view.cluster_id.unwrap_or_default()).filter(|id| id != cluster_id)?;
-            let (other, own) = (other.escape_debug(), cluster_id.escape_debug());
+            let other = other.escape_debug();
+            let own = cluster_id.escape_debug();
             Some(ClusterError::unusable(format!("{address} is in the cluster {other}, but {server} is in {own}\n  {hint}")))
         };
         let checks = Vec::from_iter(advertised.chain(others).map(check));
@@ -138,7 +140,8 @@ impl ClusterEndpoint {
     /// # Errors
     /// A bootstrap server, an advertised listener or every controller is unreachable, or rejects this client.
     pub async fn survey(&self) -> Result<Survey, ClusterError> {
-        let ((server, view), admin) = (self.first_response().await?, self.admin(Vec::new()));
+        let (server, view) = self.first_response().await?;
+        let admin = self.admin(Vec::new());
         let cluster_id = view.cluster_id.ok_or_else(|| ClusterError::unusable(format!("{server} reports no cluster ID")))?;
         let began = self.clock.now();
         let ((listeners, connect_time), controllers, (voters, config)) = tokio::join!(
@@ -171,7 +174,8 @@ impl ClusterEndpoint {
 
     /// Adds what the registrations and the list of all topics show.
     async fn find_absent_brokers(&self, survey: &mut Survey) -> Result<(), AdminError> {
-        let (admin, broker) = (self.admin(Vec::new()).with_call_timeout(ALL_TOPICS_TIMEOUT), &survey.brokers[0].listener);
+        let admin = self.admin(Vec::new()).with_call_timeout(ALL_TOPICS_TIMEOUT);
+        let broker = &survey.brokers[0].listener;
         let (registered, lists_fenced) = match admin.cluster_of(broker).await {
             Ok(cluster) => (cluster.brokers, cluster.includes_fenced),
             Err(error) if error.is_authorization() => (Vec::new(), false),
@@ -183,7 +187,8 @@ impl ClusterEndpoint {
         let (replicas, live): (BTreeSet<_>, _) = (replicas.collect_tree(), survey.broker_ids());
         survey.missing = replicas.iter().copied().filter(|id| id.0 >= 0 && !live.contains(id)).collect();
         survey.retired = registered.iter().map(|broker| broker.id).filter(|id| !live.contains(id) && !replicas.contains(id)).collect();
-        (survey.lists_fenced, survey.leases) = (lists_fenced, Lease::all_in(&view));
+        survey.lists_fenced = lists_fenced;
+        survey.leases = Lease::all_in(&view);
         Ok(())
     }
 }
@@ -273,7 +278,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_broker_or_bootstrap_server_of_another_cluster_is_refused() {
-        let ((state, own), (other_state, other)) = (one_broker().await, one_broker().await);
+        let (state, own) = one_broker().await;
+        let (other_state, other) = one_broker().await;
         other_state.lock().unwrap().cluster_id = Some("other");
         let survey = async |bootstrap| endpoint(bootstrap).survey().await;
         survey(vec![own.host_port()]).await.unwrap();

@@ -57,12 +57,21 @@ impl Health {
     pub(super) fn check(&self, candidate: &Candidate, down: &BTreeSet<BrokerId>) -> Result<(), Blocker> {
         let down = &(down | &candidate.also_down);
         let partitions = || self.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |partition| (&topic.name, partition)));
-        partitions().try_for_each(|(topic, partition)| self.check_replicas(topic, partition, candidate, down))?;
+        for (topic, partition) in partitions() {
+            self.check_replicas(topic, partition, candidate, down)?;
+        }
         if let Some((topic, error)) = self.topics.iter().find_map(|topic| Some((&topic.name, topic.error?))) {
             return Err(Blocker::Passing(format!("the topic {topic} has the error {error}")));
         }
-        partitions().try_for_each(|(topic, partition)| self.check_in_sync(topic, partition, candidate.node, down))?;
-        self.quorum.iter().filter(|_| !self.topics.is_empty()).try_for_each(|quorum| self.check_quorum(quorum, candidate.node, down))
+        for (topic, partition) in partitions() {
+            self.check_in_sync(topic, partition, candidate.node, down)?;
+        }
+        if !self.topics.is_empty() {
+            if let Some(quorum) = &self.quorum {
+                self.check_quorum(quorum, candidate.node, down)?;
+            }
+        }
+        Ok(())
     }
 
     /// As in Kafka, a replica that is being added does not make its partition under-replicated. It matters only if the fault reaches it.
@@ -97,9 +106,10 @@ impl Health {
         let left = replicas.iter().filter(|replica| **replica != node && !down.contains(replica)).count();
         let needed = self.min_isr.get(topic).copied().unwrap_or(1);
         let others = Vec::from_iter(replicas.iter().copied().filter(|replica| *replica != node && down.contains(replica)));
-        let (when, remedy) = match others.is_empty() {
-            true => (String::new(), "add replicas to that topic first"),
-            false => (format!(" while node {} is down", join(&others)), "repair one fault before the next, and wait for `isr-full`"),
+        let (when, remedy) = if others.is_empty() {
+            (String::new(), "add replicas to that topic first")
+        } else {
+            (format!(" while node {} is down", join(&others)), "repair one fault before the next, and wait for `isr-full`")
         };
         Err(Blocker::Final(match left {
             0 => format!("{topic}/{partition} would go offline{when}; {remedy}"),

@@ -123,7 +123,8 @@ impl Kube {
         try_kubeconfigs(target)?;
         let (mut config, context) = Self::config(target).await.map_err(|error| unusable_config(&error))?;
         // A stream may be idle for longer than any request.
-        (config.connect_timeout, config.read_timeout) = (Some(CONNECT_TIMEOUT), None);
+        config.connect_timeout = Some(CONNECT_TIMEOUT);
+        config.read_timeout = None;
         let proxy = config.proxy_url.as_ref().map_or_else(String::new, |url| format!(" through the proxy {}", proxy::shown(url)));
         let server = format!("{}{proxy}", config.cluster_url);
         let namespace = target.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());

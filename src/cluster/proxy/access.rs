@@ -90,7 +90,8 @@ impl KafkaProxy {
             AccessFault::Logins => AccessChange::Logins,
             AccessFault::TokenExpiry => AccessChange::TokenExpiry,
             AccessFault::NewPassword => {
-                let (old, login) = (self.password()?, self.login()?);
+                let old = self.password()?;
+                let login = self.login()?;
                 AccessChange::Password { old, new: self.issuer()?.new_password(|new| login.checks().add_password(new))? }
             }
             AccessFault::NewCertificate | AccessFault::NewAuthority => {

@@ -45,7 +45,8 @@ async fn behaviour(address: SocketAddr) -> DeadAddress {
 
 #[tokio::test]
 async fn a_name_moves_fails_or_has_a_dead_address_first() {
-    let (broker, names) = (plaintext_broker().await, Arc::new(NameServer::on_loopback(0).unwrap()));
+    let broker = plaintext_broker().await;
+    let names = Arc::new(NameServer::on_loopback(0).unwrap());
     let (proxy, name, _) = proxy_to(broker.address.into(), ProxyConfig { names: Some(Arc::clone(&names)), ..ProxyConfig::default() });
     assert_eq!(&*name.host, "broker-1.chaos.test");
     for dead in [DeadAddress::Refuses, DeadAddress::Silent] {
@@ -70,7 +71,8 @@ async fn a_name_moves_fails_or_has_a_dead_address_first() {
 #[tokio::test]
 async fn another_name_is_resolved_by_the_upstream_server() {
     const QUERY: &[u8] = b"\0\x07\x01\0\0\x01\0\0\0\0\0\0\x02db\x04test\0\0\x01\0\x01";
-    let (broker, upstream) = (plaintext_broker().await, UdpSocket::bind("127.0.0.1:0").await.unwrap());
+    let broker = plaintext_broker().await;
+    let upstream = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let mut names = NameServer::on_loopback(0).unwrap();
     names.upstream = vec![upstream.local_addr().unwrap()];
     let address = names.address;
@@ -86,7 +88,8 @@ async fn another_name_is_resolved_by_the_upstream_server() {
 #[tokio::test]
 async fn both_passwords_work_only_during_the_overlap_and_none_while_logins_fail() {
     for mechanism in Mechanism::ALL {
-        let (broker, folder) = (plaintext_broker().await, tempfile::tempdir().unwrap());
+        let broker = plaintext_broker().await;
+        let folder = tempfile::tempdir().unwrap();
         let issuer = Issuer::new(Vec::new(), Some(folder.path().to_owned()), Some(Secret::new("pencil"))).unwrap();
         let (proxy, address, _) = proxy_to(broker.address.into(), ProxyConfig { issuer: Some(Arc::new(issuer)), ..with_login(None) });
         let works = async |password: &str| match connect(&address, &user(None, mechanism, password)).await {
@@ -107,7 +110,8 @@ async fn both_passwords_work_only_during_the_overlap_and_none_while_logins_fail(
 
 #[tokio::test]
 async fn only_a_new_ca_needs_a_new_truststore() {
-    let (broker, issuer) = (plaintext_broker().await, Arc::new(Issuer::new(vec!["127.0.0.1".to_owned()], None, None).unwrap()));
+    let broker = plaintext_broker().await;
+    let issuer = Arc::new(Issuer::new(vec!["127.0.0.1".to_owned()], None, None).unwrap());
     issuer.new_authority().unwrap();
     let config = ProxyConfig { tls: Some(issuer.new_certificate().unwrap()), issuer: Some(Arc::clone(&issuer)), ..ProxyConfig::default() };
     let (proxy, address, _) = proxy_to(broker.address.into(), config);

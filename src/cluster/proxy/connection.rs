@@ -183,7 +183,11 @@ impl Session {
                 decoder.observe(ProxyEvent::HandshakeFailed(Handshake::Tls, &why));
                 decoder.observe(ProxyEvent::Violation(&why));
             }
-            (Err(_), decoder) => decoder.iter_mut().for_each(|decoder| decoder.closed(Side::Client)),
+            (Err(_), decoder) => {
+                for decoder in decoder.iter_mut() {
+                    decoder.closed(Side::Client);
+                }
+            }
         }
         None
     }
@@ -232,9 +236,14 @@ impl Session {
         let mut earlier = Vec::new();
         let renewed = login.renew(broker, &self.connection.thread.clock, &mut earlier).await;
         let now = self.now();
-        earlier.into_iter().for_each(|frame| self.on_received(Side::Broker, frame, now));
+        for frame in earlier {
+            self.on_received(Side::Broker, frame, now);
+        }
         match renewed {
-            Ok(login) => (self.login, self.awaits_login) = (login, false),
+            Ok(login) => {
+                self.login = login;
+                self.awaits_login = false;
+            }
             Err(error) => {
                 self.fail(client, &error);
                 self.directive = Directive::Reset;
@@ -257,7 +266,8 @@ impl Session {
             if self.directive != Directive::Continue || self.flow.is_over() {
                 return self.directive;
             }
-            let (now, mut links) = (self.now(), self.connection.links.clone());
+            let now = self.now();
+            let mut links = self.connection.links.clone();
             let next_at =
                 self.flow.next_at(now).into_iter().chain(self.connection.decoder.as_ref().and_then(|decoder| decoder.next_at(now))).min();
             let gate = self.connection.decoder.as_ref().and_then(Decoder::gate);
@@ -322,7 +332,9 @@ impl Session {
         if side == Side::Client {
             let buffered = self.identifier.finish();
             self.enqueue(side, buffered, now);
-            self.connection.decoder.iter_mut().for_each(|decoder| decoder.closed(Side::Client));
+            if let Some(decoder) = &mut self.connection.decoder {
+                decoder.closed(Side::Client);
+            }
         }
         self.flow.finish(side, end, now);
     }
@@ -331,7 +343,11 @@ impl Session {
     fn on_received(&mut self, side: Side, bytes: Bytes, now: Moment) {
         if let Some(decoder) = &mut self.connection.decoder {
             match decoder.frames(side, bytes, now, &mut self.connection.rng) {
-                Some(frames) => frames.into_iter().for_each(|frame| self.enqueue(side, frame, now)),
+                Some(frames) => {
+                    for frame in frames {
+                        self.enqueue(side, frame, now);
+                    }
+                }
                 None => self.directive = Directive::Reset,
             }
             return;
@@ -423,7 +439,9 @@ impl Session {
                     self.flow.advance(to, count);
                 }
                 (Poll::Ready(Ok(None)), decoder) => {
-                    decoder.into_iter().for_each(|decoder| decoder.closed(Side::Broker));
+                    if let Some(decoder) = decoder {
+                        decoder.closed(Side::Broker);
+                    }
                     self.flow.ended(to);
                 }
                 // The peer is gone: reset the other side, as the kernel would.

@@ -44,7 +44,8 @@ pub(super) struct Decoder {
 
 impl Decoder {
     pub(super) fn new(listener: Rc<Listener>, source: ConnectionSource, retired: CancellationToken) -> Self {
-        let (requests, responses) = (Framer::new(REQUEST_BYTES_MAX), Framer::new(FRAME_BYTES_MAX));
+        let requests = Framer::new(REQUEST_BYTES_MAX);
+        let responses = Framer::new(FRAME_BYTES_MAX);
         let ProxyConfig { login, security, .. } = &listener.owner.shared.config;
         // A client's SASL requests must not reach a broker to which the proxy has authenticated.
         let login = login.clone().or_else(|| security.has_sasl().then(Default::default)).map(Login::new);
@@ -151,7 +152,9 @@ impl Decoder {
 
     /// Records that the client's connection has closed. Only the first call counts.
     pub(super) fn closed(&mut self, by: Side) {
-        self.tap.in_flight().for_each(|call| self.observe(ProxyEvent::Unanswered(call)));
+        for call in self.tap.in_flight() {
+            self.observe(ProxyEvent::Unanswered(call));
+        }
         if self.is_silent {
             self.observe(ProxyEvent::Access(AccessEvent::OldConnectionClosed));
         } else if by == Side::Client && self.has_new_authority() && !self.tap.has_begun() {
@@ -176,7 +179,9 @@ impl Decoder {
         rng: &mut ChaCha12Rng,
         work: impl FnOnce(&mut Tap, &mut TapContext<'_>) -> Result<T, CloseReason>,
     ) -> Option<T> {
-        let (owner, source, is_probe) = (&self.listener.owner, self.source, self.is_probe());
+        let owner = &self.listener.owner;
+        let source = self.source;
+        let is_probe = self.is_probe();
         let is_observed = !self.is_closed && !is_probe;
         let ProxyState { observer, faults, view, config, .. } = &*owner.shared;
         let mut listener = |node, address| owner.port_of(node, address);

@@ -74,7 +74,9 @@ impl Flow {
             // The broker's side is closed, so any change resets the client.
             return Directive::Reset;
         }
-        self.pipes.iter_mut().for_each(|pipe| pipe.hold(fault == ClientFault::BlackHole, now));
+        for pipe in &mut self.pipes {
+            pipe.hold(fault == ClientFault::BlackHole, now);
+        }
         match fault {
             ClientFault::Reset => Directive::Reset,
             ClientFault::HalfOpen => {

@@ -212,7 +212,8 @@ impl KafkaProxy {
     pub fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
         let faults = Arc::new(ProxyFaults { rules: Mutex::new(Rules::new(&config.rules)), ..ProxyFaults::default() });
-        let (refused, end) = (Arc::<AtomicU64>::default(), CancellationToken::new());
+        let refused = Arc::<AtomicU64>::default();
+        let end = CancellationToken::new();
         let mut proxy = Self {
             // The receiver of the triggers ends with the proxy's thread.
             config: ProxyConfig { triggers: None, ..config.clone() },
@@ -263,7 +264,8 @@ impl KafkaProxy {
         }
         let config = &self.config;
         let mut fixed_port = if instance == PROBE_INSTANCE { None } else { config.port };
-        let (mut sockets, mut servers) = (Vec::new(), Vec::new());
+        let mut sockets = Vec::new();
+        let mut servers = Vec::new();
         for (broker, _) in &config.bootstrap {
             let (socket, host) = match fixed_port.take() {
                 Some(port) => (listen(config.host(), port)?, ProxyHost::Address(config.host())),
@@ -333,7 +335,11 @@ async fn handle_commands(shared: Rc<ProxyState>, mut commands: mpsc::Receiver<Co
     while let Some(command) = commands.recv().await {
         match command {
             Command::Open(instance, sockets) => all.push(Listeners::open(Rc::clone(&shared), instance, sockets)),
-            Command::NewAddresses => all.iter().for_each(|listeners| listeners.retire()),
+            Command::NewAddresses => {
+                for listeners in &all {
+                    listeners.retire();
+                }
+            }
         }
     }
 }

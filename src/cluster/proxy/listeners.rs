@@ -82,7 +82,8 @@ impl Listeners {
 
     fn serve(self: &Rc<Self>, node: BrokerId, target: HostPort, socket: std::net::TcpListener, is_bootstrap: bool) -> io::Result<u16> {
         let SocketAddr::V4(address) = socket.local_addr()? else { return Err(io::ErrorKind::Unsupported.into()) };
-        let (host, port) = (Cell::new(*address.ip()), address.port());
+        let host = Cell::new(*address.ip());
+        let port = address.port();
         let sentinel =
             Rc::clone(self.shared.sentinels.borrow_mut().entry(target.clone()).or_insert_with(|| Sentinel::spawn(target.clone())));
         let listener = Rc::new(Listener { owner: Rc::clone(self), node, target, host, port, is_bootstrap, sentinel });
@@ -109,7 +110,8 @@ impl Listener {
     async fn follow_name(self: &Rc<Self>, socket: std::net::TcpListener) {
         let Some(names) = self.names() else { return self.accept_loop(Ok(socket)).await };
         let follow = async {
-            let (mut socket, mut silent) = (Ok(socket), Vec::new());
+            let mut socket = Ok(socket);
+            let mut silent = Vec::new();
             loop {
                 let old = self.host.get();
                 tokio::select! {
@@ -119,7 +121,9 @@ impl Listener {
                 }
                 self.owner.shared.faults.closed_listeners.fetch_add(1, Ordering::Relaxed);
                 let zone = names.zone.borrow();
-                silent.extend(zone.is_silent(self.node, old).then(|| silent_port(old, self.port)));
+                if zone.is_silent(self.node, old) {
+                    silent.push(silent_port(old, self.port));
+                }
                 self.host.set(zone.address_of(self.node));
                 socket = listen(self.host.get(), self.port);
             }
@@ -137,7 +141,8 @@ impl Listener {
 
     /// Returns when a step closes a connection that has just been accepted.
     fn until_disconnected(self: Rc<Self>) -> impl Future<Output = ()> {
-        let (node, host) = (self.node, self.host.get());
+        let node = self.node;
+        let host = self.host.get();
         let mut disconnects = self.owner.shared.faults.disconnects.subscribe();
         let earlier = disconnects.borrow().len();
         async move {
@@ -185,7 +190,8 @@ impl Listener {
     }
 
     fn serve(self: &Rc<Self>, client: TcpStream, number: u64) {
-        let (Listeners { shared, instance, retired, .. }, node) = (&*self.owner, self.node);
+        let Listeners { shared, instance, retired, .. } = &*self.owner;
+        let node = self.node;
         // Each connection has its own random stream, independent of the others.
         let mut rng = ChaCha12Rng::seed_from_u64(shared.config.seed);
         let listener = u64::from(instance.unwrap_or(0)) << 17 | u64::from(node.0 as u16) << 1 | u64::from(self.is_bootstrap);

@@ -126,7 +126,8 @@ impl LinkProxy {
         clock: &Clock,
         seed: u64,
     ) -> io::Result<(Self, impl AsyncFnOnce() + use<>)> {
-        let (mut listeners, mut moves) = (BTreeMap::new(), BTreeMap::new());
+        let mut listeners = BTreeMap::new();
+        let mut moves = BTreeMap::new();
         let mut sockets = Vec::with_capacity(legs.len());
         for leg in legs {
             let socket = listen(subnet.map_or(Ipv4Addr::LOCALHOST, |subnet| subnet.gateway), leg.port)?;
@@ -189,7 +190,11 @@ impl LinkProxy {
 
     /// Sets or clears the fault on the links between these brokers and all clients or one group, for existing and new connections.
     pub fn set(&self, to: &[BrokerId], group: Option<&str>, fault: ClientFault) {
-        self.links.send_modify(|links| to.iter().for_each(|broker| Arc::make_mut(links).set(*broker, group, fault)));
+        self.links.send_modify(|links| {
+            for broker in to {
+                Arc::make_mut(links).set(*broker, group, fault);
+            }
+        });
     }
 
     /// Whether [`LinkProxy::set`] would change nothing.
@@ -242,7 +247,8 @@ fn bind(host: Ipv4Addr, port: u16) -> io::Result<Socket> {
 
 /// Holds a port that drops connection attempts, because one connection fills its accept queue.
 fn silent_port(host: Ipv4Addr, port: u16) -> io::Result<[Socket; 2]> {
-    let (listener, filler) = (bind(host, port)?, bind(host, 0)?);
+    let listener = bind(host, port)?;
+    let filler = bind(host, 0)?;
     listener.listen(0)?;
     // It does not block, and so reports that it is in progress.
     let _ = filler.connect(&listener.local_addr()?);

@@ -104,7 +104,9 @@ impl Pipe {
     /// Suspends or resumes forwarding. On resume, all queued data is due immediately.
     pub(super) fn hold(&mut self, is_held: bool, now: Moment) {
         if !is_held {
-            self.chunks.iter_mut().for_each(|(at, _)| *at = now.min(*at));
+            for (at, _) in &mut self.chunks {
+                *at = now.min(*at);
+            }
             self.end = self.end.map(|(at, end)| (now.min(at), end));
             self.last_at = now.min(self.last_at);
         }

@@ -65,7 +65,9 @@ impl Zone {
         if *moves + 1 == self.addresses.len() {
             return Err(format!("broker {broker} has moved {moves} times, and no unused address is left"));
         }
-        self.silent.extend((old == DeadAddress::Silent).then_some((broker, self.addresses[*moves])));
+        if old == DeadAddress::Silent {
+            self.silent.insert((broker, self.addresses[*moves]));
+        }
         *moves += 1;
         Ok(())
     }

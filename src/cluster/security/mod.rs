@@ -43,7 +43,8 @@ pub struct AccessParts {
 
 impl Access {
     pub fn of(security: &Security) -> Self {
-        let (stores, credentials) = (security.stores(), security.credentials().cloned());
+        let stores = security.stores();
+        let credentials = security.credentials().cloned();
         let authority = stores.map(|stores| stores.authorities.clone());
         let parts = AccessParts { authority, certificate: stores.and_then(|stores| stores.client.clone()), credentials };
         Self { clients: security.clone(), controllers: security.clone(), parts: Some(parts) }
@@ -78,7 +79,9 @@ impl AccessParts {
             vec![("security.protocol", Secret::new(security::protocol(self.authority.is_some(), self.credentials.is_some())))];
         if let Some(authority) = self.authority.as_deref() {
             properties.push(("ssl.ca.pem", Secret::new(authority)));
-            properties.extend((!verifies_host).then(|| ("ssl.endpoint.identification.algorithm", Secret::new("none"))));
+            if !verifies_host {
+                properties.push(("ssl.endpoint.identification.algorithm", Secret::new("none")));
+            }
         }
         if let Some(ClientCertificate { chain, key }) = self.certificate.clone() {
             properties.extend([("ssl.certificate.pem", Secret::new(chain)), ("ssl.key.pem", key)]);
@@ -96,7 +99,9 @@ impl AccessParts {
         let mut properties = vec![("security.protocol", Secret::new(protocol))];
         if let Some(authority) = self.authority.as_deref() {
             properties.extend([("ssl.truststore.type", Secret::new("PEM")), ("ssl.truststore.certificates", Secret::new(authority))]);
-            properties.extend((!verifies_host).then(|| ("ssl.endpoint.identification.algorithm", Secret::new(""))));
+            if !verifies_host {
+                properties.push(("ssl.endpoint.identification.algorithm", Secret::new("")));
+            }
         }
         if let Some(certificate) = &self.certificate {
             let chain = Secret::new(certificate.chain.as_str());

@@ -43,7 +43,8 @@ pub(super) fn properties(
 
 pub(super) fn client_login(credentials: &Credentials) -> Secret {
     let module = if credentials.mechanism == Mechanism::Plain { PLAIN_MODULE } else { SCRAM_MODULE };
-    let (user, password) = (quoted(&credentials.user), quoted(credentials.password.expose()));
+    let user = quoted(&credentials.user);
+    let password = quoted(credentials.password.expose());
     Secret::new(format!("{module} required username=\"{user}\" password=\"{password}\";"))
 }
 

@@ -159,7 +159,8 @@ impl RuleExecutor {
     }
 
     async fn wait_until_stable(&self, stable_for: Duration) {
-        let (clock, began) = (&self.witness.clock, self.witness.clock.now());
+        let clock = &self.witness.clock;
+        let began = self.witness.clock.now();
         let stable_at = || began.max(self.app.wire.tracker().rebalanced_at(clock.now())).min(began + SETTLE_TIMEOUT) + stable_for;
         while clock.now() < stable_at() {
             sleep(POLL_INTERVAL).await;
@@ -204,13 +205,18 @@ fn rotated(view: &ClusterView) -> Vec<(TopicName, Vec<Replicas>)> {
     let mut moves = Vec::new();
     for topic in &view.topics {
         let mut partitions = Vec::new();
-        for one in &topic.partitions {
-            let Some(next) = one.replicas.iter().position(|node| Some(*node) != one.leader && one.isr.contains(node)) else { continue };
-            let mut replicas = one.replicas.clone();
+        for partition in &topic.partitions {
+            let Some(next) = partition.replicas.iter().position(|node| Some(*node) != partition.leader && partition.isr.contains(node))
+            else {
+                continue;
+            };
+            let mut replicas = partition.replicas.clone();
             replicas.rotate_left(next);
-            partitions.push((one.partition, replicas));
+            partitions.push((partition.partition, replicas));
         }
-        moves.extend((!partitions.is_empty()).then(|| (topic.name.clone(), partitions)));
+        if !partitions.is_empty() {
+            moves.push((topic.name.clone(), partitions));
+        }
     }
     moves
 }

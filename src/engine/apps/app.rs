@@ -105,7 +105,9 @@ impl App {
 
     /// Returns when each instance has connected or exited. One that does neither is left to the verdict.
     pub(super) async fn start_all(self: &Arc<Self>) {
-        (0..self.spec.count).for_each(|instance| drop(Arc::clone(self).act(instance, Act::Start)));
+        for instance in 0..self.spec.count {
+            drop(Arc::clone(self).act(instance, Act::Start));
+        }
         let is_starting = |instance| !self.wire.tracker().has_connected(instance);
         let started = async {
             while self.live_instances().into_iter().any(is_starting) {
@@ -187,7 +189,8 @@ impl App {
     /// `delay` applies to a start. The instance counts as running meanwhile, so that its work stays pending.
     fn act_after(self: Arc<Self>, instance: u32, act: Act, delay: Duration) -> Result<Confirmation, ActError> {
         use ProcessState::*;
-        let ((reply, replied), mut supervisors) = (oneshot::channel(), self.supervisors.lock());
+        let (reply, replied) = oneshot::channel();
+        let mut supervisors = self.supervisors.lock();
         let mut tracker = self.wire.tracker();
         let next = match (act, tracker.state(instance)) {
             (Act::Start, Exited) | (Act::Unpause, Paused) => Running,
@@ -246,7 +249,9 @@ impl App {
         }
         let ending = code.map_or_else(|| "the process has ended".to_owned(), |code| format!("exited with code {code}"));
         let confirmed = if is_planned { self.await_disconnect(instance, ending).await } else { Ok(ending) };
-        on_exit.into_iter().for_each(|reply: Reply| _ = reply.send(confirmed.clone()));
+        for reply in on_exit {
+            let _ = reply.send(confirmed.clone());
+        }
     }
 
     fn restart(self: Arc<Self>, instance: u32) {
@@ -376,7 +381,8 @@ impl Members for App {
 
     /// Only its processes count. An application that has never connected is left to the verdict.
     fn stable_since(&self, _: Moment) -> Result<(), String> {
-        let (live_instances, tracker) = (self.live_instances(), self.wire.tracker());
+        let live_instances = self.live_instances();
+        let tracker = self.wire.tracker();
         let starting = live_instances.into_iter().find(|instance| tracker.has_ever_connected() && !tracker.has_connected(*instance));
         starting.map_or(Ok(()), |instance| Err(format!("instance {instance} has not connected")))
     }

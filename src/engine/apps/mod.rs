@@ -166,7 +166,8 @@ impl Apps<'_> {
     }
 
     async fn create(&self, index: usize, context: SetupContext<'_>, output: &Path, thread: &TaskThread) -> Result<Arc<App>, EngineError> {
-        let (spec, SetupContext { cluster, clock, .. }) = (&self.plan.apps[index], context);
+        let spec = &self.plan.apps[index];
+        let SetupContext { cluster, clock, .. } = context;
         let guests = spec.image.as_ref().and_then(|_| cluster.guests());
         if let Some((host, image)) = guests.as_ref().zip(spec.image.as_ref()) {
             let missing = |error| failed(spec, format!("the image {image} is not available ({error}); pull or build it first"), false);
@@ -285,7 +286,8 @@ impl Workload for Apps<'_> {
                     allowed.map_err(|error| failed(spec, error.to_string(), false))?;
                 }
                 let Some(compose) = &spec.compose else { continue };
-                let (daemon, of_app) = (Daemon::connect().await, |text: String| format!("`{}`: {text}", spec.name));
+                let daemon = Daemon::connect().await;
+                let of_app = |text: String| format!("`{}`: {text}", spec.name);
                 remarks
                     .warnings
                     .extend(daemon.as_ref().err().map(|_| of_app("its images and mounts were not checked: no container engine".into())));
@@ -346,14 +348,21 @@ impl Workload for Apps<'_> {
             {
                 self.not_ready.get_or_init(|| format!("the applications started although {reason}"));
             }
-            brokers().for_each(|broker| drop(thread.runtime.spawn(witness().follow_inputs(broker.id, apps.clone()))));
-            apps.iter().for_each(|app| drop(thread.runtime.spawn(witness().follow_groups(Arc::clone(app)))));
+            for broker in brokers() {
+                drop(thread.runtime.spawn(witness().follow_inputs(broker.id, apps.clone())));
+            }
+            for app in &apps {
+                drop(thread.runtime.spawn(witness().follow_groups(Arc::clone(app))));
+            }
             let is_run_without_faults = self.plan.namespace.is_some() && self.plan.rules.is_empty() && self.plan.steps.is_empty();
             thread.runtime.spawn(resources::sample(apps.clone(), is_run_without_faults));
-            let (finished, driven) = (self.shared.drivers_finished.clone(), apps.clone());
+            let finished = self.shared.drivers_finished.clone();
+            let driven = apps.clone();
             thread.runtime.spawn(async move {
                 finished.cancelled().await;
-                driven.iter().for_each(|app| app.wire.apply(Input::DriversFinished));
+                for app in &driven {
+                    app.wire.apply(Input::DriversFinished);
+                }
             });
             if self.plan.existing.is_some() {
                 thread.runtime.spawn(bypass::watch(apps.clone(), self.existing_brokers(context)));
@@ -376,7 +385,9 @@ impl Workload for Apps<'_> {
             let projects = self.projects.lock().clone();
             for (index, project) in projects {
                 let name = &self.plan.apps[index].name;
-                project.disconnect_services().await.iter().for_each(|exit| context.warnings.add(format!("`{name}`: {exit}")));
+                for exit in &project.disconnect_services().await {
+                    context.warnings.add(format!("`{name}`: {exit}"));
+                }
             }
         })
     }
@@ -420,7 +431,9 @@ impl Workload for Apps<'_> {
     }
 
     fn conclude(&self, now: Moment, ending: Ending) {
-        self.launched().iter().for_each(|app| app.wire.tracker().apply(now, Input::Concluded(ending)));
+        for app in self.launched() {
+            app.wire.tracker().apply(now, Input::Concluded(ending));
+        }
     }
 }
 

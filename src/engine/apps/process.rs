@@ -65,7 +65,8 @@ pub(in crate::engine) struct LaunchEnv {
 
 impl LaunchEnv {
     pub(in crate::engine) fn of(plan: &Scenario, context: SetupContext<'_>) -> Self {
-        let (SetupContext { cluster, run, .. }, prefix) = (context, plan.prefix());
+        let SetupContext { cluster, run, .. } = context;
+        let prefix = plan.prefix();
         let topics = plan.topics.iter().take(TOPICS_MAX).filter_map(|topic| topic.name.as_str().strip_prefix(&prefix));
         Self {
             run: run.to_string(),
@@ -132,7 +133,9 @@ fn invocation(spec: &Program, env: &LaunchEnv, instance: u32, bootstrap: &[HostP
     let servers = joined(bootstrap, ",");
     let instance = instance.to_string();
     let mut own = vec![("CHAOS_INSTANCE", instance.as_str()), ("CHAOS_RUN_ID", &env.run)];
-    own.extend((!bootstrap.is_empty()).then_some(("KAFKA_BOOTSTRAP_SERVERS", servers.as_str())));
+    if !bootstrap.is_empty() {
+        own.push(("KAFKA_BOOTSTRAP_SERVERS", servers.as_str()));
+    }
     own.extend(env.project_name.as_deref().map(|name| ("COMPOSE_PROJECT_NAME", name)));
     own.extend([("CHAOS_PREFIX", ""), ("CHAOS_TOPICS", &env.topics)]);
     let of_access = Vec::from_iter(env.access.variables());

@@ -50,7 +50,8 @@ impl Processes {
 
     /// The process, and all that descend from it.
     pub(super) fn descendants(&self, root: i32) -> Vec<i32> {
-        let (mut found, mut pending) = (Vec::new(), vec![root]);
+        let mut found = Vec::new();
+        let mut pending = vec![root];
         while let Some(pid) = pending.pop() {
             found.push(pid);
             pending.extend(self.children.get(&pid).into_iter().flatten().filter(|child| **child != root));

@@ -70,7 +70,8 @@ impl ProgramAccess {
             let readers = if has_password_file { Readers::User } else { Readers::Everyone };
             this.directory =
                 (needs_certificate || has_password_file).then(|| TemporaryDirectory::create(Some(run), readers)).transpose()?;
-            let (hosts, password) = (vec![proxy.host().to_string(), host_name.to_owned()], this.passwords().next().map(Secret::new));
+            let hosts = vec![proxy.host().to_string(), host_name.to_owned()];
+            let password = this.passwords().next().map(Secret::new);
             let issuer = Issuer::new(hosts, this.directory().map(Path::to_owned), password)?;
             if needs_certificate {
                 issuer.new_authority()?;

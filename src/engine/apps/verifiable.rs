@@ -38,7 +38,11 @@ fn parse(line: &str, namespace: &NamespaceSpec) -> Option<VerifiableEvent> {
     let qualify = |topic: &mut TopicName| *topic = namespace.qualified(topic.as_str());
     match &mut event {
         VerifiableEvent::ProducerSendSuccess { topic, .. } | VerifiableEvent::ProducerSendError { topic, .. } => qualify(topic),
-        VerifiableEvent::RecordsConsumed { partitions } => partitions.iter_mut().for_each(|one| qualify(&mut one.topic)),
+        VerifiableEvent::RecordsConsumed { partitions } => {
+            for partition in partitions.iter_mut() {
+                qualify(&mut partition.topic);
+            }
+        }
     }
     Some(event)
 }

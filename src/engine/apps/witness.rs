@@ -70,14 +70,20 @@ impl Witness {
         let mut has_versions = false;
         loop {
             if !has_versions && let Ok(versions) = self.admin.versions_of(&self.brokers[&broker]).await {
-                apps.iter().for_each(|app| app.wire.apply(Input::Versions(broker, versions.clone())));
+                for app in &apps {
+                    app.wire.apply(Input::Versions(broker, versions.clone()));
+                }
                 has_versions = true;
             }
             let (topics, are_committed): (Vec<_>, Vec<bool>) = apps.iter().map(|app| app.wire.tracker().polled_topics()).unzip();
             let all = Vec::from_iter(BTreeSet::of(topics.iter().flatten().cloned()));
             if !all.is_empty() {
                 match self.poll_logs(broker, &all, are_committed.contains(&true)).await {
-                    Ok(poll) => apps.iter().for_each(|app| app.wire.apply(Input::Leader(poll.clone()))),
+                    Ok(poll) => {
+                        for app in &apps {
+                            app.wire.apply(Input::Leader(poll.clone()));
+                        }
+                    }
                     // It may return as another version.
                     Err(_) => has_versions = false,
                 }
@@ -114,7 +120,9 @@ impl Witness {
                     found = self.poll_group(&app, listener, &group.id, group.protocol).await.ok().map(|view| (node, view));
                     // A share group has no request here that would show that its coordinator has moved.
                     let is_confirmed = found.is_some() && group.protocol != Some(GroupProtocol::Share);
-                    coordinators.extend(is_confirmed.then(|| (group.id.clone(), (node, listener))));
+                    if is_confirmed {
+                        coordinators.insert(group.id.clone(), (node, listener));
+                    }
                 }
                 if group.protocol.is_some() {
                     app.wire.apply(Input::Group { requested_at, group: Some(group.id.clone()), found });

@@ -41,7 +41,8 @@ fn sum(offsets: &Offsets) -> u64 {
 
 pub(super) async fn follow(consumer: Arc<ConsumerState>, records: u64) {
     let ConsumerState { spec, brokers, context, metrics, .. } = &*consumer;
-    let (clock, name) = (&context.clock, || spec.name.clone());
+    let clock = &context.clock;
+    let name = || spec.name.clone();
     let admin = Admin::new(context.bootstrap.clone(), context.security.named(&spec.name), clock.clone()).with_retry_timeout(Duration::ZERO);
     // The sum of the high watermarks, and the time of the next poll.
     let poll = async || {
@@ -64,7 +65,8 @@ pub(super) async fn follow(consumer: Arc<ConsumerState>, records: u64) {
         if clock.now() >= next_poll {
             let (polled, next) = poll().await;
             // Without producers of the run, the backlog is what the topics held at the start.
-            (end, next_poll) = (polled.filter(|_| consumer.has_producers).unwrap_or(end), next);
+            end = polled.filter(|_| consumer.has_producers).unwrap_or(end);
+            next_poll = next;
         }
         tokio::time::sleep(CHECK_INTERVAL).await;
     }

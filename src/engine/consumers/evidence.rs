@@ -62,7 +62,8 @@ impl<'a> BrokerEvidence<'a> {
     /// Connects if necessary. The caller then sends one request.
     pub(super) async fn begin(self, api: ApiKey, caller: &mut Caller) -> Result<InFlight<'a>, AdminError> {
         caller.connect().await.inspect_err(|error| self.connection_failed(error, false))?;
-        let (mut state, sent_at) = (self.evidence.0.lock(), self.clock.now());
+        let mut state = self.evidence.0.lock();
+        let sent_at = self.clock.now();
         state.requests += 1;
         let number = state.requests;
         state.in_flight.insert(number, (self.node, api, sent_at));
@@ -75,7 +76,9 @@ impl<'a> BrokerEvidence<'a> {
 
     pub(super) fn errors_in(self, view: &ClusterView) {
         let of_partitions = view.topics.iter().flat_map(|topic| &topic.partitions).filter_map(|partition| partition.error);
-        view.topics.iter().filter_map(|topic| topic.error).chain(of_partitions).for_each(|code| self.error(ApiKey::Metadata, code));
+        for code in view.topics.iter().filter_map(|topic| topic.error).chain(of_partitions) {
+            self.error(ApiKey::Metadata, code);
+        }
     }
 
     pub(super) fn throttled(self, api: ApiKey, time: Duration) {
@@ -102,7 +105,9 @@ impl InFlight<'_> {
             Err(error @ AdminError::Rpc(_)) => broker.connection_failed(error, true),
             other => {
                 responded(&mut broker.evidence.0.lock().observed, self.api, broker.node, broker.clock.now().since(self.sent_at));
-                other.as_ref().err().and_then(AdminError::code).into_iter().for_each(|code| broker.error(self.api, code));
+                if let Some(code) = other.as_ref().err().and_then(AdminError::code) {
+                    broker.error(self.api, code);
+                }
             }
         }
         result

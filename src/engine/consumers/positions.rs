@@ -65,7 +65,8 @@ impl Positions {
                 let new = Position { topic: id, leader: None, leader_epoch: None, cursor, end: None };
                 let position = positions.entry(key).or_insert(new);
                 if seen.leader_epoch >= position.leader_epoch {
-                    (position.leader, position.leader_epoch) = (seen.leader, seen.leader_epoch);
+                    position.leader = seen.leader;
+                    position.leader_epoch = seen.leader_epoch;
                 }
             }
         }

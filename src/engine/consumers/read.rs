@@ -98,7 +98,9 @@ pub(super) async fn read(consumer: Arc<ConsumerState>, copy: usize, client: usiz
             Ok((fetched, throttle)) => {
                 let at = context.clock.now();
                 broker.throttled(ApiKey::Fetch, throttle);
-                fetched.iter().filter_map(|(fetched, _)| fetched.error).for_each(|code| broker.error(ApiKey::Fetch, code));
+                for code in fetched.iter().filter_map(|(fetched, _)| fetched.error) {
+                    broker.error(ApiKey::Fetch, code);
+                }
                 for ((key, from), (fetched, divergence)) in requested.iter().zip(fetched) {
                     match divergence {
                         Some(divergence) => reader.seek(key, from, fetched.high_watermark, |cursor| cursor.rewind(divergence)),
@@ -116,7 +118,9 @@ pub(super) async fn read(consumer: Arc<ConsumerState>, copy: usize, client: usiz
             }
             Err(error) => {
                 metrics.failed(&error);
-                requested.iter().for_each(|(key, from)| positions.invalidate_leader(key, from));
+                for (key, from) in &requested {
+                    positions.invalidate_leader(key, from);
+                }
                 tokio::time::sleep(RETRY_BACKOFF).await;
             }
         }
@@ -166,7 +170,11 @@ impl Reader<'_> {
         }
         let now_us = consumer.has_producers.then(|| consumer.context.events.time_us(at));
         let is_read = received.read(fetched, requested.from.offset, now_us).is_ok();
-        let advance = |cursor: &mut Cursor| received.batches.iter().for_each(|(epoch, next)| cursor.advance(*epoch, *next));
+        let advance = |cursor: &mut Cursor| {
+            for (epoch, next) in &received.batches {
+                cursor.advance(*epoch, *next);
+            }
+        };
         if positions.update(key, requested, fetched.high_watermark, advance).is_none() {
             return;
         }
@@ -190,7 +198,8 @@ impl Received {
         let Self { batches, arrival } = self;
         batches.clear();
         arrival.latencies_us.clear();
-        (arrival.undated, arrival.value_bytes) = (0, 0);
+        arrival.undated = 0;
+        arrival.value_bytes = 0;
         let mut log = fetched.records.clone();
         while let Some(batch) = next_unpacked(&mut log)? {
             for entry in batch.entries() {

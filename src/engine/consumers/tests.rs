@@ -89,7 +89,8 @@ async fn consumer_metrics_are_reported_once() {
 #[test]
 fn stale_metadata_of_a_recreated_topic_causes_no_record_to_be_read_twice() {
     let positions = Positions::default();
-    let (old, new) = (view(ORDERS, &[(1, 0)]), view(ORDERS + 1, &[(1, 0)]));
+    let old = view(ORDERS, &[(1, 0)]);
+    let new = view(ORDERS + 1, &[(1, 0)]);
     let [of_old, of_new] = [(&old, 40), (&new, 5)].map(|(view, next)| {
         apply(&positions, view);
         let (key, requested) = positions.led_by(BrokerId(1), 0, 1, 0).remove(0);

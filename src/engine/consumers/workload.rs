@@ -52,8 +52,11 @@ impl Consumers<'_> {
         }
         let mut java = None;
         // `needs` has rejected the Java engine if there is no host for containers.
-        if let Some(guests) = cluster.guests().filter(|_| spec.engine != ConsumerEngine::Native) {
-            let (bootstrap, kafka) = (load_bootstrap(cluster.nodes()), plan.cluster.kafka.clone());
+        if let Some(guests) = cluster.guests()
+            && spec.engine != ConsumerEngine::Native
+        {
+            let bootstrap = load_bootstrap(cluster.nodes());
+            let kafka = plan.cluster.kafka.clone();
             let guests = guests.within(plan.namespace.as_deref());
             let stage = Stage { clock: clock.clone(), bootstrap, access: cluster.access(), seed: plan.seed, kafka, guests };
             java = Some(JavaConsumer::launch(plan, spec, from, run, &stage).await?);
@@ -82,7 +85,8 @@ impl Workload for Consumers<'_> {
 
     fn start<'a>(&'a self, brokers: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
         Box::pin(async {
-            let (mut states, mut drivers) = (Vec::new(), Vec::new());
+            let mut states = Vec::new();
+            let mut drivers = Vec::new();
             for spec in &self.plan.consumers {
                 let (starts, java) = self.prepared.lock().remove(&spec.name).unwrap_or_default();
                 let state = ConsumerState::of(self.plan, spec, starts, brokers, context);

@@ -39,7 +39,9 @@ pub(super) async fn run(spec: &CheckSpec, mut command: Command, reader: &Committ
         Err(reason) => return CommandResult::unknown(CommandKind::Check, &spec.name, format!("was not started, because {reason}")),
     };
     let path = directory.path().join(INPUTS_FILE).display().to_string();
-    command.program.command.iter_mut().for_each(|word| *word = word.replace("{inputs}", &path));
+    for word in &mut command.program.command {
+        *word = word.replace("{inputs}", &path);
+    }
     command.program.env.insert("CHAOS_INPUTS".to_owned(), path);
     let mut bytes = 0;
     let mut read = |chunk: &_| {

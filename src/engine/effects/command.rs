@@ -101,9 +101,10 @@ impl Command {
                     // It fails only if the process has just exited.
                     let _ = handle.apply(Act::Stop(STOP_GRACE)).await;
                 }
-                () = &mut deadline => break Err(match was_stopped {
-                    true => format!("did not exit within {} s of SIGTERM, and was killed", STOP_GRACE.as_secs()),
-                    false => format!("did not end within {} s, and was killed; raise `within`", within.as_secs_f64()),
+                () = &mut deadline => break Err(if was_stopped {
+                    format!("did not exit within {} s of SIGTERM, and was killed", STOP_GRACE.as_secs())
+                } else {
+                    format!("did not end within {} s, and was killed; raise `within`", within.as_secs_f64())
                 }),
             }
         };

@@ -44,7 +44,8 @@ pub(super) async fn run_before(spec: &FlowSpec, command: &Command) -> Result<(),
 
 /// Rows from an earlier run would hide this run's losses. The command may fail, because the application may not have created its table yet.
 pub(super) async fn stale_sink_ids(spec: &FlowSpec, sink: &Command, seed: u64) -> Result<FxHashSet<u64>, String> {
-    let (mut named, mut generated) = (FxHashSet::default(), 0);
+    let mut named = FxHashSet::default();
+    let mut generated = 0;
     let mut take = |_, line: &[u8]| generated += usize::from(stale_ids(&spec.output_id, seed, line, &mut named));
     let ended = sink.lines(spec.within, OUTPUT_BYTES_MAX, &mut take).await;
     match (&ended.exit, generated) {
@@ -119,7 +120,9 @@ pub(super) async fn check(
         }
         (FlowEnd::Command(_), Some(SourceLines { failure: Some(reason), .. })) => return FlowOutcome::unknown(reason),
         (FlowEnd::Command(_), Some(source)) => {
-            source.lines().for_each(|(_, line)| check.input_line(line));
+            for (_, line) in source.lines() {
+                check.input_line(line);
+            }
             if source.is_lagging {
                 check.note_gap("outputs were still arriving when the run ended; raise `phases.settle`, or lower the rate".to_owned());
             }
@@ -139,7 +142,9 @@ pub(super) async fn check(
             ControlFlow::Continue(())
         };
         let read = reader.read_with_hidden(topic, &mut take, Some(&mut take_hidden)).await;
-        gap(topic, read).into_iter().for_each(|reason| check.note_gap(reason));
+        if let Some(reason) = gap(topic, read) {
+            check.note_gap(reason);
+        }
     }
     if let Some(command) = sink {
         let mut counter = Counter::new(spec, "its command's output", progress);
@@ -160,7 +165,9 @@ pub(super) async fn check(
         let read = reader.read(topic, &mut take).await;
         // An application can create this topic with its first dead letter.
         let read = read.map(|extent| if extent == Extent::NoTopic { Extent::Complete } else { extent });
-        gap(topic, read).into_iter().for_each(|reason| check.note_gap(reason));
+        if let Some(reason) = gap(topic, read) {
+            check.note_gap(reason);
+        }
     }
     let (mut outcome, mut unnamed) = check.finish();
     outcome.unknown.extend(input_gap.as_deref().map(Masked::new));
@@ -170,7 +177,9 @@ pub(super) async fn check(
         if let Some(topic) = spec.from.topic() {
             let _ = reader.read(topic, &mut |partition, entry| unnamed.input(partition, entry, &mut outcome.findings)).await;
         }
-        source.into_iter().flat_map(SourceLines::lines).for_each(|(number, line)| unnamed.input_line(number, line, &mut outcome.findings));
+        for (number, line) in source.into_iter().flat_map(SourceLines::lines) {
+            unnamed.input_line(number, line, &mut outcome.findings);
+        }
     }
     outcome
 }

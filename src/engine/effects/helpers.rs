@@ -36,7 +36,9 @@ async fn until_listening(port: u16) {
 fn watch_for(text: Option<String>, seen: CancellationToken) -> impl FnMut(&GuestOutput) -> Result<bool, String> {
     let mut recent = Vec::new();
     move |chunk| {
-        if let Some(text) = text.as_ref().filter(|_| !seen.is_cancelled()) {
+        if let Some(text) = text.as_ref()
+            && !seen.is_cancelled()
+        {
             recent.extend_from_slice(bytes_of(chunk));
             if memchr::memmem::find(&recent, text.as_bytes()).is_some() {
                 seen.cancel();
@@ -50,8 +52,10 @@ fn watch_for(text: Option<String>, seen: CancellationToken) -> impl FnMut(&Guest
 impl Helper {
     /// Returns when a service is ready. A driver waits for its port in the background.
     pub(super) async fn start(spec: &HelperSpec, command: Command, runtime: &Handle) -> Result<Self, String> {
-        let (stop, has_printed) = (CancellationToken::new(), CancellationToken::new());
-        let (HelperSpec { role, within, .. }, stopped) = (spec.clone(), stop.clone());
+        let stop = CancellationToken::new();
+        let has_printed = CancellationToken::new();
+        let HelperSpec { role, within, .. } = spec.clone();
+        let stopped = stop.clone();
         let text = if let HelperRole::Service(Readiness::Output(text)) = &role { Some(text.clone()) } else { None };
         let mut read = watch_for(text, has_printed.clone());
         let ended = CancellationToken::new();

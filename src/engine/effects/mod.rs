@@ -105,7 +105,9 @@ impl<'a> FlowWorkload<'a> {
         let Some(commands) = self.commands.get() else { return Ok(()) };
         for spec in self.plan.effects.helpers.iter().filter(|spec| is_due(&spec.role)) {
             let mut command = commands.command(&spec.name, &spec.program);
-            if let Some(proxy) = commands.proxy.as_ref().filter(|_| uses_kafka(&spec.program)) {
+            if let Some(proxy) = commands.proxy.as_ref()
+                && uses_kafka(&spec.program)
+            {
                 command.bootstrap = proxy.bootstrap(None).map_err(|error| failed(&spec.name, error, false))?;
             }
             let helper = Helper::start(spec, command, &commands.thread.runtime).await;
@@ -226,7 +228,8 @@ impl Workload for FlowWorkload<'_> {
             }
             let env = Arc::new(LaunchEnv::of(self.plan, context));
             let thread = TaskThread::start("chaos-helpers").map_err(of_run)?;
-            let (reader, proxy) = (self.reader(context), self.helper_proxy(context).map_err(of_run)?);
+            let reader = self.reader(context);
+            let proxy = self.helper_proxy(context).map_err(of_run)?;
             let commands =
                 self.commands.get_or_init(|| CommandContext { env, output, clock: context.clock.clone(), reader, proxy, thread });
             self.start_helpers(|role| matches!(role, HelperRole::Service(_)), &self.services).await?;
@@ -265,7 +268,9 @@ impl Workload for FlowWorkload<'_> {
             }
             self.start_helpers(|role| *role == HelperRole::Driver(None), &self.drivers).await?;
             let drivers = std::mem::take(&mut *self.drivers.lock());
-            if let Some(commands) = self.commands.get().filter(|_| !drivers.is_empty()) {
+            if let Some(commands) = self.commands.get()
+                && !drivers.is_empty()
+            {
                 let ended = join_all(drivers.iter().map(|driver| driver.ended.clone().cancelled_owned()));
                 let finished = self.shared.drivers_finished.clone();
                 commands.thread.runtime.spawn(async move {
@@ -293,7 +298,9 @@ impl Workload for FlowWorkload<'_> {
     }
 
     fn tear_down<'a>(&'a self, _: SetupContext<'a>) -> BoxFuture<'a, ()> {
-        self.commands.get().iter().flat_map(|commands| &commands.proxy).for_each(KafkaProxy::close);
+        for item in self.commands.get().iter().flat_map(|commands| &commands.proxy) {
+            item.close();
+        }
         Box::pin(async {})
     }
 
@@ -332,10 +339,9 @@ impl GroupHandle for RunningDrivers {
     fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
         let Self { drivers, flows, settle, sources, shared, events, clock } = *self;
         Box::pin(async move {
-            join_all(drivers.into_iter().map(Helper::stop))
-                .await
-                .into_iter()
-                .for_each(|result| emit(&events, &clock, RunEvent::Command(result)));
+            for result in join_all(drivers.into_iter().map(Helper::stop)).await {
+                emit(&events, &clock, RunEvent::Command(result));
+            }
             if !drain.is_zero() {
                 let inputs = join_all(flows.iter().map(|flow| flow.settle(settle))).await;
                 sources.lock().extend(flows.into_iter().map(|flow| flow.spec.name).zip(inputs));

@@ -48,7 +48,8 @@ impl SourceFlow {
             return SourceLines { failure: Some(format!("`source` {}", ended.describe())), ..SourceLines::default() };
         }
         let clock = &self.reader.clock;
-        let (mut waiting, mut advanced_at) = (None, clock.now());
+        let mut waiting = None;
+        let mut advanced_at = clock.now();
         let until_complete = async {
             loop {
                 let found = self.without_output(&inputs).await;

@@ -35,8 +35,10 @@ pub(super) struct Records {
 
 impl Records {
     pub(super) fn new<M: ClientFactory>(group: &Group<M>, producer: ProducerIndex, slot: u32) -> Self {
-        let (name, record) = (&group.spec.name, group.spec.record);
-        let (planned, random_share) = (&group.spec.profile, group.random_share);
+        let name = &group.spec.name;
+        let record = group.spec.record;
+        let planned = &group.spec.profile;
+        let random_share = group.random_share;
         let source = if let Some(content) = &group.content {
             RecordSource::Content(Box::new(Writer::new(Arc::clone(content), group.seed, producer)), false)
         } else {
@@ -48,7 +50,8 @@ impl Records {
             )
         };
         let steady = group.recorder.events.origin();
-        let (limit, own_topic) = (planned.records_of(producer.0, group.spec.count), planned.topic_of(producer.0));
+        let limit = planned.records_of(producer.0, group.spec.count);
+        let own_topic = planned.topic_of(producer.0);
         Self { slot, sequence: 0, limit, own_topic, source, steady, steady_wall_us: group.clock.unix_us_of(steady) }
     }
 
@@ -91,7 +94,8 @@ impl Records {
         now: Moment,
         mut next_due: impl FnMut() -> Option<Moment>,
     ) {
-        let (topic, timestamp_ms) = (&topics[self.topic_index(topics)], self.timestamp_ms(now));
+        let topic = &topics[self.topic_index(topics)];
+        let timestamp_ms = self.timestamp_ms(now);
         let RecordSource::Binary(payload, None) = &mut self.source else { return };
         if topics.len() > 1 && self.own_topic.is_none() {
             return;

@@ -144,7 +144,9 @@ impl<M: ClientFactory> Sender<M> {
             if let Some((on, _)) = self.try_send(sent_at, 1, |_| Some(due)) {
                 self.send_blocking_until(deadline, on, tag, wait).await;
             }
-            while let Some(notifier) = notifier.as_ref().filter(|_| self.created.recorder.is_waiting(tag.mark)) {
+            while let Some(notifier) = notifier.as_ref()
+                && self.created.recorder.is_waiting(tag.mark)
+            {
                 if tokio::time::timeout_at(deadline, notifier.notified()).await.is_err() {
                     self.created.recorder.give_up(self.group.clock.now(), tag);
                 }
@@ -174,7 +176,8 @@ impl<M: ClientFactory> Sender<M> {
         count: usize,
         mut next_due: impl FnMut(&mut Lateness) -> Option<Moment>,
     ) -> Option<(BlockedOn, Moment)> {
-        let (topics, wanted) = (&self.group.spec.topics[..], self.records.remaining().min(count as u64));
+        let topics = &self.group.spec.topics[..];
+        let wanted = self.records.remaining().min(count as u64);
         let mut left = wanted;
         self.records.fill_open_batch(&self.created.client, topics, now, || {
             let due = if left > 0 { next_due(&mut self.lateness)? } else { return None };
@@ -252,7 +255,9 @@ struct Lateness {
 
 impl Lateness {
     fn note(&mut self, late: Duration) {
-        if let Some(slot) = self.values_us.get_mut(self.count).filter(|_| !self.is_behind) {
+        if let Some(slot) = self.values_us.get_mut(self.count)
+            && !self.is_behind
+        {
             *slot = u64::try_from(late.as_micros()).unwrap_or(u64::MAX);
             self.count += 1;
         }

@@ -84,7 +84,8 @@ impl Fake {
         self.calls.lock().unwrap().values.push(record.value.unwrap().to_vec());
         let tag = RecordTag { mark: record.mark, number: record.number, sent_at };
         self.in_flight.lock().unwrap().push((record.topic.clone(), tag));
-        let (this, mut behaviour) = (self.clone(), self.behaviour.clone());
+        let this = self.clone();
+        let mut behaviour = self.behaviour.clone();
         tokio::spawn(async move {
             tokio::time::sleep(LATENCY).await;
             if behaviour.wait_for(|behaviour| *behaviour != Behaviour::NeverAcknowledges).await.is_err() {
@@ -120,7 +121,9 @@ impl Client for Fake {
     }
 
     async fn send(&self, record: &Record<'_>) -> Result<(), Failure> {
-        let (sent_at, mut behaviour, mut closed) = (self.clock.now(), self.behaviour.clone(), self.closed.subscribe());
+        let sent_at = self.clock.now();
+        let mut behaviour = self.behaviour.clone();
+        let mut closed = self.closed.subscribe();
         if *behaviour.borrow() == Behaviour::Hangs {
             std::future::pending::<()>().await;
         }
@@ -244,7 +247,9 @@ impl Reported {
             assert_eq!(sum.sent, sum.ok + sum.failed + sum.indeterminate + second.in_flight, "second {}", second.second);
         }
         let mut of_producers = Totals::default();
-        self.totals.iter().for_each(|totals| of_producers.add(totals));
+        for totals in &self.totals {
+            of_producers.add(totals);
+        }
         assert_eq!(sum, of_producers, "seconds add up to the producers' totals");
         assert_eq!(self.seconds.last().unwrap().in_flight, 0);
     }
@@ -412,7 +417,8 @@ async fn producers_start_one_after_the_other_over_the_ramp_whatever_their_load()
     let closed = Load::Closed { wait: Duration::from_secs(1), every: Duration::from_millis(500) };
     for (load, first_ms) in [(open(2.0).load, [1_000, 3_250]), (closed, [1_000, 3_000])] {
         let mut group = spec(load);
-        (group.count, group.ramp) = (2, Duration::from_secs(4));
+        group.count = 2;
+        group.ramp = Duration::from_secs(4);
         group.active = Active { from: Duration::from_secs(1), until: Some(Duration::from_secs(5)) };
         let harness = Harness::start(&group);
         let start = harness.start;

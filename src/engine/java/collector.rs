@@ -109,13 +109,16 @@ impl LineCollector {
         }
         for (client, age, free) in line.clients {
             let state = self.client_state(client)?;
-            (state.metadata_age_ms, state.buffer_free_bytes) = (age, free);
+            state.metadata_age_ms = age;
+            state.buffer_free_bytes = free;
         }
         self.recorder.observe(line.observations.into_iter().chain(of_warnings(line.warnings)).collect());
         self.process = line.process.or(self.process);
         self.throttle_ms = line.throttle.unwrap_or(self.throttle_ms);
         self.end = line.end.map_or(self.end, |end| self.at(end));
-        line.t.iter().for_each(|(until, present)| self.report_seconds(self.at(*until), self.at(*present)));
+        if let Some((until, present)) = &line.t {
+            self.report_seconds(self.at(*until), self.at(*present));
+        }
         Ok(())
     }
 
@@ -195,12 +198,16 @@ impl LineCollector {
     fn late(&self, late: &[(i64, u32)]) {
         for (micros, count) in late {
             let micros = u64::try_from(*micros).unwrap_or(0);
-            (0..*count).for_each(|_| self.generator.late(&[micros]));
+            for _ in 0..*count {
+                self.generator.late(&[micros]);
+            }
         }
     }
 
     fn blocked(&self, blocked: &[(u32, usize, i64)]) -> Result<(), DriverError> {
-        self.senders.iter().for_each(|sender| sender.unblock());
+        for sender in self.senders.iter() {
+            sender.unblock();
+        }
         for (producer, topic, due) in blocked {
             let sender = self.senders.get(*producer as usize).ok_or_else(|| unknown("producer", producer))?;
             let due = self.at(*due);
@@ -216,7 +223,10 @@ impl LineCollector {
         let is_same = |left: &RecordLine, right: &RecordLine| {
             (left.0, left.1, left.2, left.5, left.6) == (right.0, right.1, right.2, right.5, right.6)
         };
-        records.chunk_by(is_same).try_for_each(|batch| self.record_batch(batch))
+        for batch in records.chunk_by(is_same) {
+            self.record_batch(batch)?;
+        }
+        Ok(())
     }
 
     /// Records the outcome of records with the same producer, partition, completion time and error.
@@ -248,7 +258,9 @@ impl LineCollector {
         };
         match &outcome {
             Outcome::Failed(failure) if partition < 0 => {
-                tags.into_iter().for_each(|tag| client.recorder.not_appended(at, topic, tag, failure));
+                for tag in tags {
+                    client.recorder.not_appended(at, topic, tag, failure);
+                }
             }
             _ => {
                 let partition = PartitionIndex(partition);

@@ -77,7 +77,9 @@ impl JavaConsumer {
             if let Some((undated, value_bytes, latencies_us)) = line.read {
                 metrics.arrived(context.clock.now(), &Arrival { latencies_us, undated, value_bytes }, value_bytes);
             }
-            line.position.into_iter().for_each(|position| metrics.report_position(position));
+            if let Some(position) = line.position {
+                metrics.report_position(position);
+            }
             evidence.add_all(line.observations.into_iter().chain(of_warnings(line.warnings)));
             metrics.throttled(line.throttle.unwrap_or(0));
         }

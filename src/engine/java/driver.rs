@@ -253,7 +253,9 @@ mod tests {
     #[test]
     fn the_end_of_standard_error_is_kept() {
         let mut tail = StderrTail::default();
-        (0..100).for_each(|number| tail.push(format!("line {number} {}\n", "x".repeat(1_000)).as_bytes()));
+        for number in 0..100 {
+            tail.push(format!("line {number} {}\n", "x".repeat(1_000)).as_bytes());
+        }
         let text = tail.text();
         assert_eq!(text.lines().count(), ERROR_LINES);
         assert!(text.starts_with("  line 80 x") && text.lines().all(|line| line.len() <= ERROR_LINE_BYTES + 2));

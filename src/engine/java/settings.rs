@@ -41,7 +41,9 @@ pub(super) fn text(
     set("size", &group.record.size_bytes.to_string());
     set("keys", &group.record.keys.map_or(0, std::num::NonZeroU32::get).to_string());
     if let Some(TransactionConfig { spec, id_prefix }) = transactions {
-        java_transaction(spec).into_iter().for_each(|(name, value)| set(name, &value));
+        for (name, value) in java_transaction(spec) {
+            set(name, &value);
+        }
         // The driver appends each client's ID.
         set("config.transactional.id", id_prefix);
     }

@@ -106,7 +106,9 @@ impl Producer {
             }
         }
         text.push('\n');
-        self.due_times.iter_mut().for_each(DueTimes::advance);
+        if let Some(time) = &mut self.due_times {
+            time.advance();
+        }
         self.supplied += 1;
         self.line_bytes = (text.len() - start) as u64;
     }

@@ -27,7 +27,10 @@ fn collector(load: Load) -> (LineCollector, EngineContext, EventSource) {
 }
 
 fn feed(collector: &mut LineCollector, lines: &[&str]) -> Result<(), DriverError> {
-    lines.iter().try_for_each(|text| collector.process_line(line::parse(text.as_bytes()).unwrap()))
+    for text in lines {
+        collector.process_line(line::parse(text.as_bytes()).unwrap())?;
+    }
+    Ok(())
 }
 
 /// The events that these lines cause. If the collector is closed at that second, also the clients' final events.

@@ -110,7 +110,9 @@ impl Context {
             self.requests.lock().reconcile();
         }
         let sent = self.requests.lock().take();
-        sent.into_iter().for_each(|(reason, count)| self.recorder.metadata_requests(reason, count));
+        for (reason, count) in sent {
+            self.recorder.metadata_requests(reason, count);
+        }
         let observed = self.evidence.lock().take();
         self.recorder.observe(observed);
         if is_empty && self.has_new_stats.swap(false, Ordering::AcqRel) {
@@ -158,7 +160,9 @@ impl Context {
         }
         // The offset and the number of attempts are not known here.
         let outcome = Outcome::Ok { base_offset: -1 };
-        let (topic, partition, records) = (&batch.topic, batch.partition, &batch.records[..]);
+        let topic = &batch.topic;
+        let partition = batch.partition;
+        let records = &batch.records[..];
         self.recorder.delivered(batch.since, &BatchDelivery { topic, partition, records, outcome: &outcome, sends: 1 });
         self.completed(topic.as_str(), partition.0, records.len());
         batch.records.clear();
@@ -176,7 +180,9 @@ impl Context {
         let mut completed = self.completed.lock();
         match completed.get_mut(topic) {
             Some(known) => *known.entry(partition).or_default() += records as u64,
-            None => _ = completed.insert(topic.to_owned(), [(partition, records as u64)].into()),
+            None => {
+                completed.insert(topic.to_owned(), [(partition, records as u64)].into());
+            }
         }
         self.outstanding.fetch_sub(records as u64, Ordering::AcqRel);
         self.outcome_known.notify_waiters();

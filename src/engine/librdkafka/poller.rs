@@ -59,7 +59,9 @@ impl Pollers {
 
 impl Drop for Pollers {
     fn drop(&mut self) {
-        self.threads.iter().for_each(|inbox| inbox.is_closed.store(true, Ordering::Release));
+        for inbox in &self.threads {
+            inbox.is_closed.store(true, Ordering::Release);
+        }
     }
 }
 

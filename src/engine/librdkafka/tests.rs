@@ -76,7 +76,9 @@ async fn run(group: &ProducerSpec, load: Duration, mut is_done: impl FnMut(&[Gro
         take(source.next().await.unwrap().event, &mut seconds);
     }
     handle.finish(Duration::from_millis(100)).await;
-    std::iter::from_fn(|| source.try_next()).for_each(|timed| take(timed.event, &mut seconds));
+    for timed in std::iter::from_fn(|| source.try_next()) {
+        take(timed.event, &mut seconds);
+    }
     (seconds, totals, errors)
 }
 
@@ -85,7 +87,9 @@ async fn records_that_reach_no_broker_are_all_accounted_for() {
     let all_sent = |seconds: &[GroupSecond]| seconds.iter().map(|second| second.counts.sent).sum::<u64>() >= 60;
     let (seconds, totals, errors) = run(&group(&[]), Duration::from_millis(300), all_sent).await;
     let mut sum = Totals::default();
-    totals.iter().for_each(|totals| sum.add(totals));
+    for totals in &totals {
+        sum.add(totals);
+    }
     assert_eq!((sum.due, sum.sent, sum.ok), (60, 60, 0));
     assert_eq!(sum.failed + sum.indeterminate, 60);
     assert_eq!(errors, BTreeMap::from([("failed PurgeQueue".to_owned(), 60)]), "none was ever sent");
@@ -124,14 +128,16 @@ fn time_and_sleeps_of(name: &str) -> (u64, u64) {
 #[tokio::test]
 async fn polling_an_idle_client_sleeps_and_does_not_spin() {
     let mut group = group(&[]);
-    (group.name, group.count) = ("alone".to_owned(), 1);
+    group.name = "alone".to_owned();
+    group.count = 1;
     let mut first = None;
     let mut time_us = 0;
     let mut sleeps = 0;
     let has_slept = |_: &[GroupSecond]| {
         let now = time_and_sleeps_of("poll-0-alone");
         let before = first.get_or_insert(now);
-        (time_us, sleeps) = (now.0 - before.0, now.1 - before.1);
+        time_us = now.0 - before.0;
+        sleeps = now.1 - before.1;
         sleeps >= 200
     };
     run(&group, Duration::from_secs(60), has_slept).await;

@@ -57,7 +57,8 @@ impl Transactions {
                 let number = u32::try_from(number).unwrap_or(u32::MAX);
                 let outcome = TransactionOutcome::Indeterminate;
                 let (_, open) = open.get_or_insert((now, Transaction { first: number, last: number, records: 0, outcome, duration_us: 0 }));
-                (open.last, open.records) = (number, open.records + 1);
+                open.last = number;
+                open.records += 1;
             }),
         }
     }

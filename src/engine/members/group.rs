@@ -90,7 +90,8 @@ impl Members for Group {
 
     fn act(self: Arc<Self>, member: u32, act: Act) -> Result<Confirmation, ActError> {
         use ProcessState::*;
-        let ((reply, replied), mut tracker) = (oneshot::channel(), self.tracker());
+        let (reply, replied) = oneshot::channel();
+        let mut tracker = self.tracker();
         let current = tracker.process_of(member).map(|process| (process, tracker.processes[process].state));
         let no_op = |state: &str| ActError::NoOp(format!("member `{}/{member}` is {state}", self.spec.name));
         if let Some((process, state)) = current.filter(|(_, state)| *state != Exited) {
@@ -105,7 +106,8 @@ impl Members for Group {
             sent.map_err(|_| ActError::Failed("the member is exiting or has not reacted to earlier steps".to_owned()))?;
             tracker.set_state(self.clock.now(), process, next);
         } else if act == Act::Start {
-            let ((tx, acts), process) = (mpsc::channel(ACTS_MAX), tracker.add_process(self.clock.now(), member));
+            let (tx, acts) = mpsc::channel(ACTS_MAX);
+            let process = tracker.add_process(self.clock.now(), member);
             self.supervisors.lock().insert(member, tx);
             self.runtime.spawn(Supervisor::new(Arc::clone(&self), member, process, reply).run(acts));
         } else {

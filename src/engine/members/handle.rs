@@ -37,7 +37,8 @@ pub(super) struct RunningGroups {
 impl RunningGroups {
     pub(super) fn start(thread: TaskThread, groups: Vec<Arc<Group>>, context: &EngineContext) -> Self {
         for group in &groups {
-            let (mut tracker, now) = (group.tracker(), context.clock.now());
+            let mut tracker = group.tracker();
+            let now = context.clock.now();
             tracker.begin(now, context.steady, &group.id);
             tracker.evidence.begin(now.max(context.load_start), context.steady);
         }
@@ -66,7 +67,11 @@ async fn report(
     EngineContext { clock, events, load_start, steady, ledger, .. }: EngineContext,
     closed: CancellationToken,
 ) {
-    let flush = |group: &Group| group.tracker().events.drain(..).for_each(|(at, event)| events.emit(at, event.of(&group.spec.name)));
+    let flush = |group: &Group| {
+        for (at, event) in group.tracker().events.drain(..) {
+            events.emit(at, event.of(&group.spec.name));
+        }
+    };
     let samples = closed.run_until_cancelled(async {
         loop {
             sleep(POLL_INTERVAL).await;
@@ -79,7 +84,9 @@ async fn report(
     let seconds = each_second(&clock, clock.now().max(load_start), steady, &closed, |second, at, _| {
         for group in &groups {
             let mut tracker = group.tracker();
-            tracker.evidence.take(&group.spec.name, second).into_iter().for_each(|evidence| events.emit(at, evidence.into_event()));
+            for evidence in tracker.evidence.take(&group.spec.name, second) {
+                events.emit(at, evidence.into_event());
+            }
             events.emit(at, Event::ConsumerSecond(Box::new(tracker.take_second(second, at))));
         }
     });
@@ -99,7 +106,9 @@ impl GroupHandle for RunningGroups {
         Box::pin(async move {
             // Records that are unread after the drain count as lag.
             let _ = timeout(drain / 2, self.drained()).await;
-            self.groups.iter().for_each(|group| group.tracker().close(self.context.clock.now()));
+            for group in &self.groups {
+                group.tracker().close(self.context.clock.now());
+            }
             let grace = GRACE.min(drain / 2);
             let _ = timeout(grace + KILL_TIMEOUT, join_all(self.groups.iter().map(|group| group.stop_all(grace)))).await;
             // The witness reads the last commits.

@@ -120,7 +120,9 @@ impl Workload for Groups<'_> {
 
     fn register(&self, control: &mut Control) {
         control.groups.extend(self.formed().iter().map(|group| (group.spec.name.clone(), Arc::clone(group) as _)));
-        self.wires.lock().iter().for_each(|wire| wire.register(control));
+        for wire in self.wires.lock().iter() {
+            wire.register(control);
+        }
     }
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
@@ -155,7 +157,8 @@ impl Groups<'_> {
         }
         if self.plan.observed.contains(&spec.name) {
             let (wire, of_proxy) = Wire::of_group(self.plan, (&spec.name, spec.engine), Role::Complete, context)?;
-            (bootstrap, access) = (wire.bootstrap(None)?, of_proxy);
+            bootstrap = wire.bootstrap(None)?;
+            access = of_proxy;
             if let Launcher::Container { host, .. } = &mut launcher {
                 **host = host.clone().resolving_with(wire.name_server());
             }
@@ -186,7 +189,9 @@ impl Groups<'_> {
         });
         thread.runtime.spawn(Witness::new(cluster, clock).follow_coordinator(Arc::clone(&group)));
         // A member that cannot start is reported as a failure.
-        (0..spec.count).for_each(|member| drop(Arc::clone(&group).act(member, Act::Start)));
+        for member in 0..spec.count {
+            drop(Arc::clone(&group).act(member, Act::Start));
+        }
         wait_until_stable(&group).await.map_err(|reason| failed(spec, reason))?;
         Ok(group)
     }

@@ -64,7 +64,8 @@ impl Partition {
     pub(super) fn observe(&mut self, at: Moment, ends: Ends) -> Option<Moment> {
         // A poll's result may stay true until the next poll.
         if ends.high_watermark <= self.position {
-            (self.unavailable_until, self.backlog_since) = (at + POLL_INTERVAL, None);
+            self.unavailable_until = at + POLL_INTERVAL;
+            self.backlog_since = None;
         } else {
             self.backlog_since.get_or_insert(at);
             let stays_blocked = self.blocked_since.is_some() && ends.last_stable <= self.position;
@@ -103,7 +104,9 @@ impl Partition {
     }
 
     pub(super) fn advance(&mut self, process: usize, at: Moment, position: i64) {
-        (self.processed, self.position, self.backlog_since) = (Some((process, at)), position, None);
+        self.processed = Some((process, at));
+        self.position = position;
+        self.backlog_since = None;
         self.is_positioned = true;
     }
 }

@@ -83,7 +83,9 @@ impl Supervisor {
             if self.has_failed { Err(format!("the member {ending}")) } else { Ok("it ran until a later step ended it".to_owned()) };
         // A step that was cancelled no longer listens.
         let _ = self.on_startup.map(|reply| reply.send(started));
-        self.on_exit.into_iter().for_each(|reply| _ = reply.send(Ok(ending.clone())));
+        for reply in self.on_exit {
+            let _ = reply.send(Ok(ending.clone()));
+        }
     }
 
     /// Returns at the end of the output, so that every line written before SIGKILL is counted.

@@ -51,7 +51,8 @@ impl GroupTracker {
     }
 
     fn consume(&mut self, ms: u64, process: usize, (min_offset, max_offset): (i64, i64), due_ms: i64) {
-        let (TopicPartition { topic, partition }, due_us) = (partition(), vec![(due_ms * 1_000, 1)]);
+        let TopicPartition { topic, partition } = partition();
+        let due_us = vec![(due_ms * 1_000, 1)];
         let range = Consumed { topic, partition, min_offset, max_offset, bytes: 0, fingerprints: None, due_us };
         self.report(at(ms), process, MemberEvent::RecordsConsumed { count: 1, partitions: vec![range] });
     }
@@ -83,7 +84,9 @@ impl GroupTracker {
 #[test]
 fn an_idle_partition_has_no_pause_and_one_range() {
     let mut tracker = tracker();
-    (0..1_000).for_each(|offset| tracker.consume(offset as u64 * 5_000 + 20, 0, (offset, offset), offset * 5_000));
+    for offset in 0..1_000 {
+        tracker.consume(offset as u64 * 5_000 + 20, 0, (offset, offset), offset * 5_000);
+    }
     tracker.ends(6_000_000, 1_000, 1_000);
     tracker.close(at(6_000_000));
     assert!(tracker.pauses().is_empty());
@@ -139,7 +142,9 @@ fn lag_is_unknown_without_a_leader_or_coordinator() {
 fn a_transaction_that_stays_open_blocks_until_the_end() {
     let mut tracker = tracker();
     tracker.consume(100, 0, (0, 9), 90);
-    (1..=16).for_each(|poll| tracker.ends(poll * 250, 10 + poll as i64, 10));
+    for poll in 1..=16 {
+        tracker.ends(poll * 250, 10 + poll as i64, 10);
+    }
     tracker.close(at(4_000));
     assert!(matches!(tracker.pauses()[..], [Pause { for_us: 3_750_000, blocked_us: 3_750_000, resumed: false, .. }]));
     assert!(tracker.events.contains(&(at(4_000), GroupEvent::Blocked { partition: partition(), for_us: 3_750_000 })));

@@ -118,7 +118,8 @@ impl GroupTracker {
     }
 
     pub(super) fn set_state(&mut self, at: Moment, process: usize, state: ProcessState) {
-        (self.processes[process].state, self.unstable_at) = (state, at);
+        self.processes[process].state = state;
+        self.unstable_at = at;
         self.events.push((at, GroupEvent::Process { process, member: self.processes[process].member, state }));
     }
 
@@ -154,15 +155,20 @@ impl GroupTracker {
                 let busy_us = self.processes[process].busy_us;
                 for name in &partitions {
                     let partition = self.partition(at, name);
-                    (partition.assigned, partition.is_owned, partition.owner_busy_us) = (Some((process, at)), true, busy_us);
+                    partition.assigned = Some((process, at));
+                    partition.is_owned = true;
+                    partition.owner_busy_us = busy_us;
                     partition.is_positioned = false;
                 }
-                (self.processes[process].loading_since, self.unstable_at) = (loading.then_some(at), at);
+                self.processes[process].loading_since = loading.then_some(at);
+                self.unstable_at = at;
                 self.events.push((at, GroupEvent::Assigned { process, partitions }));
             }
             MemberEvent::PartitionsRevoked { partitions } => {
                 for name in &partitions {
-                    self.owned(process, name).into_iter().for_each(|partition| partition.is_owned = false);
+                    if let Some(partition) = self.owned(process, name) {
+                        partition.is_owned = false;
+                    }
                 }
                 self.events.push((at, GroupEvent::Revoked { process, partitions }));
             }
@@ -170,12 +176,18 @@ impl GroupTracker {
                 let since = self.processes[process].loading_since.take();
                 self.events.extend(since.map(|since| (at, GroupEvent::StateLoaded { process, for_us: at.micros_from(since) })));
             }
-            MemberEvent::RecordsConsumed { partitions, .. } => partitions.iter().for_each(|range| self.consumed(at, process, range)),
+            MemberEvent::RecordsConsumed { partitions, .. } => {
+                for range in &partitions {
+                    self.consumed(at, process, range);
+                }
+            }
             // Commits that fail because the whole group is being stopped say nothing about the plan.
             MemberEvent::OffsetsCommitted { .. } if self.is_closing => {}
             MemberEvent::OffsetsCommitted { success, error, duration_us, .. } => {
                 *if success { &mut self.sample.commits } else { &mut self.sample.commit_failures } += 1;
-                error.filter(|_| !success).into_iter().for_each(|error| self.error(&error));
+                if !success && let Some(error) = error {
+                    self.error(&error);
+                }
                 self.sample.commit_us = self.sample.commit_us.into_iter().chain(duration_us).reduce(u64::saturating_add);
                 self.commit_took(at, process, duration_us);
             }
@@ -184,7 +196,8 @@ impl GroupTracker {
                 self.processes[process].polled_at = at;
                 for reported in offsets {
                     if let Some(partition) = self.owned(process, &reported.partition) {
-                        (partition.position, partition.is_positioned) = (reported.offset, true);
+                        partition.position = reported.offset;
+                        partition.is_positioned = true;
                     }
                 }
             }
@@ -239,11 +252,14 @@ impl GroupTracker {
         let continues = !has_paused && partition.processed.is_some_and(|(last, _)| last == process);
         if let Some(last) = partition.segments.last_mut().filter(|last| continues && last.offsets.end == offsets.start) {
             last.fingerprints = last.fingerprints.zip(range.fingerprints).map(|([first, _], [_, last])| [first, last]);
-            (last.offsets.end, last.times_us[1]) = (offsets.end, at_us);
+            last.offsets.end = offsets.end;
+            last.times_us[1] = at_us;
         } else {
             self.segments += 1;
             let segment = ProcessedRange { offsets, fingerprints: range.fingerprints, times_us: [at_us; 2] };
-            partition.segments.extend((self.segments <= SEGMENTS_MAX).then_some(segment));
+            if self.segments <= SEGMENTS_MAX {
+                partition.segments.push(segment);
+            }
         }
         if is_foreign {
             self.sample.two_owners += count;
@@ -258,7 +274,9 @@ impl GroupTracker {
         self.second.records += count;
         self.second.bytes += range.bytes;
         self.second.undated += count.saturating_sub(range.due_us.iter().map(|(_, count)| u64::from(*count)).sum());
-        range.due_us.iter().for_each(|(due_us, count)| self.latency.record_n((at_us - due_us).max(1).unsigned_abs(), *count));
+        for (due_us, count) in &range.due_us {
+            self.latency.record_n((at_us - due_us).max(1).unsigned_abs(), *count);
+        }
     }
 
     /// Records the wait of a partition that ends at `until`, if it is long enough.
@@ -299,7 +317,9 @@ impl GroupTracker {
 
     /// A broker that does not know a partition yet does not overrule its leader.
     pub(super) fn observe_topics(&mut self, at: Moment, view: &ClusterView) {
-        self.partitions.iter_mut().for_each(|(name, known)| known.is_deleted = known.ends(at).is_none() && view.partition(name).is_none());
+        for (name, known) in &mut self.partitions {
+            known.is_deleted = known.ends(at).is_none() && view.partition(name).is_none();
+        }
     }
 
     fn existing(&self) -> impl Iterator<Item = (&TopicPartition, &Partition)> {
@@ -336,7 +356,8 @@ impl GroupTracker {
         let for_us = at.micros_from(self.polled_at.replace(requested_at).unwrap_or(requested_at));
         if view != self.view {
             self.events.push((at, GroupEvent::Coordinator { for_us, view: view.clone() }));
-            (self.view, self.unstable_at) = (view, at);
+            self.view = view;
+            self.unstable_at = at;
         }
         if self.stability().is_err() {
             self.unstable_at = at;
@@ -389,7 +410,8 @@ impl GroupTracker {
 
     pub(super) fn take_second(&mut self, second: i64, now: Moment) -> ConsumerSecond {
         let without_leader = self.existing().filter(|(_, partition)| partition.ends(now).is_none()).count() as u64;
-        let (group, behind) = (self.spec.name.clone(), self.lag(now, |partition| partition.position));
+        let group = self.spec.name.clone();
+        let behind = self.lag(now, |partition| partition.position);
         let mut taken = ConsumerSecond { group, second, behind, without_leader, ..std::mem::take(&mut self.second) };
         // Encoding into memory cannot fail.
         let _ = taken.put_times(&self.latency);

@@ -46,7 +46,8 @@ impl Witness {
     pub(super) async fn follow_coordinator(self, group: Arc<Group>) {
         let mut coordinator = None;
         loop {
-            let (requested_at, mut described) = (self.clock.now(), None);
+            let requested_at = self.clock.now();
+            let mut described = None;
             if coordinator.is_none() {
                 coordinator = self.find_coordinator(KeyType::Group, &group.id).await.ok();
             }

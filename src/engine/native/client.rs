@@ -36,7 +36,8 @@ impl Client for Producer {
     }
 
     fn view(&self) -> ClientStatus {
-        let (view, obstacles) = (Self::view(self), self.take_obstacles(WAITING_AFTER));
+        let view = Self::view(self);
+        let obstacles = self.take_obstacles(WAITING_AFTER);
         ClientStatus {
             metadata_age: view.metadata_age,
             partition_counts: Some(view.partition_counts),
@@ -66,7 +67,8 @@ impl ClientFactory for ProducerFactory {
     const SUPPORTED: SupportedMetrics = SupportedMetrics::ALL;
 
     fn create(&self, client_id: &str, seed: u64, recorder: Arc<ClientRecorder>) -> Producer {
-        let (names, identity) = (Arc::clone(&self.names), self.security.named(client_id));
+        let names = Arc::clone(&self.names);
+        let identity = self.security.named(client_id);
         Producer::start_resolving(names, self.config.clone(), self.bootstrap.clone(), identity, self.clock.clone(), seed, recorder)
             .sharing(self.views.clone())
     }

@@ -43,7 +43,7 @@ struct Recorded {
 
 impl Recorded {
     fn of_broker_2(&self, signal: &Signal) -> &Observation {
-        let found = self.observations.iter().find(|one| one.signal == *signal && one.node == Some(BrokerId(2)));
+        let found = self.observations.iter().find(|observation| observation.signal == *signal && observation.node == Some(BrokerId(2)));
         found.unwrap_or_else(|| panic!("no {signal:?} in {:?}", self.observations))
     }
 }

@@ -174,7 +174,10 @@ impl ClientRecorder {
     pub fn partition_count(&self, at: Moment, topic: &TopicName, from: u32, to: u32) {
         let group = self.group.name.clone();
         let topic = topic.clone();
-        let (topic_id, node, reason, update_version) = (None, None, None, None);
+        let topic_id = None;
+        let node = None;
+        let reason = None;
+        let update_version = None;
         let event = Event::PartitionCount { group, producer: self.first, topic, topic_id, from, to, node, reason, update_version };
         self.group.events.emit(at, event);
     }
@@ -260,11 +263,14 @@ impl ClientRecorder {
         if kind == OutcomeKind::Ok {
             let pair = sender.pair(topic, delivery.partition);
             let due_us = || self.group.events.time_us(mark::due(records[0].mark));
-            let (group, name, partition) = (&self.group.name, delivery.topic, delivery.partition);
+            let group = &self.group.name;
+            let name = delivery.topic;
+            let partition = delivery.partition;
             if !pair.is_used() {
                 events.push(Event::PartitionFirstUsed { group: group.clone(), producer, topic: name.clone(), partition, due_us: due_us() });
             } else if let Some(node) = pair.take_change() {
-                let (group, topic) = (group.clone(), name.clone());
+                let group = group.clone();
+                let topic = name.clone();
                 events.push(Event::DeliveredAfterChange { group, producer, topic, partition, node, due_us: due_us() });
             }
             sender.ok(at, topic, delivery.partition, records, &mut pair_events);
@@ -336,7 +342,8 @@ impl ClientRecorder {
             // At high rates, consecutive records have the same times.
             let times = |record: &RecordTag| (mark::due(record.mark), record.sent_at);
             for same in records.chunk_by(|left, right| times(left) == times(right)) {
-                let ((due, sent_at), count) = (times(&same[0]), same.len() as u32);
+                let (due, sent_at) = times(&same[0]);
+                let count = same.len() as u32;
                 early += if at < due.max(sent_at) { u64::from(count) } else { 0 };
                 response.record_n(at.0.saturating_sub(due.0), count);
                 service.record_n(at.0.saturating_sub(sent_at.0), count);
@@ -354,7 +361,9 @@ impl ClientRecorder {
         match event {
             ClientEvent::BatchError { partition, .. } => {
                 let Some(topic) = self.group.topic_index(&partition.topic) else { return };
-                state.senders.iter_mut().for_each(|sender| sender.pair(topic, partition.partition).error(at));
+                for sender in &mut state.senders {
+                    sender.pair(topic, partition.partition).error(at);
+                }
             }
             ClientEvent::LeaderChanged { partition, .. } => self.note_change(state, partition, None),
             ClientEvent::RouteChanged { partition, to, .. } => self.note_change(state, partition, Some(*to)),

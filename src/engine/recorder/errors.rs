@@ -36,7 +36,9 @@ impl RecordErrorCounts {
     /// The message of a timeout does not say what went wrong, so `recent_error` is appended to it.
     pub fn flush(&mut self, group: &str, events: &EventSink, recent_error: Option<&str>) {
         for ((outcome, kind, code), mut entry) in std::mem::take(&mut self.0) {
-            if let Some(recent) = recent_error.filter(|_| TIMEOUTS.contains(&kind.as_str())) {
+            if let Some(recent) = recent_error
+                && TIMEOUTS.contains(&kind.as_str())
+            {
                 entry.text = format!("{}. {recent}", entry.text.trim_end_matches('.'));
             }
             let event = Event::RecordErrors {

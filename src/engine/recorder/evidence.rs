@@ -21,7 +21,8 @@ pub struct MemoryWaits {
 
 impl MemoryWaits {
     pub fn add(&mut self, count: u64, longest: Duration) {
-        (self.count, self.longest) = (self.count + count, self.longest.max(longest));
+        self.count += count;
+        self.longest = self.longest.max(longest);
     }
 }
 
@@ -49,8 +50,9 @@ pub(super) struct RecentError(Option<(Moment, Observation)>);
 
 impl RecentError {
     pub(super) fn note(&mut self, at: Moment, evidence: &Evidence) {
-        let errors = evidence.observations.iter().filter(|one| matches!(one.signal, Signal::Error { .. } | Signal::Failed { .. }));
-        if let Some(error) = errors.max_by_key(|one| one.count) {
+        let errors =
+            evidence.observations.iter().filter(|observation| matches!(observation.signal, Signal::Error { .. } | Signal::Failed { .. }));
+        if let Some(error) = errors.max_by_key(|error| error.count) {
             self.0 = Some((at, error.clone()));
         }
     }

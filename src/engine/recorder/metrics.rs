@@ -238,7 +238,8 @@ mod tests {
             local.metadata_requests[2] += 1;
             local.latencies(OutcomeKind::Ok).0.record(value);
         }
-        let (mut sum, mut spare) = (GroupMetrics::default(), GroupMetrics::default());
+        let mut sum = GroupMetrics::default();
+        let mut spare = GroupMetrics::default();
         shards.take_into(&mut sum, &mut spare);
         shards.take_into(&mut sum, &mut spare);
         let mut second = GroupSecond::default();

@@ -113,7 +113,8 @@ impl SecondReporter {
             let requests = ProduceCounts { busy_us, ..std::mem::take(&mut self.sum.produce) };
             self.group.events.emit(at, LoadEvent::Produce { group: row.group.clone(), second, throttle_ms, requests }.into_event());
         }
-        let (mut observed, mut memory_waits) = (std::mem::take(&mut self.sum.observed), self.sum.blocked_memory);
+        let mut observed = std::mem::take(&mut self.sum.observed);
+        let mut memory_waits = self.sum.blocked_memory;
         self.sum.reset();
         let sent: u64 = self.senders.iter().map(|sender| sender.sent()).sum();
         let now = now();
@@ -124,7 +125,8 @@ impl SecondReporter {
         self.reported.ok += ok;
         self.reported.failed += failed;
         self.reported.indeterminate += indeterminate;
-        (self.reported.sent, self.reported.due) = (sent, due);
+        self.reported.sent = sent;
+        self.reported.due = due;
         row.in_flight = sent.saturating_sub(self.reported.ok + self.reported.failed + self.reported.indeterminate);
         let (stalled_pairs, overdue) = self.sample_clients(now, clients, &mut row, &mut memory_waits);
         evidence::add_state(&mut observed, clients, memory_waits);
@@ -168,7 +170,9 @@ impl SecondReporter {
         row.cached_partitions_max = cached.and_then(|cached| cached.into_iter().max());
         row.metadata_age_max_ms = clients.iter().filter_map(|client| client.metrics.metadata_age).max().map(millis);
         let mut stalls = Stalled::default();
-        let (mut on_metadata, mut on_memory, mut overdue) = (0, 0, 0);
+        let mut on_metadata = 0;
+        let mut on_memory = 0;
+        let mut overdue = 0;
         for client in clients {
             let mut waiting = client.metrics.waiting.clone();
             let first = self.senders.partition_point(|sender| sender.client < client.index);

@@ -57,7 +57,8 @@ impl Fixture {
             sum.request_bytes += second.request_bytes;
             sum.topics_max = sum.topics_max.max(second.topics_max);
             sum.partitions_max = sum.partitions_max.max(second.partitions_max);
-            (sum.in_flight, sum.connected) = (second.in_flight, second.connected);
+            sum.in_flight = second.in_flight;
+            sum.connected = second.connected;
             add_all(&mut sum.by_node, &second.by_node);
             add_all(&mut sum.errors, &second.errors);
         }
@@ -114,7 +115,9 @@ async fn a_requester_that_loses_its_broker_moves_to_the_next_and_skips_nothing()
 #[tokio::test(start_paused = true)]
 async fn requests_in_flight_at_the_end_are_reported_as_failed() {
     let mut fixture = Fixture::new().await;
-    fixture.brokers.iter().for_each(|broker| broker.freeze(true));
+    for broker in &fixture.brokers {
+        broker.freeze(true);
+    }
     let handle = fixture.start(&[group("storm", 2, 100.0, TopicList::All)]);
     tokio::time::sleep(Duration::from_millis(200)).await;
     // Frozen brokers do not respond to ApiVersions either, so no request is sent.
@@ -122,10 +125,14 @@ async fn requests_in_flight_at_the_end_are_reported_as_failed() {
     let storm = fixture.reported().remove("storm").unwrap();
     assert!(storm.due >= 30 && storm.sent == 0, "{storm:?}");
 
-    fixture.brokers.iter().for_each(|broker| broker.freeze(false));
+    for broker in &fixture.brokers {
+        broker.freeze(false);
+    }
     let handle = fixture.start(&[group("storm", 2, 100.0, TopicList::All)]);
     tokio::time::sleep(Duration::from_millis(200)).await;
-    fixture.brokers.iter().for_each(|broker| broker.freeze(true));
+    for broker in &fixture.brokers {
+        broker.freeze(true);
+    }
     tokio::time::sleep(Duration::from_millis(100)).await;
     handle.finish(Duration::from_millis(10)).await;
     let storm = fixture.reported().remove("storm").unwrap();
@@ -136,7 +143,9 @@ async fn requests_in_flight_at_the_end_are_reported_as_failed() {
 async fn a_slow_connection_does_not_count_as_generator_lateness() {
     const FROZEN: Duration = Duration::from_millis(600);
     let mut fixture = Fixture::new().await;
-    fixture.brokers.iter().for_each(|broker| broker.freeze_for(FROZEN));
+    for broker in &fixture.brokers {
+        broker.freeze_for(FROZEN);
+    }
     let handle = fixture.start(&[group("storm", 2, 20.0, TopicList::All)]);
     tokio::time::sleep(FROZEN * 2).await;
     handle.finish(Duration::from_secs(5)).await;

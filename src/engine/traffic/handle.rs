@@ -46,14 +46,17 @@ async fn report(wire: Wire, EngineContext { clock, events, load_start, steady, l
     wire.apply(Input::LoadStarted { start: load_start, steady });
     let flush = || {
         let mut tracker = wire.tracker();
-        let (derived, inputs) = (tracker.outbox.take(), tracker.history.inputs);
+        let derived = tracker.outbox.take();
+        let inputs = tracker.history.inputs;
         drop(tracker);
         if let Some((first_us, _)) = derived.first()
             && is_app
         {
             events.emit_us(*first_us, AppEvent::History { inputs }.of(&wire.name));
         }
-        derived.into_iter().for_each(|(time_us, event)| events.emit_us(time_us, event));
+        for (time_us, event) in derived {
+            events.emit_us(time_us, event);
+        }
     };
     let ticks = closed.run_until_cancelled(async {
         loop {
@@ -90,7 +93,9 @@ impl GroupHandle for Observed {
 
     fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
         let Self { clients, wires, closed, reporting } = *self;
-        wires.iter().for_each(|wire| wire.apply(Input::Closed));
+        for wire in &wires {
+            wire.apply(Input::Closed);
+        }
         Box::pin(async move {
             clients.finish(drain).await;
             tokio::time::sleep(CLOSE_TIME_MAX).await;

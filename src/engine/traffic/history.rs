@@ -77,7 +77,8 @@ mod tests {
     fn a_history_ends_at_its_limit_however_long_the_run_is() {
         const LIMIT: u64 = 200_000;
         let size = |batches: u64| {
-            let (file, mut taken) = (tempfile::NamedTempFile::new().unwrap(), 0);
+            let file = tempfile::NamedTempFile::new().unwrap();
+            let mut taken = 0;
             let take = || {
                 taken += 1;
                 (

@@ -92,7 +92,8 @@ impl Wire {
     }
 
     fn with(config: ProxyConfig, role: Role, settings: Settings, history: Option<&Path>, clock: &Clock) -> io::Result<Self> {
-        let (name, now) = (config.group.clone(), clock.now());
+        let name = config.group.clone();
+        let now = clock.now();
         let config = ProxyConfig { seed: config.seed ^ u64::from(crate::load::seed::group_hash(&name)), ..config };
         let mut settings = Settings { name: name.clone(), unix_us: clock.unix_us_of(now), ..settings };
         if let Some(namespace) = config.namespace.as_ref().filter(|namespace| !namespace.is_known_to_clients) {

@@ -50,7 +50,9 @@ impl<'p> Fields<'p> {
                 problems.push(fields.unknown_key(key.get_ref(), key.span()));
             }
         }
-        grammar.keys.iter().filter(|key| matches!(key.presence, Presence::Required)).for_each(|key| fields.require(key.name));
+        for key in grammar.keys.iter().filter(|key| matches!(key.presence, Presence::Required)) {
+            fields.require(key.name);
+        }
         fields.report_choices();
         fields
     }

@@ -113,7 +113,8 @@ fn parallel_trials_share_no_fault_and_a_broker_kill_runs_alone() {
 #[test]
 fn the_search_goes_on_while_a_suspect_keeps_a_broker_kill_waiting() {
     let budget = Budget { total: TEN_MINUTES, remaining: TEN_MINUTES, parallel: 4, uses_spare_time: false };
-    let (mut search, bug) = (new_search(1), on("one OffsetCommit gets ILLEGAL_GENERATION", SymptomKind::Crash));
+    let mut search = new_search(1);
+    let bug = on("one OffsetCommit gets ILLEGAL_GENERATION", SymptomKind::Crash);
     // The suspect's first trial never ends.
     while let Some(trial) = search.start(budget) {
         if !matches!(trial.purpose, Purpose::Suspect(0)) {

@@ -6,7 +6,10 @@ use crate::hunt::outcome::Nature;
 /// Every symptom has this nature, and follows an error of this API.
 fn hunt_of(bug: Bug<'_>, nature: Nature, api: Option<&str>) -> Summary {
     hunt_changing(10 * TEN_MINUTES, bug, |_, outcome| {
-        outcome.symptoms.iter_mut().for_each(|symptom| (symptom.nature, symptom.failed_api) = (nature, api.map(str::to_owned)));
+        for symptom in &mut outcome.symptoms {
+            symptom.nature = nature;
+            symptom.failed_api = api.map(str::to_owned);
+        }
     })
 }
 
@@ -40,7 +43,8 @@ fn a_symptom_that_never_recurs_is_blamed_on_no_fault() {
 #[test]
 fn a_fault_that_met_a_known_symptom_once_has_not_broken_the_application() {
     const WORDS: &str = "one OffsetCommit gets ILLEGAL_GENERATION";
-    let (mut shown, mut innocent) = (0, None);
+    let mut shown = 0;
+    let mut innocent = None;
     let summary = hunt_changing(10 * TEN_MINUTES, &on(WORDS, SymptomKind::Crash), |trial, outcome| {
         shown += outcome.symptoms.len();
         if shown > 3 && trial.purpose == Purpose::Search && outcome.symptoms.is_empty() && innocent.is_none() {
@@ -82,7 +86,8 @@ fn a_refused_static_member_is_a_note_and_a_runtime_error_is_never_by_design() {
 
 #[test]
 fn load_that_every_fault_causes_does_not_use_up_the_search() {
-    let (healthy, loading) = (hunt_of(&|_, _| None, Nature::Load, None), hunt_of(&|_, _| Some(SymptomKind::ClientBug), Nature::Load, None));
+    let healthy = hunt_of(&|_, _| None, Nature::Load, None);
+    let loading = hunt_of(&|_, _| Some(SymptomKind::ClientBug), Nature::Load, None);
     assert_eq!((loading.findings.len(), loading.faults_left), (1, 0));
     assert!(loading.trials < healthy.trials + 30, "{} against {}", loading.trials, healthy.trials);
 }
@@ -103,7 +108,8 @@ fn a_known_crash_at_the_start_is_not_blamed_on_the_last_of_its_faults() {
 
 #[test]
 fn an_excused_crash_in_an_overlap_clears_no_other_fault() {
-    let (mut survived, mut shared) = (Vec::new(), 0);
+    let mut survived = Vec::new();
+    let mut shared = 0;
     let summary = hunt_changing(10 * TEN_MINUTES, &|_, fault| fault.outage().and(Some(SymptomKind::Crash)), |_, outcome| {
         if outcome.symptoms.is_empty() {
             survived.extend(outcome.fired.iter().map(|fired| fired.part.fault.to_string()));

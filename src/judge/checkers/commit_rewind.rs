@@ -64,7 +64,8 @@ mod tests {
     #[test]
     fn only_the_first_rewind_in_a_recreated_topic_is_necessary() {
         let partition = TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) };
-        let (mut rewinds, at) = (Rewinds::of_recreated_topic(), Moment::default());
+        let mut rewinds = Rewinds::of_recreated_topic();
+        let at = Moment::default();
         rewinds.committed(at, Some(22), 0, Some(0));
         assert!(rewinds.finish(&partition).is_none());
         rewinds.committed(at, Some(40), 30, Some(0));

@@ -13,15 +13,16 @@ const CPU_PERCENT_MIN: u64 = 20;
 
 /// The median share of a core, and the records per second.
 fn cost(samples: &[Sample]) -> Option<(u64, f64)> {
-    let mut shares = Vec::from_iter(samples.iter().filter_map(|one| one.cpu_percent));
+    let mut shares = Vec::from_iter(samples.iter().filter_map(|sample| sample.cpu_percent));
     shares.sort_unstable();
-    Some((*shares.get(shares.len() / 2)?, samples.iter().map(|one| one.records as f64).sum::<f64>() / samples.len() as f64))
+    Some((*shares.get(shares.len() / 2)?, samples.iter().map(|sample| sample.records as f64).sum::<f64>() / samples.len() as f64))
 }
 
 pub(super) fn warning(app: &str, processes: &ProcessFacts, faults: &Range<i64>) -> Option<String> {
     processes.samples.keys().find_map(|instance| {
         let (before, after) = processes.around_faults(*instance, faults)?;
-        let ((usual, usual_rate), (last, rate)) = (cost(before)?, cost(after.rchunks_exact(FINAL_SAMPLES).next()?)?);
+        let (usual, usual_rate) = cost(before)?;
+        let (last, rate) = cost(after.rchunks_exact(FINAL_SAMPLES).next()?)?;
         let allowed = (COST_FACTOR * usual) as f64 * (rate / usual_rate).max(1.0);
         (rate > 0.0 && last >= CPU_PERCENT_MIN && last as f64 >= allowed).then(|| {
             format!(

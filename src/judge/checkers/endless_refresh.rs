@@ -23,7 +23,7 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
     let end = end.div_euclid(SECOND_US) * SECOND_US;
     let baseline = instance.within(0, start);
     let last = instance.within(end - last_seconds * SECOND_US, end);
-    let requests = |seconds: &[&AppSecond]| seconds.iter().map(|one| one.counts.metadata_requests).sum::<u64>();
+    let requests = |seconds: &[&AppSecond]| seconds.iter().map(|second| second.counts.metadata_requests).sum::<u64>();
     let quiet_from_us = end - WITHOUT_ERRORS.as_secs().cast_signed() * SECOND_US;
     let is_quiet = !instance.within(quiet_from_us, end).iter().any(|one| has_errors(one) || one.counts.bootstrap_connections > 0)
         && instance.stalls().all(|stall| stall.segment.until_us < quiet_from_us);

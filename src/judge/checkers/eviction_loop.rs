@@ -23,7 +23,8 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
         // Until it joins again, every rejected request repeats one eviction.
         let joins = |one: &&AppSecond| one.counts.requests.keys().any(|api| api == "JoinGroup" || api.ends_with("GroupHeartbeat"));
         let memberships = period.chunk_by(|_, next| !joins(next));
-        let mut evictions: Vec<i64> = memberships.filter_map(|seconds| Some(seconds.iter().find(|one| is_evicted(one))?.second)).collect();
+        let mut evictions: Vec<i64> =
+            memberships.filter_map(|seconds| Some(seconds.iter().find(|second| is_evicted(second))?.second)).collect();
         evictions.dedup_by(|next, first| *next - *first < SAME_EVICTION_SECONDS);
         if evictions.len() < EVICTIONS_MIN {
             return None;

@@ -31,7 +31,9 @@ impl Refetches {
                 for (partition, committed) in commit.offsets.iter().cloned() {
                     self.partitions.remove(&partition);
                     let tracked = RebalanceCommit { instance, committed, is_accepted: false, position: committed, advances: 0 };
-                    self.partitions.extend(is_rebalancing.then_some((partition, tracked)));
+                    if is_rebalancing {
+                        self.partitions.insert(partition, tracked);
+                    }
                 }
                 None
             }

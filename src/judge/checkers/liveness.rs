@@ -71,7 +71,8 @@ impl Tracker {
         if self.liveness.extended_until > ending.planned {
             self.outbox.event(now, AppEvent::Grace { for_us: self.liveness.extended_until.micros_from(ending.planned) });
         }
-        let (mut hung, has_process) = (Vec::new(), self.has_process());
+        let mut hung = Vec::new();
+        let has_process = self.has_process();
         for pending in self.pending(now, ending).into_iter().filter(|pending| has_process && now.since(pending.since) > pending.usual) {
             // Work that stopped during the grace period has not had that period.
             let is_early = pending.since < ending.planned;
@@ -91,7 +92,11 @@ impl Tracker {
             match pending.work {
                 _ if self.stalled_from.is_some() => {}
                 Work::AfterRule => self.report_stall(now, Stall::new(pending.symptom, None, now.micros_from(pending.since))),
-                Work::Retry => self.resends.take_dropped().into_iter().for_each(|(at, event)| self.outbox.event(at, event)),
+                Work::Retry => {
+                    if let Some((at, event)) = self.resends.take_dropped() {
+                        self.outbox.event(at, event);
+                    }
+                }
                 Work::Read(_) | Work::Write(_) => {}
             }
         }
@@ -136,7 +141,9 @@ impl Tracker {
             read.report(now, name, earlier, &mut self.outbox);
         }
         self.outbox.ignores_read_stalls = true;
-        stalls.into_values().for_each(|stall| self.report_stall(now, stall));
+        for stall in stalls.into_values() {
+            self.report_stall(now, stall);
+        }
     }
 
     /// Ends the stalls of one instance's writes, with one event if any of them hangs.

@@ -117,7 +117,7 @@ pub struct BugEvidence<'a> {
 pub fn of(evidence: &BugEvidence<'_>) -> Vec<Bug> {
     // Skip the first second, which also includes the whole start-up.
     let first = evidence.seconds.first().map(|one| one.second);
-    let by_instance = by_instance(evidence.seconds.iter().filter(|one| Some(one.second) != first));
+    let by_instance = by_instance(evidence.seconds.iter().filter(|second| Some(second.second) != first));
     let instance = |(index, seconds)| Instance { evidence, index, name: format!("`{}/{index}`", evidence.app), seconds };
     let all: Vec<Instance<'_>> = by_instance.iter().map(|(index, seconds)| (*index, seconds.as_slice())).map(instance).collect();
     let first_finding = |checker: &Checker| {
@@ -167,8 +167,8 @@ fn has_errors(second: &AppSecond) -> bool {
 impl<'a> Instance<'a> {
     /// The whole seconds between two times.
     fn within(&self, from_us: i64, until_us: i64) -> &'a [&'a AppSecond] {
-        let start = self.seconds.partition_point(|one| one.second * SECOND_US < from_us);
-        &self.seconds[start..self.seconds.partition_point(|one| (one.second + 1) * SECOND_US <= until_us).max(start)]
+        let start = self.seconds.partition_point(|second| second.second * SECOND_US < from_us);
+        &self.seconds[start..self.seconds.partition_point(|second| (second.second + 1) * SECOND_US <= until_us).max(start)]
     }
 
     fn stalls(&self) -> impl Iterator<Item = &'a StallSegment> {
@@ -183,7 +183,7 @@ impl<'a> Instance<'a> {
     /// The peak second of a flood. A single second does not count: a client sends its queued requests when it reconnects.
     fn flood(&self, per_client: u64, count: fn(&AppSecond) -> u64) -> Option<&'a AppSecond> {
         let limit = per_client * self.evidence.clients;
-        let lasting = self.seconds.split(|one| count(one) < limit).filter(|run| run.len() > 1);
+        let lasting = self.seconds.split(|second| count(second) < limit).filter(|run| run.len() > 1);
         lasting.flatten().copied().max_by_key(|one| count(one))
     }
 }

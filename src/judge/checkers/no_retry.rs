@@ -42,7 +42,7 @@ impl Resends {
         match (&call.body, &reply.content) {
             (Body::Produce(produce), Content::Partitions(replies)) => {
                 let retried: FxHashSet<u64> = produce.resent.iter().copied().collect();
-                for (records, error) in replies.iter().filter_map(|one| Some((one.to_resend(), one.error?))) {
+                for (records, error) in replies.iter().filter_map(|reply| Some((reply.to_resend(), reply.error?))) {
                     let first = records.iter().filter(|record| !retried.contains(record));
                     self.pending.extend(first.map(|record| (*record, Rejection { at, instance, error })));
                 }

@@ -61,15 +61,16 @@ impl Retries {
         };
         let mut earlier = FxHashMap::from_iter(keys(call).iter().filter_map(|key| self.0.remove_entry(&(instance, call.api, *key))));
         for (key, error) in failures.into_iter().take(SERIES_MAX.saturating_sub(self.0.len())) {
-            let (key, offsets) =
-                ((instance, call.api, key), if let Body::Commit(commit) = &call.body { commit.offsets.clone() } else { Vec::new() });
+            let key = (instance, call.api, key);
+            let offsets = if let Body::Commit(commit) = &call.body { commit.offsets.clone() } else { Vec::new() };
             let mut series =
                 Series { began: call.sent_at, failed_at: at, error, attempts: 1, has_backed_off: false, is_in_flight: false, offsets };
             // A client can list the partitions in any order.
             series.offsets.sort();
             if let Some(before) = earlier.remove(&key).filter(|before| before.offsets == series.offsets && call.sent_at >= before.failed_at)
             {
-                (series.began, series.attempts) = (before.began, before.attempts + 1);
+                series.began = before.began;
+                series.attempts = before.attempts + 1;
                 series.has_backed_off = before.has_backed_off || call.sent_at.since(before.failed_at) > AT_ONCE;
             }
             self.0.insert(key, series);
@@ -85,7 +86,9 @@ impl Retries {
         let own = self.0.extract_if(|(of, ..), _| *of == instance);
         let ((_, api, _), first) = own.filter(|(_, series)| is_given_up(series)).min_by_key(|(_, series)| series.began)?;
         let Series { began, failed_at, error, attempts, .. } = first;
-        let (api, error, for_us) = (api_name(api), error.name(), failed_at.micros_from(began));
+        let api = api_name(api);
+        let error = error.name();
+        let for_us = failed_at.micros_from(began);
         Some((failed_at, AppEvent::RetriedWithoutBackoff { instance, api, error, attempts, for_us }))
     }
 }

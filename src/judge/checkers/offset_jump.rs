@@ -87,7 +87,9 @@ impl Jumps {
     }
 
     pub(in crate::judge) fn observe_log_start(&mut self, at: Moment, log_start: i64) {
-        self.all.iter_mut().filter(|jump| at.since(jump.at) <= LOG_START_DELAY).for_each(|jump| jump.log_start = log_start);
+        for jump in self.all.iter_mut().filter(|jump| at.since(jump.at) <= LOG_START_DELAY) {
+            jump.log_start = log_start;
+        }
     }
 
     pub(in crate::judge) fn finish(&mut self, partition: &TopicPartition) -> Vec<(Moment, AppEvent)> {
@@ -95,7 +97,8 @@ impl Jumps {
         self.all.pop_if(|jump| jump.is_in_new_topic && self.is_recreated);
         let mut events = Vec::new();
         for Jump { at, instance, offsets, log_start, is_in_new_topic, is_reset, is_to_end } in self.all.drain(..) {
-            let (from, to) = (log_start.clamp(offsets.start, offsets.end), offsets.end);
+            let from = log_start.clamp(offsets.start, offsets.end);
+            let to = offsets.end;
             let skipped = |reason, from, to| (at, AppEvent::Skipped { partition: partition.clone(), from, to, reason, is_to_end });
             if offsets.start < from {
                 events.push(skipped(SkipReason::Deleted, offsets.start, from));

@@ -18,9 +18,12 @@ const FOLLOW_UPS: usize = 3;
 const LOOP_TIME: Duration = Duration::from_secs(10);
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
-    let (evidence, facts) = (instance.evidence, instance.evidence.processes);
-    let disturbed =
-        evidence.seconds.iter().filter(|one| one.counts.lost_connections + one.counts.injected_faults > one.counts.short_delays);
+    let evidence = instance.evidence;
+    let facts = instance.evidence.processes;
+    let disturbed = evidence
+        .seconds
+        .iter()
+        .filter(|second| second.counts.lost_connections + second.counts.injected_faults > second.counts.short_delays);
     let mut changes_us: Vec<i64> = disturbed.map(|one| one.second * SECOND_US).collect();
     changes_us.extend(evidence.steps_us.iter().chain(&facts.changes_us).chain(&facts.end_us));
     changes_us.sort_unstable();
@@ -31,7 +34,8 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
         // All members report the same rebalance.
         times_us.dedup_by(|next, first| *next - *first < SAME_REBALANCE.as_micros() as i64);
         let series = times_us.chunk_by(|one, next| next - one <= gap_us).next_back()?;
-        let (first_us, last_us) = (*series.first()?, *series.last()?);
+        let first_us = *series.first()?;
+let last_us = *series.last()?;
         if series.len() <= FOLLOW_UPS || last_us - first_us < LOOP_TIME.as_micros() as i64 || quiet[1] - last_us > gap_us {
             return None;
         }

@@ -38,7 +38,8 @@ pub(super) fn check(evidence: &BugEvidence<'_>) -> Option<String> {
             is_own(stall) && stall.instance.is_none_or(|own| own == instance) && has_lasted
         };
         let StallSegment { partition, began_us, .. } = evidence.stalls.iter().find(is_cut_short)?;
-        let (app, [began, stopped]) = (evidence.app, [*began_us, stop_us].map(seconds));
+        let app = evidence.app;
+        let [began, stopped] = [*began_us, stop_us].map(seconds);
         Some(format!(
             "`{app}` had stalled on {partition} since {began} s when `{app}/{instance}` was stopped at {stopped} s, so it is unknown \
              whether it hangs; leave more time before that stop"

@@ -19,7 +19,9 @@ fn found_with(
     misrouted: &[Misrouted],
 ) -> Vec<BugKind> {
     let mut seconds: Vec<_> = (-5..60).map(|second| AppSecond { second, established: 3, ..AppSecond::default() }).collect();
-    seconds.iter_mut().for_each(change);
+    for second in &mut seconds {
+        change(second);
+    }
     let stall = stall.map(|(cause, why)| {
         let reason = Reason { cause, layer: Layer::ClientCache, node: None, why };
         let from_us = 20 * SECOND_US;
@@ -55,7 +57,10 @@ fn each_bug_is_distinguished_from_similar_harmless_behaviour() {
         ("low max.age", Box::new(|one| one.counts.metadata_requests = 1), None, &[]),
         (
             "still failing",
-            Box::new(|one| (one.counts.metadata_requests, one.counts.lost_connections) = (u64::from(one.second > 20), 1)),
+            Box::new(|one| {
+                one.counts.metadata_requests = u64::from(one.second > 20);
+                one.counts.lost_connections = 1;
+            }),
             None,
             &[],
         ),
@@ -67,7 +72,10 @@ fn each_bug_is_distinguished_from_similar_harmless_behaviour() {
         ("no leader", Box::new(is_cut_off), Some((Cause::NoLiveReplica, Why::NoLeader)), &[]),
         (
             "tries",
-            Box::new(|one| (one.established, one.counts.bootstrap_connections) = (0, u64::from(one.second % 10 == 0))),
+            Box::new(|one| {
+                one.established = 0;
+                one.counts.bootstrap_connections = u64::from(one.second % 10 == 0);
+            }),
             unreachable,
             &[],
         ),
@@ -106,7 +114,8 @@ fn silence_is_no_bug_while_a_listener_refuses_connections() {
         let change = |one: &mut AppSecond| {
             one.counts.lost_connections = u64::from(one.second == 20);
             if one.second >= 20 {
-                (one.established, one.is_refusing) = (established, true);
+                one.established = established;
+                one.is_refusing = true;
             }
         };
         assert_eq!(found(change, Some((Cause::StaleClientMetadata, Why::NotRefreshed)), &[]), []);
@@ -116,7 +125,8 @@ fn silence_is_no_bug_while_a_listener_refuses_connections() {
 #[test]
 fn an_error_that_was_followed_by_a_refresh_needs_no_other() {
     let change = |one: &mut AppSecond| {
-        (one.counts.lost_connections, one.counts.metadata_requests) = (u64::from(one.second == 20), u64::from(one.second == 30));
+        one.counts.lost_connections = u64::from(one.second == 20);
+        one.counts.metadata_requests = u64::from(one.second == 30);
     };
     assert_eq!(found(change, Some((Cause::StaleClientMetadata, Why::NotRefreshed)), &[]), []);
 }
@@ -143,7 +153,8 @@ fn a_search_for_a_coordinator_is_a_loop_only_after_the_failover() {
         let mut seconds = Vec::new();
         for second in 0..duration {
             let mut one = AppSecond { second, ..AppSecond::default() };
-            (one.counts.requests, one.counts.lost_connections) = ([("FindCoordinator".to_owned(), 700)].into(), u64::from(second == 0));
+            one.counts.requests = [("FindCoordinator".to_owned(), 700)].into();
+            one.counts.lost_connections = u64::from(second == 0);
             seconds.push(one);
         }
         assert_eq!(loops(&seconds).first().map(|found| found.during.start), expected);
@@ -152,7 +163,9 @@ fn a_search_for_a_coordinator_is_a_loop_only_after_the_failover() {
 
 /// A run of 60 s with its only step at 10 s. `used` gives the resources and whether it works, for each second.
 fn of_process(used: impl Fn(u64) -> (Resources, bool), others: &[(i64, AppEvent)]) -> Vec<BugKind> {
-    let (mut facts, mut seconds, mut cpu_us) = (ProcessFacts::default(), Vec::new(), 0);
+    let mut facts = ProcessFacts::default();
+    let mut seconds = Vec::new();
+    let mut cpu_us = 0;
     facts.fold(0, &AppEvent::Process { instance: 0, state: ProcessState::Running }, None);
     for second in 0..60 {
         let (used, works) = used(second);

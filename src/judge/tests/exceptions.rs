@@ -19,7 +19,9 @@ fn pipeline(end: fn(u64) -> i64, commits: impl Fn(u64) -> Option<i64>, writes: i
         if writes(ms) {
             script.write_to(ms, output());
         }
-        commits(ms).into_iter().for_each(|offset| script.exchange(ms, ApiKey::OffsetCommit, commit(offset), None));
+        if let Some(offset) = commits(ms) {
+            script.exchange(ms, ApiKey::OffsetCommit, commit(offset), None);
+        }
     })
 }
 

@@ -136,7 +136,9 @@ impl Script {
     /// A client that has written to broker 1 every 50 ms until 1,000 ms, with timestamps that are `lag_ms` old.
     fn regular(lag_ms: i64) -> Self {
         let mut script = Self::new(Role::App);
-        (1..=20).for_each(|turn| script.write(50 * turn, 1, 50 * turn.cast_signed() - lag_ms));
+        for turn in 1..=20 {
+            script.write(50 * turn, 1, 50 * turn.cast_signed() - lag_ms);
+        }
         script
     }
 
@@ -193,7 +195,9 @@ impl Script {
 
     fn start(&mut self, ms: u64) {
         self.apply(ms, Input::Process(0, ProcessState::Running));
-        [1, 2].into_iter().for_each(|node| self.observe(ms, node, ProxyEvent::Opened));
+        for node in [1, 2] {
+            self.observe(ms, node, ProxyEvent::Opened);
+        }
     }
 
     /// Calls `turn` every 250 ms. The steps end at `steps_ms`, and the run 5 s later or after its grace period.
@@ -288,7 +292,9 @@ fn the_stall_of_a_client_that_never_resumes_stays_open_unless_it_has_finished() 
     for (code, expected) in [(None, &[(1_050, None)][..]), (Some(1), &[(1_050, None)]), (Some(0), &[])] {
         let mut script = Script::regular(0);
         script.lose(1_020, 1);
-        code.into_iter().for_each(|code| script.exit(9_000, code));
+        if let Some(code) = code {
+            script.exit(9_000, code);
+        }
         assert_eq!(script.gaps(20_000), expected, "{code:?}");
     }
 }
@@ -321,7 +327,9 @@ fn a_retry_counts_its_records_once() {
 #[test]
 fn a_batch_that_is_acknowledged_twice_counts_once() {
     let mut script = Script::new(Role::App);
-    [(0, 0), (100, 0), (200, 200)].into_iter().for_each(|(ms, timestamp_ms)| script.write(ms, 1, timestamp_ms));
+    for (ms, timestamp_ms) in [(0, 0), (100, 0), (200, 200)] {
+        script.write(ms, 1, timestamp_ms);
+    }
     let totals =
         script.all_events(300).iter().find_map(|event| if let Event::Second(second) = event { Some(second.counts) } else { None }).unwrap();
     assert_eq!([totals.sent, totals.ok, totals.indeterminate], [4, 4, 0]);

@@ -154,7 +154,9 @@ fn offsets_of_a_deleted_topic_are_no_progress_in_the_new_one() {
 #[test]
 fn a_failed_sasl_exchange_is_recorded_once_per_second() {
     let mut script = Script::new(Role::App);
-    (1..=20).for_each(|turn| script.exchange(1_000 + turn * 100, ApiKey::SaslAuthenticate, Body::Other, Some(ErrorCode(58))));
+    for turn in 1..=20 {
+        script.exchange(1_000 + turn * 100, ApiKey::SaslAuthenticate, Body::Other, Some(ErrorCode(58)));
+    }
     let is_failure =
         |event: &&AppEvent| matches!(event, AppEvent::Problem { problem: crate::record::apps::ConnectionProblem::Sasl(58), .. });
     assert_eq!(script.events(4_000).iter().filter(is_failure).count(), 2);

@@ -260,7 +260,8 @@ fn a_member_may_not_jump_before_its_first_commit_either() {
 impl Script {
     /// The skipped offsets with whether they reach to the end of the log, and whether that is a client bug.
     fn skips(self, end_ms: u64) -> (Vec<(i64, i64, bool)>, bool) {
-        let (mut skips, mut is_bug) = (Vec::new(), false);
+        let mut skips = Vec::new();
+        let mut is_bug = false;
         for event in self.events(end_ms) {
             match event {
                 AppEvent::Skipped { from, to, is_to_end, .. } => skips.push((from, to, is_to_end)),

@@ -120,7 +120,9 @@ fn fetching_on_after_the_last_commit_of_a_rebalance_repeats_records() {
         script.respond(100, 1, &fetch, &reply_with(records));
         script.exchange(5_000, ApiKey::Heartbeat, Body::Other, Some(REBALANCE_IN_PROGRESS));
         let commit = script.request(2, call(5_000, ApiKey::OffsetCommit as i16, commit(10)));
-        (1..=advances).for_each(|step| _ = script.fetch(5_000 + 100 * step, 1, 10 + step.cast_signed()));
+        for step in 1..=advances {
+            script.fetch(5_000 + 100 * step, 1, 10 + step.cast_signed());
+        }
         script.respond(6_000, 2, &commit, &result(commit_error));
         script.fetch(20_000, 1, resumes_at);
         script

@@ -10,7 +10,7 @@ use crate::record::evidence::{Observation, Signal, Source, Stage};
 impl Script {
     /// The observations up to this time, apart from responses: the signal, broker, count, longest time in milliseconds, and text.
     fn signals(&mut self, ms: u64) -> Vec<(Signal, i32, u64, u64, String)> {
-        let all = self.observations(ms).into_iter().filter(|one| !matches!(one.signal, Signal::Responses { .. }));
+        let all = self.observations(ms).into_iter().filter(|observation| !matches!(observation.signal, Signal::Responses { .. }));
         all.map(|one| (one.signal, one.node.unwrap().0, one.count, one.max_us / 1_000, one.text.into())).collect()
     }
 
@@ -70,7 +70,10 @@ fn every_role_reports_responses_errors_and_throttles() {
         script.reject(0, &[], Some(ErrorCode::MESSAGE_TOO_LARGE), &[]);
         let call = script.send(100, 1, 100);
         script.respond(130, 1, &call, &Reply { throttle_ms: Some(700), ..result(None) });
-        let found = script.observations(1_000).into_iter().map(|one| (one.signal, one.count, one.max_us, one.text));
+        let found = script
+            .observations(1_000)
+            .into_iter()
+            .map(|observation| (observation.signal, observation.count, observation.max_us, observation.text));
         let expected = [
             (Signal::Responses { api: Some(0) }, 2, 30_000, "".into()),
             (Signal::Error { api: Some(0), code: 10 }, 1, 0, "too large".into()),

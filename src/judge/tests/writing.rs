@@ -215,7 +215,9 @@ fn the_records_of_a_commit_without_a_response_are_counted_apart() {
 #[test]
 fn the_stall_of_a_rare_writer_begins_with_its_request_and_not_with_its_last_write() {
     let mut script = Script::new(Role::App);
-    (1..=12).for_each(|turn| script.write(turn * 20_000, 1, turn.cast_signed() * 20_000));
+    for turn in 1..=12 {
+        script.write(turn * 20_000, 1, turn.cast_signed() * 20_000);
+    }
     let call = script.send(260_000, 1, 260_000);
     script.respond(275_000, 1, &call, &result(None));
     assert_eq!(script.gaps(275_010), [(260_000, Some(275_000))]);

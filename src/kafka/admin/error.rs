@@ -129,9 +129,12 @@ fn summarised<'a>(noun: &str, failures: impl Iterator<Item = (String, ErrorCode,
         }
     }
     let describe = |(code, message, mut names): (ErrorCode, Option<&str>, Vec<String>)| {
-        let (plural, more) = (if names.len() > 1 { "s" } else { "" }, names.len().saturating_sub(LISTED_MAX));
+        let plural = if names.len() > 1 { "s" } else { "" };
+        let more = names.len().saturating_sub(LISTED_MAX);
         names.truncate(LISTED_MAX);
-        names.extend((more > 0).then(|| format!("{} more", grouped(more as u64))));
+        if more > 0 {
+            names.push(format!("{} more", grouped(more as u64)));
+        }
         format!("{noun}{plural} {}: {code}{}", listed(&names), reported(message))
     };
     joined(errors.into_iter().map(describe), "; ")

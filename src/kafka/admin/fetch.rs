@@ -245,7 +245,8 @@ mod tests {
             let response = FetchResponse::default();
             call.reply(&if fetches == 4 { response.with_responses(vec![topic]) } else { response.with_throttle_time_ms(20_000) })
         };
-        let (broker, clock) = (Listener::start(0, move || handler).await, Clock::real());
+        let broker = Listener::start(0, move || handler).await;
+        let clock = Clock::real();
         let mut caller = Caller::new(broker.address.into(), "test", Duration::from_secs(5), clock.clone(), Default::default());
         let from = FetchFrom { topic: NO_TOPIC_ID, partition: PartitionIndex(0), leader_epoch: None, offset: 7 };
         let position = [FetchPosition { name: "t".into(), from, last_epoch: None }];

@@ -170,18 +170,18 @@ impl Admin {
                 let found = self.send(coordinator, &OffsetFetchRequest::default().with_group_id(id(group)).with_topics(None)).await?;
                 check("OffsetFetch", found.error_code)?;
                 for topic in found.topics {
-                    entries.extend(
-                        topic.partitions.iter().map(|one| (topic.name.clone(), one.partition_index, one.error_code, one.committed_offset)),
-                    );
+                    entries.extend(topic.partitions.iter().map(|partition| {
+                        (topic.name.clone(), partition.partition_index, partition.error_code, partition.committed_offset)
+                    }));
                 }
             }
             response => {
                 let found = only("OffsetFetch", response?.groups)?;
                 check("OffsetFetch", found.error_code)?;
                 for topic in found.topics {
-                    entries.extend(
-                        topic.partitions.iter().map(|one| (topic.name.clone(), one.partition_index, one.error_code, one.committed_offset)),
-                    );
+                    entries.extend(topic.partitions.iter().map(|partition| {
+                        (topic.name.clone(), partition.partition_index, partition.error_code, partition.committed_offset)
+                    }));
                 }
             }
         }
@@ -189,7 +189,9 @@ impl Admin {
         for (topic, index, code, offset) in entries {
             check("OffsetFetch", code)?;
             let partition = TopicPartition { topic: topic.as_str().into(), partition: PartitionIndex(index) };
-            offsets.extend((offset >= 0).then_some((partition, offset)));
+            if offset >= 0 {
+                offsets.insert(partition, offset);
+            }
         }
         Ok(offsets)
     }
@@ -204,6 +206,9 @@ impl Admin {
         });
         let response =
             self.send(coordinator, &OffsetCommitRequest::default().with_group_id(id(group)).with_topics(topics.collect())).await?;
-        response.topics.iter().flat_map(|topic| &topic.partitions).try_for_each(|entry| check("OffsetCommit", entry.error_code))
+        for entry in response.topics.iter().flat_map(|topic| &topic.partitions) {
+            check("OffsetCommit", entry.error_code)?;
+        }
+        Ok(())
     }
 }

@@ -28,7 +28,9 @@ impl LogDir {
     /// A replica is listed twice while it moves between directories. Redpanda also lists what it has uploaded, under `remote://`.
     pub fn largest_local_sizes(directories: Vec<Self>) -> BTreeMap<(TopicName, i32), u64> {
         let mut largest = BTreeMap::new();
-        for (replica, size) in directories.into_iter().filter(|one| !one.path.starts_with("remote://")).flat_map(|one| one.sizes) {
+        for (replica, size) in
+            directories.into_iter().filter(|directory| !directory.path.starts_with("remote://")).flat_map(|directory| directory.sizes)
+        {
             largest.entry(replica).and_modify(|so_far| *so_far = size.max(*so_far)).or_insert(size);
         }
         largest
@@ -63,7 +65,10 @@ impl Admin {
             total_bytes: result.total_bytes.try_into().ok(),
             sizes: BTreeMap::of(result.topics.iter().flat_map(|topic| {
                 let name = TopicName::from(topic.name.as_str());
-                topic.partitions.iter().map(move |one| ((name.clone(), one.partition_index), one.partition_size.try_into().unwrap_or(0)))
+                topic
+                    .partitions
+                    .iter()
+                    .map(move |partition| ((name.clone(), partition.partition_index), partition.partition_size.try_into().unwrap_or(0)))
             })),
         });
         Ok(directories.collect())

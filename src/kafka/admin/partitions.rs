@@ -153,7 +153,11 @@ impl FinalResults {
             }
             match ErrorCode::from_wire(code) {
                 None => self.changed.push(partition),
-                Some(code) if Some(code) == C::ALREADY_APPLIED => self.changed.extend(self.sent_before.then_some(partition)),
+                Some(code) if Some(code) == C::ALREADY_APPLIED => {
+                    if self.sent_before {
+                        self.changed.push(partition);
+                    }
+                }
                 Some(code) => {
                     let partition = TopicPartition { topic: topic.clone(), partition };
                     let failure = PartitionFailure { partition, code, message: message.map(|text| text.to_string()) };
@@ -172,9 +176,10 @@ impl FinalResults {
         // Partitions that are missing from the response may also have been changed.
         let is_omitted = pending.len() > transient.len();
         self.sent_before |= is_omitted || transient.iter().any(|failure| failure.code == ErrorCode::REQUEST_TIMED_OUT);
-        Some(AttemptError::Transient(match transient.is_empty() {
-            true => AdminError::Incomplete { asked: C::API, missing: "partition" },
-            false => AdminError::Partitions { failed: transient },
+        Some(AttemptError::Transient(if transient.is_empty() {
+            AdminError::Incomplete { asked: C::API, missing: "partition" }
+        } else {
+            AdminError::Partitions { failed: transient }
         }))
     }
 }

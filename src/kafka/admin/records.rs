@@ -39,7 +39,9 @@ impl MarkedBatches {
     fn push(&mut self, mark: StepMarker, unix_ms: i64, key: Option<&[u8]>, value: Option<&[u8]>, original: Headers<'_>) {
         let mut headers = HeaderBuffer::default();
         headers.begin(original.iter().count() + 1);
-        original.iter().for_each(|(name, value)| headers.push(name, value));
+        for (name, value) in original.iter() {
+            headers.push(name, value);
+        }
         headers.push(STEP_HEADER.as_bytes(), Some(mark.value()));
         let append = |batch: &mut BatchBuilder| batch.try_append(unix_ms, key, value, headers.headers());
         if !self.builders.last_mut().is_some_and(append) {
@@ -83,10 +85,12 @@ impl Admin {
             let mut log =
                 caller.fetch_one(&FetchPosition { name: partition.topic.clone(), from, last_epoch: None }, FETCH_LIMITS, false).await?.log;
             while let Some(batch) = next_unpacked(&mut log).map_err(|_| unreadable())? {
-                for entry in batch.entries().filter(|_| batch.txn_producer_id.is_none()) {
-                    let entry = entry.map_err(|_| unreadable())?;
-                    if (offset..end).contains(&entry.record.offset) && StepMarker::of(entry.headers).is_none() {
-                        copies.push(StepMarker::Resent, self.unix_ms(), entry.record.key, entry.record.value, entry.headers);
+                if batch.txn_producer_id.is_none() {
+                    for entry in batch.entries() {
+                        let entry = entry.map_err(|_| unreadable())?;
+                        if (offset..end).contains(&entry.record.offset) && StepMarker::of(entry.headers).is_none() {
+                            copies.push(StepMarker::Resent, self.unix_ms(), entry.record.key, entry.record.value, entry.headers);
+                        }
                     }
                 }
                 offset = offset.max(batch.next_offset);

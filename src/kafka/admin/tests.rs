@@ -167,7 +167,9 @@ async fn a_throttled_change_waits_beyond_the_retry_timeout_but_not_forever() {
 #[tokio::test(start_paused = true)]
 async fn a_change_reaches_the_only_broker_that_is_the_controller() {
     let states = [shared(3), shared(3), shared(3)];
-    states[..2].iter().for_each(|state| state.lock().unwrap().errors.extend([41; 200]));
+    for state in &states[..2] {
+        state.lock().unwrap().errors.extend([41; 200]);
+    }
     let one = FakeBroker::start(1, 0, &states[0]).await;
     let two = FakeBroker::start(2, 0, &states[1]).await;
     let controller = FakeBroker::start(3, 0, &states[2]).await;

@@ -124,7 +124,8 @@ async fn the_replication_factor_that_a_policy_requires_is_found() {
 
 #[tokio::test(start_paused = true)]
 async fn metadata_comes_only_from_the_own_cluster() {
-    let ((_, own), (other_state, other)) = (one_broker().await, one_broker().await);
+    let (_, own) = one_broker().await;
+    let (other_state, other) = one_broker().await;
     other_state.lock().unwrap().cluster_id = Some("other");
     let admin = Admin::new(vec![other.host_port(), own.host_port()], "chaos-admin", Clock::real()).in_cluster("fake");
     assert_eq!(admin.metadata(None).await.unwrap().brokers[0].listener, own.host_port());

@@ -126,7 +126,8 @@ impl Admin {
 
     /// Runs `work`, and describes each of this client's waits for the controller's quota within a second of its start.
     pub async fn reporting_throttling<T>(&self, work: impl Future<Output = T>, mut report: impl FnMut(String)) -> T {
-        let (mut work, mut reported) = (std::pin::pin!(work), self.throttled());
+        let mut work = std::pin::pin!(work);
+        let mut reported = self.throttled();
         loop {
             if let Ok(result) = tokio::time::timeout(Duration::from_secs(1), &mut work).await {
                 return result;
@@ -167,7 +168,9 @@ impl Admin {
 
     /// Returns the topic ids that were reported.
     async fn change<C: TopicOperation>(&self, changes: &[C]) -> Result<Vec<TopicId>, AdminError> {
-        let (mut ids, mut rejected, mut rest) = (Vec::new(), Vec::new(), changes);
+        let mut ids = Vec::new();
+        let mut rejected = Vec::new();
+        let mut rest = changes;
         while !rest.is_empty() {
             let mut records = 0;
             let fitting = rest.iter().take_while(|change| {

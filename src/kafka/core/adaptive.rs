@@ -104,7 +104,9 @@ mod tests {
     fn shares(queues: usize, lengths: &[(i32, usize)]) -> Option<Vec<(i32, usize)>> {
         let mut stats = LoadStats::default();
         stats.begin(queues);
-        lengths.iter().for_each(|(partition, length)| stats.add(PartitionIndex(*partition), *length));
+        for (partition, length) in lengths {
+            stats.add(PartitionIndex(*partition), *length);
+        }
         stats.finish();
         let mut random = ChaCha8Rng::seed_from_u64(3);
         let draws: Option<Vec<_>> = (0..8_000).map(|_| stats.pick(&mut random)).collect();

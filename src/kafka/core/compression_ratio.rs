@@ -42,7 +42,9 @@ mod tests {
 
     fn after(observed: &[f32]) -> f32 {
         let mut ratio = CompressionRatio::default();
-        observed.iter().for_each(|observed| ratio.observe(HEADER_BYTES + 1_000, HEADER_BYTES + (1_000.0 * observed) as usize));
+        for observed in observed {
+            ratio.observe(HEADER_BYTES + 1_000, HEADER_BYTES + (1_000.0 * observed) as usize);
+        }
         ratio.estimate()
     }
 

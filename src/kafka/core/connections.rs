@@ -240,7 +240,9 @@ impl<K> Connections<K> {
         if let Some(connection) = self.nodes.get_mut(&node) {
             // The end never moves back, and outlives a disconnect.
             connection.throttled_until = connection.throttled_until.max(Some(now + throttle_time));
-            connection.in_flight.iter_mut().for_each(|request| request.throttled += throttle_time);
+            for request in &mut connection.in_flight {
+                request.throttled += throttle_time;
+            }
         }
     }
 

@@ -108,7 +108,8 @@ mod tests {
     fn every_use_extends_the_expiry_even_if_topics_alternate() {
         let idle_max = Duration::from_millis(5_000);
         let at = |ms| Moment(1_000_000_000) + Duration::from_millis(ms);
-        let (one, other) = (TopicName::from("one"), TopicName::from("other"));
+        let one = TopicName::from("one");
+        let other = TopicName::from("other");
         let mut interest = TopicInterest::new(idle_max);
         assert!(interest.add(&one, at(0)));
         assert!(interest.add(&other, at(1)));

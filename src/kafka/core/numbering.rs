@@ -82,8 +82,12 @@ impl Accumulator {
     pub fn resolve_sequences(&mut self) {
         for slot in std::mem::take(&mut self.unsettled.unresolved) {
             match self.queue_at(slot).map(|queue| queue.sequences.resolve()) {
-                Some(Resolution::Pending) => _ = self.unsettled.unresolved.insert(slot),
-                Some(Resolution::Gap) => _ = self.unsettled.to_restart.insert(slot),
+                Some(Resolution::Pending) => {
+                    self.unsettled.unresolved.insert(slot);
+                }
+                Some(Resolution::Gap) => {
+                    self.unsettled.to_restart.insert(slot);
+                }
                 Some(Resolution::Resolved) | None => {}
             }
         }
@@ -98,7 +102,9 @@ impl Accumulator {
     /// Discards all sequence state. Only valid once the batches in flight no longer matter.
     pub fn forget_sequences(&mut self) {
         self.unsettled = Unsettled::default();
-        self.queues_mut().for_each(|queue| queue.sequences = Sequences::default());
+        for queue in self.queues_mut() {
+            queue.sequences = Sequences::default();
+        }
     }
 
     /// Restarts the marked sequences. The others keep their id and epoch until their batches in flight complete.

@@ -51,7 +51,10 @@ pub struct Problems(pub Vec<Problem>);
 impl Problems {
     pub(super) fn add(&mut self, kind: ProblemKind, node: BrokerId, length: Duration, message: impl FnOnce() -> String) {
         match self.0.iter_mut().find(|known| (known.kind, known.node) == (kind, node)) {
-            Some(known) => (known.count, known.longest) = (known.count + 1, known.longest.max(length)),
+            Some(known) => {
+                known.count += 1;
+                known.longest = known.longest.max(length);
+            }
             None => self.0.push(Problem { kind, node, count: 1, longest: length, message: message() }),
         }
     }
@@ -63,7 +66,9 @@ impl Problems {
     pub(super) fn errors_in(&mut self, node: BrokerId, response: &DecodedMetadata) {
         let of_topics = response.topics.iter().filter_map(|topic| topic.error);
         let of_partitions = response.topics.iter().flat_map(|topic| &topic.partitions).filter_map(|partition| partition.error);
-        response.error.into_iter().chain(of_topics).chain(of_partitions).for_each(|code| self.error(ApiKey::Metadata, node, code, None));
+        for code in response.error.into_iter().chain(of_topics).chain(of_partitions) {
+            self.error(ApiKey::Metadata, node, code, None);
+        }
     }
 }
 

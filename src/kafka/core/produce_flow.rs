@@ -63,7 +63,8 @@ impl ProducerCore {
             self.accumulator.note_node(*node, can_send, now);
             if can_send {
                 let mute = self.config.in_flight_max == 1;
-                let (producer, bytes_max) = (self.producer_id.current(), self.config.request_bytes_max);
+                let producer = self.producer_id.current();
+                let bytes_max = self.config.request_bytes_max;
                 let drained = self.accumulator.drain(*node, slots, bytes_max, mute, producer, now, &mut self.random);
                 if !drained.batches.is_empty() {
                     sent = true;
@@ -153,7 +154,9 @@ impl ProducerCore {
             }
             if let Some(sent) = batches.take(&partition) {
                 hints.collect(sent.topic_partition(), partition.error, partition.leader);
-                let (error, message, base_offset) = (partition.error, partition.message, partition.base_offset);
+                let error = partition.error;
+                let message = partition.message;
+                let base_offset = partition.base_offset;
                 let result = BatchResult { error, message, base_offset, log_start_offset: partition.log_start_offset };
                 self.complete(node, sent, result, now);
             }

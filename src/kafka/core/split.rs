@@ -19,7 +19,9 @@ impl ProducerCore {
         if let Some(ticket) = batch.ticket {
             let counts: Vec<usize> = parts.iter().map(|part| part.tags.len()).collect();
             let tickets = self.accumulator.queue_of(batch).1.sequences.split(ticket, &counts);
-            parts.iter_mut().zip(tickets).for_each(|(part, ticket)| part.ticket = Some(ticket));
+            for (part, ticket) in parts.iter_mut().zip(tickets) {
+                part.ticket = Some(ticket);
+            }
         }
         for part in parts.into_iter().rev() {
             self.accumulator.put_back(part);
@@ -33,10 +35,7 @@ impl ProducerCore {
 fn parts_of(batch: &Batch, batch_bytes: usize, packing: Option<Packing>) -> Option<Vec<Batch>> {
     let written = next_unpacked(&mut batch.content()).ok()??;
     let records = written.entries().collect::<Result<Vec<_>, _>>().ok().filter(|records| records.len() == batch.tags.len())?;
-    let target_bytes = match batch.is_part {
-        true => records.iter().map(record_bytes_max).max()?.max(batch.bytes() / 2),
-        false => batch_bytes,
-    };
+    let target_bytes = if batch.is_part { records.iter().map(record_bytes_max).max()?.max(batch.bytes() / 2) } else { batch_bytes };
     let parts = divide(batch, &records, target_bytes, records.len(), packing);
     let is_divided = parts.len() > 1 || !batch.is_part;
     Some(if is_divided { parts } else { divide(batch, &records, target_bytes, records.len().div_ceil(2), packing) })
@@ -57,7 +56,9 @@ fn divide(batch: &Batch, records: &[RecordEntry<'_>], target_bytes: usize, recor
         }
     }
     // The parts take over assigned sequence numbers, so no record may be appended to them.
-    parts.iter_mut().for_each(|part| part.close(None));
+    for part in &mut parts {
+        part.close(None);
+    }
     parts
 }
 

@@ -102,7 +102,8 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Link<S> {
             && let LinkState::Open(Open { mut stream, mut reader, session: Some((_, session)), .. }) =
                 mem::replace(&mut self.state, LinkState::Closed)
         {
-            let (clock, (sender, responses)) = (clock.clone(), mpsc::channel());
+            let clock = clock.clone();
+            let (sender, responses) = mpsc::channel();
             let login = async move {
                 let session = session.renew(&mut stream, &mut reader, move |frame| drop(sender.send(frame))).await;
                 Ok(Open::new(stream, reader, session.map_err(io::Error::other)?, &clock))
@@ -114,7 +115,8 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Link<S> {
     }
 
     pub(super) fn poll(&mut self, context: &mut Context<'_>, clock: &Clock, events: &mut Vec<LinkEvent>) {
-        let (node, id) = (self.node, self.id);
+        let node = self.node;
+        let id = self.id;
         let Poll::Ready(Err(end)) = self.advance(context, clock, events) else { return };
         events.push(match end {
             LinkEnd::Malformed => return events.push(LinkEvent::Malformed(node, id)),
@@ -126,7 +128,8 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Link<S> {
     }
 
     fn advance(&mut self, context: &mut Context<'_>, clock: &Clock, events: &mut Vec<LinkEvent>) -> Poll<Result<(), LinkEnd>> {
-        let (node, id) = (self.node, self.id);
+        let node = self.node;
+        let id = self.id;
         match &mut self.state {
             LinkState::Connecting(connecting) => {
                 let (stream, session) = ready!(connecting.as_mut().poll(context))?;

@@ -252,7 +252,9 @@ impl Producer {
             let requested = {
                 let mut core = self.shared.core();
                 // The core may have metadata that is not published yet. Another request would cost an update and a backoff.
-                if let Some(view) = known_topic(core.snapshot(), record).filter(|_| is_first) {
+                if let Some(view) = known_topic(core.snapshot(), record)
+                    && is_first
+                {
                     return Ok(Arc::clone(view));
                 }
                 core.request_topic(topic, self.shared.clock.now())
@@ -347,7 +349,8 @@ impl Producer {
 
     /// A request counts as waiting after `waiting_after`.
     pub fn take_obstacles(&self, waiting_after: Duration) -> Obstacles {
-        let (now, mut core) = (self.shared.clock.now(), self.shared.core());
+        let now = self.shared.clock.now();
+        let mut core = self.shared.core();
         Obstacles {
             throttle_ms: core.throttle_ms_since(now - Duration::from_secs(1)),
             problems: core.take_problems(),

@@ -194,7 +194,8 @@ mod tests {
 
     #[tokio::test]
     async fn addresses_are_tried_in_turn_and_a_lost_one_is_skipped() {
-        let (resolver, broker) = (Resolver::new(Arc::new(cached(Some(-1), &[1, 2, 3], 0))), HostPort::new("localhost", 9));
+        let resolver = Resolver::new(Arc::new(cached(Some(-1), &[1, 2, 3], 0)));
+        let broker = HostPort::new("localhost", 9);
         for (octet, connects) in [(1, false), (2, true), (1, true), (2, false), (3, false), (1, false)] {
             assert_eq!(resolver.next(&broker).await.unwrap(), SocketAddr::from(([10, 0, 0, octet], 9)));
             if connects {
@@ -215,7 +216,8 @@ mod tests {
         ];
         for (found, attempts) in rows {
             let addresses = ipv4_first(found.iter().map(|address| address.parse().unwrap()));
-            let (resolver, broker) = (Resolver::new(Arc::new(with_addresses(Some(-1), addresses, 0))), HostPort::new("localhost", 9));
+            let resolver = Resolver::new(Arc::new(with_addresses(Some(-1), addresses, 0)));
+            let broker = HostPort::new("localhost", 9);
             for (expected, connects) in attempts {
                 assert_eq!(resolver.next(&broker).await.unwrap().to_string(), *expected, "{found:?}");
                 if *connects {

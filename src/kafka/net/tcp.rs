@@ -32,7 +32,9 @@ where
 {
     let is_preferred = |address: SocketAddr| address.is_ipv4() == addresses[0].is_ipv4();
     let mut preferred_left = addresses.iter().filter(|address| is_preferred(**address)).count();
-    let (mut untried, mut attempts, mut first_error) = (Vec::from_iter(addresses.iter().rev().copied()), FuturesUnordered::new(), None);
+    let mut untried = Vec::from_iter(addresses.iter().rev().copied());
+    let mut attempts = FuturesUnordered::new();
+    let mut first_error = None;
     loop {
         if let Some(address) = untried.pop() {
             let connecting = connect(address);

@@ -17,7 +17,9 @@ pub(super) fn data_end(log: &[u8], aborted: &[fetch_response::AbortedTransaction
             open.insert(producer);
         }
         match batch.txn_producer_id {
-            Some(producer) if batch.records == 0 => _ = open.remove(&producer),
+            Some(producer) if batch.records == 0 => {
+                open.remove(&producer);
+            }
             Some(producer) if open.contains(&producer) => {}
             _ if batch.records == 0 => {}
             _ => end = Some(batch.next_offset),

@@ -121,7 +121,8 @@ impl Fault {
 
     /// The response that the proxy sends instead of the broker's. With `None`, the broker's response is forwarded, possibly modified.
     pub(super) fn respond(self, call: &Call, request: Decoded, view: &ProxyView) -> Option<Result<Bytes, String>> {
-        let (id, version) = (call.correlation_id, call.version);
+        let id = call.correlation_id;
+        let version = call.version;
         macro_rules! failed {
             ($response:ident, $code:expr) => {
                 has_version::<$response>(version).then(|| encode_response(id, version, &$response::default().with_error_code($code.0)))
@@ -137,7 +138,8 @@ impl Fault {
             (Self::Error { code, .. }, Decoded::Commit(topics)) => {
                 let topics = topics.into_iter().map(|topic| {
                     let failed = OffsetCommitResponsePartition::default().with_error_code(code.0);
-                    let partitions = topic.partitions.iter().map(|one| failed.clone().with_partition_index(one.partition_index)).collect();
+                    let partitions =
+                        topic.partitions.iter().map(|partition| failed.clone().with_partition_index(partition.partition_index)).collect();
                     OffsetCommitResponseTopic::default().with_name(topic.name).with_topic_id(topic.topic_id).with_partitions(partitions)
                 });
                 Some(encode_response(id, commit_layout(call)?, &OffsetCommitResponse::default().with_topics(topics.collect())))

@@ -210,7 +210,8 @@ impl Login {
             LoginStage::Simple(mechanism, response) => {
                 let lifetime = if mechanism == "OAUTHBEARER" { checks.token_lifetime(&token, now) } else { None };
                 if lifetime == Some(Duration::ZERO) {
-                    (self.stage, self.rejection) = (LoginStage::Challenged, Some(AccessEvent::ExpiredToken));
+                    self.stage = LoginStage::Challenged;
+                    self.rejection = Some(AccessEvent::ExpiredToken);
                     return Ok(INVALID_TOKEN.to_owned());
                 }
                 session = session.into_iter().chain(lifetime).min();

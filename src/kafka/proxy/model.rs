@@ -239,7 +239,7 @@ impl Reply {
     pub(super) fn authorization_error(&self) -> Option<ErrorCode> {
         let authorization = |error: Option<ErrorCode>| error.filter(|code| code.is_authorization());
         authorization(self.error).or_else(|| match &self.content {
-            Content::Partitions(partitions) => partitions.iter().find_map(|one| authorization(one.error)),
+            Content::Partitions(partitions) => partitions.iter().find_map(|partition| authorization(partition.error)),
             // The namespace gives this error to the IDs of other topics.
             Content::Metadata(topics) => topics.iter().filter(|topic| topic.id.is_none()).find_map(|topic| authorization(topic.error)),
             _ => None,

@@ -47,7 +47,10 @@ pub(super) fn header(mut frame: Bytes) -> Result<Header, String> {
     if frame.len() < 10 {
         return Err(format!("a request of {} bytes is shorter than a header", frame.len()));
     }
-    let (api, version, correlation_id, id_bytes) = (frame.get_i16(), frame.get_i16(), frame.get_i32(), frame.get_i16());
+    let api = frame.get_i16();
+    let version = frame.get_i16();
+    let correlation_id = frame.get_i32();
+    let id_bytes = frame.get_i16();
     let id_length = usize::try_from(id_bytes).unwrap_or(0);
     if api < 0 || version < 0 || id_bytes < -1 || id_length > frame.len() {
         return Err(format!("a request header is invalid (API key {api}, version {version}, client ID of {id_bytes} bytes)"));
@@ -98,13 +101,16 @@ pub(super) fn body(frame: &Bytes, header: &Header, view: &ProxyView) -> Result<(
 }
 
 fn produce(request: ProduceRequest, view: &ProxyView) -> (Body, Decoded) {
-    let (mut batches, mut records) = (Vec::new(), Vec::new());
+    let mut batches = Vec::new();
+    let mut records = Vec::new();
     for topic in &request.topic_data {
         let name = view.topic(&topic.name, topic.topic_id);
         for (index, log) in topic.partition_data.iter().filter_map(|data| Some((data.index, data.records.as_ref()?))) {
             let Some(header) = produced_batch(log) else { continue };
             batches.push((partition(&name, index), header));
-            records.extend((view.follows_rules || !view.rejected.is_empty()).then(|| record_hashes(log.clone())));
+            if view.follows_rules || !view.rejected.is_empty() {
+                records.push(record_hashes(log.clone()));
+            }
         }
     }
     let transaction = request.transactional_id.as_ref().map(|id| id.to_string()).filter(|id| !id.is_empty());
@@ -131,7 +137,8 @@ fn record_hashes(mut log: Bytes) -> Vec<u64> {
 }
 
 fn fetch(request: &FetchRequest, view: &ProxyView) -> Fetch {
-    let (mut offsets, mut forgotten) = (Vec::new(), Vec::new());
+    let mut offsets = Vec::new();
+    let mut forgotten = Vec::new();
     for topic in &request.topics {
         let name = view.topic(&topic.topic, topic.topic_id);
         offsets.extend(topic.partitions.iter().map(|wanted| (partition(&name, wanted.partition), Some(wanted.fetch_offset))));

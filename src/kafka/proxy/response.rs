@@ -181,7 +181,8 @@ impl Rewrite<'_, '_> {
     /// Replaces an error code if the fault is an error.
     fn fail(&mut self, error_code: &mut i16) -> bool {
         let Some(Fault::Error { code, .. }) = self.fault else { return false };
-        (*error_code, self.is_injected) = (code.0, true);
+        *error_code = code.0;
+        self.is_injected = true;
         true
     }
 
@@ -200,7 +201,8 @@ impl Rewrite<'_, '_> {
     fn throttle(&mut self, throttle_time_ms: &mut i32) {
         if let Some(Fault::Throttle(time)) = self.fault {
             let time_ms = i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
-            (*throttle_time_ms, self.is_injected) = (time_ms.max(*throttle_time_ms), true);
+            *throttle_time_ms = time_ms.max(*throttle_time_ms);
+            self.is_injected = true;
         }
     }
 
@@ -216,11 +218,15 @@ impl Rewrite<'_, '_> {
     fn hint(&mut self, of: &TopicPartition, node: &mut messages::BrokerId, epoch: &mut i32) -> Option<PartitionLeader> {
         let leader = Some(PartitionLeader::from_wire(node.0, *epoch)).filter(|leader| leader.node.is_some())?;
         if self.fault == Some(Fault::StaleMetadata) {
-            (node.0, *epoch, self.is_injected) = (-1, -1, true);
+            node.0 = -1;
+            *epoch = -1;
+            self.is_injected = true;
             return None;
         }
         let known = self.context.view.leaders.get_mut(&of.topic).and_then(|leaders| leaders.get_mut(&of.partition));
-        known.into_iter().filter(|known| known.epoch < leader.epoch).for_each(|known| *known = leader);
+        for known in known.into_iter().filter(|known| known.epoch < leader.epoch) {
+            *known = leader;
+        }
         Some(leader)
     }
 
@@ -229,7 +235,8 @@ impl Rewrite<'_, '_> {
         for api in &mut response.api_keys {
             if let Some((_, max)) = REWRITTEN.iter().find(|(key, max)| *key as i16 == api.api_key && api.max_version > *max) {
                 capped.push((api.api_key, api.max_version, *max));
-                (api.max_version, self.is_changed) = (*max, true);
+                api.max_version = *max;
+                self.is_changed = true;
             }
         }
         if self.context.view.namespace.is_some() {
@@ -258,9 +265,9 @@ impl Rewrite<'_, '_> {
         let mut topics = Vec::new();
         for topic in &mut response.topics {
             if self.has_error(ErrorCode::LEADER_NOT_AVAILABLE.0) && !topic.partitions.is_empty() {
-                for one in &mut topic.partitions {
-                    self.fail(&mut one.error_code);
-                    one.leader_id.0 = -1;
+                for partition in &mut topic.partitions {
+                    self.fail(&mut partition.error_code);
+                    partition.leader_id.0 = -1;
                 }
             } else if self.fail(&mut topic.error_code) {
                 topic.partitions.clear();
@@ -269,10 +276,9 @@ impl Rewrite<'_, '_> {
             let name = view.topic(topic.name.as_ref().map_or("", |name| name.as_str()), topic.topic_id);
             let id = Some(topic.topic_id).filter(|id| !id.is_nil());
             view.names.extend(id.map(|id| (id, name.clone())));
-            let leaders = topic
-                .partitions
-                .iter()
-                .map(|one| (PartitionIndex(one.partition_index), PartitionLeader::from_wire(one.leader_id.0, one.leader_epoch)));
+            let leaders = topic.partitions.iter().map(|partition| {
+                (PartitionIndex(partition.partition_index), PartitionLeader::from_wire(partition.leader_id.0, partition.leader_epoch))
+            });
             let leaders: Vec<_> = leaders.collect();
             if !is_stale && !leaders.is_empty() {
                 view.leaders.insert(name.clone(), leaders.iter().copied().collect_tree());
@@ -290,10 +296,10 @@ impl Rewrite<'_, '_> {
         }
         for topic in &mut response.topics {
             let Some(leaders) = topic.name.as_ref().and_then(|name| view.leaders.get(name.as_str())) else { continue };
-            topic.partitions.retain_mut(|one| {
-                let Some(leader) = leaders.get(&PartitionIndex(one.partition_index)) else { return false };
-                (one.leader_id.0, one.leader_epoch) = leader.to_wire();
-                one.error_code = if leader.node.is_some() { 0 } else { ErrorCode::LEADER_NOT_AVAILABLE.0 };
+            topic.partitions.retain_mut(|partition| {
+                let Some(leader) = leaders.get(&PartitionIndex(partition.partition_index)) else { return false };
+                (partition.leader_id.0, partition.leader_epoch) = leader.to_wire();
+                partition.error_code = if leader.node.is_some() { 0 } else { ErrorCode::LEADER_NOT_AVAILABLE.0 };
                 true
             });
         }
@@ -307,9 +313,9 @@ impl Rewrite<'_, '_> {
         let mut partitions = Vec::new();
         for topic in &mut response.responses {
             let name = self.context.view.topic(&topic.name, topic.topic_id);
-            for one in &mut topic.partition_responses {
-                let result = of_partition(partition(&name, one.index), one.error_code, one.base_offset);
-                let hint = self.hint(&result.partition, &mut one.current_leader.leader_id, &mut one.current_leader.leader_epoch);
+            for response in &mut topic.partition_responses {
+                let result = of_partition(partition(&name, response.index), response.error_code, response.base_offset);
+                let hint = self.hint(&result.partition, &mut response.current_leader.leader_id, &mut response.current_leader.leader_epoch);
                 partitions.push(PartitionReply { hint, ..result });
             }
         }
@@ -332,8 +338,8 @@ impl Rewrite<'_, '_> {
                 topics.len() - 1
             });
             let partitions = &mut topics[at].partitions;
-            let present = BTreeSet::of(partitions.iter().map(|one| one.partition_index));
-            let missing = wanted.partitions.iter().map(|one| one.partition).filter(|index| !present.contains(index));
+            let present = BTreeSet::of(partitions.iter().map(|partition| partition.partition_index));
+            let missing = wanted.partitions.iter().map(|partition| partition.partition).filter(|index| !present.contains(index));
             partitions.extend(missing.map(|index| fetch_response::PartitionData::default().with_partition_index(index)));
         }
     }
@@ -362,11 +368,15 @@ impl Rewrite<'_, '_> {
                     *one = failed.with_error_code(one.error_code).with_records(Some(Bytes::new()));
                 }
                 let log = one.records.clone().unwrap_or_default();
-                if let Some(first) = batch_headers(&log).next().filter(|_| self.fault == Some(Fault::CorruptFetch) && !self.is_injected) {
+                if let Some(first) = batch_headers(&log).next()
+                    && self.fault == Some(Fault::CorruptFetch)
+                    && !self.is_injected
+                {
                     // The last byte of a record is its header count, so the one before it is usually data.
                     let mut corrupt = BytesMut::from(&log[..]);
                     corrupt[first.bytes - 2] ^= 0xff;
-                    (one.records, self.is_injected) = (Some(corrupt.freeze()), true);
+                    one.records = Some(corrupt.freeze());
+                    self.is_injected = true;
                 }
                 let (records, end) =
                     batch_headers(&log).fold((0, -1), |(sum, _), batch| (sum + u64::from(batch.records), batch.next_offset));
@@ -399,15 +409,17 @@ impl Rewrite<'_, '_> {
         let version = self.call.version;
         let mut locate = |error_code: &mut i16, node: &mut messages::BrokerId, host: &mut StrBytes, port: &mut i32| {
             if self.fail(error_code) {
-                (node.0, *host, *port) = (-1, StrBytes::default(), -1);
+                node.0 = -1;
+                *host = StrBytes::default();
+                *port = -1;
             }
             if *error_code == 0 { self.address(*node, host, port) } else { Ok(()) }
         };
         if version < COORDINATORS_SINCE {
             locate(&mut response.error_code, &mut response.node_id, &mut response.host, &mut response.port)?;
         }
-        for one in &mut response.coordinators {
-            locate(&mut one.error_code, &mut one.node_id, &mut one.host, &mut one.port)?;
+        for coordinator in &mut response.coordinators {
+            locate(&mut coordinator.error_code, &mut coordinator.node_id, &mut coordinator.host, &mut coordinator.port)?;
         }
         let first = response.coordinators.first();
         let (code, message) = first.map_or((response.error_code, &response.error_message), |one| (one.error_code, &one.error_message));
@@ -446,8 +458,8 @@ impl Rewrite<'_, '_> {
         if self.call.version < GROUP_ERROR_SINCE || self.has_error(UNSTABLE_OFFSET_COMMIT) {
             let of_groups = response.groups.iter_mut().flat_map(|group| &mut group.topics).flat_map(|topic| &mut topic.partitions);
             let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
-            let partitions = partitions.map(|one| (&mut one.error_code, &mut one.committed_offset));
-            for (error_code, offset) in partitions.chain(of_groups.map(|one| (&mut one.error_code, &mut one.committed_offset))) {
+            let partitions = partitions.map(|partition| (&mut partition.error_code, &mut partition.committed_offset));
+            for (error_code, offset) in partitions.chain(of_groups.map(|group| (&mut group.error_code, &mut group.committed_offset))) {
                 if self.fail(error_code) {
                     *offset = -1;
                 }

@@ -149,7 +149,9 @@ impl Rules {
         self.all[at].fired += 1;
         self.all[at].fired_at = Some(call.sent_at);
         self.all[at].records = batches(call).iter().filter_map(|records| records.first().copied()).collect();
-        if let Some(earlier) = rule.after.filter(|_| rule.phase == Some(ClientPhase::Retry)) {
+        if let Some(earlier) = rule.after
+            && rule.phase == Some(ClientPhase::Retry)
+        {
             self.all[earlier].records.clear();
         }
         Some(at)
@@ -164,7 +166,8 @@ mod tests {
     use crate::kafka::proxy::Produce;
 
     fn call(api: i16, ms: u64, body: Body) -> Call {
-        let (sent_at, preconditions) = (Moment(ms * 1_000), Vec::new());
+        let sent_at = Moment(ms * 1_000);
+        let preconditions = Vec::new();
         Call { api, version: 9, correlation_id: 0, client_id: None, bytes: 0, sent_at, expects_response: true, body, preconditions }
     }
 

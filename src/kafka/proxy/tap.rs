@@ -105,7 +105,9 @@ impl Tap {
 
     /// The broker's address is gone. Requests are still observed, but nothing passes in either direction.
     pub fn fall_silent(&mut self, now: Moment) {
-        (self.is_cut, self.is_lost, self.not_before) = (true, true, now + RETRANSMISSION_TIME);
+        self.is_cut = true;
+        self.is_lost = true;
+        self.not_before = now + RETRANSMISSION_TIME;
     }
 
     /// Returns whether the last SASL message was rejected because of a step.
@@ -136,7 +138,8 @@ impl Tap {
             let response = self.login.as_mut().map(|login| login.respond_to_token(&frame[4..], context.now));
             // Without a response header, a broker can only close the connection.
             if self.report_rejection(context) {
-                (self.is_cut, self.is_lost) = (true, true);
+                self.is_cut = true;
+                self.is_lost = true;
                 return Ok(None);
             }
             let response = response.transpose().map_err(CloseReason::Violation)?;
@@ -170,7 +173,8 @@ impl Tap {
         let expects_response = expects_response(&body, &header);
         let preconditions =
             if context.view.follows_rules { preconditions::of(&frame.slice(4..), &header, &body, context.view) } else { Vec::new() };
-        let (bytes, sent_at) = (frame.len(), context.now);
+        let bytes = frame.len();
+        let sent_at = context.now;
         let call = Call { api, version, correlation_id, client_id, bytes, sent_at, expects_response, body, preconditions };
         (context.observe)(ProxyEvent::Request(&call));
         if !self.is_lost && self.login.as_ref().is_some_and(|login| login.has_expired(&call)) {
@@ -193,7 +197,8 @@ impl Tap {
             (Some(Fault::ErrorAfter { api, code }), None) => pending.fault = Some(Fault::Error { api, code }),
             (_, own @ Some(_)) => {
                 (context.observe)(ProxyEvent::Injected(Duration::ZERO));
-                (pending.fault, pending.response) = (None, own);
+                pending.fault = None;
+                pending.response = own;
             }
             (_, None) => pending.response = sasl_response.or(unsupported_version(&call).transpose().map_err(CloseReason::Violation)?),
         }
@@ -309,7 +314,8 @@ impl Tap {
             note_rejected((request, produce), call.version, replies, context.view);
         }
         (context.observe)(ProxyEvent::Response { call, reply: &reply, bytes });
-        if let Some(owner) = context.view.owner.as_ref().filter(|_| first.has_brokers_errors)
+        if let Some(owner) = context.view.owner.as_ref()
+            && first.has_brokers_errors
             && let Some(code) = reply.authorization_error()
         {
             owner.unauthorized(call.api, code);

@@ -15,7 +15,8 @@ use crate::kafka::wire::headers::Headers;
 
 /// The tagged fields that `version` lacks must have their defaults.
 pub fn value_of(record: &MetadataRecord, version: i16) -> Vec<u8> {
-    let (mut out, mut body) = (Writer::default(), Writer::default());
+    let mut out = Writer::default();
+    let mut body = Writer::default();
     let kind = body.body_of(record, version);
     body.end_struct();
     for number in [1, kind, version as u32] {
@@ -206,12 +207,16 @@ impl Writer {
 
     fn uuids(&mut self, ids: &[Uuid]) {
         self.varint(ids.len() as u32 + 1);
-        ids.iter().for_each(|id| self.uuid(*id));
+        for id in ids {
+            self.uuid(*id);
+        }
     }
 
     fn brokers(&mut self, brokers: &[BrokerId]) {
         self.varint(brokers.len() as u32 + 1);
-        brokers.iter().for_each(|broker| self.bytes.put_i32(broker.0));
+        for broker in brokers {
+            self.bytes.put_i32(broker.0);
+        }
     }
 
     fn text(&mut self, text: Option<&str>) {

@@ -111,7 +111,8 @@ struct Blocks {
 impl Blocks {
     /// Takes the full blocks that follow the header.
     fn take_from(&mut self, buffer: &mut Vec<u8>) {
-        let (waiting, block) = (buffer.len() - HEADER_BYTES, self.codec.block_bytes());
+        let waiting = buffer.len() - HEADER_BYTES;
+        let block = self.codec.block_bytes();
         if waiting >= block {
             let full = HEADER_BYTES..buffer.len() - waiting % block;
             self.plain_bytes += full.len();
@@ -446,7 +447,9 @@ mod tests {
             for codec in codecs {
                 let mut builder = BatchBuilder::new(usize::MAX, 0);
                 builder.pack_with(Packing { codec, expected_ratio: 1.0 });
-                words.iter().for_each(|word| assert!(builder.try_append(5, None, Some(word.as_bytes()), Headers::default())));
+                for word in &words {
+                    assert!(builder.try_append(5, None, Some(word.as_bytes()), Headers::default()));
+                }
                 let plain_bytes = builder.plain_bytes();
                 prop_assert!(builder.bytes() >= plain_bytes);
                 let mut bytes = builder.finish(None);

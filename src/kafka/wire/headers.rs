@@ -100,7 +100,8 @@ mod tests {
 
     #[test]
     fn headers_and_tombstones_are_read_back_by_both_decoders() {
-        let (mut buffer, long) = (HeaderBuffer::default(), [7; 300]);
+        let mut buffer = HeaderBuffer::default();
+        let long = [7; 300];
         buffer.begin(2);
         buffer.push(b"long", Some(&long));
         buffer.push(b"null", None);

@@ -55,7 +55,9 @@ impl OutgoingFrame {
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
         let mut whole = BytesMut::with_capacity(self.bytes);
-        self.buffers.iter().for_each(|buffer| whole.extend_from_slice(buffer));
+        for buffer in &self.buffers {
+            whole.extend_from_slice(buffer);
+        }
         whole.freeze()
     }
 }

@@ -161,7 +161,8 @@ mod tests {
 
     #[test]
     fn every_version_round_trips() {
-        let (orders, other) = (TopicName::from("orders"), TopicName::from("other"));
+        let orders = TopicName::from("orders");
+        let other = TopicName::from("other");
         let id = TopicId(uuid::Uuid::from_u128(7));
         let records = [Bytes::from(vec![1; 10]), Bytes::from(vec![2; 5_000]), Bytes::from(vec![3; 200_000]), Bytes::from(vec![4; 61])];
         let batch = |topic, topic_id, partition, records| ProduceBatch { topic, topic_id, partition: PartitionIndex(partition), records };
@@ -193,7 +194,8 @@ mod tests {
 
     #[test]
     fn a_large_batch_is_not_copied() {
-        let (orders, records) = (TopicName::from("orders"), Bytes::from(vec![9; PIECE_BYTES_MIN]));
+        let orders = TopicName::from("orders");
+        let records = Bytes::from(vec![9; PIECE_BYTES_MIN]);
         let batch = ProduceBatch { topic: &orders, topic_id: None, partition: PartitionIndex(0), records: &records };
         let frame = encode_produce(1, &StrBytes::from_static_str("c"), 9, 1, 1, &[batch]).unwrap();
         let mut slices = [std::io::IoSlice::new(&[]); 4];

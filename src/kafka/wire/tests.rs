@@ -22,7 +22,9 @@ impl Generator {
     fn fields(&mut self, fields: &[Field]) {
         let is_present = |field: &&Field| (field.since..=field.until).contains(&self.version);
         let (tagged, plain): (Vec<_>, Vec<_>) = fields.iter().filter(is_present).partition(|field| field.tag.is_some());
-        plain.into_iter().for_each(|field| self.value(&field.kind));
+        for field in plain {
+            self.value(&field.kind);
+        }
         if self.is_flexible {
             self.varint(tagged.len() + 1);
             for field in tagged {
@@ -66,7 +68,9 @@ impl Generator {
             FieldKind::Array(element) => {
                 let count = self.random.random_range(0..4);
                 self.length(count, 4);
-                (0..count).for_each(|_| self.value(element));
+                for _ in 0..count {
+                    self.value(element);
+                }
             }
             FieldKind::Struct(fields) => self.fields(fields),
             FieldKind::Optional(fields) => {

@@ -163,7 +163,8 @@ impl<'a> Validator<'a> {
 
     fn fields(&mut self, fields: &'static [Field]) -> Result<(), String> {
         let version = self.version;
-        let (start, earlier_spans) = (self.position(), self.spans.as_ref().map_or(0, Vec::len));
+        let start = self.position();
+        let earlier_spans = self.spans.as_ref().map_or(0, Vec::len);
         let is_present = |field: &&Field| (field.since..=field.until).contains(&version);
         for field in fields.iter().filter(is_present).filter(|field| field.tag.is_none()) {
             self.value(&field.kind)?;
@@ -173,7 +174,9 @@ impl<'a> Validator<'a> {
         }
         let end = self.position();
         if let Some(spans) = &mut self.spans {
-            spans[earlier_spans..].iter_mut().filter(|span| span.parent.is_empty()).for_each(|span| span.parent = start..end);
+            for span in spans[earlier_spans..].iter_mut().filter(|span| span.parent.is_empty()) {
+                span.parent = start..end;
+            }
         }
         Ok(())
     }
@@ -182,7 +185,8 @@ impl<'a> Validator<'a> {
         let count = self.varint()?;
         self.count_elements(count as usize)?;
         for _ in 0..count {
-            let (tag, bytes) = (self.varint()?, self.varint()? as usize);
+            let tag = self.varint()?;
+            let bytes = self.varint()? as usize;
             let known = fields.iter().find(|field| field.tag == Some(tag) && (field.since..=field.until).contains(&self.version));
             let (value, after) = self.rest.split_at_checked(bytes).ok_or_else(|| self.truncated("tagged field", bytes))?;
             if let Some(field) = known {
@@ -229,7 +233,10 @@ impl<'a> Validator<'a> {
             return Err(format!("an array declares {count} elements, but only {} bytes remain", self.rest.len()));
         }
         self.count_elements(count)?;
-        (0..count).try_for_each(|_| self.value(element))
+        for _ in 0..count {
+            self.value(element)?;
+        }
+        Ok(())
     }
 
     fn count_elements(&mut self, elements: usize) -> Result<(), String> {

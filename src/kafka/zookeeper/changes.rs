@@ -14,7 +14,9 @@ pub type WrittenChange = (Option<ZnodeWrite>, Change);
 /// The changes in the order of their writes. Deletions come first, because an expired session causes the elections.
 pub fn changes(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
     let mut changes = of_brokers(before, after);
-    if let Some((node, write)) = after.controller.filter(|_| after.controller != before.controller) {
+    if let Some((node, write)) = after.controller
+        && after.controller != before.controller
+    {
         changes.push((Some(write), Change::ControllerElected { node }));
     }
     for name in before.topics.keys().chain(after.topics.keys()).collect_tree::<BTreeSet<_>>() {
@@ -41,7 +43,9 @@ fn of_topic(name: &TopicName, before: Option<&TopicZnodes>, after: Option<&Topic
     let id_of = |topic: Option<&TopicZnodes>| topic.and_then(TopicZnodes::id).map(|(id, _)| id);
     let is_same = id_of(before) == id_of(after);
     let mut changes = Vec::new();
-    if let Some(topic_id) = id_of(before).filter(|_| !is_same) {
+    if let Some(topic_id) = id_of(before)
+        && !is_same
+    {
         changes.push((after.and_then(|topic| topic.deletion), Change::TopicRemoved { topic: name.clone(), topic_id }));
     }
     let Some((after, (topic_id, assigned))) = after.and_then(|topic| Some((topic, topic.id()?))) else { return changes };
@@ -62,7 +66,8 @@ fn of_topic(name: &TopicName, before: Option<&TopicZnodes>, after: Option<&Topic
 fn of_configs(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
     let mut changes = Vec::new();
     for (resource, config) in &after.configs {
-        let ((is, write), was) = (config.as_ref(), before.configs.get(resource).map(|config| &config.0));
+        let (is, write) = config.as_ref();
+        let was = before.configs.get(resource).map(|config| &config.0);
         for key in was.into_iter().flat_map(BTreeMap::keys).chain(is.keys()).collect_tree::<BTreeSet<_>>() {
             let before = was.and_then(|was| was.get(key)).cloned();
             let after = is.get(key).cloned();

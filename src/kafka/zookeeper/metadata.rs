@@ -191,7 +191,8 @@ impl Metadata {
 
     /// Brokers and topics as a metadata log would hold them. A broker that has replicas but no session is fenced, with epoch -1.
     pub fn image(&self) -> Image {
-        let (mut image, mut replicas) = (Image::default(), BTreeSet::new());
+        let mut image = Image::default();
+        let mut replicas = BTreeSet::new();
         for (name, topic) in &self.topics {
             let Some((id, _)) = topic.id() else { continue };
             let partitions: BTreeMap<_, _> = topic.indexes().filter_map(|index| Some((index, topic.partition(index)?.0))).collect_tree();

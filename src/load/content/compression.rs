@@ -42,7 +42,9 @@ pub(super) fn decompressed(head: &[u8], content: impl Read) -> io::Result<Option
         _ => return Ok(None),
     };
     let unwritable = |source| io::Error::other(TemporaryFileError { source });
-    let (mut file, mut decoder, mut chunk) = (tempfile::tempfile().map_err(unwritable)?, decoder.take(BYTES_MAX + 1), Vec::new());
+    let mut file = tempfile::tempfile().map_err(unwritable)?;
+    let mut decoder = decoder.take(BYTES_MAX + 1);
+    let mut chunk = Vec::new();
     let undecodable = |error| io::Error::other(format!("it cannot be decompressed: {error}"));
     while decoder.by_ref().take(CHUNK_BYTES).read_to_end(&mut chunk).map_err(undecodable)? > 0 {
         file.write_all(&chunk).map_err(unwritable)?;

@@ -54,7 +54,8 @@ impl<'a> Line<'a> {
             if is_label(field) {
                 line.has_label = true;
             } else if field == NO_HEADERS || can_be_headers {
-                (line.has_label, line.headers) = (line.has_label || !can_be_headers, field);
+                line.has_label = line.has_label || !can_be_headers;
+                line.headers = field;
             } else {
                 line.key = field;
                 break;
@@ -86,7 +87,8 @@ impl<'a> Line<'a> {
                 (None, None) => {}
             }
         }
-        let (key, value) = (content(self.key).filter(|key| !key.is_empty()), content(self.value));
+        let key = content(self.key).filter(|key| !key.is_empty());
+        let value = content(self.value);
         FileRecord { key, is_tombstone: value.is_none(), value: value.unwrap_or_default(), headers }
     }
 }

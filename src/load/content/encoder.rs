@@ -26,7 +26,8 @@ impl Encoder {
         let (format, files) = match &spec.format {
             SchemaFormat::Avro => {
                 let encoder = avro::Encoder::load(spec, files)?;
-                let (path, text) = (spec.schema_file.clone(), encoder.text().to_owned());
+                let path = spec.schema_file.clone();
+                let text = encoder.text().to_owned();
                 (FormatEncoder::Avro(Box::new(encoder)), vec![SchemaFile { name: path.clone(), path, text, references: Vec::new() }])
             }
             SchemaFormat::Protobuf(message) => {

@@ -38,7 +38,9 @@ pub(super) fn compact(json: &mut Vec<u8>) {
 
 /// Replaces `//` and `/* */` comments with spaces, so that errors keep their places.
 pub(super) fn without_comments(text: &str) -> String {
-    let (mut kept, mut nesting, mut rest) = (String::new(), Nesting::default(), text);
+    let mut kept = String::new();
+    let mut nesting = Nesting::default();
+    let mut rest = text;
     while let Some(next) = rest.chars().next() {
         let comment_length = match rest.as_bytes() {
             _ if nesting.is_in_string => None,
@@ -60,7 +62,10 @@ pub(super) fn without_comments(text: &str) -> String {
 
 /// Replaces each number of valid JSON with its index in the returned list of their texts.
 pub(super) fn index_numbers(json: &[u8]) -> (Vec<u8>, Vec<&str>) {
-    let (mut indexed, mut numbers, mut nesting, mut rest) = (Vec::with_capacity(json.len()), Vec::new(), Nesting::default(), json);
+    let mut indexed = Vec::with_capacity(json.len());
+    let mut numbers = Vec::new();
+    let mut nesting = Nesting::default();
+    let mut rest = json;
     while let [first, after @ ..] = rest {
         if !nesting.is_in_string && matches!(first, b'-' | b'0'..=b'9') {
             let (number, after) = rest.split_at(rest.iter().take_while(|byte| b"0123456789+-.eE".contains(byte)).count());

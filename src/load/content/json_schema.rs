@@ -57,13 +57,19 @@ fn for_each_schema(schema: &mut Value, visit: &mut dyn FnMut(&mut Map<String, Va
             for (name, inner) in keywords.iter_mut().filter(|(name, _)| !DATA_KEYWORDS.contains(&name.as_str())) {
                 match inner {
                     Value::Object(named) if NAMING_KEYWORDS.contains(&name.as_str()) => {
-                        named.values_mut().for_each(|inner| for_each_schema(inner, visit));
+                        for inner in named.values_mut() {
+                            for_each_schema(inner, visit);
+                        }
                     }
                     _ => for_each_schema(inner, visit),
                 }
             }
         }
-        Value::Array(items) => items.iter_mut().for_each(|item| for_each_schema(item, visit)),
+        Value::Array(items) => {
+            for item in items.iter_mut() {
+                for_each_schema(item, visit);
+            }
+        }
         _ => {}
     }
 }
@@ -117,7 +123,9 @@ impl Validator {
         let schemas = files.iter().map(|file| Ok((file.name.clone(), parse(&file.path, &file.text)?)));
         let mut schemas = schemas.collect::<Result<Vec<_>, ContentError>>()?;
         let can_rename = !files.iter().any(|file| file.text.contains("/patternProperties/"));
-        schemas.iter_mut().for_each(|(_, schema)| for_each_schema(schema, &mut |keywords| pattern::prepare(keywords, can_rename)));
+        for (_, schema) in &mut schemas {
+            for_each_schema(schema, &mut |keywords| pattern::prepare(keywords, can_rename));
+        }
         let own = schemas[schemas.len() - 1].1.clone();
         let mut options = pattern::with_keyword(jsonschema::options()).with_retriever(Imported(schemas));
         if own["$schema"].is_null() {

@@ -36,7 +36,9 @@ struct Head<'a> {
 
 /// The first records. The last may be incomplete; checking the whole file reports why.
 fn sample(source: &FileSource, line_end: u8, unit: Unit, start: ScanPosition) -> Vec<Vec<u8>> {
-    let (mut scanner, mut records, mut bytes) = (Scanner::new(source.clone(), Framing { line_end, unit }, start), Vec::new(), 0);
+    let mut scanner = Scanner::new(source.clone(), Framing { line_end, unit }, start);
+    let mut records = Vec::new();
+    let mut bytes = 0;
     while records.len() < SAMPLE_RECORDS_MAX && bytes < SAMPLE_BYTES_MAX {
         let mut record = Vec::new();
         let has_more = scanner.next(&mut record) == Ok(true);
@@ -54,8 +56,8 @@ impl<'a> Head<'a> {
         let name = path.to_ascii_lowercase();
         let name = [".gz", ".zst", ".lz4"].iter().find_map(|ending| name.strip_suffix(ending)).unwrap_or(&name).to_owned();
         // A carriage return ends a line only if no line feed does. Otherwise it is content, as in HL7 messages.
-        let (mut scanner, mut line) =
-            (Scanner::new(source.clone(), Framing { line_end: b'\n', unit: Unit::Line }, ScanPosition::default()), Vec::new());
+        let mut scanner = Scanner::new(source.clone(), Framing { line_end: b'\n', unit: Unit::Line }, ScanPosition::default());
+        let mut line = Vec::new();
         let _ = scanner.next(&mut line);
         let has_cr_ends = line.contains(&b'\r') && (line.len() > RECORD_BYTES_MAX || scanner.next(&mut line) == Ok(false));
         let line_end = if has_cr_ends { b'\r' } else { b'\n' };
@@ -157,7 +159,8 @@ impl Layout {
 
 /// With a stated format, the first row is always the header.
 fn table(path: &str, head: &Head<'_>, is_stated: bool) -> Result<(Table, &'static str), ContentError> {
-    let (table, mut rows) = (Table::of(&head.lines), head.rows());
+    let table = Table::of(&head.lines);
+    let mut rows = head.rows();
     if !is_stated && table.begins_with_title(&rows) {
         let hint = "remove what is above the header; or set `format = \"csv\"` if this is the header, or \"lines\" if it is a record";
         return Err(ContentError::new(path, "its first row has fewer fields than the others, like a title", hint));

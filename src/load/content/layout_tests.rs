@@ -39,7 +39,9 @@ fn a_console_dump_keeps_keys_headers_and_tombstones() {
         ("h:1,2,i:null,chaos-id:old,j:{\"a\":1,\"b\":2}\tk\t{}\n", &["h=1,2 i=none j={\"a\":1,\"b\":2} k -> {}"]),
     ];
     for (text, expected) in rows {
-        ["dump.txt", "dump.json"].into_iter().for_each(|name| assert_records(name, text, FileFormat::Console, expected));
+        for name in ["dump.txt", "dump.json"] {
+            assert_records(name, text, FileFormat::Console, expected);
+        }
     }
     assert_eq!(read_as("d", "a\tb\n", Some(FileFormat::Console)).unwrap().1, ["a -> b"]);
 }

@@ -110,7 +110,9 @@ impl Content {
             ValueSpec::File(path, format) => (ValueSource::Replay(Replay::open(path, *format, files.open(path)?)?), Some(path.clone())),
         };
         let schema_id = spec.schema.as_ref().map_or(0, |schema| if let SchemaId::Fixed(id) = schema.id { id } else { 0 }).into();
-        let (producers, topics, keys) = (group.count, group.topics.len().max(1) as u64, group.record.keys);
+        let producers = group.count;
+        let topics = group.topics.len().max(1) as u64;
+        let keys = group.record.keys;
         let mut content = Self { group: group.name.clone(), producers, topics, keys, spec: spec.clone(), values, encoder: None, schema_id };
         if let Some(location) = json_location {
             content.check_template(&location)?;
@@ -174,7 +176,8 @@ impl Content {
 
     /// `check` returns the size of the record.
     fn check_samples(&self, location: &str, mut check: impl FnMut(&[u8]) -> Result<usize, ContentError>) -> Result<(), ContentError> {
-        let (mut writer, mut bytes) = (Writer::new(self, 1, ProducerIndex(0)), 0);
+        let mut writer = Writer::new(self, 1, ProducerIndex(0));
+        let mut bytes = 0;
         for sequence in 0..SAMPLES {
             let text = writer.text(sequence, SAMPLE_UNIX_MS).map_err(|why| ContentError::new(location, why, "check the template"))?;
             allow_record(text.len());

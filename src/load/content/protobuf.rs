@@ -111,7 +111,9 @@ impl Encoder {
         // A count and the indexes, as zigzag varints. The usual case of the first message is a count of 0.
         let path: &[u64] = if *path == [0] { &[] } else { path };
         let mut indexes = Vec::new();
-        [path.len() as u64].iter().chain(path).for_each(|number| encode_varint(2 * number, &mut indexes));
+        for number in [path.len() as u64].iter().chain(path) {
+            encode_varint(2 * number, &mut indexes);
+        }
         let requires = |message: MessageDescriptor| message.fields().any(|field| field.cardinality() == Cardinality::Required);
         let has_required_fields = message.parent_pool().all_messages().any(requires);
         Ok((Self { message: message.clone(), indexes, has_required_fields }, files))
@@ -130,7 +132,8 @@ impl Encoder {
 
     /// Reads the record again to find the field. The library's message can quote a value, so only a part of it is used.
     fn mismatch(&self, json: &[u8]) -> String {
-        let (mut deserializer, mut track) = (serde_json::Deserializer::from_slice(json), serde_path_to_error::Track::new());
+        let mut deserializer = serde_json::Deserializer::from_slice(json);
+        let mut track = serde_path_to_error::Track::new();
         let problem = match self.message.clone().deserialize(serde_path_to_error::Deserializer::new(&mut deserializer, &mut track)) {
             Err(error) if !error.is_data() => return format!("invalid JSON: {}", json_problem(&error)),
             other => other.err().as_ref().map(json_problem).unwrap_or_default(),

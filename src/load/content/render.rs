@@ -63,7 +63,9 @@ fn put_number(out: &mut Vec<u8>, number: i64, decimals: usize) {
         return out.extend_from_slice(buffer.format(number).as_bytes());
     }
     let digits = buffer.format(number.unsigned_abs()).as_bytes();
-    out.extend((number < 0).then_some(b'-'));
+    if number < 0 {
+        out.push(b'-');
+    }
     out.resize(out.len() + (decimals + 1).saturating_sub(digits.len()), b'0');
     out.extend_from_slice(digits);
     out.insert(out.len() - decimals, b'.');

@@ -101,8 +101,11 @@ impl Replay {
     pub(super) fn open(path: &str, stated: Option<FileFormat>, source: FileSource) -> Result<Self, ContentError> {
         let layout = Layout::of(path, stated, &source)?;
         let format = layout.format;
-        let (mut index, mut records, mut bytes_max) = (Vec::new(), 0_u64, 0);
-        let (mut decoded, mut decoded_bytes) = (Vec::new(), 0);
+        let mut index = Vec::new();
+        let mut records = 0_u64;
+        let mut bytes_max = 0;
+        let mut decoded = Vec::new();
+        let mut decoded_bytes = 0;
         let replay = Self { decoded: Vec::new(), source, layout, index: Vec::new(), records, bytes_max };
         replay.scan(path, format.hint(), |position, stored| {
             match format {
@@ -110,7 +113,9 @@ impl Replay {
                 FileFormat::Kcat if stated.is_none() => _ = Dump::parse(&stored.value).filter(Dump::is_from_kcat).ok_or(NOT_FROM_KCAT)?,
                 _ => {}
             }
-            index.extend(records.is_multiple_of(INDEX_EVERY).then_some(position));
+            if records.is_multiple_of(INDEX_EVERY) {
+                index.push(position);
+            }
             records += 1;
             bytes_max = bytes_max.max(stored.value.len());
             decode(format, stored)?;
@@ -202,7 +207,8 @@ impl ReplayCursor {
     pub(super) fn next(&mut self, replay: &Replay, stored: &mut FileRecord) -> Result<(), String> {
         if !replay.decoded.is_empty() {
             self.left = self.left.checked_sub(1).unwrap_or(self.part.end - self.part.start - 1);
-            let (at, end) = ((self.part.end - 1 - self.left) as usize, self.part.end as usize);
+            let at = (self.part.end - 1 - self.left) as usize;
+            let end = self.part.end as usize;
             if at.is_multiple_of(READ_AHEAD_RECORDS) {
                 read_ahead(&replay.decoded[at..end.min(at + READ_AHEAD_RECORDS)]);
             }
@@ -214,10 +220,13 @@ impl ReplayCursor {
             scanner => {
                 let position = self.start.unwrap_or(replay.index[(self.part.start / INDEX_EVERY) as usize]);
                 let scanner = scanner.insert(Scanner::new(replay.source.clone(), replay.layout.framing.clone(), position));
-                for _ in (0..self.part.start % INDEX_EVERY).filter(|_| self.start.is_none()) {
-                    scanner.next(&mut stored.value)?;
+                if self.start.is_none() {
+                    for _ in 0..self.part.start % INDEX_EVERY {
+                        scanner.next(&mut stored.value)?;
+                    }
                 }
-                (self.start, self.left) = (Some(scanner.position), self.part.end - self.part.start);
+                self.start = Some(scanner.position);
+                self.left = self.part.end - self.part.start;
                 scanner
             }
         };

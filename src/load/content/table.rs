@@ -80,7 +80,8 @@ impl Table {
     pub(super) fn begins_with_title(&self, rows: &[Vec<u8>]) -> bool {
         let filled = |row: &Vec<u8>| self.fields(row).iter().filter(|field| !field.is_empty()).count();
         let [first, rest @ ..] = rows else { return false };
-        let (fields, width) = (self.fields(first), rest.iter().map(filled).max().unwrap_or(0));
+        let fields = self.fields(first);
+        let width = rest.iter().map(filled).max().unwrap_or(0);
         let is_text = fields.len() == 1 || self.begins_with_header(rows);
         is_text && !fields[0].is_empty() && filled(first) < width && (2 * filled(first) <= width || self.is_evident(rest))
     }

@@ -13,7 +13,9 @@ pub(super) fn spec(value: ValueSpec) -> ContentSpec {
 
 pub(super) fn load(spec: &ContentSpec, producers: u32, files: &[(&str, &[u8])]) -> Result<Content, String> {
     let folder = tempfile::tempdir().unwrap();
-    files.iter().for_each(|(name, bytes)| std::fs::write(folder.path().join(name), bytes).unwrap());
+    for (name, bytes) in files {
+        std::fs::write(folder.path().join(name), bytes).unwrap();
+    }
     Content::load(&fuzz::group(producers), spec, &PlanFiles { directory: folder.path().to_owned(), ..PlanFiles::default() })
         .map_err(|error| error.to_string())
 }
@@ -231,7 +233,9 @@ proptest! {
         changes in prop::collection::vec(any::<(prop::sample::Index, prop::sample::Index)>(), 1..4),
     ) {
         let mut data = seed.to_vec();
-        changes.iter().for_each(|(to, from)| data[1 + to.index(seed.len() - 1)] = *from.get(seed));
+        for (to, from) in &changes {
+            data[1 + to.index(seed.len() - 1)] = *from.get(seed);
+        }
         prop_assert!([0, 4].contains(&fuzz::fuzz(&data)));
     }
 }

@@ -99,10 +99,14 @@ impl<C: Deref<Target = Content>> Writer<C> {
         let Content { spec, encoder, .. } = &*self.content;
         let shared = decoded(&self.content, self.cursor.as_ref());
         let record = shared.map_or(&self.own_record, |(record, _)| record);
-        let (mut value, mut value_crc) = (&record.value, shared.map(|(_, crc)| *crc));
-        if let Some(encoder) = encoder.as_ref().filter(|_| !record.is_tombstone) {
+        let mut value = &record.value;
+        let mut value_crc = shared.map(|(_, crc)| *crc);
+        if let Some(encoder) = encoder.as_ref()
+            && !record.is_tombstone
+        {
             encoder.encode(value, self.content.schema_id(), &mut self.encoded)?;
-            (value, value_crc) = (&self.encoded, None);
+            value = &self.encoded;
+            value_crc = None;
         }
         let due_us = due_us.filter(|_| spec.has_id_header);
         self.headers.begin(record.headers.len() + spec.headers.len() + usize::from(due_us.is_some()));

@@ -118,7 +118,8 @@ impl ClientContext for Callbacks {
     }
 
     fn stats(&self, statistics: Statistics) {
-        let (mut state, mut from_followers) = (self.state(), 0);
+        let mut state = self.state();
+        let mut from_followers = 0;
         for (name, topic) in &statistics.topics {
             for entry in topic.partitions.values().filter(|entry| entry.fetch_state == "active") {
                 from_followers += u64::from(entry.broker >= 0 && entry.broker != entry.leader);
@@ -158,7 +159,9 @@ impl ConsumerContext for Callbacks {
                 if let Some(offsets) = uncommitted {
                     self.host.committed(&consumer.commit(&offsets, CommitMode::Sync), &offsets);
                 }
-                named(list).iter().for_each(|partition| _ = self.state().first_polled.remove(partition));
+                for partition in &named(list) {
+                    self.state().first_polled.remove(partition);
+                }
                 self.state().revoked.extend(named(list));
                 self.host.report(MemberEvent::PartitionsRevoked { partitions: named(list) });
             }

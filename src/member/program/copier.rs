@@ -129,7 +129,9 @@ impl Copier {
     /// librdkafka 2.12 ignores the timeout of `send_offsets_to_transaction` while the group coordinator in its cache is down, and can wait
     /// forever. The call therefore has its own thread, which is abandoned with its producer when the transaction has timed out.
     fn commit(&self, consumer: &Consumer, offsets: &TopicPartitionList) -> (TransactionOutcome, KafkaResult<()>) {
-        let ((tx, rx), producer, offsets) = (mpsc::channel(), Arc::clone(&self.producer), offsets.clone());
+        let (tx, rx) = mpsc::channel();
+        let producer = Arc::clone(&self.producer);
+        let offsets = offsets.clone();
         let group = consumer.group_metadata().ok_or(KafkaError::ConsumerCommit(RDKafkaErrorCode::UnknownGroup));
         std::thread::spawn(move || tx.send(group.and_then(|group| producer.send_offsets_to_transaction(&offsets, &group, None))));
         let Ok(sent) = rx.recv_timeout(self.spec.map_or(Duration::ZERO, |spec| spec.timeout)) else {

@@ -78,7 +78,8 @@ struct Member<'a> {
 impl<'a> Member<'a> {
     fn consume(&self) -> KafkaResult<()> {
         let limit = self.settings.consumer.get(MAX_POLL_RECORDS.0).and_then(|limit| limit.parse().ok()).unwrap_or(MAX_POLL_RECORDS.1);
-        let (mut batch, mut positions_at) = (Vec::new(), Moment(0));
+        let mut batch = Vec::new();
+        let mut positions_at = Moment(0);
         while !self.host.is_stopping() {
             self.poll(&mut batch, limit)?;
             if self.settle()? {
@@ -111,9 +112,9 @@ impl<'a> Member<'a> {
         }
         if self.settings.commit == Commit::Transaction {
             let mut state = self.consumer.context().state();
-            first_offsets(&ranges(batch))
-                .into_iter()
-                .for_each(|(partition, offset)| _ = state.first_polled.entry(partition).or_insert(offset));
+            for (partition, offset) in first_offsets(&ranges(batch)) {
+                state.first_polled.entry(partition).or_insert(offset);
+            }
         }
         Ok(())
     }
@@ -126,7 +127,8 @@ impl<'a> Member<'a> {
         if commit == Commit::BeforeProcessing && !self.commit(&list(&next_offsets(&ranges(batch)))?) {
             return self.seek(&first_offsets(&ranges(batch)));
         }
-        let (mut done, mut rest) = (Offsets::new(), batch);
+        let mut done = Offsets::new();
+        let mut rest = batch;
         while !rest.is_empty() && self.host.sleep(process) {
             let records;
             (records, rest) = rest.split_at(if process.is_zero() { rest.len() } else { 1 });

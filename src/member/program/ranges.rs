@@ -22,7 +22,8 @@ pub(super) fn ranges<M: Message>(records: &[M]) -> Vec<Consumed> {
     let follows =
         |one: &M, next: &M| one.offset() + 1 == next.offset() && one.partition() == next.partition() && one.topic() == next.topic();
     let range = |run: &[M]| {
-        let (first, last) = (&run[0], &run[run.len() - 1]);
+        let first = &run[0];
+        let last = &run[run.len() - 1];
         let mut bytes = 0;
         let mut due_us = Vec::<(i64, u32)>::new();
         for record in run {

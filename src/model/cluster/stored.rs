@@ -23,7 +23,9 @@ pub fn reserved_prefix(name: &str) -> Option<&'static str> {
 /// The broker properties with the racks, as `chaos plan show` lists them.
 pub fn shown_properties(cluster: &ClusterConfig) -> BTreeMap<String, String> {
     let mut config = cluster.config.clone();
-    config.extend((!cluster.racks.is_empty()).then(|| (RACKS.to_owned(), cluster.racks.join(","))));
+    if !cluster.racks.is_empty() {
+        config.insert(RACKS.to_owned(), cluster.racks.join(","));
+    }
     config
 }
 

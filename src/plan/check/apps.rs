@@ -15,11 +15,14 @@ use crate::step::scene::Scene;
 
 /// The command under this key, with the table's `env` and `directory`.
 pub(super) fn program(fields: &Fields<'_>, key: &str) -> Program {
-    let (words, variables) = (fields.texts(key), fields.config("env"));
+    let words = fields.texts(key);
+    let variables = fields.config("env");
     if words.as_ref().is_some_and(|words| words.first().is_none_or(|program| program.value.is_empty())) {
         fields.reject(key, format!("`{key}` must begin with a program"), "for example `[\"./service\"]`");
     }
-    for variable in variables.iter().filter(|one| one.key.is_empty() || one.key.contains(['=', '\0']) || one.value.contains('\0')) {
+    for variable in
+        variables.iter().filter(|variable| variable.key.is_empty() || variable.key.contains(['=', '\0']) || variable.value.contains('\0'))
+    {
         let problem = Problem::error(variable.key_span.clone(), "this is not a valid environment variable");
         fields.problems.push(problem.hint("a name cannot be empty or contain `=`, and neither part can contain NUL"));
     }
@@ -39,7 +42,7 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
         scene.report(problem.hint("for example `command = [\"python\", \"service.py\"]`; `compose` names a Compose service").absent());
     }
     let is_reference = |image: &str| {
-        image.starts_with(char::is_alphanumeric) && image.chars().all(|one| one.is_ascii_alphanumeric() || "._-/:@".contains(one))
+        image.starts_with(char::is_alphanumeric) && image.chars().all(|char| char.is_ascii_alphanumeric() || "._-/:@".contains(char))
     };
     if let Some(image) = image.as_ref().filter(|image| !is_reference(image.value) || image.value.contains("..")) {
         scene.report(Problem::error(image.span.clone(), "`image` is not an image reference").hint("for example `image = \"service:1.4\"`"));
@@ -74,7 +77,8 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
 
 fn app_security(fields: &Fields<'_>) -> Option<AppSecurity> {
     let protocol = fields.choice("protocol")?;
-    let (has_tls, has_sasl) = (protocol.ends_with("SSL"), protocol.starts_with("SASL"));
+    let has_tls = protocol.ends_with("SSL");
+    let has_sasl = protocol.starts_with("SASL");
     reject_unless(fields, has_tls, &["certificate"], &format!("{protocol} does not use certificates"));
     reject_unless(fields, has_sasl, &["session"], &format!("{protocol} does not use SASL"));
     let session = fields.duration("session");

@@ -79,7 +79,9 @@ pub(super) fn provide(need: Capability, spec: &mut ClusterConfig) {
 
 fn layout(fields: &Fields<'_>) -> Option<Layout> {
     let count = |key| fields.integer(key).and_then(|count| u16::try_from(count).ok());
-    let (nodes, brokers, controllers) = (count("nodes"), count("brokers"), count("controllers"));
+    let nodes = count("nodes");
+    let brokers = count("brokers");
+    let controllers = count("controllers");
     match (fields.has("nodes"), fields.has("brokers"), fields.has("controllers")) {
         (false, false, false) => Some(ClusterConfig::default().layout),
         (true, false, false) => Some(Layout::Combined { nodes: nodes? }),
@@ -112,7 +114,8 @@ fn config(fields: &Fields<'_>, context: Context<'_>) -> BTreeMap<String, String>
 
 fn disk(fields: &Fields<'_>, layout: Layout) -> Option<SmallDisk> {
     let disk = fields.table("disk")?;
-    let (broker, size_bytes) = (disk.integer("broker")?, disk.size("size")?);
+    let broker = disk.integer("broker")?;
+    let size_bytes = disk.size("size")?;
     let brokers = layout.brokers();
     let broker = brokers.iter().copied().find(|known| u64::try_from(known.0) == Ok(broker));
     if broker.is_none() {
@@ -123,7 +126,8 @@ fn disk(fields: &Fields<'_>, layout: Layout) -> Option<SmallDisk> {
 }
 
 fn memory(fields: &Fields<'_>) -> (u64, u64) {
-    let (memory, heap) = (fields.size("memory"), fields.size("heap"));
+    let memory = fields.size("memory");
+    let heap = fields.size("heap");
     if let (Some(memory), Some(heap)) = (memory, heap)
         && heap >= memory
     {

@@ -100,7 +100,8 @@ fn backlog_records(plan: &Scenario, consumer: &ConsumerSpec, bytes: u64, fields:
 fn config(engine: ConsumerEngine, fields: &Fields<'_>) -> std::collections::BTreeMap<String, String> {
     let mut properties = properties::inline(fields, "config", Scope::Consumer(EngineKind::Java));
     properties.retain(|property| {
-        let (key, span) = (&property.key, property.key_span.clone());
+        let key = &property.key;
+        let span = property.key_span.clone();
         let problem = if let Some(rejection) = consumer_config::invalid(key, &property.value) {
             Problem::error(span, rejection.message).hint(rejection.hint)
         } else if let Some(reason) = consumer_config::without_effect(key, engine) {

@@ -60,7 +60,8 @@ fn flow(fields: &Fields<'_>, names: &mut Names, apps: &[AppSpec], prefix: &str) 
     let dead_letter = topic(fields, "dead-letter");
     let has_source = fields.has("source");
     let default_id = if has_source { IdSource::Value } else { IdSource::Generated };
-    let (input_id, output_id) = (if fields.has("id") { id_source(fields, "id") } else { Some(default_id) }, id_source(fields, "output-id"));
+    let input_id = if fields.has("id") { id_source(fields, "id") } else { Some(default_id) };
+    let output_id = id_source(fields, "output-id");
     let condition = fields.text("when").and_then(|text| InputCondition::parse(text.value));
     if fields.text("when").is_some() && condition.is_none() {
         reject("when", "`when` is not a condition", InputCondition::HINT);

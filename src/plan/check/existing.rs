@@ -63,7 +63,8 @@ fn pods(root: &Fields<'_>) -> Option<PodSelector> {
     if root.has("compose") || root.has("node") {
         report(root.key_span("pods"), "[pods] excludes [compose] and [[node]]", "map the nodes in one way");
     }
-    let (selector, namespace) = (fields.text("selector"), fields.text("namespace"));
+    let selector = fields.text("selector");
+    let namespace = fields.text("namespace");
     if let Some(empty) = selector.as_ref().filter(|selector| selector.value.trim().is_empty()) {
         report(empty.span.clone(), "an empty `selector` would select every pod", "for example `selector = \"app=kafka\"`");
     }

@@ -53,7 +53,8 @@ pub(super) fn abort_condition(fields: &Fields<'_>, groups: GroupLists<'_>, scene
         scene.report(problem.hint("use a live metric, such as `outage.max` or `records.failed`, or move it to [[expect]]"));
     }
     let group = group(fields, metric, groups, scene);
-    let ((comparison, value), metric) = (comparison(&fields.text("is")?, metric, scene)?, metric?);
+    let (comparison, value) = comparison(&fields.text("is")?, metric, scene)?;
+    let metric = metric?;
     let window = if metric.info().windows.know(&Window::Run) { Window::Run } else { metric.info().window.clone() };
     Some(Expectation { metric, group, window: Some(window), except: Vec::new(), comparison, value, line: scene.line(&fields.span) })
 }
@@ -142,7 +143,9 @@ fn check_subject(fields: &Fields<'_>, metric: MetricId, lists: GroupLists<'_>, s
         (if needs_output { "consumer group with `output`" } else { "consumer group" }, groups.map(|group| group.name.as_str()).collect())
     };
     // Only the wire shows whether an application has a group or transactions.
-    known.extend(lists.apps.iter().filter(|_| !needs_output).map(|app| app.name.as_str()));
+    if !needs_output {
+        known.extend(lists.apps.iter().map(|app| app.name.as_str()));
+    }
     if known.is_empty() {
         fields.reject("metric", format!("`{}` requires a {noun}", metric.name()), "add one, or remove the expectation");
     } else if let Some(group) = fields.text("group").filter(|group| !known.contains(&group.value)) {

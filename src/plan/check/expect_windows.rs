@@ -89,7 +89,9 @@ impl<'a> PlanWindows<'a> {
             }
             excluded.extend(extent);
         }
-        if let Some(last) = texts.last().filter(|_| outer.is_subset(&excluded)) {
+        if let Some(last) = texts.last()
+            && outer.is_subset(&excluded)
+        {
             let names: Vec<String> = windows.iter().map(|window| format!("`{window}`")).collect();
             let message = format!("excluding {} leaves the window `{from}` empty", names.join(", "));
             scene.report(Problem::error(last.span.clone(), message).hint(except_hint(metric.info().windows)));

@@ -35,7 +35,9 @@ pub(super) enum Period {
 impl StepParts {
     pub(super) fn of(steps: &[Timed]) -> Self {
         let mut step_parts = Self::default();
-        steps.iter().zip(1..).for_each(|(step, number)| step_parts.add(step, number, &[]));
+        for (step, number) in steps.iter().zip(1..) {
+            step_parts.add(step, number, &[]);
+        }
         step_parts
     }
 
@@ -45,7 +47,11 @@ impl StepParts {
         let own = [ancestors, &[kind.name]].concat();
         match work {
             _ if kind.effect == Effect::Wait => {}
-            Work::Repeat(_, steps) => steps.iter().for_each(|step| self.add(step, number, &own)),
+            Work::Repeat(_, steps) => {
+                for step in steps {
+                    self.add(step, number, &own);
+                }
+            }
             _ if parts.is_empty() => self.0.push(step_part(own)),
             _ => self.0.extend(parts.iter().map(|part| step_part([&own[..], &[part.name]].concat()))),
         }

@@ -43,7 +43,9 @@ fn of_record(group: &ProducerSpec, record: &Fields<'_>) -> LoadProfile {
 fn schedule(group: &ProducerSpec, fields: &Fields<'_>) -> Vec<RatePeriod> {
     let reject = |span, message: &str, hint: &str| fields.problems.push(Problem::error(span, message.to_owned()).hint(hint));
     let period = |period: &Fields<'_>| {
-        let (duration, from, to) = (period.duration("for"), period.ratio("level"), period.ratio("to"));
+        let duration = period.duration("for");
+        let from = period.ratio("level");
+        let to = period.ratio("to");
         if duration?.as_millis() == 0 {
             reject(period.span_of("for"), "`for` must be at least 1ms", "lengthen the period, or remove it");
         }

@@ -64,7 +64,8 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let audit_fields = root.table("audit").unwrap_or_else(|| Fields::new(&AUDIT, &empty, 0..0, root.problems));
     let audit = audit(&audit_fields);
 
-    let (producer_fields, app_fields) = (root.tables("producers"), root.tables("apps"));
+    let producer_fields = root.tables("producers");
+    let app_fields = root.tables("apps");
     let consumer_fields = root.tables("consumers");
     if !root.has("apps") && !consumer_fields.iter().any(|fields| fields.has("existing-topics")) {
         root.require("producers");
@@ -85,7 +86,9 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let step_fields = root.tables("step");
     let steps = sequence::read(&step_fields, &mut scene);
     step::link::replication::check_steps(&steps, root.key_span("step"), &scene);
-    operation::flatten(&steps).iter().filter_map(|step| step.operation.needs).for_each(|need| cluster::provide(need, &mut cluster.spec));
+    for need in operation::flatten(&steps).iter().filter_map(|step| step.operation.needs) {
+        cluster::provide(need, &mut cluster.spec);
+    }
     cluster.spec.upgrades.extend(scene.releases.installed.clone());
     // An overflow has already been reported.
     cluster.spec.joining = u16::try_from(operation::joining(&steps)).unwrap_or(u16::MAX);
@@ -202,7 +205,9 @@ fn audit(fields: &Fields<'_>) -> AuditSpec {
 
 fn phases(fields: &Fields<'_>, steps: &[Timed]) -> Phases {
     let length = |key| fields.duration(key);
-    let (warmup, steady, recovery) = (length("warmup"), length("steady"), length("recovery"));
+    let warmup = length("warmup");
+    let steady = length("steady");
+    let recovery = length("recovery");
     if steady == Some(Duration::ZERO) {
         let problem = Problem::warning(fields.span_of("steady"), "`steady` is 0, so the run has no baseline");
         fields.problems.push(problem.hint("a few seconds are enough, such as `steady = \"10s\"`"));

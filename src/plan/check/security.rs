@@ -12,7 +12,8 @@ const SESSION_LENGTH: &str = "connections.max.reauth.ms";
 pub(super) fn read(cluster: &Fields<'_>) -> Option<SecuritySpec> {
     let fields = cluster.table("security")?;
     let protocol = fields.choice("protocol")?;
-    let (tls, sasl) = (protocol != "SASL_PLAINTEXT", protocol != "SSL");
+    let tls = protocol != "SASL_PLAINTEXT";
+    let sasl = protocol != "SSL";
     reject_unless(&fields, sasl, &["mechanism", "user", "password"], "`protocol = \"SSL\"` does not use SASL");
     reject_unless(&fields, tls, &["valid"], "`protocol = \"SASL_PLAINTEXT\"` does not use certificates");
     if fields.duration("valid").is_some_and(|valid| valid.is_zero()) {

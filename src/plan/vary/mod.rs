@@ -260,10 +260,12 @@ fn split(text: &str) -> Option<(&str, &str)> {
 
 /// The index of each axis's value in a combination.
 fn chosen(axes: &[Axis], combination: usize) -> Vec<usize> {
-    let (mut left, mut chosen) = (combination, vec![0; axes.len()]);
+    let mut left = combination;
+    let mut chosen = vec![0; axes.len()];
     for (index, axis) in chosen.iter_mut().zip(axes).rev() {
         let count = axis.0[0].values.len();
-        (*index, left) = (left % count, left / count);
+        *index = left % count;
+        left /= count;
     }
     chosen
 }

@@ -66,13 +66,17 @@ impl Change {
 /// The changes from one observation to the next.
 #[must_use]
 pub fn changes(before: (&TraceRound, &Diagnosis), after: (&TraceRound, &Diagnosis)) -> Vec<Change> {
-    let (diagnosed_before, diagnosed) = (before.1, after.1);
-    let (before, after) = (before.0, after.0);
-    let (members_before, members) = (ClusterMembers::of(before), ClusterMembers::of(after));
+    let diagnosed_before = before.1;
+    let diagnosed = after.1;
+    let before = before.0;
+    let after = after.0;
+    let members_before = ClusterMembers::of(before);
+    let members = ClusterMembers::of(after);
     let of_all = |about, text| Change { about, shown_by: vec![], text };
     let mut found = Vec::new();
     if let (Some(was), Some(is)) = (before.zookeeper_row(), after.zookeeper_row()) {
-        let (was, is) = (was.controller_state(), is.controller_state());
+        let was = was.controller_state();
+        let is = is.controller_state();
         if was != is {
             found.push(of_all(Subject::Quorum, format!("active controller {was} -> {is}")));
         }
@@ -166,7 +170,8 @@ fn view_changes(before: &View, after: &View) -> Vec<(Subject, String)> {
     let known = |view: &'_ View| -> BTreeMap<_, _> {
         view.topics.iter().filter(|topic| topic.error.is_none()).map(|topic| (topic.name.clone(), Arc::clone(topic))).collect_tree()
     };
-    let (was, is) = (known(before), known(after));
+    let was = known(before);
+    let is = known(after);
     let gone = was.keys().filter(|name| !is.contains_key(*name));
     found.extend(gone.map(|name| (Subject::Topic, format!("{name}: deleted"))));
     for (name, topic) in &is {
@@ -195,7 +200,8 @@ fn topic_changes(before: &TopicView, after: &TopicView) -> Vec<(Subject, String)
 
 /// Partitions that their leaders have started to reject, or serve again.
 fn availability_changes(before: &TraceRound, after: &TraceRound) -> Vec<String> {
-    let (was, is) = (rejected(before), rejected(after));
+    let was = rejected(before);
+    let is = rejected(after);
     let newly = is.iter().filter(|(partition, error)| was.get(*partition) != Some(*error));
     let mut found: Vec<String> = newly.map(|(partition, (leader, code))| format!("{partition}: broker {leader} returns {code}")).collect();
     let is_served = |partition| after.served.values().flatten().any(|served| served.get(partition).is_some_and(Result::is_ok));

@@ -28,7 +28,6 @@ pub use diagnose::diagnose;
 pub use diagnosis::{Cause, Diagnosis, Finding, NoLeader, Outcome};
 pub use membership::{Responder, Role};
 pub use observation::{AddressResponses, ControllerLog, FailureKind, HighWatermarks, ProbeFailure, ProbeResult, Scope, TraceRound, View};
-#[cfg(test)]
 pub use rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
 pub use snapshot::ClusterSnapshot;
 pub use tracer::Tracer;

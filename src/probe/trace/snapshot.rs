@@ -87,7 +87,9 @@ impl ClusterSnapshot {
                 }
             }
         }
-        let (topics, partitions_seen, partitions_notable) = (table.topics, table.seen, table.notable);
+        let topics = table.topics;
+        let partitions_seen = table.seen;
+        let partitions_notable = table.notable;
         let (partitions, partitions_left_out) = table.rows();
         Self {
             time_ms: millis(observation.ended_at),
@@ -149,10 +151,7 @@ impl PartitionTable {
             if is_notable || observation.scope.topic.is_some() {
                 let is_urgent = observation.scope.topic.is_none() && compared.is_urgent(observation);
                 let rows = &mut table.rows[usize::from(!is_urgent)];
-                match rows.len() < PARTITIONS_MAX {
-                    true => rows.push(partition_row(&compared, observation, is_notable)),
-                    false => table.omitted += 1,
-                }
+                if rows.len() < PARTITIONS_MAX { rows.push(partition_row(&compared, observation, is_notable)) } else { table.omitted += 1 }
             }
         }
         table

@@ -271,7 +271,8 @@ fn zstd_not_built_in(config: &BTreeMap<String, String>, engine: EngineKind) -> O
 
 /// An initial delay above its maximum. Java warns, and uses the maximum.
 fn initial_above_max(config: &BTreeMap<String, String>, first: &str, ceiling: &str) -> Option<Finding> {
-    let (low, high) = (number(config, first)?, number(config, ceiling)?);
+    let low = number(config, first)?;
+    let high = number(config, ceiling)?;
     let message = format!("`{first}` = {low} exceeds `{ceiling}` = {high}, so the maximum applies from the first attempt");
     let hint = format!("raise `{ceiling}`, or lower `{first}`");
     (low > high).then(|| about_value(first, Severity::Warning, message, hint))

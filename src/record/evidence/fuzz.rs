@@ -12,7 +12,8 @@ const SECRET: &str = "zjqkwzjqkw";
 /// If the secret remains in a line or in its message.
 #[cfg_attr(not(fuzzing), expect(unreachable_pub, reason = "only the fuzzer's build exports it"))]
 pub fn fuzz(data: &[u8]) -> u64 {
-    let (mut masker, mut observations) = (Masker::new([SECRET]), Observations::default());
+    let mut masker = Masker::new([SECRET]);
+    let mut observations = Observations::default();
     for line in String::from_utf8_lossy(data).replace('\0', SECRET).lines() {
         let masked = masker.mask(line);
         assert!(!masked.contains(SECRET) && !log::message(&masked).contains(SECRET), "{masked}");

@@ -89,12 +89,18 @@ impl<'a> Row<'a> {
             BrokerReport::Nothing { why, .. } => self.what = format!("no answer: {why}"),
             BrokerReport::Brokers { brokers } => self.what = format!("brokers {}", joined(brokers, " ")),
             BrokerReport::Topic { topic, topic_id, partition_count, error } => {
-                (self.topic, self.topic_id, self.partition_count) = (Some(topic), *topic_id, Some(*partition_count));
+                self.topic = Some(topic);
+                self.topic_id = *topic_id;
+                self.partition_count = Some(*partition_count);
                 self.what = format!("topic{}", error_text(error));
             }
             BrokerReport::Partition { topic, topic_id, partition, leader, leader_epoch, isr, offline, error } => {
-                (self.topic, self.topic_id, self.partition) = (Some(topic), *topic_id, Some(*partition));
-                (self.leader, self.leader_epoch, self.isr) = (*leader, *leader_epoch, isr);
+                self.topic = Some(topic);
+                self.topic_id = *topic_id;
+                self.partition = Some(*partition);
+                self.leader = *leader;
+                self.leader_epoch = *leader_epoch;
+                self.isr = isr;
                 let offline = if offline.is_empty() { String::new() } else { format!(", offline {}", joined(offline, " ")) };
                 self.what = format!("partition{offline}{}", error_text(error));
             }
@@ -159,7 +165,8 @@ pub(super) fn rows_of<'a>(timed: &'a TimedEvent, mut take: impl FnMut(&Row<'a>))
         }),
         Event::BrokerReported { node, not_before_us, report } => {
             let mut row = Row::new(time_us, Layer::BrokerCache);
-            (row.node, row.not_before_us) = (Some(*node), *not_before_us);
+            row.node = Some(*node);
+            row.not_before_us = *not_before_us;
             row.put_metadata(report);
             take(&row);
         }

@@ -111,7 +111,9 @@ mod tests {
         for (stream, expected) in rows {
             let rows: Vec<_> = stream.events.iter().flat_map(|event| LayerRows::default().of(event)).collect();
             let mut table = csv::Writer::from_writer(Vec::new());
-            rows.iter().for_each(|row| table.write_record(row).unwrap());
+            for row in &rows {
+                table.write_record(row).unwrap();
+            }
             let text = String::from_utf8(table.into_inner().unwrap()).unwrap();
             assert_eq!(text.trim_end(), expected.replace("ID", ID));
         }

@@ -126,7 +126,9 @@ impl Files {
         self.events.write(timed)?;
         self.steps.has_changed |= self.step_ledger.fold(timed);
         self.errors.has_changed |= self.error_ledger.fold(timed);
-        self.layer_rows.of(timed).into_iter().try_for_each(|row| self.layers.row(row))?;
+        for row in self.layer_rows.of(timed) {
+            self.layers.row(row)?;
+        }
         match &timed.event {
             Event::RunStarted(run) => self.latency.begin(run),
             Event::Second(second) => {

@@ -110,7 +110,9 @@ impl Written {
     fn of(stream: &Sample) -> Self {
         let root = tempfile::tempdir().unwrap();
         let mut files = Files::create(&RunFolder::exactly(root.path()).unwrap()).unwrap();
-        stream.events.iter().for_each(|event| files.write(event).unwrap());
+        for event in &stream.events {
+            files.write(event).unwrap();
+        }
         files.tick().unwrap();
         Self { root, files }
     }
@@ -199,14 +201,21 @@ fn requesters_and_consumers_have_a_row_per_second_and_no_file_without_any() {
     assert!(!without.root.path().join(REQUESTERS).exists() && !without.root.path().join(CONSUMERS).exists());
     let stream = Sample::new(&[]).requesters("storm", 0, 2, |second| {
         if second.second == 1 {
-            (second.ok, second.failed, second.round_trip, second.response) = (0, 100, None, None);
-            (second.topics_max, second.partitions_max) = (None, None);
+            second.ok = 0;
+            second.failed = 100;
+            second.round_trip = None;
+            second.response = None;
+            second.topics_max = None;
+            second.partitions_max = None;
             second.errors = [("disconnected".to_owned(), 99), ("timed_out".to_owned(), 1)].into();
         }
     });
     let written = Written::of(&stream.consumer("reader", 0, 2, |second| {
         if second.second == 1 {
-            (second.records, second.end_to_end, second.behind, second.without_leader) = (0, None, None, 3);
+            second.records = 0;
+            second.end_to_end = None;
+            second.behind = None;
+            second.without_leader = 3;
             second.errors.insert("6".to_owned(), 2);
         }
     }));
@@ -241,7 +250,8 @@ fn a_run_that_was_killed_before_its_first_second_leaves_headers() {
 #[test]
 fn the_interval_log_is_read_by_hdr_tools() {
     let log = Written::of(&sample()).text(LATENCY);
-    let (mut tags, mut base_s) = (Vec::new(), None);
+    let mut tags = Vec::new();
+    let mut base_s = None;
     for entry in IntervalLogIterator::new(log.as_bytes()) {
         match entry.unwrap() {
             LogEntry::BaseTime(time) => base_s = Some(time.as_secs()),

@@ -222,7 +222,8 @@ impl Sample {
         self.second(group, second, |metrics| {
             let count = u64::from(requests);
             metrics.metadata_requests = Some(BTreeMap::from([("disconnect".to_owned(), count)]));
-            (metrics.metadata_request_bytes, metrics.metadata_response_bytes) = (Some(40 * count), Some(400 * count));
+            metrics.metadata_request_bytes = Some(40 * count);
+            metrics.metadata_response_bytes = Some(400 * count);
             metrics.put_histogram("metadata_round_trip", &round_trip).unwrap();
         })
     }
@@ -282,7 +283,8 @@ impl Sample {
         for second in from..until {
             self = self.generator_second(second, |metrics| {
                 metrics.cpu_us_total = u64::try_from((second + 10) * 100_000).unwrap();
-                (metrics.rss_bytes, metrics.threads) = (40_000_000, 3);
+                metrics.rss_bytes = 40_000_000;
+                metrics.threads = 3;
                 metrics.put_lateness(&lateness).unwrap();
             });
         }

@@ -44,7 +44,8 @@ impl Report<'_> {
             let tests = self.bench.runs.iter().filter_map(|run| run.load_test.as_ref());
             return load_test::charts(&Vec::from_iter(tests.map(|test| (String::new(), &test.curves))));
         }
-        let (curves, mut levels) = (self.latency_curves(), Table::new(&["<with", "<load", "produce p99", "end-to-end p99"]));
+        let curves = self.latency_curves();
+        let mut levels = Table::new(&["<with", "<load", "produce p99", "end-to-end p99"]);
         for (settings, of_curve) in &curves {
             for level in of_curve {
                 levels.row([(*settings).to_owned()].into_iter().chain(level_cells(*level)));

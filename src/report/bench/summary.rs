@@ -54,7 +54,8 @@ pub(super) fn level_cells((percent, runs): Level<'_, '_>) -> [String; 3] {
 impl Report<'_> {
     /// `lead` comes before the rate.
     fn capacity(&self, label: &'static str, lead: &str, capacity: &Capacity<'_>) -> Option<HeadlineRow> {
-        let (latest, maximum) = (capacity.maxima.last()?, range(capacity.maximum()?.map(whole)));
+        let latest = capacity.maxima.last()?;
+        let maximum = range(capacity.maximum()?.map(whole));
         let spread = format!("{maximum} in {}", counted(capacity.maxima.len(), "run"));
         if self.bench.goal == Goal::Limit {
             let rate = throughput(latest.records_per_second()?, latest);
@@ -73,7 +74,8 @@ impl Report<'_> {
     }
 
     fn rows_of_search(&self) -> Vec<HeadlineRow> {
-        let (results, changes) = (&self.results, &self.results.cluster.changes);
+        let results = &self.results;
+        let changes = &self.results.cluster.changes;
         let mut rows = Vec::from_iter(self.capacity("Cluster", if results.is_lower_bound() { AT_LEAST } else { "" }, &results.cluster));
         if !changes.is_empty() {
             rows.push(row("Tuned with", describe_changes(changes), false));
@@ -92,7 +94,8 @@ impl Report<'_> {
             rows.push(row("Settings", format!("yours; {why}"), false));
         }
         rows.extend(results.burst.map(|burst| {
-            let (rate, end) = (whole(burst.records_per_second), burst.end_ms / 1_000);
+            let rate = whole(burst.records_per_second);
+            let end = burst.end_ms / 1_000;
             row("Burst", format!("up to {rate} records/s at first, until {end} s after the start"), false)
         }));
         if let Some(broker) = self.bench.broker_down {
@@ -131,7 +134,9 @@ impl Report<'_> {
             rate.text += &format!("; broker {} failed during the benchmark", listed(&lost));
             rate.is_alarming = true;
         }
-        rows.extend(self.first.is_unoptimised().then(traffic::unoptimised));
+        if self.first.is_unoptimised() {
+            rows.push(traffic::unoptimised());
+        }
         rows
     }
 
@@ -155,7 +160,8 @@ impl Report<'_> {
     /// What to do if chaos was the limit.
     pub(super) fn workers_advice(&self) -> Option<String> {
         let is_own = matches!(self.results.limit.as_ref()?.kind, LimitKind::Generator | LimitKind::MachineCpu);
-        let (more, all) = (counted(self.workers as usize, "worker"), 2 * self.workers);
+        let more = counted(self.workers as usize, "worker");
+        let all = 2 * self.workers;
         // Workers run no Java clients.
         let can_divide = self.first.groups.iter().all(|group| group.engine != "java");
         (is_own && can_divide && self.bench.goal != Goal::Run)
@@ -163,7 +169,8 @@ impl Report<'_> {
     }
 
     pub(super) fn all_warnings(&self) -> Vec<String> {
-        let (bench, results) = (self.bench, &self.results);
+        let bench = self.bench;
+        let results = &self.results;
         let mut warnings = Vec::from_iter(self.first.unapplied.iter().map(Unapplied::summary));
         let levels = || results.tuned_levels().into_iter().chain(results.starting().levels());
         let shown = || levels().flat_map(|(_, runs)| runs).copied().chain(bench.runs.first().filter(|_| bench.goal == Goal::Run));
@@ -176,7 +183,9 @@ impl Report<'_> {
         ] {
             let mut loads = Vec::from_iter(runs.iter().map(|run| run.variation.describe()));
             loads.dedup();
-            warnings.extend((!loads.is_empty()).then(|| format!("{text}: {}", loads.join(", "))));
+            if !loads.is_empty() {
+                warnings.push(format!("{text}: {}", loads.join(", ")));
+            }
         }
         warnings.extend_from_slice(&results.dropped);
         if let Some(test) = bench.runs.first().and_then(|run| run.load_test.as_ref()).filter(|test| test.errors.is_some())

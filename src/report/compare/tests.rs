@@ -224,7 +224,9 @@ fn rewording_the_warning_of_a_loss_does_not_clear_the_runs() {
         variants[1].runs[2].verdict = Verdict::Unknown;
         let mut findings = compare(&variants, Options::default());
         let mut alerts = alerts(&variants);
-        findings.warnings.iter_mut().chain(&mut alerts).for_each(|warning| *warning = warning.replace("Records lost", "Missing"));
+        for warning in findings.warnings.iter_mut().chain(&mut alerts) {
+            *warning = warning.replace("Records lost", "Missing");
+        }
         let screen = screen::render(&findings, &alerts, false);
         assert_eq!(screen.contains("No records were lost"), lost == 0.0, "{screen}");
         assert_eq!(screen.contains("11 runs\nMissing: 17"), lost > 0.0, "{screen}");
@@ -247,7 +249,9 @@ fn a_flow_leads_and_an_unknown_count_clears_nothing() {
     let screen_with = |metrics: &[(&str, [Option<f64>; 2])]| {
         let mut variants = variants(6);
         add(&mut variants, "records.lost", "run", Unit::Count, |_, _| Some(0.0));
-        metrics.iter().for_each(|(metric, values)| add(&mut variants, metric, "run", Unit::Count, |variant, _| values[variant as usize]));
+        for (metric, values) in metrics {
+            add(&mut variants, metric, "run", Unit::Count, |variant, _| values[variant as usize]);
+        }
         screen_of(&variants)
     };
     let none = [Some(0.0); 2];
@@ -282,7 +286,8 @@ fn any_number_of_variants_differences_and_warnings_fits_the_screen() {
         let mut many = variants(7);
         many.resize(14, many[1].clone());
         for (at, cell) in many.iter_mut().enumerate() {
-            (cell.name, cell.settings) = (format!("{name}{at}"), vec![(name.clone(), at.to_string())]);
+            cell.name = format!("{name}{at}");
+            cell.settings = vec![(name.clone(), at.to_string())];
             cell.runs[0].verdict = Verdict::Fail;
         }
         for metric in ["records.lost", "records.duplicated", "records.out-of-order", "records.failed", "a.x", "b.x", "c.x", "d.x", "e.x"] {

@@ -55,15 +55,21 @@ pub(super) fn tables(findings: &ComparisonFindings) -> Vec<Titled> {
     if let Some(last) = tables.last_mut() {
         last.notes.extend(notes(&shown).map(str::to_owned).chain(alias_notes(&shown)));
         let omitted = findings.metrics.len() - shown.len();
-        last.notes.extend((omitted > 0).then(|| format!("compare.csv and differences.csv have {}", counted(omitted, "more metric"))));
+        if omitted > 0 {
+            last.notes.push(format!("compare.csv and differences.csv have {}", counted(omitted, "more metric")));
+        }
     }
-    tables.extend((findings.variants.len() > 1).then(|| differences(findings, &shown)));
+    if findings.variants.len() > 1 {
+        tables.push(differences(findings, &shown));
+    }
     tables
 }
 
 fn medians(findings: &ComparisonFindings, shown: &[&MetricFinding], variants: &[usize]) -> Titled {
     let mut table = Table::new(&["<metric"]).within(WIDTH);
-    variants.iter().for_each(|variant| table.column(findings.variants[*variant].name.clone()));
+    for variant in variants {
+        table.column(findings.variants[*variant].name.clone());
+    }
     table.row(std::iter::once("usable runs".to_owned()).chain(variants.iter().map(|variant| used_runs(&findings.variants[*variant]))));
     for metric in shown {
         table.row(std::iter::once(metric.name.to_string()).chain(variants.iter().map(|variant| median_text(metric, *variant))));
@@ -142,7 +148,9 @@ fn alias_notes(shown: &[&MetricFinding]) -> Vec<String> {
 pub(super) fn aliases(metric: &MetricFinding) -> String {
     let mut names: Vec<String> = metric.also.iter().take(NAMES_MAX).map(ToString::to_string).collect();
     let more = metric.also.len() - names.len();
-    names.extend((more > 0).then(|| format!("{more} more")));
+    if more > 0 {
+        names.push(format!("{more} more"));
+    }
     names.join(", ")
 }
 

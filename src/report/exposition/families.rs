@@ -65,7 +65,8 @@ pub(super) fn clients(page: &mut MetricsPage, meters: &Meters, live: &[LiveGroup
     page.family("chaos_stalled_pairs", GAUGE, stalled, by_group(live, |group| Some(group.stalled_pairs? as f64)));
     let longest = "Duration of the longest current stall, from the scheduled send time of its oldest record.";
     page.family("chaos_stalled_max_seconds", GAUGE, longest, by_group(live, |group| Some(group.stalled_max_ms? as f64 / 1e3)));
-    let (mut requests, mut responses) = (Vec::new(), Vec::new());
+    let mut requests = Vec::new();
+    let mut responses = Vec::new();
     for group in &meters.groups {
         let reasons = group.metadata_requests.iter().flatten();
         requests.extend(reasons.map(|(reason, count)| sample(&[("group", &group.name), ("reason", reason)], *count as f64)));

@@ -169,7 +169,9 @@ fn a_run_is_exported_with_its_groups_phases_and_steps() {
 #[test]
 fn a_value_that_a_client_does_not_expose_has_no_sample() {
     let stream = Sample::new(&[("foreign", 1)]).second("foreign", 0, |second| {
-        (second.stalled_pairs, second.stalled_max_ms, second.metadata_requests) = (None, None, None);
+        second.stalled_pairs = None;
+        second.stalled_max_ms = None;
+        second.metadata_requests = None;
     });
     let samples = samples(&stream);
     let of = |name: &str| samples.keys().any(|series| series.starts_with(name));
@@ -203,7 +205,9 @@ fn the_page_size_is_bounded() {
 fn consumer_groups_have_metrics_and_unknown_values_are_absent() {
     let recorded = flate2::read::GzDecoder::new(&include_bytes!("../../../tests/data/groups/causes.jsonl.gz")[..]);
     let mut analysis = crate::analyze::Analysis::new();
-    std::io::read_to_string(recorded).unwrap().lines().for_each(|line| analysis.fold(&serde_json::from_str(line).unwrap()));
+    for line in std::io::read_to_string(recorded).unwrap().lines() {
+        analysis.fold(&serde_json::from_str(line).unwrap());
+    }
     let samples = read(groups::GroupPage::default().update(&analysis)).unwrap();
     let value = |name| samples.get(&format!("chaos_group_{name}{{group=\"crashed\"}}")).copied();
     assert_eq!(

@@ -73,7 +73,8 @@ pub(in crate::report) fn backlog(backlog: &Backlog) -> HeadlineRow {
 }
 
 pub(in crate::report) fn distribution(times: Quantiles) -> String {
-    let (p50, max) = (span_us(times.p50_us), span_us(times.max_us));
+    let p50 = span_us(times.p50_us);
+    let max = span_us(times.max_us);
     match times.reliable_p99_us() {
         Some(p99_us) => format!("p50 {p50}, p99 {}, max {max}", span_us(p99_us)),
         None => format!("p50 {p50}, {}", tail("", times)),

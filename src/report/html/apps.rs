@@ -40,9 +40,12 @@ fn list<'a>(rows: impl IntoIterator<Item = &'a HeadlineRow>) -> Markup {
 pub(super) fn progress(app: &App) -> Markup {
     let values =
         |of: fn(&Progress) -> Option<u64>| app.progress.iter().filter_map(|one| Some((one.at_ms, of(&one.what)? as f64))).collect();
-    let mut written: Vec<(i64, f64)> = app.seconds.iter().map(|one| ((one.second + 1) * 1_000, one.counts.acknowledged as f64)).collect();
+    let mut written: Vec<(i64, f64)> =
+        app.seconds.iter().map(|second| ((second.second + 1) * 1_000, second.counts.acknowledged as f64)).collect();
     written.order_by_key(|(at_ms, _)| *at_ms);
-    (1..written.len()).for_each(|at| written[at].1 += written[at - 1].1);
+    for at in 1..written.len() {
+        written[at].1 += written[at - 1].1;
+    }
     let lines: [Line; 4] = [
         ("input", values(|progress| progress.input)),
         ("progress", values(|progress| Some(progress.done))),
@@ -76,7 +79,8 @@ pub fn section(findings: &Findings) -> Markup {
 }
 
 fn resources(name: &str, samples: &[Sample]) -> Markup {
-    let values = |of: fn(&Sample) -> Option<u64>| samples.iter().filter_map(|one| Some((one.at_us / 1_000, of(one)? as f64))).collect();
+    let values =
+        |of: fn(&Sample) -> Option<u64>| samples.iter().filter_map(|sample| Some((sample.at_us / 1_000, of(sample)? as f64))).collect();
     let chart = |what: &str, unit, lines: &[Line]| time_chart(&format!("{name}: {what}"), unit, "the application's history", lines);
     let counts = [
         ("threads", values(|one| Some(one.used.threads))),
@@ -91,6 +95,7 @@ fn resources(name: &str, samples: &[Sample]) -> Markup {
 }
 
 fn offsets(samples: &[OffsetSample]) -> [Line; 2] {
-    let values = |of: fn(&OffsetSample) -> Option<i64>| samples.iter().filter_map(|one| Some((one.at_ms, of(one)? as f64))).collect();
+    let values =
+        |of: fn(&OffsetSample) -> Option<i64>| samples.iter().filter_map(|sample| Some((sample.at_ms, of(sample)? as f64))).collect();
     [("fetch position", values(|one| one.position)), ("committed offset", values(|one| one.committed))]
 }

@@ -31,7 +31,8 @@ const GAP: usize = 16;
 
 pub fn section(Input { content, .. }: Input<'_>) -> Markup {
     let findings = content.findings;
-    let (shown, faults) = (content.series.from_ms * 1_000..content.series.to_ms * 1_000, bands(&findings.incidents));
+    let shown = content.series.from_ms * 1_000..content.series.to_ms * 1_000;
+    let faults = bands(&findings.incidents);
     html! {
         @for group in findings.consumer_groups.iter().take(GROUPS_MAX) { (group_chart(group, shown.clone(), &faults)) }
         (more(findings.consumer_groups.len().saturating_sub(GROUPS_MAX), "groups"))

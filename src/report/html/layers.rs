@@ -82,6 +82,8 @@ fn delay_class(layers: &LayerFinding) -> &'static str {
 
 fn without_bars(bars: &Table) -> Table {
     let mut table = Table::new(&["<layer", "<node or group", "<event", "after", "uncertainty"]);
-    bars.rows().iter().take(ROWS_MAX).for_each(|row| table.row(row[..BARS].iter().cloned()));
+    for row in bars.rows().iter().take(ROWS_MAX) {
+        table.row(row[..BARS].iter().cloned());
+    }
     table
 }

@@ -82,7 +82,9 @@ pub fn limit(limit: Option<&Limit>) -> Markup {
 
 pub fn settings(test: &LoadTest) -> Markup {
     let mut rows = Table::new(&["<property", "<value"]);
-    test.settings.iter().for_each(|(name, value)| rows.row([name.clone(), value.clone()]));
+    for (name, value) in &test.settings {
+        rows.row([name.clone(), value.clone()]);
+    }
     table(&Titled::new("Effective settings", rows), TableAttrs::with_id("table-settings"))
 }
 

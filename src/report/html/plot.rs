@@ -83,8 +83,10 @@ pub fn plot(title: &str, (x_label, x_scale): (&str, Scale), (y_label, y_scale): 
         return Markup::default();
     }
     let points = || lines.iter().flat_map(|line| &line.points);
-    let (x_ticks, y_ticks) = (x_scale.ticks(points().map(|point| point.0)), y_scale.ticks(points().map(|point| point.1)));
-    let (x, y) = (|value| x_scale.pixel(value, &x_ticks, X), |value| y_scale.pixel(value, &y_ticks, Y));
+    let x_ticks = x_scale.ticks(points().map(|point| point.0));
+    let y_ticks = y_scale.ticks(points().map(|point| point.1));
+    let x = |value| x_scale.pixel(value, &x_ticks, X);
+    let y = |value| y_scale.pixel(value, &y_ticks, Y);
     let class = |line: &Line| format!("ink-series-{}{}", line.colour % COLOURS, if line.stroke == Stroke::Dashed { " dashed" } else { "" });
     html! {
         figure class="line-chart" {

@@ -58,7 +58,8 @@ pub(super) fn shows(app: &App, problems: &[Problem]) -> bool {
 }
 
 pub(in crate::report) fn block(problem: &Problem, has_effect: bool, chart: &Markup) -> Markup {
-    let (shown, all) = (problem.shown_observations(Detail::BRIEF), problem.shown_observations(Detail::FULL));
+    let shown = problem.shown_observations(Detail::BRIEF);
+    let all = problem.shown_observations(Detail::FULL);
     let rows = |observations: &[ProblemObservation]| {
         html! { @for one in observations { dt { (one.at_ms.map(moment_ms).unwrap_or_default()) } dd { (with_code(&one.text)) } } }
     };

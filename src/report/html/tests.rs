@@ -19,7 +19,8 @@ fn page_of(stream: &Sample) -> String {
 
 fn page_with(stream: &Sample, change: impl FnOnce(&mut Findings)) -> String {
     let analysis = Analysis::of_sample(stream);
-    let (mut findings, series) = (analysis.finish(), analysis.series());
+    let mut findings = analysis.finish();
+    let series = analysis.series();
     change(&mut findings);
     let content = Content { run: analysis.run().unwrap(), findings: &findings, series: &series, errors: analysis.errors() };
     page(content).unwrap()
@@ -205,7 +206,8 @@ fn assert_script_and_data_keys_match(data: &Value) {
     keys_of(data, &mut written);
     // Scans only our script, not the library. Request reasons are dynamic keys, which the script does not name.
     let mut before = ' ';
-    let (mut words, mut read) = (BTreeSet::new(), BTreeSet::new());
+    let mut words = BTreeSet::new();
+    let mut read = BTreeSet::new();
     for word in assets::RUN_SCRIPTS[1].split_inclusive(|character: char| !character.is_ascii_alphanumeric() && character != '_') {
         let name = word.trim_end_matches(|character: char| !character.is_ascii_alphanumeric() && character != '_');
         words.insert(name);
@@ -221,7 +223,11 @@ fn assert_script_and_data_keys_match(data: &Value) {
 
 fn keys_of(value: &Value, keys: &mut BTreeSet<String>) {
     match value {
-        Value::Array(items) => items.iter().for_each(|item| keys_of(item, keys)),
+        Value::Array(items) => {
+            for item in items {
+                keys_of(item, keys);
+            }
+        }
         Value::Object(fields) => {
             for (key, field) in fields {
                 keys.insert(key.clone());
@@ -257,7 +263,9 @@ fn a_stored_hunt_is_reported_and_the_applications_log_stays_text() {
     summary.findings[0].evidence.log.push("<script>alert(1)</script>".into());
     summary.findings[0].detail.push_str("<b>");
     let folder = std::path::Path::new("my hunt");
-    let (none, mut problems, trial) = (hunt::Problems::default(), hunt::Problems::default(), summary.findings[0].trial);
+    let none = hunt::Problems::default();
+    let mut problems = hunt::Problems::default();
+    let trial = summary.findings[0].trial;
     let problem = |kind: &str, effect: String| {
         let observations = [serde_json::json!({ "at_ms": 3_000, "text": "its log has: <b>" })];
         serde_json::json!({ "kind": kind, "clients": [], "effect": effect, "observations": observations, "fixes": [], "reasons": [] })

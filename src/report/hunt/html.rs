@@ -69,7 +69,9 @@ pub(super) fn result_label(result: FaultResult) -> &'static str {
 fn map(cells: &[FaultCoverage]) -> Markup {
     let apis: BTreeSet<&str> = cells.iter().map(|cell| cell.api.as_str()).collect_tree();
     let mut rows: BTreeMap<&str, Vec<&FaultCoverage>> = BTreeMap::new();
-    cells.iter().for_each(|cell| rows.entry(&cell.fault).or_default().push(cell));
+    for cell in cells {
+        rows.entry(&cell.fault).or_default().push(cell);
+    }
     html! {
         @if !cells.is_empty() {
             p class="note" { "Each cell shows the worst result, and how many of its phases and pairs were tried. Its tooltip lists them." }

@@ -36,7 +36,9 @@ fn time(ms: u64) -> String {
 fn headline(summary: &Summary) -> String {
     let counts = [(summary.findings.len(), "problem"), (summary.unconfirmed.len(), "unconfirmed symptom")];
     let mut seen = Vec::from_iter(counts.into_iter().filter(|(count, _)| *count > 0).map(|(count, noun)| counted(count, noun)));
-    seen.extend(summary.fails_without_fault.then(|| "a failure without any fault".to_owned()));
+    if summary.fails_without_fault {
+        seen.push("a failure without any fault".to_owned());
+    }
     let found = match () {
         () if !seen.is_empty() => listed(&seen),
         () if summary.remarks.is_empty() => "no problem".to_owned(),
@@ -46,7 +48,8 @@ fn headline(summary: &Summary) -> String {
     let percent = (100 * summary.faults_tried).checked_div(summary.faults_tried + summary.faults_left);
     let tried = percent.map_or("before any fault was tried".to_owned(), |percent| format!("with {percent} % of the faults tried"));
     let rest = summary.time_left_ms.filter(|_| summary.faults_left > 0).map(|ms| format!("; the rest would take about {}", time(ms)));
-    let (trials, took) = (counted(summary.trials as usize, "trial"), time(summary.duration_ms));
+    let trials = counted(summary.trials as usize, "trial");
+    let took = time(summary.duration_ms);
     format!("Found {found} in {trials} ({took}), {tried}{}", rest.unwrap_or_default())
 }
 

@@ -22,7 +22,9 @@ impl Problems {
     pub fn add(&mut self, trial: u32, run_json: &str) -> serde_json::Result<()> {
         let Run { mut problems } = serde_json::from_str(&run_json.replace(&trial_namespace(trial), ""))?;
         // A trial's plan is not a file that `chaos compare` could read.
-        problems.iter_mut().flat_map(|problem| &mut problem.fixes).for_each(|fix| fix.command = None);
+        for fix in problems.iter_mut().flat_map(|problem| &mut problem.fixes) {
+            fix.command = None;
+        }
         self.0.insert(trial, problems);
         Ok(())
     }

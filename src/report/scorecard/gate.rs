@@ -17,7 +17,9 @@ pub fn subjects(runs: &[Run]) -> Vec<GateSubject> {
         let doubts = score.unknown.iter().cloned().chain(scorecard.incompleteness()).collect();
         let mut subject = GateSubject { name: score.name.clone(), caveats: doubts, ..GateSubject::default() };
         for file in runs.iter().filter_map(|run| run.file.as_ref()) {
-            file.apps.iter().filter(|app| sanitize(&app.name) == score.name).for_each(|app| add(file, app, &mut subject));
+            for app in file.apps.iter().filter(|app| sanitize(&app.name) == score.name) {
+                add(file, app, &mut subject);
+            }
         }
         subject
     };

@@ -27,7 +27,8 @@ impl Scorecard {
         let finished: Vec<(u32, &RunFile)> = runs.iter().filter_map(|run| Some((run.number, run.file.as_ref()?))).collect();
         let unfinished_runs: Vec<String> = runs.iter().filter(|run| run.file.is_none()).map(|run| Run::folder(run.number)).collect();
         let mut by_name = Vec::<Vec<AppRun<'_>>>::new();
-        let (mut warnings, mut flows) = (Vec::new(), Vec::new());
+        let mut warnings = Vec::new();
+        let mut flows = Vec::new();
         for &(number, file) in &finished {
             warnings.extend(file.warnings().into_iter().map(|warning| with_run_prefix(number, warning)));
             flows.extend(file.flows.iter().map(|flow| with_run_prefix(number, &flow_text(file, flow))));
@@ -160,7 +161,9 @@ fn fault_score(entries: &[AppRun<'_>], trusted: &[AppRun<'_>], fault: usize) -> 
 
 fn summary_stats(mut values: Vec<i64>) -> Option<SummaryStats> {
     values.sort_unstable();
-    let (min, max, runs) = (*values.first()?, *values.last()?, values.len());
+    let min = *values.first()?;
+    let max = *values.last()?;
+    let runs = values.len();
     Some(SummaryStats { median: values[(runs - 1) / 2].midpoint(values[runs / 2]), min, max, runs })
 }
 

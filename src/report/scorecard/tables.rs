@@ -30,7 +30,9 @@ impl Scorecard {
 
     pub(super) fn outages(&self) -> Titled {
         let mut table = Table::new(&["<application", "<verdict"]);
-        self.faults.iter().for_each(|fault| table.column(fault.name.to_owned()));
+        for fault in &self.faults {
+            table.column(fault.name.to_owned());
+        }
         for app in &self.apps {
             let cells = app.faults.iter().map(|cell| cell.summary(app.trusted_runs));
             table.row([app.name.clone(), app.verdict.word().to_owned()].into_iter().chain(cells));

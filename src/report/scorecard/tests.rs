@@ -104,7 +104,8 @@ fn a_loss_that_is_known_only_in_part_stays_a_lower_bound() {
 
 #[test]
 fn a_hang_or_crash_in_one_run_fails() {
-    let (mut hung, mut crashed) = (run(), run());
+    let mut hung = run();
+    let mut crashed = run();
     hung["apps"][0]["incidents"][7]["never_recovered"] = json!(6);
     crashed["apps"][0]["exits"] = json!([{"at_ms": 41_000, "code": 1, "is_crash": true, "last_output": ["panic", ""]}]);
     let scorecard = score(&[run(), hung, crashed]);
@@ -201,7 +202,9 @@ fn the_first_error_of_a_series_is_not_called_the_last() {
 #[test]
 fn a_crashed_application_has_no_outage_in_later_faults() {
     let mut run = with_app(with_outage(2, 60_000), "exits", json!([{"at_ms": 1_000, "code": 1, "is_crash": true}]));
-    (1..8_usize).for_each(|fault| run["apps"][0]["incidents"][fault]["is_active"] = json!(false));
+    for fault in 1..8_usize {
+        run["apps"][0]["incidents"][fault]["is_active"] = json!(false);
+    }
     assert_eq!(row(&score(&[run])), "FAIL|crash|-|-|-|-|-|-|-");
 }
 
@@ -215,7 +218,9 @@ fn faults_that_did_not_run_are_named_together() {
 #[test]
 fn an_application_that_is_always_idle_is_unknown() {
     let mut run = run();
-    (0..8_usize).for_each(|fault| run["apps"][0]["incidents"][fault]["is_active"] = json!(false));
+    for fault in 0..8_usize {
+        run["apps"][0]["incidents"][fault]["is_active"] = json!(false);
+    }
     assert_eq!(row(&score(&[run])), "UNKNOWN|-|-|-|-|-|-|-|-");
 }
 
@@ -262,7 +267,8 @@ fn reasons_void_only_what_they_concern() {
 
 #[test]
 fn no_connection_or_an_unfinished_run_is_unknown() {
-    let (silent, mut interrupted) = (with_app(run(), "connections", json!(0)), run());
+    let silent = with_app(run(), "connections", json!(0));
+    let mut interrupted = run();
     interrupted["verdict"] = json!("INTERRUPTED");
     for (runs, counts) in [(vec![silent], [11, 0, 11, 0]), (vec![run(), interrupted], [12, 0, 1, 0]), (vec![], [1, 0, 1, 0])] {
         let scorecard = score(&runs);

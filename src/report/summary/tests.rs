@@ -16,7 +16,9 @@ use crate::report::results::Results;
 
 fn written(stream: &Sample, folder: &Path) -> (Replay, Findings) {
     let mut results = Results::create(RunFolder::exactly(folder).unwrap()).unwrap();
-    stream.events.iter().for_each(|event| results.write(event).unwrap());
+    for event in &stream.events {
+        results.write(event).unwrap();
+    }
     let findings = results.finish().unwrap().1.findings().clone();
     (Replay::read(folder).unwrap(), findings)
 }

@@ -20,7 +20,9 @@ pub fn sentence(app @ App { name, counts, audit, .. }: &App, problems: &[Problem
     let mut parts = Vec::new();
     let work = app.work.as_ref();
     if counts.requests.contains_key("Produce") {
-        parts.extend(app.writes_without_acks().then(|| format!("{} sent with acks=0", grouped(counts.sent_without_acks))));
+        if app.writes_without_acks() {
+            parts.push(format!("{} sent with acks=0", grouped(counts.sent_without_acks)));
+        }
         parts.push(format!("{} acknowledged", grouped(counts.acknowledged)));
         parts.push(failed(app).labelled("failed"));
         parts.push(lost(app, audit.lost, problems).labelled("lost"));
@@ -58,7 +60,9 @@ pub fn sentence(app @ App { name, counts, audit, .. }: &App, problems: &[Problem
         let (count, noun) = app.rebalances.map_or((app.assignments, "assignment"), |count| (count, "rebalance"));
         parts.extend([counted(counts.commits as usize, "commit"), counted(count as usize, noun)]);
     }
-    parts.extend((app.restarts() > 0).then(|| format!("{} after an exit", counted(app.restarts(), "restart"))));
+    if app.restarts() > 0 {
+        parts.push(format!("{} after an exit", counted(app.restarts(), "restart")));
+    }
     parts.push(counted(counts.metadata_requests as usize, "Metadata request"));
     let outage = match (app.longest_outage_ms, app.has_unseen_outages()) {
         (0, false) => "no outage".to_owned(),
@@ -107,7 +111,9 @@ pub fn overview(findings: &Findings) -> Table {
     for &(app @ App { counts, audit, .. }, work) in &apps {
         let if_used = |is_used: bool, count| if is_used { known(count) } else { String::new() };
         let measured = |count: u64| (!app.is_unmeasured()).then_some(count);
-        let (reads, writes, written) = (app.reads(), app.writes(), measured(counts.acknowledged + counts.sent_without_acks));
+        let reads = app.reads();
+        let writes = app.writes();
+        let written = measured(counts.acknowledged + counts.sent_without_acks);
         let flow = own_flow(app);
         let [input, output, _, duplicated] = match flow {
             Some(flow) => of_flow(flow),
@@ -132,7 +138,9 @@ pub fn overview(findings: &Findings) -> Table {
         rows.push((flow.verdict, format!("flow {}", flow.name), [input, output, String::new(), lost, duplicated, unread, String::new()]));
     }
     rows.order_by_key(|(verdict, ..)| *verdict == Verdict::Pass);
-    rows.into_iter().for_each(|(verdict, name, cells)| table.row([name, verdict.word().to_owned()].into_iter().chain(cells)));
+    for (verdict, name, cells) in rows {
+        table.row([name, verdict.word().to_owned()].into_iter().chain(cells));
+    }
     table
 }
 
@@ -141,7 +149,9 @@ pub fn resumed(App { name, resumed, .. }: &App) -> Option<String> {
     let moved = resumed.iter().filter_map(|one| Some((one, one.what.offset - one.what.committed?))).filter(|(_, distance)| *distance != 0);
     let (Timed { at_ms, what: Resumed { instance, partition, offset, .. } }, distance) =
         moved.max_by_key(|(_, distance)| distance.abs())?;
-    let (at, records, side) = (moment_ms(*at_ms), grouped(distance.unsigned_abs()), if distance < 0 { "before" } else { "after" });
+    let at = moment_ms(*at_ms);
+    let records = grouped(distance.unsigned_abs());
+    let side = if distance < 0 { "before" } else { "after" };
     Some(format!("{name}/{instance} resumed {partition} at {at} from offset {offset}, {records} {side} the committed offset"))
 }
 

@@ -26,6 +26,8 @@ pub fn consumers(findings: &Findings) -> Titled {
 
 pub fn errors(errors: &[ConsumerError]) -> Titled {
     let mut table = Table::new(&["<consumer", "<window", "<error", "count"]);
-    errors.iter().for_each(|row| table.row([row.consumer.clone(), row.window.to_owned(), row.error.clone(), grouped(row.count)]));
+    for row in errors {
+        table.row([row.consumer.clone(), row.window.to_owned(), row.error.clone(), grouped(row.count)]);
+    }
     Titled::new("Consumer errors", table)
 }

@@ -101,7 +101,8 @@ pub fn rows(layers: &LayerFinding, waterfall: &Waterfall) -> Table {
     let mut layer_ms = layers.began_ms;
     for row in merged(waterfall) {
         if last_layer != Some(row.layer) || row.layer == Layer::Detected {
-            (last_layer, reached_ms) = (Some(row.layer), reached_ms.max(layer_ms));
+            last_layer = Some(row.layer);
+            reached_ms = reached_ms.max(layer_ms);
         }
         let after = row.time_ms.map_or_else(|| "never".to_owned(), |time_ms| span_ms(time_ms - layers.began_ms));
         let within = row.time_ms.zip(row.not_before_ms).filter(|(time_ms, not_before_ms)| time_ms > not_before_ms);
@@ -169,7 +170,9 @@ fn row_of(stage: &StageFinding) -> WaterfallRow {
         _ => String::new(),
     };
     let first_ms = stage.after_ms.zip(stage.time_ms).map(|(stats, time_ms)| time_ms - stats.max + stats.min).or(stage.time_ms);
-    let (layer, not_before_ms, time_ms) = (stage.layer, stage.not_before_ms, stage.time_ms);
+    let layer = stage.layer;
+    let not_before_ms = stage.not_before_ms;
+    let time_ms = stage.time_ms;
     WaterfallRow { layer, subject, what, not_before_ms, time_ms, first_ms }
 }
 
@@ -178,7 +181,8 @@ fn bar(began_ms: i64, end_ms: i64, reached_ms: i64, row: &WaterfallRow) -> Strin
     let length = end_ms - began_ms;
     let column = |ms: i64| ((ms.clamp(began_ms, end_ms) - began_ms) * BAR_WIDTH + length / 2) / length;
     let until_ms = row.time_ms.unwrap_or(end_ms);
-    let (from, until) = (column(reached_ms.min(until_ms)), column(until_ms));
+    let from = column(reached_ms.min(until_ms));
+    let until = column(until_ms);
     let uncertain_from = row.time_ms.map_or(until, |_| column(row.not_before_ms.unwrap_or(reached_ms).max(reached_ms))).clamp(from, until);
     let times = |character: &str, count: i64| character.repeat(usize::try_from(count).unwrap_or(0));
     let mut text = times(" ", from) + &times("=", uncertain_from - from) + &times("~", until - uncertain_from);
@@ -235,6 +239,7 @@ fn cpu(probes: &ProbeFinding) -> String {
 fn requests(probes: &ProbeFinding) -> String {
     let all: u64 = probes.requests.values().sum();
     let by_name: Vec<String> = probes.requests.iter().map(|(name, count)| format!("{name} {}", grouped(*count))).collect();
-    let (sent, received) = (bytes(probes.request_bytes), bytes(probes.response_bytes));
+    let sent = bytes(probes.request_bytes);
+    let received = bytes(probes.response_bytes);
     format!("{} requests ({}); {sent} sent, {received} received", grouped(all), by_name.join(", "))
 }

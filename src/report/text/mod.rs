@@ -43,7 +43,11 @@ pub fn details(run: Option<&RunStarted>, findings: &Findings, style: Style) -> V
     for section in SECTIONS {
         match section {
             Section::Table(_, _, of) => page.table(&of(findings)),
-            Section::Tables(_, of) => of(findings).iter().for_each(|(_, table)| page.table(table)),
+            Section::Tables(_, of) => {
+                for (_, table) in &of(findings) {
+                    page.table(table);
+                }
+            }
             Section::Text(write) => write(&mut page, findings),
             Section::Html(..) | Section::Chart(..) => {}
         }

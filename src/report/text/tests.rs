@@ -163,7 +163,9 @@ fn storm() -> Sample {
         }
     });
     stream = stream.requesters("none", -2, 12, |second| {
-        (second.topics_max, second.partitions_max, second.response_bytes) = (Some(0), Some(0), 15_000);
+        second.topics_max = Some(0);
+        second.partitions_max = Some(0);
+        second.response_bytes = 15_000;
     });
     (-2..12).fold(stream, |stream, second| {
         let up = if second < 10 { vec![1, 2] } else { vec![1] };
@@ -190,7 +192,8 @@ fn a_storm_reads_like_this() {
 fn requesters_have_a_part_of_their_own() {
     let stream = Sample::new(&[("steady", 1)]).load("steady", -2, 12).requesters("storm", -2, 12, |second| {
         if second.second == 11 {
-            (second.ok, second.failed) = (90, 10);
+            second.ok = 90;
+            second.failed = 10;
             second.errors.insert("disconnected".to_owned(), 10);
         }
     });
@@ -203,7 +206,10 @@ fn requesters_have_a_part_of_their_own() {
 fn the_first_line_of_a_hunt_gives_the_share_that_was_tried() {
     let first_line = |tried, left, time_left_ms| {
         let mut summary = crate::hunt::Search::default().summary(false);
-        (summary.faults_tried, summary.faults_left, summary.faults_not_tried, summary.time_left_ms) = (tried, left, left, time_left_ms);
+        summary.faults_tried = tried;
+        summary.faults_left = left;
+        summary.faults_not_tried = left;
+        summary.time_left_ms = time_left_ms;
         crate::report::hunt::text(&summary, &Default::default(), "hunt".as_ref(), false).lines().next().unwrap().to_owned()
     };
     assert!(first_line(16, 231, Some(1_800_000)).ends_with("with 6 % of the faults tried; the rest would take about 30 min"));

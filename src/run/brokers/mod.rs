@@ -52,7 +52,9 @@ impl BrokerPoller {
                 if is_late { empty_sample(node.id, second) } else { self.poll_node(node, second, deadline, events.origin()).await }
             }));
             let sample = sample.await;
-            sample.iter().for_each(|node| events.emit(end, Event::Broker(Box::new(node.clone()))));
+            for node in &sample {
+                events.emit(end, Event::Broker(Box::new(node.clone())));
+            }
             let responding = self.cluster.nodes().iter().zip(&sample).filter(|(_, sample)| sample.led.is_some());
             let brokers = Vec::from_iter(responding.filter_map(|(node, _)| Some((node.id, node.client_listener.as_ref()?))));
             if let Ok(samples) = timeout_at(self.clock.instant_of(end + LATE), self.probe.followers(&sample, &brokers)).await

@@ -39,7 +39,9 @@ pub fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<GateSubject>, 
         }
     }
     let untested = subjects.iter_mut().zip(usable).filter(|(_, usable)| *usable == 0);
-    untested.for_each(|(subject, _)| subject.caveats.push("no run is usable".to_owned()));
+    for (subject, _) in untested {
+        subject.caveats.push("no run is usable".to_owned());
+    }
     Ok(subjects)
 }
 

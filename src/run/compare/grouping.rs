@@ -160,7 +160,9 @@ mod tests {
     fn runs_are_grouped_automatically_or_as_specified() {
         let root = tempfile::tempdir().unwrap();
         let folders: Vec<PathBuf> = ["x/one", "y/one", "two"].iter().map(|name| root.path().join(name)).collect();
-        folders.iter().for_each(|folder| sample_run(folder, true));
+        for folder in &folders {
+            sample_run(folder, true);
+        }
         let names =
             |variants: &[VariantRuns]| variants.iter().map(|variant| (variant.name.clone(), variant.runs.len())).collect::<Vec<_>>();
         let variants = of_folders(&folders[1..]).unwrap();

@@ -43,7 +43,8 @@ mod tests {
 
     #[test]
     fn each_flaw_of_a_plan_has_a_warning_and_following_it_removes_the_warning() {
-        let (together, spread) = ([(2, 0), (10, 0)], [(2, 2), (10, 10)]);
+        let together = [(2, 0), (10, 0)];
+        let spread = [(2, 2), (10, 10)];
         let in_step = "phases.warmup to at least 10s";
         for (group, variants, phases, endings) in [
             ("count = 5", together, [2, 3, 11], vec!["at least 100s (20s with a ramp of one max.age)", in_step]),

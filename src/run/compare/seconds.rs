@@ -69,7 +69,8 @@ impl BaselineSeconds {
     fn broker(&mut self, sample: &BrokerSecond) {
         let Some(usage) = sample.usage else { return };
         let before = self.last_usage.insert(sample.node, (sample.second, usage)).filter(|(second, _)| second + 1 == sample.second);
-        if let Some((_, before)) = before.filter(|_| self.is_in(sample.second))
+        if let Some((_, before)) = before
+            && self.is_in(sample.second)
             && let Some((used_us, passed_us)) = usage.cpu_since(&before)
         {
             self.cpu.entry(sample.second).or_default().push(100.0 * used_us as f64 / passed_us as f64);
@@ -107,7 +108,9 @@ mod tests {
     /// Series of a run whose baseline lasts 10 s; by name.
     fn series_of(sample: Sample) -> BTreeMap<String, Vec<f64>> {
         let mut seconds = BaselineSeconds::default();
-        sample.end(20_000).events.iter().for_each(|event| seconds.fold(event));
+        for event in &sample.end(20_000).events {
+            seconds.fold(event);
+        }
         seconds.series().into_iter().map(|series| (series.name.metric, series.seconds)).collect()
     }
 

@@ -68,7 +68,9 @@ impl Run<'_> {
         let refused_before = cluster.link_proxy().map_or(0, LinkProxy::refused);
         let runner = StepRunner::on(cluster, self.clock.clone(), plan.seed, Arc::clone(&self.guards), Arc::clone(&step_events) as _);
         let mut members = Control { prefix: plan.prefix(), ..Control::default() };
-        self.workloads.iter().for_each(|workload| workload.register(&mut members));
+        for workload in &self.workloads {
+            workload.register(&mut members);
+        }
         let runner = runner.with_members(members);
         let steps = async {
             match plan.watch {
@@ -82,7 +84,7 @@ impl Run<'_> {
         let watch = context.generator.watch(self.clock.clone(), events.clone());
         let brokers = cluster::load_listeners(cluster.nodes());
         let workloads: Vec<&dyn Workload> =
-            self.workloads.iter().map(|one| &**one).chain(self.fleet.iter().map(|fleet| fleet as _)).collect();
+            self.workloads.iter().map(|workload| &**workload).chain(self.fleet.iter().map(|fleet| fleet as _)).collect();
         let load = Load { screen: self.screen, stop: self.stop, phases, workloads: &workloads, brokers, context: &context };
         // Only the CPU of a machine that runs clients or brokers can limit the load.
         let is_local = !self.is_existing || self.options.site.workers.is_none_or(|workers| workers.job.is_none());
@@ -95,7 +97,9 @@ impl Run<'_> {
             limited.map(|group| Observer { plan, group, cluster: &**cluster, metrics: &metrics, clock: self.clock, events: &events });
         let beside = async {
             self.clock.sleep_until(Some(load_start)).await;
-            handover.iter().for_each(|handover| handover.take_over(context.steady));
+            if let Some(handover) = &handover {
+                handover.take_over(context.steady);
+            }
             Some(observer.as_ref()?.watch().await)
         };
         let outcome = tokio::select! {
@@ -113,7 +117,10 @@ impl Run<'_> {
         if connections > 0 {
             events.emit(self.clock.now(), Event::ProxyRefused { connections });
         }
-        if let Some(observer) = observer.filter(|_| outcome.is_ok() && names_limit != Some(false)) {
+        if let Some(observer) = observer
+            && outcome.is_ok()
+            && names_limit != Some(false)
+        {
             let mut load_on_links = intake.load_on_links.clone();
             self.unless_stopped(tokio::time::timeout(INTAKE_TIMEOUT, load_on_links.changed())).await;
             // Workers in pods have other links. The padding is faster than the load, so it would exceed a rate that the user has set.

@@ -49,7 +49,9 @@ impl Run<'_> {
             () = cancelled => {}
             saved = collect => match saved {
                 Ok(SavedLogs { logs, failed }) => {
-                    failed.iter().for_each(|error| self.screen.note(Tone::Warning, &format!("a node's log could not be saved: {error}")));
+                    for error in &failed {
+                        self.screen.note(Tone::Warning, &format!("a node's log could not be saved: {error}"));
+                    }
                     if !logs.is_empty() {
                         self.screen.note(Tone::Plain, &format!("broker logs are in {}", folder.display()));
                     }

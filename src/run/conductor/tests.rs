@@ -63,7 +63,8 @@ impl Deployment for FakeCluster {
 #[tokio::test]
 async fn a_run_starts_only_what_is_supported_and_tears_down_only_what_it_started() {
     const PAUSE: &str = "[[step]]\nat = '0s'\npause = { broker = 1 }";
-    let (signal, panic) = (|| StopCause::Signal("SIGINT"), || StopCause::Panic("a bug".into()));
+    let signal = || StopCause::Signal("SIGINT");
+    let panic = || StopCause::Panic("a bug".into());
     // The cluster has no brokers, so a run that is not stopped fails to create its topics.
     for (more, is_lent, stops, calls, end) in [
         ("", false, vec![], "attach start logs teardown", "cannot create the plan's topics"),
@@ -81,7 +82,11 @@ async fn a_run_starts_only_what_is_supported_and_tears_down_only_what_it_started
         let parsed = crate::plan::read("p.toml", &[PLAN, more].concat()).unwrap();
         let out = Some(folder.path().join("run"));
         let options = RunOptions { reuse: true, ..RunOptions::new(&parsed, Default::default(), Default::default(), out) };
-        let runtime = FakeRuntime(Arc::default(), &|| stops.iter().for_each(|cause| stop.request(cause.clone())));
+        let runtime = FakeRuntime(Arc::default(), &|| {
+            for cause in &stops {
+                stop.request(cause.clone());
+            }
+        });
         let source = if is_lent { ClusterSource::Lent(Arc::clone(&runtime.0) as _) } else { ClusterSource::Runtime(&runtime) };
         let outcome = run_on(source, RunId::fresh(&clock), &options, &Screen::new(Style::Quiet, false, clock.clone()), &clock, &stop).await;
         assert_eq!(outcome.as_ref().is_err_and(RunError::is_request_fault), calls.is_empty(), "{outcome:?}");

@@ -168,12 +168,14 @@ impl Estimate {
         let specs = BTreeMap::of(plan.topics.iter().map(|topic| (&topic.name, topic)));
         let moves_replicas = flatten(&plan.steps).iter().any(|step| step.operation.kind.footprint.change == Change::MovedReplicas);
         for (name, partitions) in this.topics.clone() {
-            let (spec, load) = (specs.get(&name), loads.get(&name).copied().unwrap_or_default());
+            let spec = specs.get(&name);
+            let load = loads.get(&name).copied().unwrap_or_default();
             let existing = cluster.existing.get(&name).map(|rows| Replication::Assignment(rows.clone()));
             // For a topic that a step or a broker creates.
             let usual = Replication::Factor(cluster.brokers.len().min(3) as u16);
             let replication = spec.map(|spec| &spec.replication).or(existing.as_ref()).unwrap_or(&usual);
-            let (config, partitions) = (spec.map(|spec| spec.config.clone()).unwrap_or_default(), f64::from(partitions.max(1)));
+            let config = spec.map(|spec| spec.config.clone()).unwrap_or_default();
+            let partitions = f64::from(partitions.max(1));
             let bytes = load.value_bytes / partitions;
             let kept = cluster.kept_share(&config, bytes, load.seconds);
             let segments = cluster.rolls(&config, bytes, load.seconds_max).min(load.records / partitions) * kept;
@@ -200,7 +202,9 @@ impl Estimate {
 
     /// Leaves the rates, so that the watch still stops the load in time.
     pub(super) fn forget_amounts(&mut self) {
-        self.brokers.values_mut().for_each(|demand| demand.expected_bytes = 0.0);
+        for demand in self.brokers.values_mut() {
+            demand.expected_bytes = 0.0;
+        }
     }
 
     fn add_group(
@@ -285,7 +289,8 @@ fn share(replicas: f64, brokers: usize, topics: usize) -> f64 {
 /// The mean size of a value, and the largest size with its key and headers.
 fn sampled_sizes(content: &Content) -> (f64, f64) {
     let mut writer = Writer::new(content, 1, ProducerIndex(0));
-    let (mut value_bytes, mut record_bytes) = (0, content.record_bytes_max().unwrap_or(0));
+    let mut value_bytes = 0;
+    let mut record_bytes = content.record_bytes_max().unwrap_or(0);
     for sequence in 0..SIZE_SAMPLES {
         if writer.write(sequence, SAMPLE_UNIX_MS, Some(0)).is_ok() {
             let record = writer.written();

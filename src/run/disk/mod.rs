@@ -216,7 +216,9 @@ pub async fn disk_use(plan: &Scenario, site: Site<'_>) -> Result<DiskUse, RunErr
 fn estimate(plan: &Scenario, contents: &Contents, layout: &ClusterLayout, site: Site<'_>) -> Estimate {
     let mut estimate = Estimate::of(plan, contents, layout);
     if site.writes_elsewhere(plan) {
-        estimate.brokers.values_mut().for_each(|demand| demand.unsupervised = heartbeat::STOP_TIME);
+        for demand in estimate.brokers.values_mut() {
+            demand.unsupervised = heartbeat::STOP_TIME;
+        }
     }
     estimate
 }
@@ -251,7 +253,8 @@ pub(super) async fn admit(
     screen: &Screen,
     clock: &Clock,
 ) -> Result<DiskUse, ClusterError> {
-    let (began, mut is_announced) = (clock.now(), false);
+    let began = clock.now();
+    let mut is_announced = false;
     loop {
         let disk = DiskUse::of(plan, contents, site).await;
         let timeout = disk.delete_delay + DELETION_TIMEOUT;
@@ -285,6 +288,7 @@ pub(super) async fn watch(
         return admitted.watch(&admin, &existing.disk_budget, clock).await;
     }
     let brokers = Vec::from_iter(super::topics::listeners(cluster.nodes()).into_iter().map(|(id, listener)| (id, listener.clone())));
-    let (budget, layout) = (DiskBudget::default(), layout(&admin, &brokers, plan).await);
+    let budget = DiskBudget::default();
+    let layout = layout(&admin, &brokers, plan).await;
     DiskUse::on(&admin, brokers, &layout, estimate(plan, contents, &layout, site), &budget).await.watch(&admin, &budget, clock).await
 }

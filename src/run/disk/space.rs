@@ -73,7 +73,8 @@ impl Space {
 
     /// Why a load must not start, as the end of a sentence about the broker's disk.
     pub(super) fn shortage(self, demand: Demand) -> Option<String> {
-        let (space, expected) = (self.describe(), demand.expected_bytes as u64);
+        let space = self.describe();
+        let expected = demand.expected_bytes as u64;
         if expected > self.available() {
             return Some(format!("it writes about {} there, {space}; write less, or free some space", bytes(expected)));
         }

@@ -57,8 +57,11 @@ impl DiskWatch {
         let first =
             || Broker { demand, space, first_free: space.free, first_sizes: sizes.clone(), growth: Sizes::new(), recent: VecDeque::new() };
         let broker = self.brokers.entry(id).or_insert_with(first);
-        sizes.iter_mut().for_each(|(replica, size)| *size = size.saturating_sub(broker.first_sizes.get(replica).copied().unwrap_or(0)));
-        (broker.space, broker.growth) = (space, sizes);
+        for (replica, size) in &mut sizes {
+            *size = size.saturating_sub(broker.first_sizes.get(replica).copied().unwrap_or(0));
+        }
+        broker.space = space;
+        broker.growth = sizes;
         broker.recent.retain(|(earlier, _)| at.since(*earlier) <= STOP_TIME);
         broker.recent.push_back((at, space.free));
     }

@@ -66,7 +66,9 @@ impl Load<'_> {
             self.decide_end(&mut announced_until);
             // Announce the end as soon as it is known, ahead of time, so that no extra record is sent.
             if let Some(end) = self.phases.load_end().filter(|end| announced_end != Some(*end)) {
-                handles.iter().for_each(|handle| handle.stop_sending(end));
+                for handle in &handles {
+                    handle.stop_sending(end);
+                }
                 announced_end = Some(end);
             }
             let in_steps = self.phases.phase() == Phase::Steps;
@@ -88,7 +90,9 @@ impl Load<'_> {
             match phase {
                 Phase::Drain => {
                     if input == PhaseInput::Completed {
-                        handles.iter().for_each(|handle| handle.stop_sending(self.context.clock.now()));
+                        for handle in &handles {
+                            handle.stop_sending(self.context.clock.now());
+                        }
                     }
                     drain = finish(std::mem::take(&mut handles), self.phases.drain);
                 }
@@ -118,7 +122,9 @@ impl Load<'_> {
         let Some(ending) = self.phases.undecided(now) else { return };
         let awaited: Vec<Awaited> = self.workloads.iter().flat_map(|workload| workload.awaited(now, ending)).collect();
         let Some(until) = awaited.iter().map(|one| one.until).max() else {
-            self.workloads.iter().for_each(|workload| workload.conclude(now, ending));
+            for workload in self.workloads {
+                workload.conclude(now, ending);
+            }
             return self.phases.release(now);
         };
         self.phases.extend(now);

@@ -70,7 +70,9 @@ fn sample(line: &str) -> Option<(String, f64)> {
 /// `None` if the text has no metric of a broker.
 pub(super) fn read(text: &str) -> Option<BrokerMetrics> {
     let mut values = BTreeMap::new();
-    text.lines().filter_map(sample).for_each(|(name, value)| *values.entry(name).or_insert(0.0) += value);
+    for (name, value) in text.lines().filter_map(sample) {
+        *values.entry(name).or_insert(0.0) += value;
+    }
     let get = |name: &str, endings: &[&str]| endings.iter().find_map(|ending| values.get(&normalized(&format!("{name}{ending}"))).copied());
     // Where a rate has one of these names too, the count is the larger value.
     let count = |name: &str| ["count", "count_total", "total", ""].into_iter().filter_map(|ending| get(name, &[ending])).reduce(f64::max);

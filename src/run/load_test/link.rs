@@ -39,7 +39,8 @@ impl Observer<'_> {
 
     /// Each broker's bytes per second, for each size of request.
     async fn carried(&self, callers: &mut [Vec<Caller>], load: Option<f64>) -> Option<[Vec<u64>; 2]> {
-        let ([small, large], load) = (REQUEST_BYTES, load?);
+        let [small, large] = REQUEST_BYTES;
+        let load = load?;
         self.pad_all(callers, small, WARMUP, load).await?;
         Some([self.pad_all(callers, small, DURATION, load).await?, self.pad_all(callers, large, DURATION, load).await?])
     }

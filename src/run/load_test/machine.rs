@@ -19,7 +19,8 @@ pub(in crate::run) fn watch_machine(clock: Clock, events: EventSink) -> AbortOnD
             clock.sleep_until(Some(end)).await;
             let Some((busy, all)) = ticks() else { return };
             if let Some((busy_before, all_before)) = before.replace((busy, all)) {
-                let (busy_ticks, all_ticks) = (busy.saturating_sub(busy_before), all.saturating_sub(all_before));
+                let busy_ticks = busy.saturating_sub(busy_before);
+                let all_ticks = all.saturating_sub(all_before);
                 events.emit(end, LoadEvent::Machine { second, busy_ticks, all_ticks }.into_event());
             }
         }

@@ -137,7 +137,8 @@ impl Observer<'_> {
         let is_cleaned = |name: &String| name.starts_with("retention.") || name == "cleanup.policy";
         let topic = self.plan.topics.iter().find(|topic| self.group.topics.contains(&topic.name));
         let topic = topic.filter(|topic| topic.replication.count() > 1 && !topic.config.keys().any(is_cleaned))?;
-        let (topics, brokers) = ([(topic.name.clone(), topic.partitions.min(COMPARED_PARTITIONS))], self.brokers());
+        let topics = [(topic.name.clone(), topic.partitions.min(COMPARED_PARTITIONS))];
+        let brokers = self.brokers();
         let poll = || join_all(Vec::from_iter(brokers.iter().map(|(_, listener)| admin.log_dirs_with(listener, Some(&topics)))));
         loop {
             tokio::time::sleep(COMPARISON_INTERVAL).await;
@@ -147,7 +148,9 @@ impl Observer<'_> {
             let mut behind = Vec::new();
             for (response, (node, _)) in poll().await.into_iter().zip(&brokers) {
                 let mut sizes = LogDir::largest_local_sizes(response.ok()?).into_iter();
-                behind.extend(sizes.any(|(replica, size)| largest.get(&replica) > Some(&size)).then_some(*node));
+                if sizes.any(|(replica, size)| largest.get(&replica) > Some(&size)) {
+                    behind.push(*node);
+                }
             }
             self.emit(LoadEvent::Followers { second: self.second(), behind });
         }

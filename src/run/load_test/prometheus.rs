@@ -62,7 +62,9 @@ impl MetricsEndpoints {
         };
         let mut brokers_without: BTreeMap<_, Vec<BrokerId>> = BTreeMap::new();
         for (sample, node) in try_join_all(self.0.iter().map(check)).await?.iter().zip(self.brokers()) {
-            missing(sample).for_each(|metric| brokers_without.entry(metric).or_default().push(node));
+            for metric in missing(sample) {
+                brokers_without.entry(metric).or_default().push(node);
+            }
         }
         let warning = |((metric, unknown), brokers): ((&str, &str), Vec<BrokerId>)| {
             format!("the metrics of {} lack {metric}, so {unknown} is unknown; check the exporter's rules", named("broker", &brokers))

@@ -79,7 +79,9 @@ fn only_get_and_head_of_the_page_succeed() {
         (" 431 Request", &[&format!("GET /metrics HTTP/1.1\r\nX: {}", "x".repeat(LIMITS.head_bytes))]),
     ];
     for (expected, heads) in rows {
-        heads.iter().for_each(|head| assert!(send(head).contains(expected), "{head:?}"));
+        for head in heads {
+            assert!(send(head).contains(expected), "{head:?}");
+        }
     }
 }
 
@@ -113,7 +115,8 @@ fn an_endless_header_is_cut_off_at_the_limit() {
 /// Calls `before`, lets one request deadline pass, and calls `after`. Paused time stands still during both calls.
 async fn across_deadline<T: Send + 'static>(limits: ClientLimits, before: fn(&MetricsEndpoint) -> T, after: fn(&MetricsEndpoint, T)) {
     let listener = tokio::net::TcpListener::bind(ANY_PORT).await.unwrap().into_std().unwrap();
-    let (address, (page, latest)) = (listener.local_addr().unwrap(), watch::channel("".into()));
+    let address = listener.local_addr().unwrap();
+    let (page, latest) = watch::channel("".into());
     let endpoint = MetricsEndpoint { address, page: Page(page), rejected: Arc::default(), ended: CancellationToken::new() };
     tokio::spawn(accept(listener, Arc::new(ServerState { latest, rejected: Arc::clone(&endpoint.rejected), limits })));
     let (clients, endpoint) = tokio::task::spawn_blocking(move || (before(&endpoint), endpoint)).await.unwrap();
@@ -124,7 +127,8 @@ async fn across_deadline<T: Send + 'static>(limits: ClientLimits, before: fn(&Me
 #[tokio::test(start_paused = true)]
 async fn an_idle_client_times_out_while_others_are_served() {
     let before = |endpoint: &MetricsEndpoint| {
-        let (silent, mut slow) = (connect(endpoint), connect(endpoint));
+        let silent = connect(endpoint);
+        let mut slow = connect(endpoint);
         slow.write_all(b"GET /metr").unwrap();
         assert!(get(endpoint).contains("200 OK"));
         [silent, slow]

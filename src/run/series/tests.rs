@@ -14,7 +14,9 @@ const LEFT_BEHIND: &str = "a container is left";
 
 async fn run_command(command: &str, series: &Series<'_>, folder: &Path) -> anyhow::Result<()> {
     let parse = || plan::read("p.toml", PLAN).unwrap();
-    let (parsed, site, permissions) = (parse(), Site::default(), Permissions::default());
+    let parsed = parse();
+    let site = Site::default();
+    let permissions = Permissions::default();
     match command {
         "suite" => run_suite(series, &RunOptions::new(&parsed, site, permissions, None), 2, folder, &mut Vec::new()).await,
         "capacity" => {

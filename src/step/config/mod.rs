@@ -221,8 +221,12 @@ fn reverse_change(before: &ReportedConfigs, change: &PropertyChange) -> ConfigCh
     let mut reverse = ConfigChange::default();
     for name in names(change) {
         match before.get(name).filter(|value| value.is_own).and_then(|value| value.value.clone()) {
-            Some(value) => _ = reverse.set.insert(name.to_owned(), value),
-            None => _ = reverse.unset.insert(name.to_owned()),
+            Some(value) => {
+                reverse.set.insert(name.to_owned(), value);
+            }
+            None => {
+                reverse.unset.insert(name.to_owned());
+            }
         }
     }
     reverse

@@ -40,7 +40,9 @@ impl ClientLinkState {
         };
         let no_effect = !self.is_uncertain && brokers.iter().all(|broker| self.links.is_so(*broker, group, fault));
         let after = if duration { ClientFault::None } else { fault };
-        brokers.iter().for_each(|broker| self.links.set(*broker, group, after));
+        for broker in brokers {
+            self.links.set(*broker, group, after);
+        }
         no_effect
     }
 }
@@ -140,8 +142,15 @@ async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<Strin
     if proxy.is_so(&to, group, fault) {
         return Err(Outcome::NoOp(format!("the links between these clients and broker {} are already in this state", text::nodes(&to))));
     }
-    let undo =
-        Undo::new(UndoKey::ClientLinks, |cluster, _| async { cluster.link_proxy().into_iter().for_each(LinkProxy::heal) }.map(Ok).boxed());
+    let undo = Undo::new(UndoKey::ClientLinks, |cluster, _| {
+        async {
+            if let Some(item) = cluster.link_proxy() {
+                item.heal();
+            }
+        }
+        .map(Ok)
+        .boxed()
+    });
     step.request();
     proxy.set(&to, group, fault);
     if proxy.is_whole() {

@@ -143,7 +143,8 @@ pub fn operation(from: &Target, to: &Target, act: LinkAct, duration: Option<Dura
 
 /// Empty `to` means every other node.
 async fn perform(step: Attempt, (act, from, mut to): (LinkAct, BrokerId, Vec<BrokerId>)) -> Confirmed {
-    let (cluster, injector) = (step.cluster(), &step.injector);
+    let cluster = step.cluster();
+    let injector = &step.injector;
     if to.is_empty() {
         to.extend(cluster.nodes().iter().map(|node| node.id).filter(|node| *node != from));
     }
@@ -156,10 +157,16 @@ async fn perform(step: Attempt, (act, from, mut to): (LinkAct, BrokerId, Vec<Bro
     }
     if act == LinkAct::Cut {
         // A call that fails may have cut some of the links, so their undo stays.
-        to.iter().for_each(|to| injector.guards.hold(undo(from, *to)));
+        for to in &to {
+            injector.guards.hold(undo(from, *to));
+        }
         step.inject(injector.call_runtime(cluster.cut_links(from, &to))).await?;
     } else {
-        let release = |_: &()| to.iter().for_each(|to| injector.guards.release(&undo(from, *to)));
+        let release = |_: &()| {
+            for to in &to {
+                injector.guards.release(&undo(from, *to));
+            }
+        };
         step.inject(injector.call_runtime(cluster.restore_links(from, &to)).inspect_ok(release)).await?;
     }
     // The sender's kernel reports the route that a packet would take.

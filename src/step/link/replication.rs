@@ -3,7 +3,7 @@
 //! It is confirmed by a request with a follower's client ID.
 
 use super::{clients, nodes};
-use crate::cluster::{LinkProxy, PROBE_CLIENT_SUFFIX};
+use crate::cluster::PROBE_CLIENT_SUFFIX;
 use crate::fault::operation::flatten;
 use crate::step::prelude::*;
 
@@ -14,7 +14,9 @@ pub(super) fn read(fault: Option<&str>, duration: Option<Duration>, arguments: &
     }
     let fault = clients::client_fault(fault, arguments, scene);
     let [from, to] = ["from", "to"].map(|key| targets::broker_or_role(key, arguments, scene));
-    let (from, to, fault) = (from?, to?, fault?);
+    let from = from?;
+    let to = to?;
+    let fault = fault?;
     let act = if fault == ClientFault::None { LinkAct::Restore } else { LinkAct::Cut };
     nodes::ends_are_valid(&from, &to, act, arguments, scene).then(|| operation(&from, &to, fault, duration))
 }
@@ -66,12 +68,16 @@ async fn perform(step: Attempt, (from, mut to, fault): (BrokerId, Vec<BrokerId>,
     }
     let owner = Arc::clone(deployment);
     let undo = Undo::new(UndoKey::ReplicationLinks, move |_, _| {
-        owner.replication_proxy().into_iter().for_each(LinkProxy::heal);
+        if let Some(item) = owner.replication_proxy() {
+            item.heal();
+        }
         async { Ok(()) }.boxed()
     });
     step.injector.guards.hold(undo.before_teardown());
     step.request();
-    links.iter().for_each(|(group, leader, _)| proxy.set(&[*leader], Some(group), fault));
+    for (group, leader, _) in &links {
+        proxy.set(&[*leader], Some(group), fault);
+    }
     step.acknowledge(step.injector.clock.now()).await;
     let (group, leader, listener) = &links[0];
     let check = || async {

@@ -58,7 +58,8 @@ pub(super) fn read(
     arguments: &Fields<'_>,
     scene: &mut Scene<'_>,
 ) -> Option<Operation> {
-    let (mut clients, mut others) = (Vec::new(), Vec::new());
+    let mut clients = Vec::new();
+    let mut others = Vec::new();
     for (client, access) in scene.access.iter_mut().filter(|(client, _)| group.as_ref().is_none_or(|group| group == *client)) {
         match provide(fault, access) {
             Ok(()) => clients.push(client.clone()),
@@ -74,8 +75,12 @@ pub(super) fn read(
     let overlap = arguments.duration("overlap").unwrap_or_default();
     let mut what = name.to_owned();
     what.extend(targets.iter().map(|target| format!(" {}", text::target(target))));
-    what.extend((arguments.choice("dead") == Some("silent")).then_some(", silent"));
-    what.extend((!overlap.is_zero()).then(|| format!(", overlap {}", show_duration(overlap))));
+    if arguments.choice("dead") == Some("silent") {
+        what.push_str(", silent");
+    }
+    if !overlap.is_zero() {
+        what.push_str(&format!(", overlap {}", show_duration(overlap)));
+    }
     let call = move |brokers| Work::Call(Call::new(perform, Change { fault, clients: clients.clone(), brokers, overlap }));
     let work = Work::Resolve { targets, is_fault: false, then: Arc::new(move |brokers| Ok(call(brokers))) };
     Some(super::operation(group, &what, work).takes(StepDuration::background(overlap, overlap)))

@@ -70,7 +70,8 @@ pub(super) static KIND: Definition = define(
 const ALL_CLIENTS: &str = "all clients";
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let (name, group) = (arguments.choice("fault")?, arguments.text("group"));
+    let name = arguments.choice("fault")?;
+    let group = arguments.text("group");
     let is_known = check_group(group.as_ref(), arguments, scene);
     let has_keys = check_keys(name, arguments, scene);
     let share = arguments.ratio("share");
@@ -93,7 +94,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 }
 
 fn of_requests(name: &str, group: Option<String>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Operation> {
-    let (share, delay) = (arguments.ratio("share"), arguments.duration("delay"));
+    let share = arguments.ratio("share");
+    let delay = arguments.duration("delay");
     let (fault, what) = match name {
         "error" => {
             let api = api(arguments, true, scene);

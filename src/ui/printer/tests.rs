@@ -21,7 +21,8 @@ pub(in crate::ui) fn stalled() -> (Printer, PipeReader) {
 /// Everything that was printed so far, without the filler.
 pub(in crate::ui) fn read(printer: &Printer, reader: &mut PipeReader) -> String {
     printer.print(Kind::Message, b"\0");
-    let (mut text, mut buffer) = (Vec::new(), [0; WRITE_BYTES_MAX]);
+    let mut text = Vec::new();
+    let mut buffer = [0; WRITE_BYTES_MAX];
     while text.last() != Some(&0) {
         let count = reader.read(&mut buffer).unwrap();
         text.extend_from_slice(&buffer[..count]);

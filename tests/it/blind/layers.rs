@@ -38,7 +38,9 @@ fn read(folder: &Path) -> Vec<Bottleneck> {
         })
         .collect();
     let mut analysis = Analysis::new();
-    events.into_iter().filter_map(|stamped| blinded(stamped, &hidden)).for_each(|stamped| analysis.fold(&stamped));
+    for stamped in events.into_iter().filter_map(|stamped| blinded(stamped, &hidden)) {
+        analysis.fold(&stamped);
+    }
     analysis.finish().layers.into_iter().filter_map(|finding| finding.bottleneck).collect()
 }
 

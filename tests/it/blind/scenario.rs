@@ -60,7 +60,8 @@ fn blinded(line: &str) -> String {
     }
     if let Some(action) = event["action"].as_str().filter(|action| *action != "wait") {
         let is_repair = ["start", "unpause", "connect"].contains(&action) || event["target"].as_str().unwrap().contains(" none");
-        (event["action"], event["target"]) = ("limit".into(), if is_repair { "(cpus none)" } else { "(cpus 1)" }.into());
+        event["action"] = "limit".into();
+        event["target"] = if is_repair { "(cpus none)" } else { "(cpus 1)" }.into();
     }
     format!("{event}\n")
 }

@@ -93,14 +93,19 @@ pub(crate) fn documents(root: &Path) -> Vec<PathBuf> {
 
 /// The examples of a text. A command that ends with a backslash continues on the next line.
 pub(crate) fn parse(text: &str) -> Vec<Example> {
-    let (mut inside, mut continues) = (false, false);
+    let mut inside = false;
+    let mut continues = false;
     let mut found: Vec<Example> = Vec::new();
     for line in text.lines() {
         if line.starts_with("```") {
             inside = line == "```console";
-        } else if let Some(command) = line.strip_prefix("$ ").filter(|_| inside) {
+        } else if let Some(command) = line.strip_prefix("$ ")
+            && inside
+        {
             found.push(Example { command: command.trim_end_matches('\\').to_owned(), output: String::new() });
-        } else if let Some(example) = found.last_mut().filter(|_| inside) {
+        } else if let Some(example) = found.last_mut()
+            && inside
+        {
             if continues {
                 example.command.push_str(line.trim_start().trim_end_matches('\\'));
             } else {

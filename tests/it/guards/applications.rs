@@ -35,7 +35,8 @@ fn a_name_cannot_be_both_the_runs_and_an_existing_topic() {
 #[test]
 fn a_program_that_is_given_a_brokers_address_is_refused() {
     let fake = Fake::start(State::Healthy);
-    let (broker, app) = (&fake.listeners[2], "[[apps]]\nname = 'app'\ncommand = ['true']\n");
+    let broker = &fake.listeners[2];
+    let app = "[[apps]]\nname = 'app'\ncommand = ['true']\n";
     for tables in [format!("{app}env.BROKERS = '{broker}'"), format!("{app}[[check]]\ncommand = ['true', '-b', '{broker}']")] {
         fake.write_plan(&tables);
         for command in ["run plan.toml --dry-run", "run plan.toml --allow-exec"] {

@@ -189,9 +189,12 @@ impl Cluster {
             };
             messages::topic(name).with_partitions(partitions.iter().zip(0..).map(partition).collect())
         };
-        let topic = |name: &String| match request.include_topic_authorized_operations {
-            true => topic(name).with_topic_authorized_operations(self.rules.operations_on_topic(name)),
-            false => topic(name),
+        let topic = |name: &String| {
+            if request.include_topic_authorized_operations {
+                topic(name).with_topic_authorized_operations(self.rules.operations_on_topic(name))
+            } else {
+                topic(name)
+            }
         };
         let brokers = self.registered().filter(|id| self.is_up(*id)).map(|id| messages::broker(id, "127.0.0.1", self.port(id)));
         MetadataResponse::default()

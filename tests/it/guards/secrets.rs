@@ -46,7 +46,8 @@ fn no_output_of_a_run_a_suite_or_a_hunt_has_a_secret_that_a_program_printed() {
     let commands = ["run app.toml --allow-exec", "suite --faults app-kill --feed orders", "hunt --for 20s --feed orders"];
     let commands = commands.iter().cycle().take(6).chain(&["run commands.toml --allow-exec"]);
     for (seed, command) in (first..).zip(commands) {
-        let (fake, (lines, secrets)) = (Fake::start(State::Healthy), planted(seed));
+        let fake = Fake::start(State::Healthy);
+        let (lines, secrets) = planted(seed);
         let write = |name: &str, text: &str| std::fs::write(fake.folder.path().join(name), text).unwrap();
         write("lines", &lines);
         write("apps.sh", "echo ERROR tried $DB_PASSWORD; sleep 2; cat lines; exit 1");

@@ -60,7 +60,8 @@ fn a_name_or_a_credential_is_the_cause_only_for_the_client_that_mishandles_it() 
 #[test]
 fn a_slow_follower_a_slow_leader_and_a_reassignment_are_named() {
     // Broker 1 leads. The links of broker 3 were delayed, and then its own.
-    let (slow, moved) = (judged("slow-brokers"), judged("reassignment"));
+    let slow = judged("slow-brokers");
+    let moved = judged("reassignment");
     for (incident, words) in [
         (&slow["incidents"][0], "follower 3 was behind"),
         (&slow["incidents"][1], "all followers of leader 1"),

@@ -8,7 +8,8 @@ fn records_that_a_broker_rejected_fail_a_strict_run() {
     let log = fs::read_to_string(folder.path().join("shipper.log")).unwrap();
     let failed: u64 = log.split_once("'MSG_SIZE_TOO_LARGE/0': ").unwrap().1.split([',', '}']).next().unwrap().parse().unwrap();
     let run = report(folder.path());
-    let (shipper, twin) = (app(&run, "shipper"), app(&run, "twin"));
+    let shipper = app(&run, "shipper");
+    let twin = app(&run, "twin");
     assert_eq!(json!([shipper["reason_codes"], twin["verdict"], twin["rejected_records"]]), json!([["records_rejected"], "PASS", null]));
     let rejected = &shipper["rejected_records"][0];
     assert_eq!(json!([rejected["error"], rejected["records"]]), json!(["MESSAGE_TOO_LARGE", failed]));

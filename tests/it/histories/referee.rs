@@ -43,7 +43,8 @@ const CASES: &[(&str, &[&str], i64)] = &[
 
 #[test]
 fn each_outage_is_within_one_commit_interval_of_the_gap_in_the_outputs() {
-    let (mut claims, mut misses) = (0, Vec::new());
+    let mut claims = 0;
+    let mut misses = Vec::new();
     for &(case, names, interval_ms) in CASES {
         let folder = unpack(case);
         let outputs: BTreeMap<String, Vec<i64>> = serde_json::from_slice(&fs::read(folder.path().join("outputs.json")).unwrap()).unwrap();
@@ -51,7 +52,8 @@ fn each_outage_is_within_one_commit_interval_of_the_gap_in_the_outputs() {
         let incidents = run["incidents"].as_array().unwrap();
         let start_ms = |at: usize| incidents.get(at).map_or(i64::MAX, |incident| incident["start_ms"].as_i64().unwrap());
         for name in names {
-            let (app, times) = (app(&run, name), &outputs[*name]);
+            let app = app(&run, name);
+            let times = &outputs[*name];
             let gap_ms = |from: i64, until: i64| times.windows(2).map(|pair| pair[1].min(until) - pair[0].max(from)).fold(0, i64::max);
             let mut compare = |of: &Value, gap_ms: i64| {
                 let outage_ms = of["longest_outage_ms"].as_i64().unwrap();

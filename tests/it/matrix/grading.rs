@@ -57,7 +57,8 @@ fn blinded(text: &str, is_permanent: bool) -> String {
         events.iter().filter(|event| event["fact"] == "step_requested").filter_map(|event| event[field].as_u64()).collect()
     };
     // A step with `for` acts through its parts.
-    let (mut steps, parents) = (numbers("step"), numbers("parent"));
+    let mut steps = numbers("step");
+    let parents = numbers("parent");
     steps.retain(|step| !parents.contains(step));
     let kept = if is_permanent { vec![steps[0]] } else { vec![steps[0], steps[steps.len() - 1]] };
     let mut lines = Vec::new();
@@ -122,11 +123,13 @@ fn grade_cell(cell: &Cell, client: &str, run: &Value) -> (bool, String) {
             (None, None) => (false, "in no incident".to_owned()),
         };
     };
-    let (cause, first) = (text(&entry["cause"]), &entry["changes"][0]);
+    let cause = text(&entry["cause"]);
+    let first = &entry["changes"][0];
     let has_cause = cell.causes.iter().any(|one| one == cause) && cell.node.is_none_or(|node| entry["node"] == node);
-    let is_true = cause == "unknown" || cell.descriptions.iter().any(|one| one == cause);
+    let is_true = cause == "unknown" || cell.descriptions.iter().any(|description| description == cause);
     let is_right = has_cause || (is_true && cell.first.iter().any(|observation| is_observed(observation, first)));
-    let (node, length_ms) = (&entry["node"], &entry["longest_outage_ms"]);
+    let node = &entry["node"];
+    let length_ms = &entry["longest_outage_ms"];
     (is_right, format!("{cause}, node {node}, {length_ms} ms; first {} {}", first["kind"], first["description"]))
 }
 
@@ -138,9 +141,11 @@ fn grade_all_causes(condition: &Condition, run: &Value) -> (bool, String) {
     let of_damage = items(&run["damage"]).iter().map(|damage| (&damage["group"], damage));
     // An incident without an outage has the cause `none`.
     let has_cause = |entry: &Value| entry["cause"].as_str().is_some_and(|cause| cause != "none");
-    let (mut graded, mut wrong) = (0, Vec::new());
+    let mut graded = 0;
+    let mut wrong = Vec::new();
     for (client, entry) in of_clients.chain(of_incidents).chain(of_damage).filter(|(_, entry)| has_cause(entry)) {
-        let (cause, node) = (text(&entry["cause"]), entry["node"].as_i64());
+        let cause = text(&entry["cause"]);
+        let node = entry["node"].as_i64();
         let is_right = match client.as_str().filter(|client| CLIENTS.contains(client)) {
             Some(client) => condition.cell(client).allows(cause, node),
             // The feed has no cell of its own.

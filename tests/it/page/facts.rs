@@ -184,7 +184,8 @@ impl Run {
 
     /// One second of metrics from the generator, the requesters and the brokers.
     fn watch(&mut self, second: i64, end_ms: i64) {
-        let (lateness, times) = (self.histogram(80, 900), self.histogram(9, 4000));
+        let lateness = self.histogram(80, 900);
+        let times = self.histogram(9, 4000);
         let cpu_us_total = 90_000 * (second + WARMUP_S + 1);
         self.event(
             end_ms,

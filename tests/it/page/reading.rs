@@ -38,12 +38,16 @@ fn a_chosen_cell_of_a_wide_heat_map_is_in_view() {
     let scrolled = "return document.querySelector('#fig-outages .heat').scrollLeft;";
     browser.run("document.querySelector('#fig-outages canvas').focus();");
     assert_eq!(browser.run(scrolled), json!(0));
-    (0..100).for_each(|_| browser.press("ArrowRight"));
+    for _ in 0..100 {
+        browser.press("ArrowRight");
+    }
     let at_the_end =
         "const heat = document.querySelector('#fig-outages .heat'); return heat.scrollWidth - heat.clientWidth - heat.scrollLeft;";
     assert!(browser.run(at_the_end).as_f64().unwrap().abs() <= 1.0, "{}", browser.run(at_the_end));
     assert!(browser.run(scrolled).as_f64() > Some(0.0));
-    (0..100).for_each(|_| browser.press("ArrowLeft"));
+    for _ in 0..100 {
+        browser.press("ArrowLeft");
+    }
     assert_eq!(browser.run(scrolled), json!(0));
 }
 

@@ -13,7 +13,8 @@ fn a_suite_gives_the_same_scorecard() {
     const FILES: [&str; 3] = ["scorecard.json", "scorecard.md", "scorecard.xml"];
     // The first application has a client bug, and the second is healthy.
     for (archive, code) in [("0c850cb/suite", 1), ("e4750a79/suite", 0)] {
-        let (stored, folder) = (unpack(archive), unpack(archive));
+        let stored = unpack(archive);
+        let folder = unpack(archive);
         for file in FILES {
             fs::remove_file(folder.path().join(file)).unwrap();
         }
@@ -33,7 +34,8 @@ fn a_suite_gives_the_same_scorecard() {
 #[test]
 fn a_suite_gives_its_scorecard_in_the_order_in_which_the_faults_ran() {
     // Its application breaks a flow. `app-kill` ran first, but the stored files have `error` first.
-    let (stored, folder) = (unpack("0cbd7b34/suite"), unpack("0cbd7b34/suite"));
+    let stored = unpack("0cbd7b34/suite");
+    let folder = unpack("0cbd7b34/suite");
     let output = chaos_in(folder.path(), &["suite", "--report", "."]);
     assert_eq!(output.status.code(), Some(1), "{}", text(&output));
     let markdown = fs::read_to_string(folder.path().join("scorecard.md")).unwrap();
@@ -44,7 +46,8 @@ fn a_suite_gives_its_scorecard_in_the_order_in_which_the_faults_ran() {
         app["faults"].as_array_mut().unwrap().reverse();
     }
     // The release left the 100 missing records of the flow out of `lost`, and passed the fault that lost them.
-    (stored["apps"][0]["lost"], stored["apps"][0]["faults"][1]["verdict"]) = (100.into(), "FAIL".into());
+    stored["apps"][0]["lost"] = 100.into();
+    stored["apps"][0]["faults"][1]["verdict"] = "FAIL".into();
     assert_superset("scorecard.json", &stored, &found, &[]);
 }
 
@@ -122,8 +125,10 @@ fn an_unfinished_comparison_resumes_with_the_same_plans() {
 
 #[test]
 fn stored_results_are_baselines_that_accept_their_own_problems() {
-    let (suite, comparison) = (unpack("0c850cb/suite"), unpack("0c850cb/comparison"));
-    let (later_suite, repeated) = (unpack("0cbd7b34/suite"), unpack("0cbd7b34/baseline"));
+    let suite = unpack("0c850cb/suite");
+    let comparison = unpack("0c850cb/comparison");
+    let later_suite = unpack("0cbd7b34/suite");
+    let repeated = unpack("0cbd7b34/baseline");
     let later_comparison = unpack("e4750a79/comparison");
     let rows: [(_, &[&str], _, _); 10] = [
         (&later_suite, &["suite", "--report", ".", "--baseline", "."], 0, "(known)"),

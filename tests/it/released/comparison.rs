@@ -40,8 +40,16 @@ fn raise_negative_bounds(value: &mut Value) {
         value["low"] = json!(0.0);
     }
     match value {
-        Value::Array(items) => items.iter_mut().for_each(raise_negative_bounds),
-        Value::Object(fields) => fields.values_mut().for_each(raise_negative_bounds),
+        Value::Array(items) => {
+            for item in items.iter_mut() {
+                raise_negative_bounds(item);
+            }
+        }
+        Value::Object(fields) => {
+            for field in fields.values_mut() {
+                raise_negative_bounds(field);
+            }
+        }
         _ => {}
     }
 }

@@ -33,7 +33,9 @@ fn new_runs_name_their_format_without_a_new_line() {
     let read = |folder: &Path| EventReader::open(folder).unwrap().take(3).map(Result::unwrap).collect::<Vec<_>>();
     let events = read(stored.path());
     let mut results = Results::create(RunFolder::exactly(new.path()).unwrap()).unwrap();
-    events.iter().for_each(|event| results.write(event).unwrap());
+    for event in &events {
+        results.write(event).unwrap();
+    }
     results.finish().unwrap();
 
     let lines = fs::read_to_string(new.path().join("facts.jsonl")).unwrap();

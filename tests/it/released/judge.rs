@@ -92,7 +92,8 @@ fn an_unmet_expectation_in_an_unreliable_run_is_unknown_to_the_gate_too() {
         let plan = format!("{}\n{plan}\n", events[0]["plan_text"].as_str().unwrap());
         let expectation = kafka_chaos::plan::read("p.toml", &plan).unwrap().plan.expectations.remove(0);
         let mut event = serde_json::to_value(kafka_chaos::analyze::expected(&expectation)).unwrap();
-        (event["time_us"], event["worker"]) = (json!(0), json!(0));
+        event["time_us"] = json!(0);
+        event["worker"] = json!(0);
         events.insert(1, event);
     }
     assert_eq!(report_and_gate(1, expect_no_outage), [Some(1); 2]);

@@ -27,7 +27,8 @@ fn the_outage_of_a_crashed_application_stays_open_and_belongs_to_no_later_step()
     let stalled = Vec::from_iter(impacts.iter().filter(|impact| impact["longest_outage_ms"].as_i64() > Some(0)));
     assert!(stalled.len() == 1 && stalled[0]["incident"] == 1 && stalled[0]["never_recovered"].as_u64() > Some(0), "{impacts:?}");
     let of_step = |action: &str| run["incidents"].as_array().unwrap().iter().rfind(|one| one["name"].as_str().unwrap().starts_with(action));
-    let (pause, dropped) = (of_step("pause").unwrap(), of_step("protocol streamz-batched").unwrap());
+    let pause = of_step("pause").unwrap();
+    let dropped = of_step("protocol streamz-batched").unwrap();
     assert!(pause["longest_outage_ms"].as_i64() < Some(6_000), "{pause}");
     let duplicates = run["flows"][1]["findings"].as_array().unwrap();
     assert!(!duplicates.is_empty() && duplicates.iter().all(|finding| finding["incident"] == dropped["incident"]), "{duplicates:?}");

@@ -85,14 +85,16 @@ impl Differences {
         match (&brief(stored), &brief(found)) {
             (stored, found) if stored == found || PROSE.iter().chain(&CORRECTED).any(|end| path.ends_with(&format!("/{end}"))) => {}
             (Value::Object(stored), Value::Object(found)) => {
-                stored
-                    .iter()
-                    .for_each(|(key, value)| self.of_json(name, &format!("{path}/{key}"), value, found.get(key).unwrap_or(&Value::Null)));
+                for (key, value) in stored {
+                    self.of_json(name, &format!("{path}/{key}"), value, found.get(key).unwrap_or(&Value::Null));
+                }
             }
             (Value::Array(stored), Value::Array(found))
                 if stored.len() == found.len() && !["advice", "checks", "problems"].contains(&key) =>
             {
-                (0..stored.len()).for_each(|at| self.of_json(name, &format!("{path}/{at}"), &stored[at], &found[at]));
+                for at in 0..stored.len() {
+                    self.of_json(name, &format!("{path}/{at}"), &stored[at], &found[at]);
+                }
             }
             // `assert_superset` has compared those within their precision.
             (stored, _) if stored.is_f64() => {}
@@ -102,9 +104,11 @@ impl Differences {
 
     /// Compares a file with the stored one.
     fn compare(&mut self, name: &str, stored: &Path, found: &[u8]) {
-        let (file, is_corrected) = (name.rsplit('/').next().unwrap(), WITH_CORRECTED_OUTAGES.iter().any(|run| name.starts_with(run)));
+        let file = name.rsplit('/').next().unwrap();
+        let is_corrected = WITH_CORRECTED_OUTAGES.iter().any(|run| name.starts_with(run));
         if file.ends_with(".json") {
-            let (stored, mut found) = (read_json(stored), serde_json::from_slice::<Value>(found).unwrap());
+            let stored = read_json(stored);
+            let mut found = serde_json::from_slice::<Value>(found).unwrap();
             remove_added_checks(&mut found);
             let limit: &[&str] = if name.starts_with(WITH_UNPROVEN_LIMIT) { &["load_test/limit"] } else { &[] };
             let outages: &[&str] = if is_corrected { &OUTAGES } else { &[] };
@@ -116,7 +120,9 @@ impl Differences {
             for (sign, text, other) in [('-', &stored, &found), ('+', &found, &stored)] {
                 let other = BTreeSet::from_iter(other.lines().map(|line| Vec::from_iter(line.split_whitespace())));
                 let own = text.lines().filter(|line| !other.contains(&Vec::from_iter(line.split_whitespace())));
-                own.for_each(|line| self.add(name, format!("{sign} {line}")));
+                for line in own {
+                    self.add(name, format!("{sign} {line}"));
+                }
             }
         } else {
             assert_stored(name, stored, found);

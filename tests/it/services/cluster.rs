@@ -96,7 +96,9 @@ impl Cluster {
         self.live = 0..6;
         let own = self.topics.iter_mut().filter(|(name, _)| name.starts_with("chaos-"));
         for partition in own.flat_map(|(_, topic)| &mut topic.partitions) {
-            partition.replicas.iter_mut().for_each(|replica| *replica += 3);
+            for replica in &mut partition.replicas {
+                *replica += 3;
+            }
             partition.epoch += 1;
         }
     }
@@ -240,7 +242,8 @@ impl Cluster {
             Err(code) => response.with_error_code(code).with_base_offset(-1),
             Ok(partition) => {
                 // The checksum covers neither the first offset, at byte 0, nor the leader epoch, at 12. The record count is at 57.
-                let (offset, mut batch) = (partition.end, BytesMut::from(&data.records.as_ref().unwrap()[..]));
+                let offset = partition.end;
+                let mut batch = BytesMut::from(&data.records.as_ref().unwrap()[..]);
                 batch[..8].copy_from_slice(&offset.to_be_bytes());
                 batch[12..16].copy_from_slice(&partition.epoch.to_be_bytes());
                 partition.end += i64::from(i32::from_be_bytes(batch[57..61].try_into().unwrap()));

@@ -86,7 +86,9 @@ fn literal_or_comment(rest: &str, before: &str) -> usize {
         return until("*/", 2);
     }
     let in_name = before.ends_with(|character: char| character.is_alphanumeric() || character == '_');
-    if let Some(raw) = rest.strip_prefix('r').filter(|_| !in_name) {
+    if let Some(raw) = rest.strip_prefix('r')
+        && !in_name
+    {
         let hashes = raw.len() - raw.trim_start_matches('#').len();
         if raw[hashes..].starts_with('"') {
             return until(&["\"", &"#".repeat(hashes)].concat(), hashes + 2);

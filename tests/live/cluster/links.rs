@@ -112,7 +112,8 @@ impl Client {
 }
 
 async fn clients_connect_through_the_proxy(cluster: &DockerCluster, link_proxy: &LinkProxy) {
-    let (faulted, other) = (Client::new(cluster, "faulty-0"), Client::new(cluster, "other-0"));
+    let faulted = Client::new(cluster, "faulty-0");
+    let other = Client::new(cluster, "other-0");
     let timeout = support::TIMEOUT;
     assert!(faulted.send(timeout).await.is_some() && other.send(timeout).await.is_some(), "both are warm");
 

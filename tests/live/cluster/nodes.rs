@@ -105,7 +105,8 @@ mod full {
         let output = chaos(&["cluster", "up", "--kafka", KAFKA, "--nodes", "3"]).args(settings).output().unwrap();
         assert!(output.status.success(), "{output:?}");
         let cluster = DockerCluster::find_kept(&spec, &up_options()).await.unwrap().expect("the kept cluster fits");
-        let (run, listeners) = (cluster.run_id().to_string(), cluster.bootstrap());
+        let run = cluster.run_id().to_string();
+        let listeners = cluster.bootstrap();
         let kept = KeptCluster(run.clone());
         assert!(cluster.is_kept() && listeners.len() == 3);
         assert!(cluster.nodes().iter().all(|node| node.is_broker && node.is_controller));

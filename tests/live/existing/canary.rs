@@ -125,22 +125,24 @@ impl Project {
         let mut state = self.state().await;
         let mut add = |part: &dyn Debug| _ = state.insert(format!("{part:?}"));
         let topics = self.succeed(12, &message!(MetadataRequest, topics: None)).await.topics;
-        topics.iter().for_each(|topic| add(&(&topic.name, topic.topic_id, topic.partitions.len())));
+        for topic in topics.iter() {
+            add(&(&topic.name, topic.topic_id, topic.partitions.len()));
+        }
         for (kind, resource, _) in CONFIGS {
             let wanted = message!(describe_configs_request::DescribeConfigsResource, resource_type: kind, resource_name: name(resource));
             let found = self.succeed(4, &message!(DescribeConfigsRequest, resources: vec![wanted.with_configuration_keys(None)])).await;
-            found.results[0].configs.iter().for_each(|config| add(&(kind, resource, &config.name, &config.value)));
+            for config in found.results[0].configs.iter() {
+                add(&(kind, resource, &config.name, &config.value));
+            }
         }
         for listed in self.succeed(1, &message!(ListConfigResourcesRequest, resource_types: vec![16, 32])).await.config_resources {
             let wanted = message!(describe_configs_request::DescribeConfigsResource, resource_type: listed.resource_type);
             let wanted = wanted.with_resource_name(listed.resource_name.clone()).with_configuration_keys(None);
             let found = self.succeed(4, &message!(DescribeConfigsRequest, resources: vec![wanted])).await;
             // The sources of dynamic properties. A broker can keep listing a group that has none left.
-            found.results[0]
-                .configs
-                .iter()
-                .filter(|config| [7, 8].contains(&config.config_source))
-                .for_each(|config| add(&(&listed, config)));
+            for config in found.results[0].configs.iter().filter(|config| [7, 8].contains(&config.config_source)) {
+                add(&(&listed, config));
+            }
         }
         for timestamp in [-2, -1] {
             add(&(timestamp, self.succeed(1, &list_offsets("orders", timestamp)).await.topics));
@@ -154,7 +156,9 @@ impl Project {
         add(&self.succeed(1, &DescribeClientQuotasRequest::default()).await);
         add(&self.succeed(0, &DescribeUserScramCredentialsRequest::default()).await);
         let versions = message!(ApiVersionsRequest, client_software_name: name("raw"), client_software_version: name("1"));
-        self.succeed(3, &versions).await.finalized_features.iter().for_each(|feature| add(feature));
+        for feature in self.succeed(3, &versions).await.finalized_features.iter() {
+            add(feature);
+        }
         state
     }
 
@@ -166,7 +170,8 @@ impl Project {
     /// Runs a command whose program only passes on its address, and sends the sweep there. Returns the command's standard output.
     pub(crate) async fn sweep_under(&self, arguments: &str, known: &Known) -> String {
         const PROGRAM: &str = "trap '' TERM; echo $KAFKA_BOOTSTRAP_SERVERS >new; mv new address; while [ -e address ]; do sleep 0.1; done";
-        let (mut running, file) = (self.spawn(&format!("{arguments} -- {PROGRAM}")), self.folder.path().join("address"));
+        let mut running = self.spawn(&format!("{arguments} -- {PROGRAM}"));
+        let file = self.folder.path().join("address");
         support::until("the program has started", || file.exists()).await;
         sweep::run(std::fs::read_to_string(&file).unwrap().trim().split(',').next().unwrap(), known);
         std::fs::remove_file(file).unwrap();
@@ -202,7 +207,9 @@ async fn a_hunted_program_that_sends_every_api_changes_nothing_of_the_users() {
         ("--rate 1M --size 1MB --for 1h -X topic.retention.ms=86400000", 3, "could fill the disk of broker 0"),
         ("--rate 100 -X topic.remote.storage.enable=true", 3, "cannot create the plan's topics"),
     ] {
-        ["--dry-run", "--quiet"].iter().for_each(|mode| project.assert_ends(&format!("bench {options} {mode}"), code, expected));
+        for mode in ["--dry-run", "--quiet"].iter() {
+            project.assert_ends(&format!("bench {options} {mode}"), code, expected);
+        }
     }
     for command in ["bench --rate 20k --backlog 10MiB --dry-run", "watch --dry-run", "hunt --dry-run -- true"] {
         project.assert_ends(command, 0, "cluster 4L6g3nShT-eMCtK--X86sw at");

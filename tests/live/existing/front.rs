@@ -50,7 +50,8 @@ impl FrontProxy {
     pub(crate) fn start(own: &HostPort, broker: HostPort) -> Self {
         let listener = TcpListener::bind(own.to_string()).unwrap();
         listener.set_nonblocking(true).unwrap();
-        let (listener, (service, current)) = (tokio::net::TcpListener::from_std(listener).unwrap(), watch::channel(Service::default()));
+        let listener = tokio::net::TcpListener::from_std(listener).unwrap();
+        let (service, current) = watch::channel(Service::default());
         let task = tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
                 tokio::spawn(forward(client, broker.clone(), *current.borrow()));
@@ -85,7 +86,8 @@ async fn forward(mut client: TcpStream, broker: HostPort, service: Service) -> s
     loop {
         let request = read(&mut client).await?;
         let mut header = &request[..];
-        let (api, version) = (header.get_i16(), header.get_i16());
+        let api = header.get_i16();
+        let version = header.get_i16();
         let is_versions = api == ApiKey::ApiVersions as i16;
         if !is_versions && service.highest(api) < Some(version) {
             return Ok(());

@@ -54,7 +54,8 @@ impl Project {
     fn new(nodes: usize) -> Self {
         let sockets: Vec<_> = (0..nodes).map(|_| LISTENERS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap())).collect();
         let ports = sockets.into_iter().map(|of_node| of_node.map(|socket| socket.local_addr().unwrap().port())).collect();
-        let (name, folder) = (run_id("compose").to_string(), tempfile::tempdir().unwrap());
+        let name = run_id("compose").to_string();
+        let folder = tempfile::tempdir().unwrap();
         Self { name, ports, bootstrap: "CLIENT", small_disk: None, has_dedicated_controller: false, config: &[], folder }
     }
 
@@ -66,7 +67,9 @@ impl Project {
     pub(crate) async fn with_small_disk(nodes: usize, size: Option<&'static str>) -> Self {
         let mut project = Self::new(nodes);
         project.small_disk = size;
-        (0..nodes).for_each(|node| project.create(node));
+        for node in 0..nodes {
+            project.create(node);
+        }
         project.write("client.properties", &Self::properties("app", "pencil", "truststore.jks"));
         project.when_ready().await
     }
@@ -74,8 +77,11 @@ impl Project {
     /// Plaintext brokers with these properties.
     pub(crate) async fn with_config(nodes: usize, config: &'static [(&'static str, &'static str)]) -> Self {
         let mut project = Self::new(nodes);
-        (project.bootstrap, project.config) = ("OPEN", config);
-        (0..nodes).for_each(|node| project.create(node));
+        project.bootstrap = "OPEN";
+        project.config = config;
+        for node in 0..nodes {
+            project.create(node);
+        }
         project.write("client.properties", "");
         project.when_ready().await
     }
@@ -83,8 +89,12 @@ impl Project {
     /// Three plaintext brokers, which can all stop without the quorum being lost.
     pub(crate) async fn with_dedicated_controller(small_disk: Option<&'static str>) -> Self {
         let mut project = Self::new(3);
-        (project.bootstrap, project.small_disk, project.has_dedicated_controller) = ("OPEN", small_disk, true);
-        [CONTROLLER, 0, 1, 2].into_iter().for_each(|node| project.create(node));
+        project.bootstrap = "OPEN";
+        project.small_disk = small_disk;
+        project.has_dedicated_controller = true;
+        for node in [CONTROLLER, 0, 1, 2] {
+            project.create(node);
+        }
         project.write("client.properties", "");
         project.when_ready().await
     }
@@ -94,7 +104,8 @@ impl Project {
         const RUN: &str = "exec /opt/kafka/bin/kafka-run-class.sh";
         let mut project = Self::new(1);
         project.bootstrap = "OPEN";
-        let (broker, zookeeper) = (project.listener(0, "OPEN"), project.listener(0, "CONTROLLER"));
+        let broker = project.listener(0, "OPEN");
+        let zookeeper = project.listener(0, "CONTROLLER");
         let server = format!(
             "{RUN} -Dzookeeper.admin.enableServer=false org.apache.zookeeper.server.ZooKeeperServerMain {} /tmp/zk",
             zookeeper.port
@@ -108,7 +119,8 @@ impl Project {
     }
 
     async fn when_ready(self) -> Self {
-        let (admin, nodes) = (self.admin(), self.ports.len());
+        let admin = self.admin();
+        let nodes = self.ports.len();
         let placement = Placement::Counted { partitions: 1, replication_factor: nodes as u16 };
         eventually(async || admin.metadata(None).await.is_ok_and(|view| view.brokers.len() == nodes), |is_ready| *is_ready).await;
         admin.create_topics(&[NewTopic { name: "orders".into(), placement, config: [].into() }]).await.unwrap();
@@ -153,9 +165,10 @@ impl Project {
             _ if self.has_dedicated_controller => ("broker", of_broker(&["OPEN", "CLIENT"])),
             _ => ("broker,controller", of_broker(&["OPEN", "CLIENT", "CONTROLLER"])),
         };
-        let voters = match self.has_dedicated_controller {
-            true => vec![format!("{CONTROLLER}@{}", self.listener(0, "CONTROLLER"))],
-            false => (0..self.ports.len()).map(|voter| format!("{voter}@{}", self.listener(voter, "CONTROLLER"))).collect(),
+        let voters = if self.has_dedicated_controller {
+            vec![format!("{CONTROLLER}@{}", self.listener(0, "CONTROLLER"))]
+        } else {
+            (0..self.ports.len()).map(|voter| format!("{voter}@{}", self.listener(voter, "CONTROLLER"))).collect()
         };
         let users = "org.apache.kafka.common.security.plain.PlainLoginModule required username=app password=pencil user_app=pencil \
                      user_stranger=pencil;";

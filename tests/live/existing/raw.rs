@@ -42,7 +42,8 @@ impl RawClient {
     }
 
     pub(crate) fn call<R: Request>(&mut self, version: i16, request: &R) -> R::Response {
-        let (mut frame, what) = (Vec::new(), format!("version {version} of API {}", R::KEY));
+        let mut frame = Vec::new();
+        let what = format!("version {version} of API {}", R::KEY);
         let header = message!(RequestHeader, request_api_key: R::KEY, request_api_version: version, client_id: Some(name("raw")));
         header.encode(&mut frame, R::header_version(version)).and_then(|()| request.encode(&mut frame, version)).expect(&what);
         let mut response = self.exchange(&frame).expect(&what);

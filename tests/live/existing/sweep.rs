@@ -37,7 +37,8 @@ impl Sweep {
         self.send(1..=13, &message!(MetadataRequest, topics: None));
         self.send(0..=5, &ListGroupsRequest::default());
         self.send(0..=0, &DescribeTopicPartitionsRequest::default());
-        let (mut request, mut pages) = (message!(DescribeTopicPartitionsRequest, response_partition_limit: 1), Vec::new());
+        let mut request = message!(DescribeTopicPartitionsRequest, response_partition_limit: 1);
+        let mut pages = Vec::new();
         loop {
             let page = self.client.call(0, &request);
             pages.extend(page.topics.iter().map(|topic| topic.name.as_ref().unwrap().to_string()));
@@ -109,7 +110,8 @@ impl Sweep {
     }
 
     fn transaction(&mut self, producer: ProducerId) {
-        let (id, group) = (|| name(TRANSACTION), || name(GROUPS[0]));
+        let id = || name(TRANSACTION);
+        let group = || name(GROUPS[0]);
         let topic = message!(add_partitions_to_txn_request::AddPartitionsToTxnTopic, name: name("input"), partitions: vec![0]);
         let add = message!(AddPartitionsToTxnRequest, v3_and_below_transactional_id: id(), v3_and_below_producer_id: producer);
         self.send(0..=3, &add.with_v3_and_below_topics(vec![topic]));
@@ -153,13 +155,17 @@ impl Sweep {
 pub(super) fn run(address: &str, known: &Known) {
     let mut sweep = Sweep { client: RawClient::connect(address), sent: BTreeSet::new(), is_denied: false };
     sweep.list();
-    GROUPS.iter().for_each(|group| sweep.group(group));
+    for group in GROUPS.iter() {
+        sweep.group(group);
+    }
     sweep.transaction(known.producer);
     for topic in ["orders", "__consumer_offsets", "__transaction_state", "__cluster_metadata"] {
         sweep.is_denied = topic.starts_with("__");
         sweep.topic(topic, &known.batch);
     }
-    known.topic_ids.iter().for_each(|id| sweep.topic_id(*id, &known.batch));
+    for id in known.topic_ids.iter() {
+        sweep.topic_id(*id, &known.batch);
+    }
     sweep.cluster(known.producer);
     for (kind, resource, property) in CONFIGS {
         sweep.is_denied = ![2, 32].contains(&kind) || resource.starts_with("__");

@@ -11,7 +11,8 @@ use crate::support;
 #[tokio::test]
 async fn the_deserializer_of_confluent_kafka_reads_avro_records() {
     let _turn = support::turn(1).await;
-    let (python, directory) = (path("examples/out/avro/bin/python"), path("tests/data/flows"));
+    let python = path("examples/out/avro/bin/python");
+    let directory = path("tests/data/flows");
     let template = r#"{"id":"{id}","price":-12.5,"at":{timestamp},"tier":"BASIC","former":"GOLD","items":[{"count":3}]}"#;
     let plan = format!(
         "name = 'avro'\ncluster = {{ nodes = 1 }}\nphases = {{ warmup = '4s', steady = '2s', recovery = '2s' }}\n\
@@ -35,8 +36,9 @@ async fn the_deserializer_of_confluent_kafka_reads_avro_records() {
 async fn fastavro_decodes_every_type_to_the_value_in_the_file() {
     const SCHEMAS: &str = "40";
     let _turn = support::turn(1).await;
-    let (python, script, folder) =
-        (path("examples/out/avro/bin/python"), path("tests/data/flows/every_type.py"), tempfile::tempdir().unwrap());
+    let python = path("examples/out/avro/bin/python");
+    let script = path("tests/data/flows/every_type.py");
+    let folder = tempfile::tempdir().unwrap();
     // With -P, the script's neighbour avro.py cannot be imported by mistake.
     assert!(Command::new(&python).arg("-P").arg(&script).args(["write", SCHEMAS]).current_dir(&folder).status().unwrap().success());
     let mut plan = format!(

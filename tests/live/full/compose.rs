@@ -55,7 +55,8 @@ async fn a_compose_service_is_killed_and_removed_and_the_users_volume_stays() {
     docker(&["volume", "create", "chaos-test-precious"]);
     let results = run_text_once(&plan, &["--allow-exec"]);
     assert_eq!(docker(&["volume", "rm", "chaos-test-precious"]).trim(), "chaos-test-precious");
-    let (run, flow) = (&results.run, &results.run["flows"][0]);
+    let run = &results.run;
+    let flow = &results.run["flows"][0];
     assert!(run["steps"].as_array().unwrap().iter().all(|step| step["outcome"] == "done"), "{}", results.stdout);
     assert_eq!(
         json!([app(run, "app")["exits"][0]["code"], flow["verdict"], flow["delivered"]]),

@@ -56,8 +56,9 @@ async fn a_watch_names_the_broker_and_time_of_each_restart() {
         watch.wait_for(&format!("broker {node} is down"));
         docker(&["start", &project.container(node)]);
         watch.wait_for(&format!("broker {node} is back"));
-        let is_in_sync =
-            async || project.admin().metadata(None).await.unwrap().topics.iter().flat_map(|of| &of.partitions).all(PartitionView::is_full);
+        let is_in_sync = async || {
+            project.admin().metadata(None).await.unwrap().topics.iter().flat_map(|topic| &topic.partitions).all(PartitionView::is_full)
+        };
         assert!(support::eventually(is_in_sync, |is_in_sync| *is_in_sync).await);
     }
     watch.signal("INT");
@@ -84,7 +85,9 @@ async fn java_clients_readers_and_requesters_work_and_leave_nothing() {
     project.write("clients.toml", &plan(clients));
     let results = project.results(project.spawn("run clients.toml --out clients"), "clients");
     assert_eq!(results.rows("steps.csv")[0]["outcome"], "done", "{}", results.stdout);
-    ["steady", "atomic"].into_iter().for_each(|group| results.assert_all_acknowledged(group));
+    for group in ["steady", "atomic"] {
+        results.assert_all_acknowledged(group);
+    }
     assert_eq!(results.run["audit"]["totals"]["lost"], 0);
     assert!(crate::groups::group(&results.run, "billing")["processed"].as_u64().unwrap() > 0, "{}", results.stdout);
     project.assert_state(&before).await;

@@ -100,7 +100,8 @@ async fn each_planted_bug_is_counted_exactly_and_each_twin_passes_three_times() 
         let results = run_text_once(&planted_plan(folder.path()), &["--allow-exec", "--seed", seed]);
         let run = &results.run;
         for kind in KINDS {
-            let (bug, twin) = (format!("{kind}-bug"), format!("{kind}-fixed"));
+            let bug = format!("{kind}-bug");
+            let twin = format!("{kind}-fixed");
             let fixed = flow(run, &twin);
             assert_eq!(
                 json!([app(run, &twin)["verdict"], fixed["verdict"], fixed["delivered"]]),

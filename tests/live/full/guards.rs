@@ -172,7 +172,9 @@ async fn no_load_outlives_a_chaos_that_is_suspended_or_killed() {
         let mut running = project.spawn(&format!("run p.toml --out {number}{options}"));
         assert!(support::eventually(async || project.written_bytes().await, |bytes| *bytes > 20_000).await > 20_000, "{writer}");
         running.signal(signal);
-        let (signalled, mut bytes, mut wrote_for) = (clock.now(), 0, Duration::ZERO);
+        let signalled = clock.now();
+        let mut bytes = 0;
+        let mut wrote_for = Duration::ZERO;
         while clock.now().since(signalled) < OBSERVED {
             let now = project.written_bytes().await;
             if std::mem::replace(&mut bytes, now) != now {

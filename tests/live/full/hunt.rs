@@ -57,7 +57,8 @@ async fn every_action_fires_once_in_a_namespace_and_a_correct_service_loses_noth
 
 /// A hunt on the service that commits although a send has failed, or on its twin.
 fn hunt(variant: &str, options: &[&str]) -> Running {
-    let (feed, flow) = (format!("orders={ORDER}"), format!("orders:swallowing-{variant}"));
+    let feed = format!("orders={ORDER}");
+    let flow = format!("orders:swallowing-{variant}");
     Running::start(
         &[&["hunt", "--feed", &feed, "--flow", &flow, "--parallel", "3"], options, &["--", PYTHON, SERVICE, "swallowing", variant]]
             .concat(),
@@ -89,7 +90,8 @@ async fn a_hunt_is_interrupted_and_resumed_and_its_plan_reproduces_a_planted_bug
     }
     second.signal("INT");
     second.end();
-    let (resumed, finding) = (result(folder.path()), planted().unwrap());
+    let resumed = result(folder.path());
+    let finding = planted().unwrap();
     assert!(resumed["trials"].as_u64() > interrupted["trials"].as_u64() && !second.stderr.contains("clean run"));
     assert_eq!(json!([finding["rules"].as_array().unwrap().len(), finding["rules"][0]["api"]]), json!([1, "Produce"]));
     let repeated = run_once(&folder.path().join(finding["plan"].as_str().unwrap()), &["--allow-exec"]);

@@ -33,7 +33,8 @@ impl ClientObserver for Counts {
         if let ClientEvent::BatchError { retried: true, partition, node, code, .. } = event {
             let mut retried = self.retried.lock().unwrap();
             let (count, _, last) = retried.entry(format!("{partition} on {node}: {code}")).or_insert((0, at, at));
-            (*count, *last) = (*count + 1, at);
+            *count = *count + 1;
+            *last = at;
         }
     }
 

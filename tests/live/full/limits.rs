@@ -80,14 +80,16 @@ impl Link {
 
     fn delay_of(&self, bytes: usize) -> Duration {
         let time_of = |bytes: f64| Duration::from_secs_f64(bytes / self.bytes_per_second);
-        let (now, mut full_at) = (self.clock.now(), self.full_at.lock().unwrap());
+        let now = self.clock.now();
+        let mut full_at = self.full_at.lock().unwrap();
         *full_at = now.max(*full_at) + time_of(bytes as f64);
         full_at.since(now).saturating_sub(time_of(self.credit_bytes))
     }
 
     async fn link_proxy(self: Arc<Self>, mut client: TcpStream, mut broker: TcpStream) -> std::io::Result<()> {
         client.set_nodelay(true).and(broker.set_nodelay(true))?;
-        let ((mut requests, mut to_client), (mut responses, mut to_broker)) = (client.split(), broker.split());
+        let (mut requests, mut to_client) = client.split();
+        let (mut responses, mut to_broker) = broker.split();
         let upload = async {
             let mut buffer = vec![0; 64 << 10];
             while let size @ 1.. = requests.read(&mut buffer).await? {
@@ -157,7 +159,8 @@ async fn a_small_message_limit_and_a_controller_mutation_quota() {
     let project = broker_with("message.max.bytes", "65536").await;
     project.succeed(1, &quota("app", "controller_mutation_rate", 0.2)).await;
     let result = bench(&project, "--rate max").await;
-    let (runs, warnings) = (result["runs"].to_string(), result["warnings"].to_string());
+    let runs = result["runs"].to_string();
+    let warnings = result["warnings"].to_string();
     assert!(runs.contains("=65536") && !runs.contains("=262144") && !runs.contains("partitions="), "{runs}");
     assert!(warnings.contains("the creation of topics waited") && !warnings.contains("dropped"), "{warnings}");
 }

@@ -39,7 +39,8 @@ async fn ninety_seconds_of_outage_read_as_ninety_seconds() {
     rows.retain(|row| number(row, "first_due_unserved_ms") < resumed_ms);
     assert_eq!(rows.len(), 4 * 2, "one for each producer and partition: {rows:?}");
     for row in &rows {
-        let (start_ms, outage_ms) = (number(row, "first_due_unserved_ms"), number(row, "outage_ms"));
+        let start_ms = number(row, "first_due_unserved_ms");
+        let outage_ms = number(row, "outage_ms");
         // Each pair has a record due within a second of the pause, and none is acknowledged before the broker resumes.
         assert!(start_ms < number(&results.step("pause"), "acknowledged_ms") + 1e3, "{row:?}");
         assert!(start_ms + outage_ms >= resumed_ms, "{row:?}");

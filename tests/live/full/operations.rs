@@ -40,7 +40,8 @@ security = { protocol = "SASL_PLAINTEXT", mechanism = "SCRAM-SHA-256" }
 #[tokio::test]
 async fn a_secured_cluster_is_rolled_back_upgraded_and_replaced() {
     let _turn = support::turn(3).await;
-    let (old, new) = (image_of("3.9.2").await, image_of("4.3.0").await);
+    let old = image_of("3.9.2").await;
+    let new = image_of("4.3.0").await;
     let actions = [
         &format!("upgrade = {{ kafka = '4.3.0', image = '{new}', nodes = [1], down = '0s' }}"),
         &format!("upgrade = {{ kafka = '3.9.2', image = '{old}', nodes = [1], down = '0s' }}"),

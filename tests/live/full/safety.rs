@@ -100,7 +100,8 @@ impl Project {
 async fn a_rolling_restart_is_rejected_unless_every_topic_can_spare_each_broker() {
     let _turn = support::turn(3).await;
     let project = Project::start(3).await;
-    let (admin, starts) = (project.admin(), project.starts());
+    let admin = project.admin();
+    let starts = project.starts();
     project.start_slow_reassignment().await;
 
     project.write("client.properties", &Project::properties("stranger", "pencil", "truststore.jks"));
@@ -154,7 +155,9 @@ async fn no_command_for_one_cluster_changes_another_with_the_same_ids() {
     let actions = ["config = { broker = 0, set = { log.cleaner.backoff.ms = 20000 } }", "kill = { broker = 0 }", "wait = { for = '10m' }"];
     own.write("kill.toml", &plan(&steps(&actions)));
     let command = |arguments: &str| format!("['docker', {arguments}, '{}'", other.container(0));
-    let (kill, start, shell) = (command("'kill'"), command("'start'"), command("'exec', '-i'"));
+    let kill = command("'kill'");
+    let start = command("'start'");
+    let shell = command("'exec', '-i'");
     own.write("commands.toml", &format!("[[node]]\nid = 0\nkill = {kill}]\nstart = {start}]\nshell = {shell}, 'sh']\n"));
     own.write("container.toml", &format!("[[node]]\nid = 0\ncontainer = '{}'\n", other.container(0)));
     for mapping in [&format!("--compose {}", other.name), "--node-map container.toml", "--node-map commands.toml --allow-exec"] {
@@ -251,7 +254,8 @@ async fn clean_restores_the_cluster_after_a_kill_at_any_moment() {
         "start = { broker = 2 }",
     ];
     project.write("plan.toml", &plan(&steps(&actions)));
-    let (mut random, mut undone) = (ChaCha8Rng::seed_from_u64(7), BTreeMap::<String, u32>::new());
+    let mut random = ChaCha8Rng::seed_from_u64(7);
+    let mut undone = BTreeMap::<String, u32>::new();
     for (stage, within_ms) in STAGES.into_iter().cycle().take(MOMENTS) {
         let after = Duration::from_millis((random.next_u32() % within_ms).into());
         let mut running = project.spawn(&format!("run plan.toml --allow-faults --compose {}", project.name));
@@ -260,9 +264,9 @@ async fn clean_restores_the_cluster_after_a_kill_at_any_moment() {
         running.signal("KILL");
         running.end();
         let cleaned = project.clean();
-        cleaned
-            .lines()
-            .for_each(|line| *undone.entry(line.split_once(": ").map_or(line, |(_, action)| action).to_owned()).or_default() += 1);
+        for line in cleaned.lines() {
+            *undone.entry(line.split_once(": ").map_or(line, |(_, action)| action).to_owned()).or_default() += 1;
+        }
         project.assert_state(&before).await;
         assert!(support::eventually(async || project.is_in_sync().await, |is_in_sync| *is_in_sync).await, "{stage}");
         support::progress(&format!("killed {after:.1?} after `{stage}`: {}", cleaned.lines().next().unwrap()));

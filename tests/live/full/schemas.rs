@@ -23,7 +23,8 @@ async fn records_are_decoded_and_a_filter_is_judged_by_its_condition() {
     let plan = path("tests/data/flows/schemas/plan.toml");
     let results = run_once(&plan, &["--allow-exec"]);
     assert_eq!(results.run["verdict"], "PASS", "{}", results.stdout);
-    let (orders, flows) = (decoded(&results, "protobuf"), &results.run["flows"]);
+    let orders = decoded(&results, "protobuf");
+    let flows = &results.run["flows"];
     let fields = ["at", "tier", "items", "flags"].map(|name| &orders[0][name]);
     assert_eq!(json!(fields), json!(["2026-01-01T00:00:00Z", "GOLD", [{ "count": -3 }], { "gift": true }]));
     assert_eq!(flows[0]["delivered"], orders.len());

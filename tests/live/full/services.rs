@@ -74,7 +74,8 @@ async fn old_api_versions_work_and_missing_ones_are_reported_before_the_run() {
         front.service.send_replace(Service { apis, ..Service::default() });
         let results = project.results(project.spawn(&format!("run clients.toml --out {name}")), name);
         results.assert_all_acknowledged("steady");
-        let (run, sent) = (&results.run, &results.group("steady")["totals"]["ok"]);
+        let run = &results.run;
+        let sent = &results.group("steady")["totals"]["ok"];
         assert_eq!([&run["audit"]["totals"]["found"], &run["consumers"][0]["records"]], [sent; 2], "{}", results.stdout);
         let group = crate::groups::group(run, "billing");
         assert!(group["skipped"] == 0 && group["processed"].as_u64() > Some(0), "{}", results.stdout);

@@ -51,7 +51,9 @@ async fn every_shipped_plan_passes() {
     for (index, name) in names.iter().enumerate() {
         let passed = catch_unwind(|| check(name)).is_ok();
         support::progress(&format!("plan {} of {}: {name} {}", index + 1, names.len(), if passed { "ok" } else { "FAILED" }));
-        failed.extend((!passed).then_some(name));
+        if !passed {
+            failed.push(name);
+        }
     }
     assert_eq!(failed, [""; 0]);
 }

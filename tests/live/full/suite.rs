@@ -30,7 +30,9 @@ fn lost_orders(record: &str) -> usize {
     let mut invoices: Vec<(&str, &str, u64)> = Vec::new();
     for line in record.lines() {
         match line.split(' ').collect::<Vec<_>>()[..] {
-            ["got", id] => _ = orders.insert(id),
+            ["got", id] => {
+                orders.insert(id);
+            }
             ["wrote", id, partition, offset] => {
                 // An offset that is given out again shows that the log was truncated there.
                 let offset = offset.parse().unwrap();
@@ -50,7 +52,8 @@ fn lost_orders(record: &str) -> usize {
 async fn early_commits_and_acks_1_lose_records_and_their_healthy_twin_passes() {
     let _turn = support::alone().await;
     let folder = tempfile::tempdir().unwrap();
-    let (apps, out) = (folder.path().join("apps.toml"), folder.path().join("out"));
+    let apps = folder.path().join("apps.toml");
+    let out = folder.path().join("out");
     fs::write(&apps, apps_file(folder.path())).unwrap();
     let mut suite = chaos(&["suite", "--faults", "error-kill,isolation", "--feed", "orders=examples/order.json", "--allow-exec", "--json"]);
     let (status, stdout) = Running::of(suite.arg("--apps").arg(&apps).arg("--out").arg(&out)).end();

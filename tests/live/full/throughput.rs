@@ -25,7 +25,8 @@ fn sample_end_offsets(bootstrap: &str, topic: &str, is_done: &AtomicBool) -> Vec
     let client: BaseConsumer = ClientConfig::new().set("bootstrap.servers", bootstrap).create().unwrap();
     let mut samples = Vec::new();
     loop {
-        let (is_last, asked) = (is_done.load(Ordering::Relaxed), now());
+        let is_last = is_done.load(Ordering::Relaxed);
+        let asked = now();
         let (_, end) = client.fetch_watermarks(topic, 0, Duration::from_secs(10)).unwrap();
         samples.push((f64::midpoint(asked, now()), end as f64));
         if is_last {
@@ -37,7 +38,8 @@ fn sample_end_offsets(bootstrap: &str, topic: &str, is_done: &AtomicBool) -> Vec
 
 fn interpolated(samples: &[(f64, f64)], time: f64) -> f64 {
     let after = samples.partition_point(|sample| sample.0 < time);
-    let ((from, low), (until, high)) = (samples[after - 1], samples[after]);
+    let (from, low) = samples[after - 1];
+    let (until, high) = samples[after];
     low + (high - low) * (time - from) / (until - from)
 }
 
@@ -104,7 +106,8 @@ async fn a_link_delay_adds_its_round_trip_to_the_medians() {
     let results = run_text(&(head.to_owned() + &clients.concat()), &[]);
     let rise_ms = |before: &Value, after: &Value| (after["p50_us"].as_f64().unwrap() - before["p50_us"].as_f64().unwrap()) / 1e3;
     for engine in ENGINES {
-        let (producer, consumer) = (&results.group(engine)["latency"], named(&results.run["consumers"], &format!("of-{engine}")));
+        let producer = &results.group(engine)["latency"];
+        let consumer = named(&results.run["consumers"], &format!("of-{engine}"));
         let rises_ms = [
             rise_ms(&producer["baseline"]["response"], &producer["after"]["response"]),
             rise_ms(&consumer["baseline"], &consumer["after"]),

@@ -63,7 +63,8 @@ const STEPS: [&str; 14] = [
 /// Traces the cluster until its first finding has this cause, or it is healthy.
 async fn traced(kept: &KeptCluster, cause: Option<&str>) -> Value {
     let joined = |nodes: &[i32], port| nodes.iter().map(|node| kept.listener(*node, port).to_string()).collect::<Vec<_>>().join(",");
-    let (bootstrap, zookeeper) = (joined(&[1, 2], "9094/tcp"), joined(&[3, 4, 5], "9093/tcp"));
+    let bootstrap = joined(&[1, 2], "9094/tcp");
+    let zookeeper = joined(&[3, 4, 5], "9093/tcp");
     let trace = async || {
         let output = chaos(&["trace", "--bootstrap", &bootstrap, "--zookeeper", &zookeeper, "--json"]).output().unwrap();
         serde_json::from_slice::<Value>(&output.stdout).unwrap()
@@ -116,7 +117,9 @@ async fn steps_layers_and_trace() {
     kill(&kept, controller);
     assert_eq!(traced(&kept, Some("undetected")).await["findings"][0]["nodes"][0], controller);
     assert_eq!(traced(&kept, Some("down")).await["zookeeper"]["controller"], 3 - controller);
-    [3, 4].into_iter().for_each(|server| kill(&kept, server));
+    for server in [3, 4] {
+        kill(&kept, server);
+    }
     traced(&kept, Some("no_majority")).await;
     drop(kept);
     assert_eq!(leftovers(&results.run), [""; 0]);

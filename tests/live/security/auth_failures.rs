@@ -77,7 +77,8 @@ pub(super) async fn assert_password_errors(secured: &SecuredCluster) {
 
 /// Failures of SASL over TLS.
 pub(super) async fn assert_sasl_ssl_errors(secured: &SecuredCluster) {
-    let (broker, valid) = (secured.broker(), secured.parts().credentials.unwrap());
+    let broker = secured.broker();
+    let valid = secured.parts().credentials.unwrap();
     let mechanism = valid.mechanism.name();
     let wrong = Credentials { password: Secret::new("wrong-pencil"), ..valid };
     let wrong = Security::new(Some(&tls(secured)), Some(wrong)).unwrap();

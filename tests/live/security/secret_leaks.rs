@@ -29,7 +29,8 @@ fn files_below(folder: &Path) -> Vec<std::path::PathBuf> {
 async fn no_secret_leaks_from_a_run() {
     let _turn = support::turn(2).await;
     let folder = tempfile::tempdir().unwrap();
-    let (plan, out) = (folder.path().join("secured.toml"), folder.path().join("out"));
+    let plan = folder.path().join("secured.toml");
+    let out = folder.path().join("out");
     let security = "protocol = \"SASL_SSL\"\nmechanism = \"SCRAM-SHA-512\"\npassword = { env = \"CHAOS_TEST_SECRET\" }";
     // The Java client needs the credentials too.
     let java = "[[producers]]\nname = \"java\"\nengine = \"java\"\ntopics = [\"orders\"]\nrate = \"10/s\"\n";

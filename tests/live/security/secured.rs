@@ -103,7 +103,8 @@ impl SecuredCluster {
             lines.extend(["ssl.keystore.type=PEM".to_owned(), format!("ssl.keystore.location={}", self.write("client.pem", &both))]);
         }
         if let Some(credentials) = credentials {
-            let (user, password) = (&credentials.user, credentials.password.expose());
+            let user = &credentials.user;
+            let password = credentials.password.expose();
             lines.push(format!("sasl.mechanism={}", credentials.mechanism.name()));
             lines.push(format!("sasl.jaas.config=any.LoginModule required username=\"{user}\" password=\"{password}\";"));
         }

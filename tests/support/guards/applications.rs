@@ -146,7 +146,8 @@ impl Cluster<'_> {
 
     pub(crate) async fn check_applications_with_the_users_names(&self) {
         self.write_plans_with_applications();
-        let (before, bytes) = (self.observe().await, self.bytes_in_orders().await);
+        let before = self.observe().await;
+        let bytes = self.bytes_in_orders().await;
         assert!(!before.committed.is_empty());
         for command in COMMANDS.map(|command| command.replace("{script}", SCRIPT)) {
             self.start(&dry(&command)).assert_end(Some(0), "It reaches none of yours").await;
@@ -168,7 +169,8 @@ impl Cluster<'_> {
         let before = self.observe().await;
         let (mut started, mut client) = self.start_with_client("run own.toml --allow-exec --set phases.steady=1h").await;
         until("a write", async || client.write().await).await;
-        let (request, mut written) = (one_record(vec![0; REQUEST_BYTES].into()), 0);
+        let request = one_record(vec![0; REQUEST_BYTES].into());
+        let mut written = 0;
         while client.0[0].call(&request, TIMEOUT).await.is_ok() {
             written += REQUEST_BYTES;
             if written > 1_010_000_000 {
@@ -182,7 +184,8 @@ impl Cluster<'_> {
 
     pub(crate) async fn check_applications_with_an_existing_topic(&self) {
         self.write_plans_with_applications();
-        let (before, bytes) = (self.observe().await, self.bytes_in_orders().await);
+        let before = self.observe().await;
+        let bytes = self.bytes_in_orders().await;
         self.start("run named.toml --dry-run").assert_end(Some(0), "it can read only `orders`").await;
         for allows_writes in [false, true] {
             let command = if allows_writes { "run named.toml --allow-exec --allow-writes" } else { "run named.toml --allow-exec" };

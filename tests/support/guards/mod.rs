@@ -261,7 +261,8 @@ impl Started {
     /// Asserts the exit code and a part of the output.
     pub(crate) async fn assert_end(&mut self, code: Option<i32>, expected: &str) {
         until("the end of chaos", async || self.has_ended()).await;
-        let (found, output) = (self.child.wait().unwrap().code(), self.output());
+        let found = self.child.wait().unwrap().code();
+        let output = self.output();
         // Long lines are wrapped.
         let words = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
         assert!(found == code && words(&output).contains(&words(expected)), "it ended with {found:?}\n{output}");
@@ -404,11 +405,16 @@ impl Cluster<'_> {
 
     /// Returns the exit code, the output, and whether a record was written.
     async fn run(&self, command: &str, until: Until) -> (Option<i32>, String, bool) {
-        let (before, mut started) = (self.observe().await, self.start(command));
-        let (clock, mut harm) = (Clock::real(), None);
-        let (deadline, mut has_written, mut is_interrupted) = (clock.now() + TIMEOUT, false, false);
+        let before = self.observe().await;
+        let mut started = self.start(command);
+        let clock = Clock::real();
+        let mut harm = None;
+        let deadline = clock.now() + TIMEOUT;
+        let mut has_written = false;
+        let mut is_interrupted = false;
         let status = loop {
-            let (status, now) = (started.child.try_wait().unwrap(), self.observe().await);
+            let status = started.child.try_wait().unwrap();
+            let now = self.observe().await;
             has_written |= now.written_bytes > before.written_bytes;
             let is_worse = now.offline > before.offline || now.below_min_isr > before.below_min_isr;
             let is_full = self.state.has_small_disk() && now.bytes_for_broker_2 > SMALL_DISK_BYTES - RESERVE_BYTES;

@@ -197,7 +197,8 @@ impl Cluster<'_> {
     /// Progress that nobody reads keeps neither the result nor the exit waiting.
     async fn check_stalled_progress(&self, stall: Stall) {
         let before = self.prepare().await;
-        let (progress, path) = (Stalled::new(stall), self.folder.join("result.json"));
+        let progress = Stalled::new(stall);
+        let path = self.folder.join("result.json");
         let command = "run load.toml --json --set phases.steady=2s --set audit.read=none";
         let mut running = self.start_with(command, stall, File::create(&path).unwrap().into(), progress.stdio());
         let result = || serde_json::from_slice::<serde_json::Value>(&std::fs::read(&path).unwrap());

@@ -122,7 +122,8 @@ mod tests {
 
     #[test]
     fn the_published_page_matches_its_data() {
-        let (published, copy) = (crate::generated::published("bench"), tempfile::tempdir().unwrap());
+        let published = crate::generated::published("bench");
+        let copy = tempfile::tempdir().unwrap();
         let generated = ["README.md", "producers.svg", "snapshot.svg"];
         for entry in
             fs::read_dir(&published).unwrap().map(Result::unwrap).filter(|entry| generated.iter().all(|name| entry.file_name() != *name))

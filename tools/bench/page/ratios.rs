@@ -49,7 +49,8 @@ fn headline(ratios: &[&Ratio]) -> String {
         |wanted| ratios.iter().filter(move |ratio| ratio.measured.is_some_and(|measured| outcome(measured, ratio.is_cpu_time) == wanted));
     let behind = Vec::from_iter(with(Outcome::Behind).map(|ratio| ratio.what.as_str()));
     let behind = if behind.is_empty() { String::new() } else { format!("\nIt is behind in: {}.", behind.join("; ")) };
-    let (ahead, all) = (with(Outcome::Ahead).count(), ratios.len());
+    let ahead = with(Outcome::Ahead).count();
+    let all = ratios.len();
     let unknown = ratios.iter().filter(|ratio| ratio.measured.is_none_or(|measured| measured.count < ROUNDS_MIN)).count();
     let unknown = if unknown == 0 { String::new() } else { format!("\nToo few rounds were measured for {unknown} of them.") };
     format!(

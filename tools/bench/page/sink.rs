@@ -33,10 +33,12 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
         let cpu = Spread::of(runs().filter_map(|row| row.cpu_ns_per_record));
         Some(vec![label.trim_end().to_owned(), ranged(rate, three_digits), ranged(cpu, three_digits)])
     };
-    let (mut lines, mut by_case) = (Vec::new(), Vec::new());
+    let mut lines = Vec::new();
+    let mut by_case = Vec::new();
     for &case in Case::value_variants() {
         lines.extend(Client::value_variants().iter().filter_map(|client| cells(case, *client)));
-        let (speedup, overhead) = (speedup(&measured, case), overhead(&measured, case));
+        let speedup = speedup(&measured, case);
+        let overhead = overhead(&measured, case);
         let shown = |ratio: Option<Spread>| if ratio.is_some() { ranged(ratio, three_digits) } else { "-".to_owned() };
         by_case.push(vec![
             case.title(),

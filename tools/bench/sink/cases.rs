@@ -90,8 +90,12 @@ impl Case {
         if self == Self::Keyed {
             // With idempotence, every client allows five requests in flight, and franz-go rejects the property.
             all.retain(|property| !property.starts_with("enable.idempotence=") && !property.starts_with("max.in.flight."));
-            all.extend((subject != Subject::FranzGo).then(|| "enable.idempotence=true".to_owned()));
-            all.extend((subject == Subject::Librdkafka).then(|| "partitioner=murmur2_random".to_owned()));
+            if subject != Subject::FranzGo {
+                all.push("enable.idempotence=true".to_owned());
+            }
+            if subject == Subject::Librdkafka {
+                all.push("partitioner=murmur2_random".to_owned());
+            }
         }
         if self == Self::Tls {
             all.extend(tls::properties(subject, files));

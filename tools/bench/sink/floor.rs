@@ -33,7 +33,8 @@ const RECORD_OVERHEAD_BYTES: usize = 11;
 
 pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measurement> {
     let listeners: Vec<String> = args.bootstrap.split(',').map(str::to_owned).collect();
-    let (warm_up, duration) = (args.case.warm_up(), Duration::from_secs(args.seconds));
+    let warm_up = args.case.warm_up();
+    let duration = Duration::from_secs(args.seconds);
     match args.case {
         Case::Large => saturate(&listeners, 1_000_000, duration),
         Case::Small => saturate(&listeners, 16_384, duration),
@@ -129,7 +130,9 @@ fn saturate(listeners: &[String], batch_bytes: usize, duration: Duration) -> any
         in_flight = IN_FLIGHT_MAX.min(in_flight + 1);
     }
     for connection in &mut connections {
-        (0..in_flight).try_for_each(|_| read_response(connection))?;
+        for _ in 0..in_flight {
+            read_response(connection)?;
+        }
     }
     let seconds = clock.now().since(started).as_secs_f64();
     Ok(Measurement { records: requests.sequence, seconds, ..Measurement::default() }.with_own_usage())

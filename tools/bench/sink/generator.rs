@@ -41,7 +41,8 @@ pub(super) async fn run_with_file(args: &CaseArgs) -> anyhow::Result<Measurement
     );
     let command = command_on(Some(CLIENT_CORE), program(None)?).into_std();
     let run = FinishedRun::run(command, &plan, &["--bootstrap", &args.bootstrap, "--allow-writes"]).await?;
-    let (test, seconds) = (&run.json["load_test"], args.seconds as f64);
+    let test = &run.json["load_test"];
+    let seconds = args.seconds as f64;
     Ok(Measurement {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         records: (seconds * test["written_per_second"].as_f64().context("run.json has no rate")?) as u64,
@@ -77,7 +78,8 @@ fn group_of(args: &CaseArgs) -> anyhow::Result<ProducerSpec> {
 
 /// Records in flight at the end are not counted, and neither is the drain's time.
 async fn measure(args: &CaseArgs) -> anyhow::Result<Measurement> {
-    let (case, duration) = (args.case, Duration::from_secs(args.seconds));
+    let case = args.case;
+    let duration = Duration::from_secs(args.seconds);
     let clock = Clock::real();
     let load_start = clock.now();
     let steady = load_start + case.warm_up();

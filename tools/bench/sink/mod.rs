@@ -174,7 +174,8 @@ pub(crate) async fn run(args: &SinkArgs, out: &mut impl Write) -> anyhow::Result
                     None => measure_own(client, &load).await?,
                 };
                 let cpu_ns_per_record = measured.cpu_seconds.map(|seconds| seconds * 1e9 / measured.records as f64);
-                let (records_per_second, seconds) = (measured.records_per_second(), Some(measured.seconds));
+                let records_per_second = measured.records_per_second();
+                let seconds = Some(measured.seconds);
                 let row = Row { case, round, client, version: measured.version, records_per_second, cpu_ns_per_record, seconds };
                 writeln!(out, "{}", serde_json::to_string(&row)?)?;
                 rows.push(row);
@@ -197,7 +198,8 @@ async fn measure_peer(peer: Subject, load: &CaseArgs, destination: Destination<'
     if case.reads() {
         return readers::measure(peer, destination, records).await;
     }
-    let (properties, values) = (case.properties(peer, files), case.codec().map(|_| files.join(orders::FILE)));
+    let properties = case.properties(peer, files);
+    let values = case.codec().map(|_| files.join(orders::FILE));
     let job = Job::new(destination, TOPIC, records, RECORD_BYTES, &properties);
     subject::measure(peer, Job { keys: case.keys(), values: values.as_deref(), files: Some(files), ..job }).await
 }

@@ -34,7 +34,8 @@ pub(super) async fn measure(subject: Subject, destination: Destination<'_>, reco
 /// The last line has the records in its fifth column, and the time without the rebalance in its eighth.
 fn of_java(text: &str) -> Option<Measurement> {
     let cells = Vec::from_iter(text.lines().last()?.split(", "));
-    let (records, ms) = (cells.get(4)?.parse().ok()?, cells.get(7)?.parse::<f64>().ok()?);
+    let records = cells.get(4)?.parse().ok()?;
+    let ms = cells.get(7)?.parse::<f64>().ok()?;
     Some(Measurement { records, seconds: ms / 1e3, ..Measurement::default() })
 }
 
@@ -56,8 +57,11 @@ pub(crate) fn librdkafka(load: &crate::load::LoadArgs) -> anyhow::Result<Measure
     next()?;
     let clock = kafka_chaos::clock::Clock::real();
     let started = clock.now();
-    (0..load.records).try_for_each(|_| next())?;
-    let (seconds, (_, version)) = (clock.now().since(started).as_secs_f64(), rdkafka::util::get_rdkafka_version());
+    for _ in 0..load.records {
+        next()?;
+    }
+    let seconds = clock.now().since(started).as_secs_f64();
+    let (_, version) = rdkafka::util::get_rdkafka_version();
     Ok(Measurement { version, records: load.records, seconds, ..Measurement::default() }.with_own_usage())
 }
 

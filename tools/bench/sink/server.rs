@@ -82,7 +82,8 @@ fn listen() -> std::io::Result<TcpListener> {
 /// Responds to all requests of one read with one write. An error only ends the connection.
 async fn serve(mut stream: impl AsyncRead + AsyncWrite + Unpin, metadata: &MetadataResponse, prepared: &Log) -> anyhow::Result<()> {
     let mut requests = BytesMut::with_capacity(1_024);
-    let (mut responses, mut log) = (Vec::new(), None);
+    let mut responses = Vec::new();
+    let mut log = None;
     while stream.read_buf(&mut requests).await? > 0 {
         while let Some(length) = requests.first_chunk().map(|prefix| u32::from_be_bytes(*prefix) as usize) {
             if requests.len() < 4 + length {

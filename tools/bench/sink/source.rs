@@ -66,7 +66,8 @@ fn put_sized(target: &mut Vec<u8>, bytes: &[u8]) {
 impl Log {
     /// With a codec, the records are the JSON orders.
     pub(super) fn new(codec: Option<Codec>) -> Self {
-        let (mut requests, mut values) = (Requests::new(0), orders::values());
+        let mut requests = Requests::new(0);
+        let mut values = orders::values();
         let batches = Vec::from_iter((0..BATCHES).map(|_| match codec {
             Some(codec) => batch_of_orders(codec, &mut values),
             None => requests.next_batch(RECORDS_PER_BATCH).to_vec(),
@@ -100,8 +101,12 @@ impl Log {
             head.put_i32(partition.partition);
             head.put_i16(0);
             // Also the last stable offset, the log start offset, and no aborted transactions.
-            [HIGH_WATERMARK, HIGH_WATERMARK, 0].into_iter().for_each(|offset| head.put_i64(offset));
-            [-1, self.bytes.len() as i32].into_iter().for_each(|number| head.put_i32(number));
+            for offset in [HIGH_WATERMARK, HIGH_WATERMARK, 0] {
+                head.put_i64(offset);
+            }
+            for number in [-1, self.bytes.len() as i32] {
+                head.put_i32(number);
+            }
             let mut at = 0;
             for (length, offset) in self.batch_lengths.iter().zip((partition.fetch_offset..).step_by(self.records_per_batch as usize)) {
                 self.bytes[at..][..8].copy_from_slice(&offset.to_be_bytes());

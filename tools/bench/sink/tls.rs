@@ -30,7 +30,8 @@ pub(super) fn security(files: &Path) -> anyhow::Result<Security> {
 
 /// The native producer gets [`security`] instead.
 pub(super) fn properties(subject: Subject, files: &Path) -> Vec<String> {
-    let (protocol, path) = ("security.protocol=SSL".to_owned(), files.join(CERTIFICATE).display().to_string());
+    let protocol = "security.protocol=SSL".to_owned();
+    let path = files.join(CERTIFICATE).display().to_string();
     match subject {
         Subject::Native => Vec::new(),
         Subject::Librdkafka => vec![protocol, format!("ssl.ca.location={path}")],

@@ -66,7 +66,9 @@ fn run_key() -> RunKey {
 fn each_metric_comes_from_its_file() {
     let folder = tempfile::tempdir().unwrap();
     let files = [("steps.csv", STEPS), ("recovery.csv", RECOVERY), ("requests.csv", REQUESTS), ("facts.jsonl", EVENTS)];
-    files.iter().for_each(|(name, text)| std::fs::write(folder.path().join(name), text).unwrap());
+    for (name, text) in &files {
+        std::fs::write(folder.path().join(name), text).unwrap();
+    }
     let rows = metric_rows(&run_key(), folder.path(), &variant()).unwrap();
     let text: Vec<String> = rows
         .iter()

@@ -102,7 +102,8 @@ fn claims(growth: &[GrowthRow], pause: &[PauseRow]) -> Vec<Claim> {
 
 fn growth_table(rows: &[GrowthRow]) -> String {
     let line = |(age_ms, rows): (u64, Vec<&GrowthRow>)| {
-        let (seen, last) = (range(rows.iter().map(|row| row.seen_median_ms)), range(rows.iter().map(|row| row.seen_max_ms)));
+        let seen = range(rows.iter().map(|row| row.seen_median_ms));
+        let last = range(rows.iter().map(|row| row.seen_max_ms));
         let cost = median(rows.iter().map(|row| row.requests_per_second_per_1000_clients())).map(rate).unwrap_or_default();
         format!("| {} | {seen} | {last} | {cost} |\n", age(age_ms))
     };
@@ -111,7 +112,8 @@ fn growth_table(rows: &[GrowthRow]) -> String {
 
 fn pause_table(rows: &[PauseRow]) -> String {
     let line = |((group, age_ms), rows): ((String, u64), Vec<&PauseRow>)| {
-        let (median, longest) = (range(rows.iter().map(|row| row.outage_median_ms)), range(rows.iter().map(|row| row.outage_max_ms)));
+        let median = range(rows.iter().map(|row| row.outage_median_ms));
+        let longest = range(rows.iter().map(|row| row.outage_max_ms));
         format!("| {group} | {} | {median} | {longest} |\n", age(age_ms))
     };
     by(rows, |row| (row.group.clone(), row.age_ms)).into_iter().map(line).collect()
@@ -122,12 +124,16 @@ mod tests {
     use super::*;
 
     fn growth(age_ms: u64, seen_max_ms: i64) -> GrowthRow {
-        let (run, seen_median_ms, requests) = ("1".to_owned(), seen_max_ms / 2, 30 * 300_000 / age_ms);
+        let run = "1".to_owned();
+        let seen_median_ms = seen_max_ms / 2;
+        let requests = 30 * 300_000 / age_ms;
         GrowthRow { run, age_ms, producers: 30, never: 0, seen_median_ms, seen_max_ms, requests, seconds: 300 }
     }
 
     fn pause(age_ms: u64, outage_max_ms: i64) -> PauseRow {
-        let (run, group, request_timeout_ms) = ("1".to_owned(), "plain".to_owned(), 30_000);
+        let run = "1".to_owned();
+        let group = "plain".to_owned();
+        let request_timeout_ms = 30_000;
         PauseRow { run, age_ms, group, pairs: 30, never: 0, outage_median_ms: 9_100, outage_max_ms, request_timeout_ms, frozen_ms: 40_000 }
     }
 

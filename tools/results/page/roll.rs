@@ -65,7 +65,8 @@ fn page(rows: &[RollRow], differences: &[Difference], about: &str) -> anyhow::Re
     );
     for (age_ms, rows) in by(rows, |row| row.age_ms) {
         let failed: u64 = rows.iter().map(|row| row.failed_or_unknown).sum();
-        let (median, longest) = (range(rows.iter().map(|row| row.outage_median_ms)), range(rows.iter().map(|row| row.outage_max_ms)));
+        let median = range(rows.iter().map(|row| row.outage_median_ms));
+        let longest = range(rows.iter().map(|row| row.outage_max_ms));
         writeln!(text, "| {} | {} | {median} | {longest} | {failed} | {} |", age(age_ms), rows.len(), counts(&rows))?;
     }
     text.push_str("\nValues are medians of the runs, with their range. Each pair of a producer and a partition counts with its longest outage per kill.\n");
@@ -86,7 +87,8 @@ The setting affects only the time until a client's cache has the new leader. Thi
     for (age_ms, rows) in by(rows, |row| row.age_ms) {
         let sum = |value: fn(&RollRow) -> i64| rows.iter().map(|row| value(row)).sum::<i64>();
         let kills = rows.iter().map(|row| row.kills).sum::<usize>();
-        let (waited_ms, detected_ms) = (sum(|row| row.waited_ms), sum(|row| row.detected_ms));
+        let waited_ms = sum(|row| row.waited_ms);
+        let detected_ms = sum(|row| row.detected_ms);
         let max_ms = rows.iter().map(|row| row.client_cache_max_ms).max().unwrap_or(0);
         let _ = writeln!(
             text,

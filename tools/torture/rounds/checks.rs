@@ -49,7 +49,8 @@ pub(crate) fn after(state: &RoundState<'_>) -> anyhow::Result<CheckResults> {
     for path in folders {
         let folder = read(path);
         results.events += folder.events;
-        (results.verdict, results.reasons) = (folder.verdict.clone(), folder.reasons.clone());
+        results.verdict = folder.verdict.clone();
+        results.reasons = folder.reasons.clone();
         results.problems.extend(folder.problems.iter().cloned());
         if state.trial.fault != Fault::Kill && !folder.parts.is_empty() {
             results.problems.push(format!("incomplete files: {}", folder.parts.join(", ")));

@@ -28,14 +28,16 @@ impl Child {
     /// # Errors
     /// It cannot be started.
     pub(crate) fn start(command: &mut Command) -> anyhow::Result<Self> {
-        let ((output, stdout), (stderr, stderr_end)) = (pipe()?, pipe()?);
+        let (output, stdout) = pipe()?;
+        let (stderr, stderr_end) = pipe()?;
         let process = command.stdin(Stdio::null()).stdout(stdout).stderr(stderr_end).spawn().context("cannot start chaos")?;
         // `command` still holds the pipes' write ends, which would keep the readers from seeing EOF.
         command.stdout(Stdio::null()).stderr(Stdio::null());
         let stderr_text = Arc::new(Mutex::new(String::new()));
         let is_stderr_closed = Arc::new(AtomicBool::new(false));
         let (line, lines) = channel();
-        let (captured, closed) = (Arc::clone(&stderr_text), Arc::clone(&is_stderr_closed));
+        let captured = Arc::clone(&stderr_text);
+        let closed = Arc::clone(&is_stderr_closed);
         std::thread::spawn(move || {
             let mut reader = BufReader::new(stderr);
             let mut text = String::new();

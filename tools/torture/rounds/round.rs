@@ -52,7 +52,10 @@ impl Outcome {
     /// A one-line summary.
     pub(crate) fn line(&self) -> String {
         let what = if self.problems.is_empty() { "survived".to_owned() } else { self.problems.join("; ") };
-        let (ended, verdict, facts, cleaned) = (&self.ended, &self.verdict, self.facts, self.cleaned);
+        let ended = &self.ended;
+        let verdict = &self.verdict;
+        let facts = self.facts;
+        let cleaned = self.cleaned;
         let how = format!("{}, {}, {} ms after: {}", self.command, self.blow, self.after_ms, self.moment);
         format!("round {}: {how}: ended with {ended}, {verdict}, {facts} events, {cleaned} left to clean: {what}", self.round)
     }
@@ -80,7 +83,8 @@ pub(crate) fn run_round(trial: &Trial, site: &Environment<'_>) -> anyhow::Result
     let mut child = Child::start(&mut program)?;
     // A comparison's run folders are not known in advance, so their events are read just before the fault instead.
     let tail = Tail::follow(&out.join("facts.jsonl"));
-    let (mut problems, mut seen) = (Vec::new(), Vec::new());
+    let mut problems = Vec::new();
+    let mut seen = Vec::new();
     if wait_for_trigger(trial, &mut child, &tail, &out)? {
         std::thread::sleep(trial.after);
         seen.extend(runs_of(&out).into_iter().map(|run| (read(&run).bytes, run)));

@@ -25,7 +25,8 @@ pub(crate) struct Tail {
 impl Tail {
     /// Follows a file, which may not exist yet.
     pub(crate) fn follow(path: &Path) -> Self {
-        let (ended, is_complete) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
+        let ended = Arc::new(AtomicBool::new(false));
+        let is_complete = Arc::new(AtomicBool::new(false));
         let until = Arc::clone(&ended);
         let complete = Arc::clone(&is_complete);
         let path = path.to_owned();

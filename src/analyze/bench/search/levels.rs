@@ -61,7 +61,8 @@ impl<'a> Search<'a> {
     }
 
     fn measure_level(&mut self, settings: Settings, sustained: u64, percent: u64) -> Step<'a> {
-        let (changes, rate) = (self.capacity(settings).changes.clone(), (sustained * percent / 100).max(1));
+        let changes = self.capacity(settings).changes.clone();
+        let rate = (sustained * percent / 100).max(1);
         let purpose = if changes.is_empty() { Purpose::Level(percent) } else { Purpose::TunedLevel(percent) };
         let (run, test) = self.measure(variation(purpose, Some(rate), &changes, Measurement::Hold(LEVEL_SECONDS)))?;
         if test.is_sustained == Some(false) {

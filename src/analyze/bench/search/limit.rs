@@ -47,7 +47,8 @@ impl<'a> Search<'a> {
             }
             // The trials have already chosen the batch size.
             if limit.kind == LimitKind::Batching && self.bench.tunings.iter().any(|tuning| tuning.kind == limit.kind) {
-                (limit.advice, limit.changes) = (None, Vec::new());
+                limit.advice = None;
+                limit.changes = Vec::new();
             }
             self.results.limit = Some(self.with_replication_tested(limit, test)?);
             break;
@@ -57,7 +58,8 @@ impl<'a> Search<'a> {
 
     /// If writes are the limit and nothing shows why, `acks=1` separates the followers from the leader. Consumers still wait for both.
     fn with_replication_tested(&mut self, limit: Limit, test: &LoadTest) -> Step<'a, Limit> {
-        let (written, changes) = (|test: &LoadTest| test.written_per_second.unwrap_or(0.0), &self.bench.leader_acks);
+        let written = |test: &LoadTest| test.written_per_second.unwrap_or(0.0);
+        let changes = &self.bench.leader_acks;
         let is_open = matches!(limit.kind, LimitKind::Broker | LimitKind::Unknown) && !limit.is_confirmed && limit.broker.is_none();
         if self.bench.has_other_users || !is_open || changes.is_empty() || written(test) >= CHANGE * rate_of(test) {
             return Ok(limit);

@@ -150,7 +150,9 @@ impl<'a> Search<'a> {
 
     fn return_to_starting_settings(&mut self) {
         if let Some(starting) = self.results.starting.take() {
-            (self.results.cluster, self.results.limit, self.results.is_still_rising) = (starting, None, false);
+            self.results.cluster = starting;
+            self.results.limit = None;
+            self.results.is_still_rising = false;
         }
     }
 

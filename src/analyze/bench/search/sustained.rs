@@ -134,7 +134,8 @@ impl<'a> Search<'a> {
 
     /// The sustained rate while a broker is stopped.
     pub(super) fn hold_without(&mut self, broker: BrokerId) -> Step<'a> {
-        let (changes, with_all) = (self.results.cluster.changes.clone(), self.sustained_rate(Settings::Tuned)?);
+        let changes = self.results.cluster.changes.clone();
+        let with_all = self.sustained_rate(Settings::Tuned)?;
         let run_at = |rate, seconds| variation(Purpose::BrokerDown(broker), rate, &changes, Measurement::WithoutBroker(seconds));
         let (_, test) = self.measure(run_at(None, 2 * QUOTA_SECONDS))?;
         self.results.without_broker = Capacity { changes: changes.clone(), maxima: vec![test], ..Capacity::default() };
@@ -148,7 +149,8 @@ impl<'a> Search<'a> {
                 self.results.without_broker.held = Some(Held { rate, seconds: test.seconds as i64, runs: vec![run], ..Held::default() });
                 break;
             }
-            (self.results.without_broker.failed, reached) = (Some(rate), rate_of(test).min(rate as f64));
+            self.results.without_broker.failed = Some(rate);
+            reached = rate_of(test).min(rate as f64);
         }
         Ok(())
     }

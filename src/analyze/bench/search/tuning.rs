@@ -35,7 +35,9 @@ impl<'a> Search<'a> {
             return Ok(());
         }
         let mut open = VecDeque::from_iter(self.bench.tunings.iter().map(|tuning| (tuning.kind, &tuning.values[..])));
-        let (mut best, mut without_gain, mut postponed) = (first, Vec::new(), None);
+        let mut best = first;
+        let mut without_gain = Vec::new();
+        let mut postponed = None;
         while let Some((kind, values)) = open.pop_front()
             && !best.is_throttled
         {
@@ -71,7 +73,9 @@ impl<'a> Search<'a> {
             best = test;
             let tuned = Capacity { changes: run.variation.changes.clone(), maxima: vec![test], ..Capacity::default() };
             self.results.starting.get_or_insert(std::mem::replace(&mut self.results.cluster, tuned));
-            postponed.take().into_iter().for_each(|fetches| open.push_front(fetches));
+            if let Some(fetches) = postponed.take() {
+                open.push_front(fetches);
+            }
             open.push_back((kind, higher));
             // More clients may have needed this change.
             open.extend(without_gain.drain(..).filter(|(kind, _)| *kind == LimitKind::Generator));

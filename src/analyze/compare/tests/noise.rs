@@ -62,7 +62,8 @@ impl Random {
                 (mode + 40.0 * self.normal()).round()
             }
             Noise::Poisson(mean) => {
-                let (mut left, mut count) = (self.uniform(), 0.0);
+                let mut left = self.uniform();
+                let mut count = 0.0;
                 while left > (-mean).exp() {
                     left *= self.uniform();
                     count += 1.0;

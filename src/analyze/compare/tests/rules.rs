@@ -98,7 +98,9 @@ fn the_permutation_limit_grows_with_the_number_of_variants() {
 #[test]
 fn unknown_values_are_counted_and_never_zero() {
     let mut variants = pair(&[1.0; 6], &[1.0; 6]);
-    variants[1].runs.iter_mut().for_each(|run| run.metrics[0].value = None);
+    for run in &mut variants[1].runs {
+        run.metrics[0].value = None;
+    }
     let found = compare(&variants, Options::default());
     assert_eq!(judgement(&found), Judgement::NotMeasured);
     let of_variant = &found.metrics[0].variants[1];
@@ -117,7 +119,9 @@ fn a_metric_that_some_runs_lack_is_unknown_in_them() {
 #[test]
 fn a_metric_that_most_runs_of_a_variant_lack_is_not_compared() {
     let mut variants = pair(&[1.0; 12], &(0..12).map(|at| 900.0 + f64::from(at)).collect::<Vec<_>>());
-    variants[1].runs[5..].iter_mut().for_each(|run| run.metrics[0].value = None);
+    for run in &mut variants[1].runs[5..] {
+        run.metrics[0].value = None;
+    }
     let found = compare(&variants, Options::default());
     assert_eq!((judgement(&found), found.tests), (Judgement::KnownInFewRuns { known: 5, of: 12 }, 0));
     assert_eq!(found.summary[0], "Not compared, because unknown in most runs of a variant: outage.max.");
@@ -138,7 +142,9 @@ fn unusable_runs_are_excluded_and_counted() {
     assert_eq!(found.metrics[0].variants[0].values, [2.0, 3.0]);
     assert_eq!(found.warnings[0], "2 of 4 runs of 5s are excluded: 1 UNKNOWN and 1 INTERRUPTED (run-001 and run-007)");
     assert_eq!(found.warnings[1], "1 of 4 runs of 600s did not pass but are included: 1 HANG");
-    variants.iter_mut().flat_map(|variant| &mut variant.runs).for_each(|run| run.verdict = Verdict::Unknown);
+    for run in variants.iter_mut().flat_map(|variant| &mut variant.runs) {
+        run.verdict = Verdict::Unknown;
+    }
     assert!(!compare(&variants, Options::default()).has_usable_runs());
 }
 
@@ -147,7 +153,8 @@ fn a_run_with_an_unconfirmed_step_is_excluded_whatever_its_verdict() {
     let mut variants = pair(&[1.0, 2.0, 3.0, 4.0], &[1.0, 2.0, 3.0, 4.0]);
     let why = "step 1 `kill 2` was not seen from outside in time";
     for (run, verdict) in variants[0].runs.iter_mut().zip([Verdict::Fail, Verdict::Hang]) {
-        (run.verdict, run.unconfirmed) = (verdict, Some(why.to_owned()));
+        run.verdict = verdict;
+        run.unconfirmed = Some(why.to_owned());
     }
     variants[0].runs[3].verdict = Verdict::Fail;
     let found = compare(&variants, Options::default());
@@ -193,7 +200,9 @@ fn differing_plans_versions_and_machines_cause_warnings() {
         "runs differ in machine: cores: 2 (5s, 600s); 8 (600s)",
     ];
     assert_eq!(warnings, expected);
-    variants.iter_mut().for_each(|variant| variant.settings[0].0 = "cluster.kafka".to_owned());
+    for variant in &mut variants {
+        variant.settings[0].0 = "cluster.kafka".to_owned();
+    }
     assert_eq!(compare(&variants, Options::default()).warnings.len(), 3, "a varied version of Kafka is no warning");
 }
 

@@ -77,7 +77,8 @@ impl Case<'_> {
 
     /// The plan's entry and the transactions of the slowest writer of the group's topics, and whether their duration explains the pause.
     fn slowest_transactions(&self) -> Option<(String, TransactionSpec, bool)> {
-        let (settings, topics) = (&self.analysis.settings, &self.members()?.topics);
+        let settings = &self.analysis.settings;
+        let topics = &self.members()?.topics;
         let copiers = settings.consumer_groups().iter().filter(|group| group.output.iter().any(|topic| topics.contains(topic)));
         let writes = |name| settings.group(name).is_some_and(|group| group.topics.iter().any(|topic| topics.contains(topic)));
         let producers = settings.plan.iter().flat_map(|plan| plan.transactions()).filter(|(group, _)| writes(&group.name));
@@ -102,7 +103,7 @@ pub(super) fn all_acks(case: &Case<'_>) -> Option<Trial> {
 
 /// Also changes the settings that conflict with it.
 pub(super) fn idempotence(case: &Case<'_>) -> Option<Trial> {
-    if case.analysis.settings.group(case.client).is_some_and(|spec| spec.is_idempotent()) {
+    if case.analysis.settings.group(case.client).is_some_and(crate::model::ProducerSpec::is_idempotent) {
         return None;
     }
     let mut trial = case.set_producer_property("enable.idempotence", Some("false"), "true");

@@ -60,7 +60,8 @@ pub(super) fn flush_every_write(case: &Case<'_>) -> Option<Trial> {
 
 /// Only for a partition that cannot lose a single replica. With more, several had failed, and one more may not be enough.
 pub(super) fn spare_replica(case: &Case<'_>) -> Option<Trial> {
-    let (settings, name) = (&case.analysis.settings, case.topic());
+    let settings = &case.analysis.settings;
+    let name = case.topic();
     let observed = case.analysis.layers.replicas_of(case.partition.as_ref()?).len();
     let factor = settings.topic(name).map_or(observed, |topic| topic.replication.count());
     let needed = if case.proofs.contains(&Proven::Outage(Why::BelowMinIsr)) { settings.of_topic(name, MIN_ISR)? } else { 1 };
@@ -94,7 +95,8 @@ pub(super) fn spare_replica(case: &Case<'_>) -> Option<Trial> {
 
 pub(super) fn offsets_replicas(case: &Case<'_>) -> Option<Trial> {
     const FACTOR: &str = "offsets.topic.replication.factor";
-    let (plan, replicas) = (case.analysis.settings.plan.as_ref()?, case.analysis.layers.internal_replicas(InternalTopic::Offsets)?);
+    let plan = case.analysis.settings.plan.as_ref()?;
+    let replicas = case.analysis.layers.internal_replicas(InternalTopic::Offsets)?;
     let brokers = plan.existing.as_ref().map_or_else(|| plan.cluster.layout.brokers().len(), |existing| existing.brokers.len());
     let changes = vec![change(&format!("cluster.config.\"{FACTOR}\""), replicas, OFFSETS_REPLICAS)];
     (replicas < OFFSETS_REPLICAS && brokers >= OFFSETS_REPLICAS).then(|| Trial::new(FACTOR, Some(replicas.to_string()), changes))

@@ -77,7 +77,8 @@ fn overrides(text: &str, changes: &[String]) -> String {
 fn additions(settings: &Settings, text: &str) -> String {
     let tables = |key| settings.written.get(key).and_then(toml::Value::as_array).map_or(&[][..], Vec::as_slice);
     let added = |key, mark| tables(key).split_at(tables(key).len().saturating_sub(text.lines().filter(|line| *line == mark).count()));
-    let ((planned, typed), (_, topics)) = (added("apps", COMMAND_MARK), added("topic", TOPIC_MARK));
+    let (planned, typed) = added("apps", COMMAND_MARK);
+    let (_, topics) = added("topic", TOPIC_MARK);
     let mut words: Vec<&str> = topics.iter().filter_map(|topic| Some(["--create-topic", topic.get("name")?.as_str()?])).flatten().collect();
     // The user must add the permissions for an existing cluster, so that a pasted command never grants them unnoticed.
     words.extend(settings.existing().iter().flat_map(|cluster| &cluster.options).map(String::as_str));

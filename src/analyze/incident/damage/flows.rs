@@ -74,7 +74,8 @@ fn explain(
             let replay =
                 app.resumed.iter().find(|resumed| resumed.at_ms >= exit.at_ms && resumed.what.offset < resumed.what.previous_position)?;
             let [ended, resumed] = [exit.at_ms, replay.at_ms].map(moment);
-            let (partition, back) = (&replay.what.partition, replay.what.previous_position.abs_diff(replay.what.offset));
+            let partition = &replay.what.partition;
+            let back = replay.what.previous_position.abs_diff(replay.what.offset);
             let why = format!(
                 "it read them again: after its end at {ended}, it resumed {partition} at {resumed}, {} before its last position",
                 counted(back as usize, "offset")

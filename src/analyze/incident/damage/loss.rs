@@ -126,7 +126,8 @@ impl DamageBuilder<'_> {
             Some(restart.at_us) > loss.due_us.0 && led.is_some_and(|election| election.leader == restart.node)
         };
         let restart = self.analysis.audit.restarts().iter().filter(has_led_again).max_by_key(|restart| restart.lost_whole_disk);
-        let (unclean, first) = (loss.elections.iter().find(|election| election.is_unclean), loss.elections.first());
+        let unclean = loss.elections.iter().find(|election| election.is_unclean);
+        let first = loss.elections.first();
         let incidents = self.candidate_incidents(loss);
         match (restart, unclean, first) {
             (Some(&Restart { node, at_us, lost_whole_disk: Some(true) }), ..) => {

@@ -15,8 +15,11 @@ struct Folded {
 }
 
 fn folded(stream: &Sample) -> Folded {
-    let (mut clients, (log, mut index)) = (ClientHistory::default(), log(stream));
-    stream.events.iter().for_each(|timed| clients.fold(timed, &mut index));
+    let mut clients = ClientHistory::default();
+    let (log, mut index) = log(stream);
+    for timed in &stream.events {
+        clients.fold(timed, &mut index);
+    }
     Folded { clients, log, index }
 }
 
@@ -30,7 +33,9 @@ fn moved() -> Sample {
 
 #[test]
 fn a_client_learns_from_a_metadata_response_or_a_leader_hint() {
-    let (requesting, hinted, unknown) = (Pair("steady", 0, 0), Pair("steady", 1, 0), Pair("steady", 2, 0));
+    let requesting = Pair("steady", 0, 0);
+    let hinted = Pair("steady", 1, 0);
+    let unknown = Pair("steady", 2, 0);
     let stream = moved()
         .learned(requesting, Partition(0, 2, 4, &[1, 2, 3]), 2, 3, 10_030)
         .learned(requesting, MOVED, 1, 4, 10_040)

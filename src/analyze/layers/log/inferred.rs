@@ -34,7 +34,8 @@ impl MetadataLog {
                 }
             }
             BrokerReport::Partition { topic, topic_id: Some(id), partition, leader, leader_epoch: Some(epoch), isr, .. } => {
-                let (key, topic_id) = (index.partition_key(topic, *partition), index.topic_ids.intern(id));
+                let key = index.partition_key(topic, *partition);
+                let topic_id = index.topic_ids.intern(id);
                 let state = LeaderAndIsr { topic_id, leader: *leader, epoch: *epoch, isr: index.set(isr), is_unclean: false };
                 // Responses have no partition epoch, so within a leader epoch only the leader's own responses are known to be in order.
                 let is_newer = |known: &LeaderAndIsr| {
@@ -42,7 +43,9 @@ impl MetadataLog {
                         || (state.epoch, topic_id, Some(node)) == (known.epoch, known.topic_id, known.leader)
                 };
                 match self.states.get(&key) {
-                    None if time_us < 0 => _ = self.states.insert(key, state),
+                    None if time_us < 0 => {
+                        self.states.insert(key, state);
+                    }
                     known if known.is_none_or(is_newer) => self.changed(self.last_offset, written, key, state, index),
                     _ => {}
                 }

@@ -29,8 +29,10 @@ struct PartitionHealth<'a> {
 
 /// The blocks of a partition, in order. Followers only block clients that wait for them.
 pub(super) fn partition_blocks(explainer: &OutageExplainer<'_>, partition: PartitionKey, needs_followers: bool) -> Vec<OutageSegment> {
-    let (layers, settings) = (explainer.layers, explainer.settings);
-    let (log, topic) = (&layers.log, layers.index.topic_name(partition));
+    let layers = explainer.layers;
+    let settings = explainer.settings;
+    let log = &layers.log;
+    let topic = layers.index.topic_name(partition);
     let offline_us = settings.timeout_us(REPLICA_LAG) * 3 / 2 + REQUEST_TIMEOUT.default * 1_000;
     let offline =
         layers.health.offline_replicas(partition).map(|(node, seen_us)| (node, seen_us - DIRECTORY_REPORTED_US..seen_us + offline_us));

@@ -43,7 +43,8 @@ pub(super) fn rejection(leader: BrokerId, code: i16) -> Reason {
 impl Walk<'_> {
     /// Explains all time up to the limit.
     pub(super) fn deliver(&mut self, update: Option<Update<'_>>) {
-        let (layers, partition) = (self.layers, self.wait.partition);
+        let layers = self.layers;
+        let partition = self.wait.partition;
         let Some(leader) = layers.log.state_at(partition, self.at_us).and_then(|state| state.leader) else {
             return self.blame(UNOBSERVED, self.limit_us);
         };
@@ -56,7 +57,8 @@ impl Walk<'_> {
             if error.code == OUT_OF_ORDER {
                 // After any other error, the batches behind the rejected one get a few sequence errors. Only a retry loop is a cause.
                 let Some(retries) = loops.iter().find(|retries| retries.during.contains(&error.time_us)) else { continue };
-                (rejected, origin) = (retries.reason(), Origin::at(None, *retries.during.start()));
+                rejected = retries.reason();
+                origin = Origin::at(None, *retries.during.start());
             }
             if error.time_us - self.at_us > SAMPLED_MIN_US {
                 self.without_response(leader, update, error.time_us);
@@ -80,7 +82,8 @@ impl Walk<'_> {
 
     /// Only the client's timeout and the leader's log say anything about this time.
     fn without_response(&mut self, leader: BrokerId, update: Option<Update<'_>>, to_us: i64) {
-        let (layers, wait) = (self.layers, self.wait);
+        let layers = self.layers;
+        let wait = self.wait;
         let state = if self.needs_followers { layers.log.state_at(wait.partition, self.at_us) } else { None };
         let isr = state.map_or(&[][..], |state| layers.index.nodes(state.isr));
         let followers: Vec<BrokerId> = isr.iter().copied().filter(|node| *node != leader).collect();

@@ -19,7 +19,8 @@ const CLOSED_MIN: usize = 5;
 
 impl OutageExplainer<'_> {
     pub fn evidence(&self, group: &str) -> Rc<ClientEvidence> {
-        let (client, mut known) = (owner_of(group), self.evidence.borrow_mut());
+        let client = owner_of(group);
+        let mut known = self.evidence.borrow_mut();
         if let Some(evidence) = known.get(client) {
             return Rc::clone(evidence);
         }
@@ -32,7 +33,8 @@ impl OutageExplainer<'_> {
     }
 
     pub(super) fn client_candidates(&self, group: &str, outage: &Range<i64>, leader: Option<BrokerId>) -> Vec<CandidateReason> {
-        let (evidence, built_in) = (self.evidence(group), self.settings.group(group));
+        let evidence = self.evidence(group);
+        let built_in = self.settings.group(group);
         // One broker can stall an application on every partition. For any other client, only the leader's evidence counts.
         let is_application = built_in.is_none() && self.behaviours.contains_key(owner_of(group));
         let relevant_node = if is_application { None } else { leader };

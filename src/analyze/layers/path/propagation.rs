@@ -27,7 +27,9 @@ const PROBED_FOR_US: i64 = 60 * SECOND_US;
 impl<'a> Walk<'a> {
     /// Follows the last change of leader and any later change that shrank the ISR, and returns the later one.
     pub(super) fn propagate(&mut self, past_blocks: &[OutageSegment]) -> Option<Update<'a>> {
-        let (layers, partition, at_us) = (self.layers, self.wait.partition, self.at_us);
+        let layers = self.layers;
+        let partition = self.wait.partition;
+        let at_us = self.at_us;
         let earlier = || layers.log.changes_of(partition).rev().filter(move |change| (0..=at_us).contains(&change.written.earliest_us()));
         let update = |change: &'a PartitionChange| {
             let written_us = change.written.earliest_us();
@@ -141,7 +143,8 @@ impl<'a> Walk<'a> {
     /// Whether the client had to learn of the change. If the same leader returns, a producer that never learned of its absence still has
     /// the right one. A consumer also needs the new leader epoch.
     fn had_another_leader(&self, update: Update<'_>, client: ProducerKey, learned: Discovery) -> bool {
-        let (layers, partition) = (self.layers, self.wait.partition);
+        let layers = self.layers;
+        let partition = self.wait.partition;
         let cached =
             layers.clients.cached_leader(client, partition, learned.time_us).unwrap_or_else(|| layers.log.state_at(partition, 0)?.leader);
         let is_reader = app_of_reader(layers.index.group_name(client.group)).is_some();

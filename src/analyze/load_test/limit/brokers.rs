@@ -88,7 +88,8 @@ impl Evidence<'_> {
     }
 
     fn stall(&self, node: BrokerId) -> Option<String> {
-        let (loaded_us, idle_us) = (self.loaded_round_trip_us(node)?, self.idle_round_trip_us(node)?);
+        let loaded_us = self.loaded_round_trip_us(node)?;
+        let idle_us = self.idle_round_trip_us(node)?;
         (loaded_us - idle_us >= STALL_US)
             .then(|| format!("its ApiVersions responses took {} under load and {} idle", millis(loaded_us), millis(idle_us)))
     }
@@ -116,7 +117,8 @@ impl Evidence<'_> {
     pub(super) fn replication(&self) -> Option<Limit> {
         let brokers = Vec::from_iter(self.observed().behind.keys().copied().filter(|node| self.behind(*node) >= 1.0 - OFTEN));
         let least = brokers.iter().map(|node| self.observed().behind[node]).min()?;
-        let (delay, all) = (FOLLOWER_DELAY.as_millis(), self.observed().comparisons);
+        let delay = FOLLOWER_DELAY.as_millis();
+        let all = self.observed().comparisons;
         let evidence = format!("the followers on {} were over {delay} ms behind in {least} of {all} checks", named("broker", &brokers));
         let is_awaited = self.analysis.settings.waits_for_followers(&self.group.name) || self.test.read_per_second.is_some();
         let broker = if brokers.len() == 1 { brokers.first().copied() } else { None };
@@ -156,7 +158,8 @@ impl Evidence<'_> {
             let evidence = format!("Produce requests on broker {node} waited for followers for {} of their time", percent(remote));
             return Some(Limit::of(LimitKind::Replication, evidence));
         }
-        let (took, idle) = (millis(self.produce_round_trip_us()?), millis(self.idle_round_trip_us(node)?));
+        let took = millis(self.produce_round_trip_us()?);
+        let idle = millis(self.idle_round_trip_us(node)?);
         let evidence = format!(
             "Produce requests took {took}, against an idle round trip of {idle}, and broker {node} had {} of the allowed ones in flight",
             percent(share)

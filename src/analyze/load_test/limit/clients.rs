@@ -18,7 +18,8 @@ const BATCH_BYTES_MAX: i64 = 256 << 10;
 
 impl Evidence<'_> {
     pub(super) fn unread(&self) -> Option<Limit> {
-        let (written, read) = (self.test.written_per_second?, self.test.read_per_second?);
+        let written = self.test.written_per_second?;
+        let read = self.test.read_per_second?;
         if read >= KEEPS_UP * written && !self.only_consumers_are_behind {
             return None;
         }
@@ -99,13 +100,15 @@ impl Evidence<'_> {
     }
 
     pub(super) fn own_cpu_limit(&self) -> Option<Limit> {
-        let (cpus, cores) = (self.analysis.load_test.configuration.own_cpus?, self.observed().generators.get(&(0, None))?.cores()?);
+        let cpus = self.analysis.load_test.configuration.own_cpus?;
+        let cores = self.observed().generators.get(&(0, None))?.cores()?;
         let evidence = format!("it used {cores:.2} cores, and its cgroup allows {cpus}");
         (cores >= EXHAUSTED * cpus).then(|| Limit::of(LimitKind::Generator, evidence))
     }
 
     pub(super) fn batching(&self, evidence: String) -> Limit {
-        let (settings, name) = (&self.analysis.settings, &self.group.name);
+        let settings = &self.analysis.settings;
+        let name = &self.group.name;
         let path = format!("{}.config.\"batch.size\"", entry("producers", name));
         let largest = self.test.allowed.batch_bytes.map_or(BATCH_BYTES_MAX, |(_, limit)| limit.cast_signed().min(BATCH_BYTES_MAX));
         let Some(size) = settings.of_group(name, property("batch.size", 16_384)).filter(|size| *size < largest) else {

@@ -68,7 +68,8 @@ impl Limit {
 
 impl Evidence<'_> {
     pub(super) fn limit(&self) -> Limit {
-        let (machine_cpu, unread) = (self.machine_cpu(), self.unread());
+        let machine_cpu = self.machine_cpu();
+        let unread = self.unread();
         let has_spare_cores = machine_cpu.is_none();
         let mut fitting = vec![self.quota(), self.cpu_limit(), self.own_cpu_limit()];
         if unread.is_some() {

@@ -84,7 +84,9 @@ impl Evidence<'_> {
     /// All allowed requests are in flight, and most of their time is the way to the broker and back.
     pub(super) fn distance(&self) -> Option<Limit> {
         let (node, share) = self.in_flight().filter(|(_, share)| *share >= EXHAUSTED)?;
-        let (idle_us, loaded_us, requests) = (self.idle_round_trip_us(node)?, self.produce_round_trip_us()?, self.requests()?);
+        let idle_us = self.idle_round_trip_us(node)?;
+        let loaded_us = self.produce_round_trip_us()?;
+        let requests = self.requests()?;
         let evidence = format!(
             "{} of the allowed requests to broker {node} were in flight; each had {} and took {}, and an idle round trip takes {}",
             percent(share),

@@ -11,7 +11,8 @@ const REACHED: f64 = 0.5;
 impl Evidence<'_> {
     /// Consumers that are throttled read less than producers write, whether or not those are throttled too.
     pub(super) fn quota(&self) -> Option<Limit> {
-        let (observed, all) = (self.observed(), self.test.seconds.ceil());
+        let observed = self.observed();
+        let all = self.test.seconds.ceil();
         let is_read = self.test.read_per_second >= self.test.written_per_second;
         let mut sides = [
             ("consumers", "fetch", "consumer_byte_rate", &observed.fetch_throttle, self.test.read_per_second),
@@ -32,7 +33,8 @@ impl Evidence<'_> {
             (false, true) => (REQUEST_TIME, "Raise the quota."),
             _ => (byte_rate, "Raise the quota, or request_percentage; which of them applies is unknown."),
         };
-        let (throttled, longest) = (throttle.seconds.len(), grouped(throttle.max_ms));
+        let throttled = throttle.seconds.len();
+        let longest = grouped(throttle.max_ms);
         let mut evidence = format!("brokers throttled the {clients} in {throttled} of {all} s, for up to {longest} ms");
         if let [(name, value)] = possible[..] {
             let value = if name == REQUEST_TIME { value.to_string() } else { format!("{}/s", bytes(*value as u64)) };

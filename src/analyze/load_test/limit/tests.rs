@@ -60,7 +60,8 @@ fn limit(seconds: Seconds) -> Limit {
                 producers = [{ name = 'g', topics = ['t'], rate = 'max', config.acks = ACKS, record = { size = '1000 B' } }]\n\
                 consumers = [{ name = 'c', topics = ['t'] }]\n";
     let mut sample = Sample::new(&[("g", 1)]).started(|run| {
-        (run.plan_text, run.phases_us) = (plan.replace("ACKS", &seconds.acks.to_string()), [0, 10_000_000, 0]);
+        run.plan_text = plan.replace("ACKS", &seconds.acks.to_string());
+        run.phases_us = [0, 10_000_000, 0];
         run.consumers = vec![ConsumerInfo { name: "c".to_owned(), topics: vec!["t".to_owned()] }];
     });
     let configuration = Configuration {
@@ -116,7 +117,8 @@ fn limit(seconds: Seconds) -> Limit {
             Event::ConsumerSecond(Box::new(ConsumerSecond { group: "c".to_owned(), second, records: seconds.read, ..Default::default() })),
         ];
         sample = sample.second("g", second, |row| {
-            (row.counts, row.blocked_memory) = (Totals { due: 3_000, sent: 3_000, ok: 3_000, ..Totals::default() }, Some(1));
+            row.counts = Totals { due: 3_000, sent: 3_000, ok: 3_000, ..Totals::default() };
+            row.blocked_memory = Some(1);
         });
         for event in events.into_iter().map(LoadEvent::into_event).chain(others) {
             sample = sample.at((second + 1) * 1_000, event);

@@ -117,7 +117,8 @@ fn a_metric_that_one_client_does_not_report_is_unknown_in_total() {
     let stream = (-2..10).fold(stream, |stream, second| {
         stream.second("native", second, |_| {}).second("foreign", second, |metrics| {
             metrics.metadata_requests = Some(BTreeMap::from([(crate::record::event::UNKNOWN_REASON.to_owned(), 2)]));
-            (metrics.metadata_request_bytes, metrics.metadata_response_bytes) = (None, None);
+            metrics.metadata_request_bytes = None;
+            metrics.metadata_response_bytes = None;
         })
     });
     let unreported = Err("does not report");

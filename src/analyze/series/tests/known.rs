@@ -113,7 +113,8 @@ fn updated_caches_get_half_of_the_limit_among_many_stale_ones() {
     let caches = series(&stream.end(30_000)).caches;
     let of =
         |is: fn(usize) -> bool| caches.counts.iter().filter(|lane| is(lane.events.len())).map(|lane| lane.producer).collect::<Vec<_>>();
-    let (behind, followed) = (of(|events| events == 1), of(|events| events == 2));
+    let behind = of(|events| events == 1);
+    let followed = of(|events| events == 2);
     assert_eq!((behind.len(), followed.len(), caches.counts_left_out), (100, 100, 300));
     assert_eq!(behind[0], 5, "those that were over before did not stay behind");
 }

@@ -83,7 +83,8 @@ fn actions(journals: &TempDir) -> String {
 
 #[tokio::test]
 async fn the_journal_of_another_cluster_with_the_same_id_is_left_alone() {
-    let (own, other) = (Cluster::start().await, Cluster::start().await);
+    let own = Cluster::start().await;
+    let other = Cluster::start().await;
     let journals = own.journal(&stop("done"));
     other.clean(&journals).await.unwrap();
     assert!(exists(&journals) && !other.is_restored() && actions(&journals).is_empty());
@@ -169,7 +170,8 @@ async fn a_lease_without_a_journal_is_overcome_also_where_it_cannot_be_deleted()
     let run = with_checksum(&RunId::new(RUN).unwrap(), "fake").unwrap().to_string();
     let topic = |role: &str| format!("chaos-{run}-{role}-{run}-ann.host.77");
     for (is_deletion_disabled, expected) in [(false, Vec::new()), (true, Vec::from(["ended", "lease", "ping0"].map(topic)))] {
-        let (cluster, journals) = (Cluster::start().await, tempfile::tempdir().unwrap());
+        let cluster = Cluster::start().await;
+        let journals = tempfile::tempdir().unwrap();
         cluster.state.lock().unwrap().is_deletion_disabled = is_deletion_disabled;
         cluster.add_topics(&[&topic("lease")]);
         let clean = async |scope| clean_at(cluster.broker.host_port(), &journals, scope).await.unwrap();
@@ -186,7 +188,8 @@ async fn a_lease_without_a_journal_is_overcome_also_where_it_cannot_be_deleted()
 #[tokio::test(start_paused = true)]
 async fn a_lease_whose_holder_cannot_be_asked_is_removed_only_by_its_run_id() {
     const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
-    let (cluster, journals) = (Cluster::start().await, tempfile::tempdir().unwrap());
+    let cluster = Cluster::start().await;
+    let journals = tempfile::tempdir().unwrap();
     let run = with_checksum(&RunId::new(RUN).unwrap(), "fake").unwrap().to_string();
     cluster.add_topics(&[&format!("chaos-{run}-lease-{run}")]);
     for (scope, topics_left) in [(ALL, 1), (CleanScope { run: Some(&run), ..ALL }, 0)] {

@@ -14,11 +14,14 @@ impl ExistingCluster {
     /// Returns the first danger. `None`: the run changes no broker.
     pub(super) async fn watch_faults(&self) -> Option<String> {
         let lease = &self.admission.claim.as_ref()?.lease;
-        let (topics, admin) = (lease.deciding_topics(), self.endpoint.admin(Vec::new()));
-        let (mut watch, mut seen_running) = (FaultWatch::default(), BTreeSet::new());
+        let topics = lease.deciding_topics();
+        let admin = self.endpoint.admin(Vec::new());
+        let mut watch = FaultWatch::default();
+        let mut seen_running = BTreeSet::new();
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
-            let (began, before) = (self.endpoint.clock.now(), self.shared.state().down());
+            let began = self.endpoint.clock.now();
+            let before = self.shared.state().down();
             let others = || self.nodes.iter().filter(|node| !before.contains(&node.id));
             let brokers = others().filter_map(|node| Some((node.id, node.client_listener.as_ref()?)));
             let view = async |(broker, listener)| (broker, admin.metadata_of(listener, Some(&topics)).await.ok());
@@ -27,8 +30,12 @@ impl ExistingCluster {
             for controller in Vec::from_iter(others().filter(|node| !node.is_broker && self.observes_process(node.id)).map(|node| node.id))
             {
                 match self.state(controller).await {
-                    Ok(NodeState::Running) => _ = seen_running.insert(controller),
-                    Ok(_) if seen_running.contains(&controller) => _ = stopped_controllers.insert(controller),
+                    Ok(NodeState::Running) => {
+                        seen_running.insert(controller);
+                    }
+                    Ok(_) if seen_running.contains(&controller) => {
+                        stopped_controllers.insert(controller);
+                    }
                     _ => {}
                 }
             }

@@ -119,7 +119,8 @@ impl Claimant<'_> {
 
     /// Fails if another run holds the lease. It changes nothing.
     pub async fn check_free(self) -> Result<(), ClusterError> {
-        let (mut claims, deadline) = (self.survey.leases.clone(), self.endpoint.clock.now() + DELETION_TIME);
+        let mut claims = self.survey.leases.clone();
+        let deadline = self.endpoint.clock.now() + DELETION_TIME;
         while let Some(holder) = self.rivals(claims)?.first() {
             if self.endpoint.clock.now() >= deadline {
                 return Err(refusal(holder));
@@ -146,7 +147,8 @@ impl Claimant<'_> {
         let deadline = self.endpoint.clock.now() + CLAIM_TIMEOUT;
         loop {
             let claims = Self::claims(admin).await?;
-            let (is_listed, is_late) = (claims.contains(own), self.endpoint.clock.now() >= deadline);
+            let is_listed = claims.contains(own);
+            let is_late = self.endpoint.clock.now() >= deadline;
             match self.rivals(claims)?.iter().min_by_key(|rival| &rival.run) {
                 None if is_listed => return Ok(()),
                 None if is_late => return Err(ClusterError::unusable(format!("no broker lists the new topic {}", own.topic()))),

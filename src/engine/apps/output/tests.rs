@@ -135,7 +135,8 @@ fn a_flood_keeps_its_errors_and_its_end_and_the_other_lines_are_counted() {
     let saved = log.saved();
 
     // Eight batches are the first to exceed 256 KiB. The 92 before them are left out.
-    let (before, after) = (600 * 32 + 1, 1 + 92 * 32);
+    let before = 600 * 32 + 1;
+    let after = 1 + 92 * 32;
     let start = format!("chaos: left out 19,201 lines{NOTE_END}ERROR fenced with ********\nchaos: left out 2,945 lines{NOTE_END}");
     assert!(saved.starts_with(&start) && saved.ends_with("x\nthe end\n"), "{}", &saved[..400]);
     assert_eq!(saved.lines().count(), 3 + 8 * 32 + 1);

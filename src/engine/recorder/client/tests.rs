@@ -22,7 +22,9 @@ fn the_first_ack_after_a_leader_or_route_change_is_reported_once() {
         let partition = orders.clone();
         let node = Some(BrokerId(1));
         let update_version = UpdateVersion(2);
-        let (from, to, epoch) = (Some(BrokerId(1)), Some(BrokerId(to)), Some(LeaderEpoch(1)));
+        let from = Some(BrokerId(1));
+        let to = Some(BrokerId(to));
+        let epoch = Some(LeaderEpoch(1));
         client.event(at(ms), &ClientEvent::LeaderChanged { partition, topic_id: None, from, to, epoch, node, update_version });
     };
     leader(5, 1);

@@ -90,7 +90,8 @@ pub(super) fn describe_configs(id: i32, request: DescribeConfigsRequest, state: 
     let lag = state.stale_configs.get_mut(&id).filter(|left| **left > 0);
     let is_behind = lag.map(|left| *left -= 1).is_some();
     let results = request.resources.into_iter().map(|resource| {
-        let (kind, name) = (resource.resource_type, resource.resource_name.to_string());
+        let kind = resource.resource_type;
+        let name = resource.resource_name.to_string();
         let result = DescribeConfigsResult::default().with_resource_type(kind).with_resource_name(resource.resource_name);
         if let Some(code) = resource_error(id, kind, &name, state) {
             return result.with_error_code(code);
@@ -110,7 +111,8 @@ pub(super) fn describe_configs(id: i32, request: DescribeConfigsRequest, state: 
 
 pub(super) fn alter_configs(id: i32, request: IncrementalAlterConfigsRequest, state: &mut FakeState) -> IncrementalAlterConfigsResponse {
     let results = request.resources.into_iter().map(|resource| {
-        let (kind, name) = (resource.resource_type, resource.resource_name.to_string());
+        let kind = resource.resource_type;
+        let name = resource.resource_name.to_string();
         let code = state.errors.pop_front().or_else(|| resource_error(id, kind, &name, state)).unwrap_or(0);
         if code == 0 {
             let own = state.configs.entry((kind, name)).or_default();

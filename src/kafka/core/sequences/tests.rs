@@ -74,7 +74,9 @@ fn under_a_newer_epoch_new_batches_wait_for_the_older_ones_and_then_begin_at_0()
     assert!(sequences.blocks(None, SECOND));
     assert!(!sequences.blocks(Some(tickets[0]), SECOND), "older ones go on under their own");
     assert_eq!(sequences.stamp(tickets[0]).unwrap().producer, FIRST);
-    tickets.iter().for_each(|ticket| sequences.acked(*ticket));
+    for ticket in &tickets {
+        sequences.acked(*ticket);
+    }
     assert!(!sequences.blocks(None, SECOND));
     let next = sequences.assign(1, SECOND);
     assert_eq!(sequences.stamp(next), Some(Stamp { producer: SECOND, base_sequence: 0 }));

@@ -171,7 +171,9 @@ impl Lab {
 
     /// Responds successfully to the written requests of one API.
     pub(super) fn serve(&mut self, api_key: i16) {
-        self.take_written(api_key).iter().for_each(|written| self.respond_ok(written));
+        for written in &self.take_written(api_key) {
+            self.respond_ok(written);
+        }
     }
 
     /// Appends a record, and returns the request that carries it a millisecond later.
@@ -300,7 +302,9 @@ pub(super) fn response_frame(written: &SentRequest, code: i16, cluster: &Decoded
     match written.call.api {
         ApiKey::ApiVersions => {
             let mut ranges = vec![(ApiKey::Produce, 3, 12), (ApiKey::Metadata, 0, 12), (ApiKey::ApiVersions, 0, 4)];
-            ranges.extend(has_producer_ids.then_some((ApiKey::InitProducerId, 0, 4)));
+            if has_producer_ids {
+                ranges.push((ApiKey::InitProducerId, 0, 4));
+            }
             response(written, &messages::api_versions(&ranges))
         }
         ApiKey::Metadata => metadata_frame(written, cluster),

@@ -76,7 +76,9 @@ fn clients_share_a_view_only_while_their_metadata_is_equal() {
         lab.exchange(vec![orders(7, 2, epoch)]);
     };
     let views = |labs: &[MetadataLab; 2]| labs.each_ref().map(|lab| Arc::clone(lab.machine.snapshot().topic(&topic("orders")).unwrap()));
-    labs.iter_mut().for_each(|lab| learn(lab, 5));
+    for lab in &mut labs {
+        learn(lab, 5);
+    }
     let [first, second] = views(&labs);
     assert!(Arc::ptr_eq(&first, &second));
 

@@ -12,11 +12,14 @@ const VALUE_BYTES_MAX: usize = 70;
 
 /// The partition and the values of each batch that was sent, and the number of records that an open batch took.
 fn send(sizes: &[usize], batch_bytes: usize, uses_open_batch: bool) -> (Vec<(i32, Vec<Bytes>)>, usize) {
-    let (mut lab, name) = (Lab::warmed_up(&[("batch.size", &batch_bytes.to_string())]), topic("orders"));
-    let (mut sent, mut taken) = (Vec::new(), 0);
+    let mut lab = Lab::warmed_up(&[("batch.size", &batch_bytes.to_string())]);
+    let name = topic("orders");
+    let mut sent = Vec::new();
+    let mut taken = 0;
     for burst in sizes.chunks(37) {
         for (mark, size) in (0..).zip(burst) {
-            let (value, tag) = (vec![mark as u8; *size], RecordTag { mark, number: 0, sent_at: lab.now });
+            let value = vec![mark as u8; *size];
+            let tag = RecordTag { mark, number: 0, sent_at: lab.now };
             if uses_open_batch
                 && let Some(mut batch) = lab.core.open_batch(&name, VALUE_BYTES_MAX, lab.now)
                 && batch.has_room()

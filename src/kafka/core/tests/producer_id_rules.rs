@@ -105,9 +105,10 @@ fn a_fatal_error_fails_every_record_and_a_missing_acl_only_queued_ones() {
         lab.append(0, 2);
         lab.run(ms(300));
         let outcomes = lab.take_outcomes();
-        match is_final {
-            true => assert!(matches!(&outcomes[..], [(2, Outcome::Failed(_))]), "{outcomes:?}"),
-            false => assert!(matches!(&outcomes[..], [(2, Outcome::Ok { .. })]), "{outcomes:?}"),
+        if is_final {
+            assert!(matches!(&outcomes[..], [(2, Outcome::Failed(_))]), "{outcomes:?}");
+        } else {
+            assert!(matches!(&outcomes[..], [(2, Outcome::Ok { .. })]), "{outcomes:?}");
         }
     }
 }

@@ -168,7 +168,9 @@ impl Simulation {
                 // As in Java, a permanent failure also renumbers earlier batches, which duplicates those that the broker already has.
                 let may_fail = |batch: &&SentBatch| (code == 10 && batch.values.len() > 1) || !self.has_earlier_pending(batch);
                 let rejected: Vec<_> = batches.iter().filter(may_fail).collect();
-                rejected.into_iter().for_each(|batch| self.broker.reject_permanently(batch, code));
+                for batch in rejected {
+                    self.broker.reject_permanently(batch, code);
+                }
                 self.respond(&written, 0);
             }
         }

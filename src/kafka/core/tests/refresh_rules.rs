@@ -85,7 +85,8 @@ fn polling_for_a_missing_topic_backs_off_until_progress() {
         assert!(shortest >= ms(min_ms) && longest <= ms(max_ms), "{round}: {shortest:?} {longest:?}");
     }
     lab.exchange(vec![orders(7, 2, 6)]);
-    let (shortest, longest) = (lab.machine.request_update(UpdateReason::NewTopic), lab.waits().1);
+    let shortest = lab.machine.request_update(UpdateReason::NewTopic);
+    let longest = lab.waits().1;
     assert!(longest <= ms(119), "a higher epoch is progress: {shortest:?} {longest:?}");
 }
 

@@ -125,7 +125,8 @@ fn after_a_rejected_first_batch(in_flight: &str) -> Vec<(u64, Outcome, u64)> {
     lab.run_silent(ms(1));
     lab.respond_produce(&first, 6);
     lab.append(0, 3);
-    let (mut outcomes, mut expected) = (Vec::new(), None);
+    let mut outcomes = Vec::new();
+    let mut expected = None;
     for _ in 0..12_000 {
         lab.tick_serving_metadata();
         for written in lab.take_written(PRODUCE) {
@@ -226,7 +227,9 @@ fn exhausted_epochs_lead_to_a_new_id() {
     lab.run_silent(ms(1));
     for _ in 0..400 {
         lab.tick_serving_metadata();
-        lab.take_written(22).iter().for_each(|init| lab.respond_producer_id(init, 0, i16::MAX));
+        for init in &lab.take_written(22) {
+            lab.respond_producer_id(init, 0, i16::MAX);
+        }
     }
     lab.append(0, 1);
     let request = next_written(&mut lab).remove(0);

@@ -115,7 +115,9 @@ impl World {
             tag: RecordTag { mark, number: 0, sent_at: self.now },
         };
         match self.core.append(&record, &view, None, self.now) {
-            Appended::Done { .. } => _ = self.outcomes.insert(mark, None),
+            Appended::Done { .. } => {
+                self.outcomes.insert(mark, None);
+            }
             Appended::NeedsMemory { bytes } => self.tickets.push(self.core.queue_for_memory(bytes)),
         }
     }
@@ -285,7 +287,8 @@ impl World {
     }
 
     fn published(&mut self, publication: &Publication) {
-        let (snapshot, last_version) = (&publication.snapshot, self.last_snapshot.update_version);
+        let snapshot = &publication.snapshot;
+        let last_version = self.last_snapshot.update_version;
         if publication.wake {
             assert!(snapshot.update_version > last_version, "a waiter of version {last_version:?} is woken for nothing");
             assert!(

@@ -32,7 +32,8 @@ impl ServerTls {
     pub fn of_pem(text: &str) -> Result<Self, String> {
         let chain = pem::certificates(text).map_err(|error| error.to_string())?;
         let key = pem::private_key(text, "").map_err(|error| error.to_string())?;
-        let (certificate, provider) = (chain[0].clone(), Arc::new(rustls::crypto::ring::default_provider()));
+        let certificate = chain[0].clone();
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
         let key = client_keys::load(KeyEntry { chain, key }, &provider).map_err(|error| error.to_string())?;
         let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let config = builder.map_err(|error| error.to_string())?.with_no_client_auth();

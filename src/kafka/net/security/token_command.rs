@@ -38,7 +38,9 @@ pub(super) async fn run(script: &Secret, now: Timestamp) -> Result<Token, String
     command.args(["-c", SUPERVISOR]).env(VARIABLE, script.expose());
     command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().map_err(|error| format!("could not be started: {error}"))?;
-    let (input, out, err) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
+    let input = child.stdin.take();
+    let out = child.stdout.take();
+    let err = child.stderr.take();
     let status = async {
         let status = child.wait().await;
         drop(input);

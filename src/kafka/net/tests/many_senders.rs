@@ -35,7 +35,8 @@ async fn requests_for(senders: u64) -> usize {
 
 #[tokio::test(start_paused = true)]
 async fn a_hundred_senders_blocked_on_one_topic_share_metadata_requests() {
-    let (alone, together) = (requests_for(1).await, requests_for(100).await);
+    let alone = requests_for(1).await;
+    let together = requests_for(100).await;
     // After the first, 100, 200, 400, 800 and then at most 1,000 ms of backoff.
     assert!((28..=44).contains(&alone), "{alone}");
     assert!(together.abs_diff(alone) <= 5, "{together} with a hundred senders, {alone} with one");

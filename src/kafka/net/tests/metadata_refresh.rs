@@ -85,7 +85,8 @@ async fn an_older_epoch_than_is_known_changes_nothing() {
     client.wait_for_outcomes(1, Duration::from_secs(1)).await;
     let mut stale = client.cluster.state().topics.clone();
     let partition = &mut stale.get_mut("orders").unwrap().partitions[0];
-    (partition.leader, partition.epoch) = (1, 0);
+    partition.leader = 1;
+    partition.epoch = 0;
     for broker in client.cluster.state().brokers.values_mut() {
         broker.stale_topics = Some(stale.clone());
     }

@@ -48,7 +48,9 @@ async fn a_dead_address_is_tried_after_50_ms_and_at_most_once_a_second() {
 #[tokio::test(start_paused = true)]
 async fn of_three_dead_addresses_each_backs_off_by_itself() {
     let cluster = FakeCluster::new(3);
-    (1..=3).for_each(|node| cluster.set_connect_mode(node, ConnectMode::Refuse));
+    for node in 1..=3 {
+        cluster.set_connect_mode(node, ConnectMode::Refuse);
+    }
     fails(&cluster, &[1, 2, 3], &[]).await;
     for node in 1..=3 {
         let gaps = gaps_ms(&cluster, node);

@@ -170,13 +170,15 @@ impl Namespace {
     }
 
     fn confined(&self, frame: &Bytes, api: ApiKey, version: i16) -> Result<(Bytes, Placeholders), String> {
-        let (body, mut placeholders) = (&frame[4..], Placeholders::default());
+        let body = &frame[4..];
+        let mut placeholders = Placeholders::default();
         let frame = replaced(frame, &request_spans(body, api, version)?, |span| match self.decide(api, span, body) {
             Decision::Keep => Ok(None),
             Decision::Rename(name) => encoded(span, body[span.field.start], &name).map(Some),
             Decision::Deny(denial, code) => {
                 self.owner.denied(&denial);
-                let (prefix, number) = (&self.spec.prefix, placeholders.0.len() as u64);
+                let prefix = &self.spec.prefix;
+                let number = placeholders.0.len() as u64;
                 // The parenthesis makes a name invalid. If it is not closed, that also holds for a regular expression.
                 let placeholder = match (span.kind, denial) {
                     (FieldKind::TopicId, _) => [*PLACEHOLDER_ID, number.to_be_bytes()].concat(),
@@ -192,7 +194,8 @@ impl Namespace {
     }
 
     fn decide(&self, api: ApiKey, span: &Span, body: &[u8]) -> Decision {
-        let (prefix, value) = (&self.spec.prefix, &body[span.value.clone()]);
+        let prefix = &self.spec.prefix;
+        let value = &body[span.value.clone()];
         let own = || if self.spec.is_qualified(value) { Decision::Keep } else { Decision::Rename([prefix.as_bytes(), value].concat()) };
         let deny = |resource: &str, code| Decision::Deny(outside(api, resource), code);
         let is_removed_later = || self.owner.will_remove_group_config(&format!("{prefix}{}", String::from_utf8_lossy(value)));
@@ -277,7 +280,9 @@ impl Namespace {
     /// A topic with an error proves nothing, because a broker then repeats whichever name and ID the request had.
     fn learn_topic_ids(&mut self, spans: &[Span], body: &[u8]) {
         for fields in spans.chunk_by(|one, next| one.parent == next.parent) {
-            let (mut name, mut is_found, mut id) = (None, false, None);
+            let mut name = None;
+            let mut is_found = false;
+            let mut id = None;
             for Span { kind, value, .. } in fields {
                 let value = &body[value.clone()];
                 match kind {
@@ -323,7 +328,8 @@ fn encoded(span: &Span, resource_type: u8, value: &[u8]) -> Result<Vec<u8>, Stri
 /// The frame with the fields that `replacement` returns. It is copied only if there is one.
 fn replaced(frame: &Bytes, spans: &[Span], mut replacement: impl FnMut(&Span) -> Result<Option<Vec<u8>>, String>) -> Result<Bytes, String> {
     let body = &frame[4..];
-    let (mut changed, mut copied) = (vec![0; 4], 0);
+    let mut changed = vec![0; 4];
+    let mut copied = 0;
     for span in spans {
         if let Some(field) = replacement(span)? {
             changed.put_slice(&body[copied..span.field.start]);

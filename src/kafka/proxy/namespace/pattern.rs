@@ -11,7 +11,9 @@ pub(super) fn confined(namespace: &NamespaceSpec, pattern: &[u8]) -> Option<Stri
     let tree = ast::parse::ParserBuilder::new().octal(true).build().parse(&text).ok()?;
     // Anchors match nothing after the prefix, and a broker matches whole names anyway.
     let Ok(anchors) = ast::visit(&tree, StartAnchors(Vec::new()));
-    anchors.iter().rev().for_each(|span| text.replace_range(span.start.offset..span.end.offset, "(?:)"));
+    for span in anchors.iter().rev() {
+        text.replace_range(span.start.offset..span.end.offset, "(?:)");
+    }
     let mut confined = format!("{}(?:{text})", namespace.prefix);
     if !namespace.existing_topics.is_empty() {
         let whole_name = RegexBuilder::new(&format!("^(?:{text})$")).octal(true).build().ok()?;

@@ -254,7 +254,7 @@ fn stale_metadata_hides_leader_hints_and_their_addresses() {
 fn a_wrong_hint_names_the_listener_of_another_broker() {
     for version in versions::<ProduceRequest>() {
         let mut connection = Connection::with(Fault::WrongLeaderHint);
-        let ports: Vec<_> = connection.sample::<ProduceRequest>(version).node_endpoints.iter().map(|one| one.port).collect();
+        let ports: Vec<_> = connection.sample::<ProduceRequest>(version).node_endpoints.iter().map(|endpoint| endpoint.port).collect();
         let one = &connection.partitions()[0];
         let has_hint = version >= 10;
         assert_eq!(
@@ -347,9 +347,11 @@ fn records_that_the_broker_has_written_are_not_rejected_by_an_injected_error() {
 fn the_message_of_a_rejected_record_precedes_that_of_its_batch() {
     use kafka_protocol::messages::produce_response::BatchIndexAndErrorMessage;
     for (of_record, expected) in [(None, "invalid batch"), (Some("no key"), "no key")] {
-        let (mut connection, mut response) = (Connection::with(Fault::StaleMetadata), ProduceRequest::response(9));
+        let mut connection = Connection::with(Fault::StaleMetadata);
+        let mut response = ProduceRequest::response(9);
         let one = &mut response.responses[0].partition_responses[0];
-        (one.error_code, one.error_message) = (87, Some("invalid batch".into()));
+        one.error_code = 87;
+        one.error_message = Some("invalid batch".into());
         one.record_errors
             .extend(of_record.map(|text| BatchIndexAndErrorMessage::default().with_batch_index_error_message(Some(text.into()))));
         connection.exchange(9, &ProduceRequest::request(9), &response);

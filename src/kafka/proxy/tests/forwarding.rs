@@ -209,7 +209,9 @@ fn bare_sasl_tokens_follow_a_handshake_of_version_zero() {
     for (mechanism, version, tokens) in [("PLAIN", 0, 1), ("SCRAM-SHA-512", 0, 2), ("PLAIN", 1, 0), ("GSSAPI", 1, 0)] {
         let mut connection = Connection::new();
         connection.exchange(version, &SaslHandshakeRequest::default().with_mechanism(mechanism.into()), &Default::default());
-        (0..tokens).for_each(|_| assert_passes(&mut connection, &with_length(b"\0u\0p"), &with_length(b"")));
+        for _ in 0..tokens {
+            assert_passes(&mut connection, &with_length(b"\0u\0p"), &with_length(b""));
+        }
         assert_eq!(connection.sample::<MetadataRequest>(1).brokers[0].port, LISTENER + 1);
         assert_eq!(connection.calls.len(), 2, "tokens are not observed");
     }

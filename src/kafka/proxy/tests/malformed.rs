@@ -18,7 +18,9 @@ fn frames_are_cut_at_any_two_bytes() {
             let mut framer = Framer::new(16);
             let mut frames = Vec::new();
             for mut chunk in [stream.slice(..first), stream.slice(first..second), stream.slice(second..)] {
-                if let Some(mut rest) = framer.rest().filter(|_| reads_in_place) {
+                if let Some(mut rest) = framer.rest()
+                    && reads_in_place
+                {
                     rest.put_slice(&chunk.split_to(rest.remaining_mut().min(chunk.len())));
                 }
                 framer.push(chunk, &mut frames).unwrap();
@@ -119,7 +121,9 @@ fn mutated_streams_never_panic_or_multiply_frames() {
     let mutations = prop::collection::vec((any::<Index>(), byte), 0..4);
     proptest!(ProptestConfig::with_cases(2_000), |(fault in 0..20_u8, which in any::<Index>(), mutations in mutations)| {
         let mut stream = stream(fault, which.get(&exchanges));
-        mutations.iter().for_each(|(at, byte)| *at.get_mut(&mut stream) = *byte);
+        for (at, byte) in &mutations {
+            *at.get_mut(&mut stream) = *byte;
+        }
         // A changed length can add frames, but each has a prefix of 4 bytes and gives at most one frame in each direction.
         let frames_max = if mutations.is_empty() { 4 } else { stream.len() / 2 };
         prop_assert!(fuzz(&stream) <= frames_max);

@@ -105,7 +105,11 @@ impl Connection {
             other => panic!("{other:?} is for the owner of the sockets to report"),
         };
         let broker = BrokerId(1);
-        let (now, view, rules, rng, phase) = (self.now, &mut self.view, &mut self.rules, &mut self.rng, self.phase);
+        let now = self.now;
+        let view = &mut self.view;
+        let rules = &mut self.rules;
+        let rng = &mut self.rng;
+        let phase = self.phase;
         work(
             &mut self.tap,
             &mut TapContext { now, broker, view, rules, phase: &|| phase, rng, listener: &mut listener, observe: &mut observe },

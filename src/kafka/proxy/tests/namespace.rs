@@ -90,7 +90,9 @@ fn the_broker_gets_topics_groups_and_transactional_ids_with_the_prefix() {
     renames(|version, topic| {
         let mut request = ProduceRequest::request(version).with_transactional_id(Some(name(topic)));
         request.topic_data.retain(|_| version < 13);
-        request.topic_data.iter_mut().for_each(|data| data.name = name(topic));
+        for data in &mut request.topic_data {
+            data.name = name(topic);
+        }
         request
     });
     renames(|_, topic| {
@@ -229,7 +231,8 @@ fn only_the_ids_that_a_broker_has_reported_for_own_topics_reach_it() {
 /// The Java client keeps the ID of a topic that has an error.
 #[test]
 fn an_injected_metadata_error_does_not_make_an_own_id_foreign() {
-    let (mut connection, id) = (connection(), Uuid::from_u128(1));
+    let mut connection = connection();
+    let id = Uuid::from_u128(1);
     connection.rules.replace_step_rule(Some(Rule::always(Fault::Error { api: 3, code: ErrorCode(3) })));
     let topic = metadata_response::MetadataResponseTopic::default().with_name(Some(name("t7-orders"))).with_topic_id(id);
     let frame =

@@ -73,7 +73,8 @@ fn an_error_lasts_in_every_phase_and_an_action_can_come_late_in_it() {
     let mut seconds = Vec::new();
     for _ in 0..5 {
         seconds.push((codes(&mut connection, 1)[0], connection.fired.pop()));
-        (connection.now, connection.phase) = (connection.now + SECOND, ClientPhase::Recovery);
+        connection.now = connection.now + SECOND;
+        connection.phase = ClientPhase::Recovery;
     }
     assert_eq!(seconds, [(16, Some(0)), (16, None), (16, Some(2)), (27, Some(1)), (0, None)]);
 }

@@ -144,14 +144,17 @@ impl Sample for ProduceRequest {
 pub(super) fn produce_hint(version: i16) -> ProduceResponse {
     let mut response = ProduceRequest::response(version).with_node_endpoints(vec![endpoint!(produce_response::NodeEndpoint, node_id, 2)]);
     let one = &mut response.responses[0].partition_responses[0];
-    (one.error_code, one.current_leader.leader_id.0, one.current_leader.leader_epoch) = (6, 2, EPOCH + 1);
+    one.error_code = 6;
+    one.current_leader.leader_id.0 = 2;
+    one.current_leader.leader_epoch = EPOCH + 1;
     response
 }
 
 impl Sample for FetchRequest {
     fn request(version: i16) -> Self {
         use fetch_request::*;
-        let (topic, id) = (only(version < 13, name()), only(version >= 13, TOPIC_ID));
+        let topic = only(version < 13, name());
+        let id = only(version >= 13, TOPIC_ID);
         let forgotten = vec![message!(ForgottenTopic { topic: topic.clone(), topic_id: id, partitions: vec![1] })];
         let topics =
             vec![message!(FetchTopic { topic: topic, topic_id: id, partitions: vec![message!(FetchPartition { fetch_offset: 2 })] })];
@@ -179,7 +182,10 @@ pub(super) fn fetch_hint(version: i16) -> FetchResponse {
     let endpoints = only(version >= 16, vec![endpoint!(fetch_response::NodeEndpoint, node_id, 2)]);
     let mut response = FetchRequest::response(version).with_node_endpoints(endpoints);
     let one = &mut response.responses[0].partitions[0];
-    (one.error_code, one.records, one.current_leader.leader_id.0, one.current_leader.leader_epoch) = (6, None, 2, EPOCH + 1);
+    one.error_code = 6;
+    one.records = None;
+    one.current_leader.leader_id.0 = 2;
+    one.current_leader.leader_epoch = EPOCH + 1;
     response
 }
 

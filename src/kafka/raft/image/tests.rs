@@ -42,8 +42,11 @@ fn first_partition(image: &Image) -> Partition {
 fn a_change_merges_as_kafka_merges_it() {
     let empty = PartitionChangeRecord::of(topic_id(ORDERS), PartitionIndex(0));
     let mut start = partition_record(ORDERS, 0);
-    (start.leader_epoch, start.partition_epoch) = (4, 9);
-    (start.isr, start.elr, start.last_known_elr) = (brokers([1, 2]), Some(brokers([3])), Some(vec![]));
+    start.leader_epoch = 4;
+    start.partition_epoch = 9;
+    start.isr = brokers([1, 2]);
+    start.elr = Some(brokers([3]));
+    start.last_known_elr = Some(vec![]);
     let mut image = image_of(&[topic("orders", ORDERS), MetadataRecord::Partition(start)]);
     let before = first_partition(&image);
     let with = |leader: Option<i32>, leader_epoch, change: fn(&mut Partition)| {
@@ -70,11 +73,18 @@ fn a_change_merges_as_kafka_merges_it() {
                 elr: Some(vec![]),
                 ..empty.clone()
             },
-            with(Some(3), 5, |after| (after.isr, after.elr, after.is_recovering) = (brokers([3]), vec![], true)),
+            with(Some(3), 5, |after| {
+                after.isr = brokers([3]);
+                after.elr = vec![];
+                after.is_recovering = true;
+            }),
         ),
         (
             PartitionChangeRecord { adding: Some(brokers([4])), replicas: Some(brokers([1, 2, 3, 4])), ..empty.clone() },
-            with(Some(1), 4, |after| (after.adding, after.replicas) = (brokers([4]), brokers([1, 2, 3, 4]))),
+            with(Some(1), 4, |after| {
+                after.adding = brokers([4]);
+                after.replicas = brokers([1, 2, 3, 4]);
+            }),
         ),
         (PartitionChangeRecord { removing: Some(brokers([3])), ..empty.clone() }, with(Some(1), 4, |after| after.removing = brokers([3]))),
         (

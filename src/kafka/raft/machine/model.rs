@@ -101,7 +101,9 @@ impl ModelQuorum {
 
     fn image(&self) -> Image {
         let mut image = Image::default();
-        self.log.iter().filter_map(|(_, record)| record.as_ref()).for_each(|record| drop(image.replay(record).unwrap()));
+        for record in self.log.iter().filter_map(|(_, record)| record.as_ref()) {
+            drop(image.replay(record).unwrap());
+        }
         image
     }
 }

@@ -63,7 +63,8 @@ impl Recorded {
                 if self.next == Some(offset + 1) {
                     assert_eq!(&self.image, *image, "the image is that of the reported records");
                 }
-                (self.image, self.next) = (Image::clone(image), Some(offset + 1));
+                self.image = Image::clone(image);
+                self.next = Some(offset + 1);
             }
             // Only rejected records may precede an image.
             TailEvent::Record(record) if self.next.is_none() && matches!(record.change, Change::Refused { .. }) => {}

@@ -88,7 +88,8 @@ impl TailMachine {
     /// Reports the committed image, and then each uncommitted record.
     fn emit_image(&mut self, now: Moment, leader: ActiveController, observer: &dyn TailObserver) {
         let Some(why) = self.image_due.take() else { return };
-        let (image, offset) = (self.log.committed(), self.log.committed_to() - 1);
+        let image = self.log.committed();
+        let offset = self.log.committed_to() - 1;
         observer.event(now, &TailEvent::Image { image, offset, controller: leader.node, why });
         self.log.emit_pending(|record| observer.event(now, &TailEvent::Record(record)));
     }
@@ -119,7 +120,8 @@ impl TailMachine {
 
     /// Reports the latest image after reported records were withdrawn.
     fn emit_latest(&self, now: Moment, leader: ActiveController, observer: &dyn TailObserver) {
-        let (image, offset) = (self.log.latest(), self.log.end().offset - 1);
+        let image = self.log.latest();
+        let offset = self.log.end().offset - 1;
         observer.event(now, &TailEvent::Image { image, offset, controller: leader.node, why: ImageReason::Truncated });
     }
 

@@ -168,7 +168,8 @@ impl MetadataRecord {
             return Err(RecordError::Frame { version: frame });
         }
         let [api_key, version] = [fields.varint()?, fields.varint()?].map(|number| i16::try_from(number).map_err(|_| RecordError::Number));
-        let (api_key, version) = (api_key?, version?);
+        let api_key = api_key?;
+        let version = version?;
         let Some(newest) = newest_version(api_key) else { return Ok(Self::Other { api_key }) };
         if version > newest {
             return Err(RecordError::Version { api_key, version, newest });

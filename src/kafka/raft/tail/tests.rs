@@ -71,7 +71,8 @@ async fn the_active_controller_is_found_among_all_and_followed_to_the_next() {
     {
         let mut quorum = quorum.lock().unwrap();
         quorum.log.push(control_batch(2, 2, &ControlRecord::LeaderChange { leader: BrokerId(3) }));
-        (quorum.active, quorum.high_watermark) = (Some((2, 2)), 3);
+        quorum.active = Some((2, 2));
+        quorum.high_watermark = 3;
     }
     assert_eq!(lines(&recorder, 3).await, ["follows 3 in epoch 2", "record 2 of epoch 2: 3 elected", "committed 3"]);
 
@@ -172,7 +173,8 @@ async fn the_tail_leaves_an_isolated_controller_that_still_claims_leadership() {
     {
         let mut others = others.lock().unwrap();
         others.log = vec![quorum.lock().unwrap().log[0].clone(), control_batch(1, 2, &ControlRecord::LeaderChange { leader: BrokerId(3) })];
-        (others.active, others.high_watermark) = (Some((2, 2)), 2);
+        others.active = Some((2, 2));
+        others.high_watermark = 2;
     }
     let moved = lines(&recorder, 4).await;
     let expected =

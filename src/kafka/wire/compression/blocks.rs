@@ -115,7 +115,8 @@ pub(super) fn unlz4(compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> 
 }
 
 fn unlz4_any_frame(compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
-    let (mut decoder, mut plain) = (lz4_flex::frame::FrameDecoder::new(compressed), Vec::new());
+    let mut decoder = lz4_flex::frame::FrameDecoder::new(compressed);
+    let mut plain = Vec::new();
     while let block @ [_, ..] = decoder.fill_buf()? {
         let length = block.len();
         if plain.len() + length > bytes_max {
@@ -145,7 +146,8 @@ pub(super) fn unsnappy(compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8
     if bytes > bytes_max {
         return Err(too_long(bytes_max));
     }
-    let (mut plain, mut written) = (vec![0; bytes], 0);
+    let mut plain = vec![0; bytes];
+    let mut written = 0;
     for block in blocks {
         written += snap::raw::Decoder::new().decompress(block, &mut plain[written..])?;
     }

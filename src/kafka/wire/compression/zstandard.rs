@@ -29,7 +29,8 @@ pub(super) fn compress(plain: &[u8], level: i32, target: &mut Vec<u8>) -> io::Re
 pub(super) fn decompress(compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
     DECOMPRESSOR.with_borrow_mut(|context| {
         context.reset(ResetDirective::SessionOnly).map_err(error)?;
-        let (mut input, mut plain) = (InBuffer::around(compressed), Vec::new());
+        let mut input = InBuffer::around(compressed);
+        let mut plain = Vec::new();
         loop {
             let written = plain.len();
             if written == plain.capacity() {

@@ -109,13 +109,15 @@ impl<'a> DatumWriter<'a> {
 
     fn block<T>(
         &mut self,
-        mut items: impl ExactSizeIterator<Item = T>,
+        items: impl ExactSizeIterator<Item = T>,
         write: impl Fn(&mut Self, T) -> Result<(), Mismatch>,
     ) -> Result<(), Mismatch> {
         if items.len() > 0 {
             put_long(self.out, items.len() as i64);
         }
-        items.try_for_each(|item| write(self, item))?;
+        for item in items {
+            write(self, item)?;
+        }
         put_long(self.out, 0);
         Ok(())
     }
@@ -145,7 +147,8 @@ impl<'a> DatumWriter<'a> {
             Some((index, inner, place, encoded_name(&variants[index]) == *name))
         });
         let attempts = (0..variants.len()).map(|index| (index, json, Place { is_attempt: true, ..place }, false));
-        let (start, mut deepest) = (self.out.len(), Mismatch::new("it fits no type of the union"));
+        let start = self.out.len();
+        let mut deepest = Mismatch::new("it fits no type of the union");
         for (index, json, place, is_encoded) in named.into_iter().chain(attempts) {
             put_long(self.out, index as i64);
             let are_bytes = self.decimal_strings_are_bytes;
@@ -202,7 +205,9 @@ impl<'a> DatumWriter<'a> {
     fn binary(&mut self, schema: &Schema, json: &Json, place: Place, size: Option<usize>) -> Option<Vec<u8>> {
         let is_decimal = matches!(schema, Schema::Decimal(_) | Schema::BigDecimal);
         let spelled = json.as_str().filter(|_| !self.decimal_strings_are_bytes && !place.is_default).map(Cow::from);
-        if let Some(text) = self.number(json, place).or(spelled).filter(|_| is_decimal) {
+        if let Some(text) = self.number(json, place).or(spelled)
+            && is_decimal
+        {
             return decimal(schema, Decimal::parse(&text)?, size);
         }
         let bytes: Vec<u8> = match json {

@@ -13,7 +13,8 @@ pub(super) fn double(text: &str) -> Option<f64> {
 
 /// The float must give the number back when it is printed with as many digits.
 pub(super) fn float(text: &str) -> Option<f32> {
-    let (wide, value) = (double(text)?, text.parse::<f32>().ok()?);
+    let wide = double(text)?;
+    let value = text.parse::<f32>().ok()?;
     let digits = format!("{wide:e}").bytes().take_while(|byte| *byte != b'e').filter(u8::is_ascii_digit).count();
     (format!("{:.*e}", digits - 1, f64::from(value)).parse() == Ok(wide)).then_some(value)
 }
@@ -65,7 +66,9 @@ impl Decimal {
         let is_negative = self.is_negative && !self.digits.is_empty();
         if is_negative {
             let mut has_carry = true;
-            bytes.iter_mut().for_each(|byte| (*byte, has_carry) = (!*byte).overflowing_add(u8::from(has_carry)));
+            for byte in &mut bytes {
+                (*byte, has_carry) = (!*byte).overflowing_add(u8::from(has_carry));
+            }
         }
         let sign = if is_negative { 0xff } else { 0 };
         while matches!(bytes[..], [.., next, last] if last == sign && (next >= 0x80) == is_negative) {

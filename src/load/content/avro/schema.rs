@@ -32,7 +32,8 @@ impl LinkedSchema {
     pub(super) fn load(spec: &SchemaSpec, files: &PlanFiles) -> Result<Self, ContentError> {
         let path = &spec.schema_file;
         let (text, mut json) = read(path, files)?;
-        let (mut linker, mut bytes) = (Linker::default(), text.len());
+        let mut linker = Linker::default();
+        let mut bytes = text.len();
         for import in spec.imports.iter().filter(|import| *import != path) {
             let (text, mut json) = read(import, files)?;
             bytes += text.len();
@@ -111,7 +112,9 @@ fn hide_defaults(json: &mut Json) {
             field.insert(DEFAULT.to_owned(), default);
         }
     }
-    inner_types(json).into_iter().for_each(hide_defaults);
+    for item in inner_types(json) {
+        hide_defaults(item);
+    }
 }
 
 #[derive(Default)]
@@ -129,7 +132,9 @@ impl Linker {
     fn import(&mut self, json: &mut Json, enclosing: &str) -> Result<(), String> {
         let name = defined_name(json, enclosing);
         let namespace = name.as_deref().map_or(enclosing, namespace_of);
-        inner_types(json).into_iter().try_for_each(|inner| self.import(inner, namespace))?;
+        for inner in inner_types(json) {
+            self.import(inner, namespace)?;
+        }
         let Some(name) = &name else { return Ok(()) };
         json["namespace"] = namespace.into();
         let definition = std::mem::replace(json, name.as_str().into());
@@ -149,7 +154,9 @@ impl Linker {
         if let Some(used) = used.filter(|name| !self.defined.contains(name)) {
             match self.imported.remove(&used) {
                 Some(definition) => *json = definition,
-                None => _ = self.undefined.get_or_insert(used),
+                None => {
+                    self.undefined.get_or_insert(used);
+                }
             }
         }
         if json["type"] == "fixed" && json["size"].as_u64() > Some(RECORD_BYTES_MAX as u64) {
@@ -159,6 +166,9 @@ impl Linker {
         let name = defined_name(json, enclosing);
         self.defined.extend(name.clone());
         let namespace = name.as_deref().map_or(enclosing, namespace_of);
-        inner_types(json).into_iter().try_for_each(|inner| self.link(inner, namespace, depth + 1))
+        for inner in inner_types(json) {
+            self.link(inner, namespace, depth + 1)?;
+        }
+        Ok(())
     }
 }

@@ -28,7 +28,9 @@ pub(super) fn prepare(schema: &mut Map<String, Value>, can_rename: bool) {
         pattern.insert_str(0, LOOK_AHEAD);
     }
     // Several of the library's keywords compile these, so they cannot be replaced.
-    if let Some(Value::Object(properties)) = schema.get_mut("patternProperties").filter(|_| can_rename) {
+    if let Some(Value::Object(properties)) = schema.get_mut("patternProperties")
+        && can_rename
+    {
         for (pattern, inner) in std::mem::take(properties) {
             let mut name = for_library(&pattern, Alphabet::Unicode).unwrap_or(pattern);
             while properties.contains_key(&name) {

@@ -44,7 +44,9 @@ pub(super) fn translate(pattern: &str, alphabet: Alphabet) -> Option<String> {
 impl<'a> Translator<'a> {
     fn pattern(&mut self) -> Option<String> {
         // The offsets in `out` of the open groups, and of what a quantifier would repeat.
-        let (mut out, mut groups, mut atom) = (String::new(), Vec::new(), 0);
+        let mut out = String::new();
+        let mut groups = Vec::new();
+        let mut atom = 0;
         while let Some(next) = self.take() {
             let mut start = out.len();
             match next {
@@ -90,7 +92,8 @@ impl<'a> Translator<'a> {
 
     /// After `[`.
     fn class(&mut self) -> Option<String> {
-        let (negation, mut items) = (if self.skip("^") { "^" } else { "" }, String::new());
+        let negation = if self.skip("^") { "^" } else { "" };
+        let mut items = String::new();
         while (self.is_java && items.is_empty()) || !self.skip("]") {
             if self.is_java && self.skip("&&") {
                 items += "&&";

@@ -92,7 +92,8 @@ fn no_active_controller(case: &Case<'_>) -> Option<Finding> {
 }
 
 fn no_majority(case: &Case<'_>, quorum: &QuorumView, stale: Vec<BrokerId>) -> Finding {
-    let (all, left) = (quorum.voters.len(), quorum.voters.len() - stale.len());
+    let all = quorum.voters.len();
+    let left = quorum.voters.len() - stale.len();
     let sentence = format!(
         "Controller {} is active in epoch {} but has lost its majority: the quorum is down to {left} of {}, and {} not fetching. \
              {NOTHING_CHANGES}.",

@@ -58,7 +58,9 @@ pub fn diagnose(observation: &TraceRound) -> Diagnosis {
     let (of_partitions, counts) = partitions::findings(&case);
     findings.extend(of_partitions);
     if let Some(znodes) = znodes {
-        findings.iter_mut().for_each(|finding| zookeeper::adapt(finding, znodes));
+        for finding in &mut findings {
+            zookeeper::adapt(finding, znodes);
+        }
     }
     findings.order_by_key(|finding| finding.cause);
     let mut diagnosis = conclude(&case, findings, &counts);
@@ -152,7 +154,8 @@ fn unknown_quorum(case: &Case<'_>) -> Option<String> {
 /// The checks that could not be made: first those that a healthy outcome requires, then the rest.
 fn skipped_checks(case: &Case<'_>, counts: &PartitionCounts) -> (Vec<String>, Vec<String>) {
     let observation = case.observation;
-    let (mut required, mut optional) = (Vec::new(), Vec::new());
+    let mut required = Vec::new();
+    let mut optional = Vec::new();
     if observation.views().next().is_none() {
         return (required, optional);
     }

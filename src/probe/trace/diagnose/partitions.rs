@@ -129,7 +129,8 @@ fn disagreement(compared: &ComparedPartition<'_>) -> String {
     let [newest, other, ..] = compared.versions.as_slice() else { return String::new() };
     let reports =
         |responders: &[Responder]| format!("{} {}", brokers(responders), if responders.len() == 1 { "reports" } else { "report" });
-    let (here, there) = (text::version(newest, other), text::version(other, newest));
+    let here = text::version(newest, other);
+    let there = text::version(other, newest);
     format!("{} {here}; {} {there}", reports(&newest.responders), reports(&other.responders))
 }
 

@@ -35,7 +35,8 @@ pub(super) fn bring_back(case: &Case<'_>, ids: &[BrokerId], named: fn(&[BrokerId
     let sentence = |state: Process| {
         let is_in_state = |id: &BrokerId| case.members.node(*id).map_or(Process::Unknown, process) == state;
         let ids: Vec<BrokerId> = ids.iter().copied().filter(is_in_state).collect();
-        let (who, is) = (named(&ids), if ids.len() == 1 { "is" } else { "are" });
+        let who = named(&ids);
+        let is = if ids.len() == 1 { "is" } else { "are" };
         (!ids.is_empty()).then(|| match state {
             Process::Stopped => format!("Start {who}."),
             Process::Silent => format!("Requests to {who} time out, so check for a frozen process, a failed host or a blocked network."),

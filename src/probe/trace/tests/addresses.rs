@@ -11,7 +11,9 @@ use crate::probe::trace::{ClusterSnapshot, Responder, diagnose};
 fn advertise(observation: &mut TraceRound, node: i32, listener: &HostPort) {
     for responses in &mut observation.responses {
         let brokers = responses.view.as_mut().unwrap().brokers.iter_mut().chain(&mut responses.cluster.as_mut().unwrap().brokers);
-        brokers.filter(|broker| broker.id == BrokerId(node)).for_each(|broker| broker.listener = listener.clone());
+        for broker in brokers.filter(|broker| broker.id == BrokerId(node)) {
+            broker.listener = listener.clone();
+        }
     }
 }
 

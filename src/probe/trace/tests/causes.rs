@@ -133,7 +133,12 @@ fn unreachable_and_foreign_addresses_are_diagnosed() {
             "b1:9092, b2:9092 and b3:9092 to prod and lb:9092 to test",
         ),
     ]);
-    let hint = diagnosed(|s| s.responses.iter_mut().for_each(|responses| responses.view = Err(failure(FailureKind::Unsupported)))).next;
+    let hint = diagnosed(|s| {
+        for responses in &mut s.responses {
+            responses.view = Err(failure(FailureKind::Unsupported));
+        }
+    })
+    .next;
     assert!(hint.contains("Pass it to --controller"), "{hint}");
 }
 
@@ -163,7 +168,9 @@ fn a_failed_query_makes_the_outcome_unknown() {
     // A broker beyond the query limit is unknown, whether or not it is fenced.
     let fenced = diagnosed(|s| {
         fence(s, &[1, 2, 3], 3);
-        (0..3).for_each(|index| edit(s, &[1, 2, 3], index, |p| p.leader = Some(BrokerId(1))));
+        for index in 0..3 {
+            edit(s, &[1, 2, 3], index, |p| p.leader = Some(BrokerId(1)));
+        }
         s.served = [(BrokerId(1), Ok([0, 1, 2].map(|index| (orders(index), Ok(90))).into()))].into();
         s.responses.pop();
         s.brokers_left_out = 1;
@@ -177,7 +184,9 @@ fn a_failed_query_makes_the_outcome_unknown() {
     assert_eq!(bound.unknown, ["eligible leader replicas of 7 topics (query limit exceeded)"]);
     // Skipping optional checks still allows a healthy outcome.
     let diagnosis = diagnosed(|s| {
-        s.responses.iter_mut().for_each(|responses| responses.cluster.as_mut().unwrap().includes_fenced = false);
+        for responses in &mut s.responses {
+            responses.cluster.as_mut().unwrap().includes_fenced = false;
+        }
         s.eligible = Err(ProbeFailure { why: FailureKind::Unsupported, detail: "too old".into() });
     });
     assert_eq!((diagnosis.outcome, diagnosis.unknown.len()), (Outcome::Healthy, 2), "{diagnosis:#?}");
@@ -188,9 +197,15 @@ fn the_root_cause_comes_first_and_other_findings_follow() {
     let diagnosis = diagnosed(|s| {
         lose_third(s, 60_000);
         for index in 0..3 {
-            edit(s, &[1, 2], index, |p| (p.isr, p.offline) = (ids(&[1, 2]), ids(&[3])));
+            edit(s, &[1, 2], index, |p| {
+                p.isr = ids(&[1, 2]);
+                p.offline = ids(&[3]);
+            });
         }
-        edit(s, &[1, 2], 2, |p| (p.leader, p.isr) = (None, ids(&[3])));
+        edit(s, &[1, 2], 2, |p| {
+            p.leader = None;
+            p.isr = ids(&[3]);
+        });
         s.served.remove(&BrokerId(3));
     });
     let causes: Vec<Cause> = diagnosis.findings.iter().map(|finding| finding.cause).collect();

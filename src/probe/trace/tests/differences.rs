@@ -7,7 +7,8 @@ use crate::probe::trace::{Change, changes, diagnose};
 
 /// The change lines from a healthy cluster to this one, without the overall diagnosis.
 fn lines(inject: impl Fn(&mut TraceRound)) -> Vec<String> {
-    let (before, mut after) = (healthy(), healthy());
+    let before = healthy();
+    let mut after = healthy();
     inject(&mut after);
     between(&before, &after)
 }
@@ -24,7 +25,12 @@ fn every_kind_of_change_has_its_line() {
     let rows: [Row; 9] = [
         (|_| {}, &[]),
         (
-            |s| edit_quorum(s, |quorum| (quorum.leader, quorum.leader_epoch) = (BrokerId(2), LeaderEpoch(8))),
+            |s| {
+                edit_quorum(s, |quorum| {
+                    quorum.leader = BrokerId(2);
+                    quorum.leader_epoch = LeaderEpoch(8);
+                });
+            },
             &["active controller 1 -> 2, epoch 7 -> 8"],
         ),
         (
@@ -46,14 +52,21 @@ fn every_kind_of_change_has_its_line() {
         (
             |s| {
                 edit(s, &[1, 3], 0, |p| {
-                    (p.leader, p.leader_epoch, p.isr, p.offline) = (Some(BrokerId(2)), Some(LeaderEpoch(5)), ids(&[2, 3]), ids(&[1]));
+                    p.leader = Some(BrokerId(2));
+                    p.leader_epoch = Some(LeaderEpoch(5));
+                    p.isr = ids(&[2, 3]);
+                    p.offline = ids(&[1]);
                 });
             },
             &["brokers 1 and 3 report orders/0: leader 1 in epoch 4, ISR 1,2,3, offline none -> leader 2 in epoch 5, ISR 2,3, offline 1"],
         ),
         (|s| view_of(s, 2).topics.clear(), &["broker 2 reports orders: deleted"]),
         (
-            |s| [1, 2, 3].into_iter().for_each(|id| view_of(s, id).topics.push(topic("payments", vec![partition(0)]).into())),
+            |s| {
+                for id in [1, 2, 3] {
+                    view_of(s, id).topics.push(topic("payments", vec![partition(0)]).into());
+                }
+            },
             &["brokers 1, 2 and 3 report payments: created with 1 partition"],
         ),
         (
@@ -83,7 +96,8 @@ fn the_end_of_an_error_is_reported_only_if_the_leader_serves() {
 
 #[test]
 fn offsets_and_ages_are_not_changes_and_the_diagnosis_is_reported_once() {
-    let (mut early, mut late) = (healthy(), healthy());
+    let mut early = healthy();
+    let mut late = healthy();
     for (observation, ms) in [(&mut early, 5_000), (&mut late, 9_000)] {
         time_out(observation, &[3]);
         last_fetch(observation, 3, ms);
@@ -107,7 +121,9 @@ fn changes_beyond_the_limit_are_only_counted() {
             })
             .collect();
         let shared = std::sync::Arc::new(topic("many", partitions));
-        [1, 2, 3].into_iter().for_each(|id| view_of(&mut observation, id).topics = vec![std::sync::Arc::clone(&shared)]);
+        for id in [1, 2, 3] {
+            view_of(&mut observation, id).topics = vec![std::sync::Arc::clone(&shared)];
+        }
         observation
     };
     let found = between(&many(1), &many(2));

@@ -124,7 +124,9 @@ pub fn report_old_topic(observation: &mut TraceRound, reported_by: &[i32]) {
     for id in reported_by {
         let old = Arc::make_mut(&mut view_of(observation, *id).topics[0]);
         old.id = Some(sample::topic_id(6));
-        old.partitions.iter_mut().for_each(|partition| partition.leader_epoch = Some(LeaderEpoch(40)));
+        for partition in &mut old.partitions {
+            partition.leader_epoch = Some(LeaderEpoch(40));
+        }
     }
 }
 
@@ -134,7 +136,9 @@ pub fn fence(observation: &mut TraceRound, by: &[i32], node: i32) {
         let responses = responses(observation, *id);
         responses.view.as_mut().unwrap().brokers.retain(|broker| broker.id != BrokerId(node));
         let registered = &mut responses.cluster.as_mut().unwrap().brokers;
-        registered.iter_mut().filter(|broker| broker.id == BrokerId(node)).for_each(|broker| broker.is_fenced = true);
+        for broker in registered.iter_mut().filter(|broker| broker.id == BrokerId(node)) {
+            broker.is_fenced = true;
+        }
     }
 }
 
@@ -158,13 +162,16 @@ pub fn unlist(observation: &mut TraceRound, by: &[i32], node: i32) {
 }
 
 pub fn edit_quorum(observation: &mut TraceRound, change: impl Fn(&mut QuorumView)) {
-    observation.responses.iter_mut().filter_map(|responses| responses.quorum.as_mut().ok()).for_each(change);
+    for item in observation.responses.iter_mut().filter_map(|responses| responses.quorum.as_mut().ok()) {
+        change(item);
+    }
 }
 
 pub fn last_fetch(observation: &mut TraceRound, node: i32, ms_ago: i64) {
     edit_quorum(observation, |quorum| {
         for voter in quorum.voters.iter_mut().filter(|voter| voter.id == BrokerId(node)) {
-            (voter.last_fetch_ms, voter.last_caught_up_ms) = (Some(NOW_MS - ms_ago), Some(NOW_MS - ms_ago));
+            voter.last_fetch_ms = Some(NOW_MS - ms_ago);
+            voter.last_caught_up_ms = Some(NOW_MS - ms_ago);
             voter.log_end_offset = Some(500 - ms_ago / 500);
         }
     });

@@ -10,8 +10,14 @@ use crate::probe::trace::observation::TraceRound;
 #[test]
 fn replicas_that_a_reassignment_adds_are_not_missing() {
     let adds_3 = |s: &mut TraceRound, offline: &[i32]| {
-        edit(s, &[1, 2, 3], 0, |p| (p.isr, p.offline) = (ids(&[1, 2]), ids(offline)));
-        logged(s, |p| (p.isr, p.adding) = (ids(&[1, 2]), ids(&[3])));
+        edit(s, &[1, 2, 3], 0, |p| {
+            p.isr = ids(&[1, 2]);
+            p.offline = ids(offline);
+        });
+        logged(s, |p| {
+            p.isr = ids(&[1, 2]);
+            p.adding = ids(&[3]);
+        });
     };
     let diagnosis = diagnosed(|s| adds_3(s, &[]));
     assert_eq!((diagnosis.outcome, diagnosis.findings.len()), (Outcome::Healthy, 0), "{diagnosis:#?}");
@@ -21,7 +27,10 @@ fn replicas_that_a_reassignment_adds_are_not_missing() {
     let ended = diagnosed(|s| {
         adds_3(s, &[]);
         logged(s, |_| {});
-        logged_before(s, |p| (p.isr, p.adding) = (ids(&[1, 2]), ids(&[3])));
+        logged_before(s, |p| {
+            p.isr = ids(&[1, 2]);
+            p.adding = ids(&[3]);
+        });
     });
     assert_eq!(ended.outcome, Outcome::Healthy, "it has ended since the brokers responded: {ended:#?}");
 
@@ -35,7 +44,13 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
     let rows: [Row; 6] = [
         (
             "another leader",
-            |s| logged(s, |p| (p.leader, p.leader_epoch, p.isr) = (BrokerId(2), 5, ids(&[2, 3]))),
+            |s| {
+                logged(s, |p| {
+                    p.leader = BrokerId(2);
+                    p.leader_epoch = 5;
+                    p.isr = ids(&[2, 3]);
+                });
+            },
             "All brokers lag behind the metadata log for orders/0: the log has leader 2 in epoch 5, ISR 2,3; brokers report \
              leader 1 in epoch 4, ISR 1,2,3.",
         ),
@@ -44,7 +59,9 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
             "a created topic",
             |s| {
                 logged(s, |_| {});
-                [1, 2, 3].into_iter().for_each(|id| view_of(s, id).topics.clear());
+                for id in [1, 2, 3] {
+                    view_of(s, id).topics.clear();
+                }
             },
             "All brokers lag behind the metadata log for orders/0 and 2 other partitions: for orders/0, the log has leader 1 \
              in epoch 4; brokers report no such partition.",
@@ -63,7 +80,9 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
                 logged(s, |_| {});
                 scope_to(s, "orders", None);
                 s.scope.partition = Some(PartitionIndex(2));
-                [1, 2, 3].into_iter().for_each(|id| drop(std::sync::Arc::make_mut(&mut view_of(s, id).topics[0]).partitions.pop()));
+                for id in [1, 2, 3] {
+                    drop(std::sync::Arc::make_mut(&mut view_of(s, id).topics[0]).partitions.pop());
+                }
             },
             "All brokers lag behind the metadata log for orders/2: the log has leader 3 in epoch 4; brokers report no such",
         ),
@@ -82,7 +101,12 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
     // Neither a different ISR order nor a log that is older than the brokers' view is a problem.
     for inject in [
         |s: &mut TraceRound| logged(s, |p| p.isr = ids(&[3, 1, 2])),
-        |s: &mut TraceRound| logged(s, |p| (p.leader, p.leader_epoch) = (BrokerId(2), 3)),
+        |s: &mut TraceRound| {
+            logged(s, |p| {
+                p.leader = BrokerId(2);
+                p.leader_epoch = 3;
+            });
+        },
     ] {
         assert_eq!(diagnosed(inject).outcome, Outcome::Healthy);
     }
@@ -92,7 +116,11 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
 fn brokers_are_not_behind_while_records_are_pending() {
     // Brokers may learn of a commit first, such as a new ISR in the same epoch or a deleted topic.
     let shrunk = |s: &mut TraceRound| edit(s, &[1, 2, 3], 0, |p| p.isr = ids(&[1, 2]));
-    let gone = |s: &mut TraceRound| [1, 2, 3].into_iter().for_each(|id| view_of(s, id).topics.clear());
+    let gone = |s: &mut TraceRound| {
+        for id in [1, 2, 3] {
+            view_of(s, id).topics.clear();
+        }
+    };
     for change in [&shrunk as &dyn Fn(&mut TraceRound), &gone] {
         let is_behind = |pending: usize| {
             let diagnosis = diagnosed(|s| {
@@ -110,7 +138,13 @@ fn brokers_are_not_behind_while_records_are_pending() {
 fn brokers_are_not_behind_a_change_during_the_round() {
     // An election, and an ISR change within one epoch, whose order cannot be determined.
     for inject in [
-        |s: &mut TraceRound| logged(s, |p| (p.leader, p.leader_epoch, p.isr) = (BrokerId(2), 5, ids(&[2, 3]))),
+        |s: &mut TraceRound| {
+            logged(s, |p| {
+                p.leader = BrokerId(2);
+                p.leader_epoch = 5;
+                p.isr = ids(&[2, 3]);
+            });
+        },
         |s: &mut TraceRound| logged(s, |p| p.isr = ids(&[1, 2])),
     ] {
         let diagnosis = diagnosed(|s| {
@@ -136,7 +170,11 @@ fn a_fenced_broker_without_replicas_is_known_from_the_metadata_log() {
         s.responses.pop();
         edit_quorum(s, |quorum| quorum.voters.retain(|voter| voter.id != BrokerId(3)));
         for index in 0..3 {
-            edit(s, &[1, 2], index, |p| (p.leader, p.replicas, p.isr) = (Some(BrokerId(1)), ids(&[1, 2]), ids(&[1, 2])));
+            edit(s, &[1, 2], index, |p| {
+                p.leader = Some(BrokerId(1));
+                p.replicas = ids(&[1, 2]);
+                p.isr = ids(&[1, 2]);
+            });
         }
     };
     assert!(!diagnosed(spare).findings.iter().any(|finding| finding.nodes.contains(&BrokerId(3))), "no broker knows it");
@@ -171,8 +209,16 @@ fn a_broker_found_only_in_the_metadata_log_is_unknown_unless_fenced() {
 fn the_metadata_log_supplies_fencing_and_eligible_replicas() {
     let diagnosis = diagnosed(|s| {
         unlist(s, &[1, 2, 3], 3);
-        logged(s, |p| (p.leader, p.isr, p.elr) = (BrokerId(-1), vec![], Some(ids(&[2]))));
-        edit(s, &[1, 2, 3], 0, |p| (p.leader, p.isr, p.offline) = (None, vec![], ids(&[2])));
+        logged(s, |p| {
+            p.leader = BrokerId(-1);
+            p.isr = vec![];
+            p.elr = Some(ids(&[2]));
+        });
+        edit(s, &[1, 2, 3], 0, |p| {
+            p.leader = None;
+            p.isr = vec![];
+            p.offline = ids(&[2]);
+        });
     });
     assert!(diagnosis.sentence.contains("ISR none, eligible 2"), "{}", diagnosis.sentence);
     let fenced = diagnosis.findings.iter().find(|finding| finding.cause == Cause::Down).unwrap();

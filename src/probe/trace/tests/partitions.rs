@@ -15,8 +15,11 @@ fn leaderless_partitions_are_diagnosed() {
             "its only replica is down",
             |s| {
                 edit(s, BY_ALL, 0, |p| {
-                    (p.leader, p.error, p.replicas, p.isr, p.offline) =
-                        (None, Some(ErrorCode::LEADER_NOT_AVAILABLE), ids(&[2]), ids(&[2]), ids(&[2]));
+                    p.leader = None;
+                    p.error = Some(ErrorCode::LEADER_NOT_AVAILABLE);
+                    p.replicas = ids(&[2]);
+                    p.isr = ids(&[2]);
+                    p.offline = ids(&[2]);
                 });
             },
             Cause::NoLeader(NoLeader::AllReplicasDown),
@@ -25,7 +28,12 @@ fn leaderless_partitions_are_diagnosed() {
         ),
         (
             "the leader has no such listener",
-            |s| edit(s, BY_ALL, 0, |p| (p.leader, p.error) = (None, Some(ErrorCode::LISTENER_NOT_FOUND))),
+            |s| {
+                edit(s, BY_ALL, 0, |p| {
+                    p.leader = None;
+                    p.error = Some(ErrorCode::LISTENER_NOT_FOUND);
+                });
+            },
             Cause::ListenerNotFound,
             &[],
             "orders/0 has a leader that does not advertise the listener used for this request (LISTENER_NOT_FOUND (72))",
@@ -50,8 +58,14 @@ fn the_reason_for_a_missing_leader_depends_on_the_isr_and_the_elr() {
     ];
     for (isr, offline, elr, why, text) in rows {
         let diagnosis = diagnosed(|s| {
-            edit(s, &[1, 2, 3], 0, |p| (p.leader, p.isr, p.offline) = (None, ids(isr), ids(offline)));
-            elr.into_iter().for_each(|elr| eligible(s, 0, elr));
+            edit(s, &[1, 2, 3], 0, |p| {
+                p.leader = None;
+                p.isr = ids(isr);
+                p.offline = ids(offline);
+            });
+            if let Some(elr) = elr {
+                eligible(s, 0, elr);
+            }
         });
         check_first(text, &diagnosis, Cause::NoLeader(why), &[1, 2, 3], text);
     }
@@ -78,7 +92,11 @@ fn leader_errors_are_diagnosed() {
 
 #[test]
 fn under_replicated_partitions_are_diagnosed() {
-    let out = |s: &mut TraceRound| (0..3).for_each(|index| edit(s, &[1, 2, 3], index, |p| p.isr = ids(&[1, 2])));
+    let out = |s: &mut TraceRound| {
+        for index in 0..3 {
+            edit(s, &[1, 2, 3], index, |p| p.isr = ids(&[1, 2]));
+        }
+    };
     let diagnosis = diagnosed(out);
     let finding = &diagnosis.findings[0];
     assert_eq!((finding.cause, &finding.nodes, finding.partition_count), (Cause::OutOfSync, &ids(&[3]), 3));
@@ -92,13 +110,23 @@ fn brokers_that_disagree_are_diagnosed() {
     let rows: [Row; 6] = [
         (
             "one shows the leader before",
-            |s| edit(s, &[1, 2], 0, |p| (p.leader, p.leader_epoch) = (Some(BrokerId(2)), Some(LeaderEpoch(5)))),
+            |s| {
+                edit(s, &[1, 2], 0, |p| {
+                    p.leader = Some(BrokerId(2));
+                    p.leader_epoch = Some(LeaderEpoch(5));
+                });
+            },
             &[3],
             "Brokers disagree about orders/0: brokers 1 and 2 report leader 2 in epoch 5; broker 3 reports leader 1 in epoch 4.",
         ),
         (
             "the newest is right, also where it is alone",
-            |s| edit(s, &[1], 0, |p| (p.leader, p.leader_epoch) = (Some(BrokerId(2)), Some(LeaderEpoch(5)))),
+            |s| {
+                edit(s, &[1], 0, |p| {
+                    p.leader = Some(BrokerId(2));
+                    p.leader_epoch = Some(LeaderEpoch(5));
+                });
+            },
             &[2, 3],
             "broker 1 reports leader 2 in epoch 5; brokers 2 and 3 report leader 1 in epoch 4",
         ),

@@ -48,7 +48,11 @@ fn unregistering_needs_the_metadata_log_and_a_complete_view() {
 fn an_unclean_election_needs_the_elr_and_a_complete_view() {
     let suggested = |limit: fn(&mut TraceRound)| {
         mentions("unclean", |s| {
-            edit(s, &[1, 2, 3], 0, |p| (p.leader, p.isr, p.offline) = (None, ids(&[1]), ids(&[1])));
+            edit(s, &[1, 2, 3], 0, |p| {
+                p.leader = None;
+                p.isr = ids(&[1]);
+                p.offline = ids(&[1]);
+            });
             eligible(s, 0, &[]);
             limit(s);
         })
@@ -72,7 +76,12 @@ fn only_a_broker_that_accepts_no_connection_is_to_be_started() {
             let diagnosis = diagnosed(|s| {
                 lose_third(s, fetched_ms_ago);
                 s.responses[2].view = Err(failure(why));
-                edit(s, &[1, 2], 2, |p| (p.leader, p.replicas, p.isr, p.offline) = (None, ids(replicas), ids(&[3]), ids(&[3])));
+                edit(s, &[1, 2], 2, |p| {
+                    p.leader = None;
+                    p.replicas = ids(replicas);
+                    p.isr = ids(&[3]);
+                    p.offline = ids(&[3]);
+                });
                 s.served.remove(&BrokerId(3));
             });
             assert_eq!(Vec::from_iter(diagnosis.findings.iter().map(|finding| finding.cause)), [Cause::NoLeader(cause), Cause::Down]);
@@ -86,7 +95,9 @@ fn only_a_broker_that_accepts_no_connection_is_to_be_started() {
 fn frozen_voters_are_not_to_be_started() {
     let diagnosis = diagnosed(|s| {
         time_out(s, &[2, 3]);
-        [2, 3].into_iter().for_each(|id| last_fetch(s, id, 5_000));
+        for id in [2, 3] {
+            last_fetch(s, id, 5_000);
+        }
     });
     assert_eq!(diagnosis.findings[0].cause, Cause::NoMajority);
     assert!(diagnosis.next.starts_with("Requests to controllers 2 and 3 time out"), "{diagnosis:#?}");

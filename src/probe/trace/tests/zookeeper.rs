@@ -21,7 +21,8 @@ pub fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut TraceRound
     let mut observation = healthy();
     no_quorum(&mut observation, &[1, 2, 3], FailureKind::Unsupported);
     for cluster in observation.responses.iter_mut().flat_map(|responses| &mut responses.cluster) {
-        (cluster.controller, cluster.includes_fenced) = (Some(BrokerId(1)), false);
+        cluster.controller = Some(BrokerId(1));
+        cluster.includes_fenced = false;
     }
     inject(&mut observation);
     with_znodes(observation, reading)
@@ -45,7 +46,10 @@ fn faults_are_named_without_kraft_advice() {
     let without_3 = || Ok(sample().delete("/brokers/ids/3").state(30, 2, (1, 5), &[1, 2, 3]));
     let moved: fn(&mut TraceRound) = |observation| {
         unlist(observation, &[1, 2], 3);
-        edit(observation, &[1, 2], 2, |view| (view.leader, view.leader_epoch) = (Some(BrokerId(1)), Some(LeaderEpoch(5))));
+        edit(observation, &[1, 2], 2, |view| {
+            view.leader = Some(BrokerId(1));
+            view.leader_epoch = Some(LeaderEpoch(5));
+        });
     };
     let rows: [Row; 7] = [
         (Ok(sample()), |observation| time_out(observation, &[1]), Cause::Undetected, &[1], "Broker 1 is also the controller."),

@@ -52,7 +52,9 @@ fn subtitle(content: Content<'_>) -> String {
     let runs = findings.variants.iter().map(|variant| variant.runs).sum::<usize>();
     let plural = |count: usize| if count == 1 { "" } else { "s" };
     let mut counts = format!("{variants} variant{}, {runs} run{}", plural(variants), plural(runs));
-    if let Some(first) = findings.variants.first().filter(|_| variants > 1) {
+    if let Some(first) = findings.variants.first()
+        && variants > 1
+    {
         counts.push_str(&format!(", compared with {}", first.name));
     }
     truncated(&plan.into_iter().chain(varies).chain([counts]).collect::<Vec<_>>().join("; "))
@@ -61,7 +63,9 @@ fn subtitle(content: Content<'_>) -> String {
 /// `Verdicts of all runs: 14 PASS, 2 HANG; 2 of them controls`.
 fn verdicts(findings: &ComparisonFindings) -> String {
     let mut counts = BTreeMap::<&str, usize>::new();
-    findings.runs.iter().for_each(|run| *counts.entry(run.verdict.word()).or_default() += 1);
+    for run in &findings.runs {
+        *counts.entry(run.verdict.word()).or_default() += 1;
+    }
     let counts: Vec<String> = counts.into_iter().map(|(verdict, count)| format!("{count} {verdict}")).collect();
     let controls = findings.runs.iter().filter(|run| run.is_control).count();
     let controls = if controls > 0 { format!("; {controls} of them are controls") } else { String::new() };

@@ -93,19 +93,27 @@ fn external_runs_have_no_link_and_variants_title_a_page_without_a_plan() {
 fn hostile_names_stay_text() {
     let hostile = || HOSTILE.to_owned();
     let mut findings = full_findings();
-    (findings.summary, findings.warnings) = (vec![hostile(); 8], vec![hostile()]);
+    findings.summary = vec![hostile(); 8];
+    findings.warnings = vec![hostile()];
     let seen = Drift::Control { run: hostile(), order: 1, value: 1.0, mean: 2.0 };
     findings.drift.push(DriftFinding { name: findings.drift[0].name.clone(), unit: Unit::Count, seen });
     for variant in &mut findings.variants {
-        (variant.name, variant.settings, variant.verdicts) = (hostile(), vec![(hostile(), hostile())], [(hostile(), 1)].into());
+        variant.name = hostile();
+        variant.settings = vec![(hostile(), hostile())];
+        variant.verdicts = [(hostile(), 1)].into();
         variant.left_out = vec![LeftOutRun { name: hostile(), verdict: Verdict::Interrupted, why: hostile() }];
         variant.latencies.push(latency(Some(HOSTILE), "baseline"));
     }
     for run in &mut findings.runs {
-        (run.name, run.variant, run.started_at, run.left_out) = (hostile(), hostile(), hostile(), Some(hostile()));
+        run.name = hostile();
+        run.variant = hostile();
+        run.started_at = hostile();
+        run.left_out = Some(hostile());
     }
     for metric in &mut findings.metrics {
-        (metric.name.metric, metric.name.group, metric.about) = (hostile(), Some(hostile()), hostile());
+        metric.name.metric = hostile();
+        metric.name.group = Some(hostile());
+        metric.about = hostile();
         metric.also = vec![metric.name.clone()];
     }
     let plan = ComparedPlan { name: HOSTILE, path: HOSTILE, seed: 1 };
@@ -178,12 +186,14 @@ fn a_comparison_page_at_all_limits_is_below_five_megabytes() {
     findings.basis = Basis::Runs;
     let windows = (0..40).map(|group| latency(Some(&format!("group-{group}")), "baseline"));
     findings.variants[1].latencies.extend(windows);
-    let (variant, run) = (findings.variants[1].clone(), findings.runs[0].clone());
+    let variant = findings.variants[1].clone();
+    let run = findings.runs[0].clone();
     findings.variants.resize(150, variant);
     findings.runs.resize(4_000, run);
     for metric in &mut findings.metrics {
         metric.about = "x".repeat(9_000);
-        let (variant, difference) = (metric.variants[1].clone(), metric.differences[0].clone());
+        let variant = metric.variants[1].clone();
+        let difference = metric.differences[0].clone();
         metric.variants.resize(150, variant);
         metric.differences.resize(149, difference);
     }

@@ -97,7 +97,9 @@ impl<'a> Overview<'a> {
     pub(super) fn table_of(&self, columns: &[(usize, String)]) -> Table {
         let is_pair = self.findings.variants.len() == 2;
         let mut table = Table::new(&["<Median over runs"]);
-        columns.iter().for_each(|(_, title)| table.column(title.clone()));
+        for (_, title) in columns {
+            table.column(title.clone());
+        }
         if is_pair {
             table.column("Result".to_owned());
         }

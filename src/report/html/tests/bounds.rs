@@ -24,7 +24,8 @@ const TOPIC: &str = "orders-enriched.v2";
 #[test]
 fn a_run_page_at_all_limits_is_below_five_megabytes() {
     let analysis = Analysis::of_sample(&killed().gap(Pair("steady", 0, 1), 12_000, None).end(40_000));
-    let (mut findings, mut series) = (analysis.finish(), analysis.series());
+    let mut findings = analysis.finish();
+    let mut series = analysis.series();
     steps_at_bounds(&mut findings);
     layers_at_bounds(&mut findings);
     let group = findings.groups[0].clone();
@@ -62,7 +63,8 @@ fn layers_at_bounds(findings: &mut Findings) {
         // Most of these steps have no row in the table of steps.
         layers.step = number + 500;
         let waterfall = layers.waterfall.as_mut().unwrap();
-        (waterfall.stages, waterfall.segments) = (vec![stage.clone(); 100], vec![segment.clone(); 100]);
+        waterfall.stages = vec![stage.clone(); 100];
+        waterfall.segments = vec![segment.clone(); 100];
         layers.remarks = vec!["Brokers disagreed on orders/2 for 21.9 s (the longest of 6 partitions)".repeat(3); 100];
         findings.layers.push(layers);
     }
@@ -151,8 +153,10 @@ fn cluster_at_bounds(series: &mut SeriesFinding) {
         events_left_out: 1_234,
         known_until_ms: Some(7_200_000),
     };
-    (series.brokers.time_ms, series.brokers.nodes) = (vec![7_200_000; 600], vec![node; 12]);
-    (series.partitions.topics, series.caches.leaders) = (vec![lane; 40], vec![leaders; 200]);
+    series.brokers.time_ms = vec![7_200_000; 600];
+    series.brokers.nodes = vec![node; 12];
+    series.partitions.topics = vec![lane; 40];
+    series.caches.leaders = vec![leaders; 200];
     series.caches.counts = vec![counts; 200];
 }
 

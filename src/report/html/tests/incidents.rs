@@ -64,9 +64,12 @@ fn a_fix_stays_text() {
     let text = || "<img>".to_owned();
     let page = markup(&page_with(&killed().end(40_000), |findings| {
         for incident in &mut findings.incidents {
-            (incident.name, incident.explanation) = (text(), text());
+            incident.name = text();
+            incident.explanation = text();
         }
-        let (value, new_value, command) = (Some(text()), Some(text()), Some(text()));
+        let value = Some(text());
+        let new_value = Some(text());
+        let command = Some(text());
         findings.problems[0].fixes =
             vec![Advice { setting: text(), value, new_value, along: vec![text()], change: text(), trade_off: text(), command }];
     }));
@@ -81,7 +84,8 @@ fn changes_stay_text_and_start_collapsed_without_a_stall() {
     let change =
         Change { kind: ChangeKind::Logged, code: None, client: None, nodes: vec![2], start_ms: 3_000, end_ms: 12_000, description };
     let page = page_of_copies(3, |incidents| {
-        (incidents[0].changes, incidents[1].changes) = (vec![change.clone(); 2], vec![change]);
+        incidents[0].changes = vec![change.clone(); 2];
+        incidents[1].changes = vec![change];
         incidents[1].longest_outage_ms = 0;
         incidents[2].changes.clear();
     });

@@ -132,7 +132,9 @@ impl Broker {
     }
 
     fn produce(&self, call: &Call) -> Reply {
-        let (now, now_ms, program) = (self.clock.now(), self.now_ms(), &self.program);
+        let now = self.clock.now();
+        let now_ms = self.now_ms();
+        let program = &self.program;
         let mut batch = call.request::<ProduceRequest>().topic_data[0].partition_data[0].records.clone().unwrap();
         let records = RecordBatchDecoder::decode(&mut batch).unwrap().records;
         let stalled_ms = if program.stall_ms.contains(&now_ms) { program.stall_ms.end - now_ms } else { 0 };

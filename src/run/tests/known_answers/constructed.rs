@@ -35,7 +35,9 @@ fn points(family: &str, points: &[(&str, i32)]) -> Vec<Answer> {
 /// 100,000 times, in multiples of a unit. Each percentile is the last of its step, so one more rank would give the next value.
 fn staircase(unit_ms: u64) -> LatencyHistogram {
     let mut times = LatencyHistogram::new();
-    (1..).zip([50_000, 40_000, 9_000, 900, 90, 9, 1]).for_each(|(step, count)| times.record_n(step * unit_ms * 1_000, count));
+    for (step, count) in (1..).zip([50_000, 40_000, 9_000, 900, 90, 9, 1]) {
+        times.record_n(step * unit_ms * 1_000, count);
+    }
     times
 }
 
@@ -128,7 +130,9 @@ pub(super) fn start_up_and_growth() -> Case {
             for producer in 1..=200 {
                 let [connected_us, ready_us, metadata_us, producer_id_us] =
                     [1, 2, 3, 4].map(|factor| Some(factor * 1_000 * u64::from(producer)));
-                let (group, ack_us, n) = ("steady".to_owned(), 5_000 * u64::from(producer), i64::from(producer));
+                let group = "steady".to_owned();
+                let ack_us = 5_000 * u64::from(producer);
+                let n = i64::from(producer);
                 let first = Event::FirstAck {
                     group,
                     producer: ProducerIndex(producer),

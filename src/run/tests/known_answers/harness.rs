@@ -45,7 +45,8 @@ impl Experiment {
     }
 
     async fn run(self, plan: &Scenario) -> Recording {
-        let (clock, stop) = (Clock::real(), Stop::without_panic_hook());
+        let clock = Clock::real();
+        let stop = Stop::without_panic_hook();
         let load_start = clock.now() + Duration::from_millis(100);
         let phases = PhaseMachine::start(plan.phases, !self.broker.stall_ms.is_empty(), load_start);
         let steady = phases.steady_at;
@@ -55,7 +56,9 @@ impl Experiment {
         let run = started::event(plan, &described, &RunId::new("run-1").unwrap(), None, &[], clock.wall_time_of(steady));
         // The plan lacks the step of a stall.
         let criteria = started::criteria(plan).filter(|event| self.broker.stall_ms.is_empty() || LoadEvent::of(event).is_none());
-        [Event::RunStarted(Box::new(run))].into_iter().chain(criteria).for_each(|event| sink.emit(clock.now(), event));
+        for event in [Event::RunStarted(Box::new(run))].into_iter().chain(criteria) {
+            sink.emit(clock.now(), event);
+        }
         let shares = if self.workers > 0 { Division::of(plan, self.workers).unwrap().workers } else { Vec::new() };
         emit_for_workers(&sink, &clock, &shares, |[producers, requesters, members]| WorkerEvent::Started {
             name: "w".to_owned(),
@@ -99,7 +102,9 @@ impl Experiment {
 
     async fn stall_step(&self, EngineContext { clock, steady, events: sink, .. }: &EngineContext) {
         let at = |ms: i64| Some(*steady + Duration::from_millis(ms as u64));
-        let (step, action, target) = (StepNumber(1), "pause".to_owned(), "1".to_owned());
+        let step = StepNumber(1);
+        let action = "pause".to_owned();
+        let target = "1".to_owned();
         clock.sleep_until(at(self.broker.stall_ms.start)).await;
         let nodes = vec![BrokerId(1)];
         sink.emit(
@@ -141,5 +146,7 @@ async fn audit(EngineContext { clock, bootstrap, security, ledger, events: sink,
     let index = Arc::new(ledger.take());
     let reading = reader::read(&job, &index, &Arc::default()).await;
     let context = events::AuditContext { took: Duration::ZERO, refused: ledger.refused(), unidentified: Vec::new() };
-    events::events(reading, &index, context).for_each(|event| sink.emit(clock.now(), event));
+    for event in events::events(reading, &index, context) {
+        sink.emit(clock.now(), event);
+    }
 }

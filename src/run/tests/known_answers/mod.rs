@@ -90,7 +90,9 @@ impl Answer {
 fn analysed(events: &[TimedEvent]) -> (Analysis, String) {
     let folder = tempfile::tempdir().unwrap();
     let mut results = Results::create(RunFolder::exactly(folder.path()).unwrap()).unwrap();
-    events.iter().for_each(|event| results.write(event).unwrap());
+    for event in events {
+        results.write(event).unwrap();
+    }
     let (_, analysis, _) = results.finish().unwrap();
     let replay = Replay::read(folder.path()).unwrap();
     let summary = replay.view(View::Details, false, false);
@@ -182,7 +184,8 @@ cases![
 #[test]
 fn every_metric_has_a_known_answer() {
     let answers = all_cases().into_iter().flat_map(|case| case.answers);
-    let known: BTreeSet<String> = answers.filter(|one| !matches!(one.expected, Expected::Unknown)).map(|one| one.metric).collect();
+    let known: BTreeSet<String> =
+        answers.filter(|answer| !matches!(answer.expected, Expected::Unknown)).map(|answer| answer.metric).collect();
     let missing: Vec<&str> = MetricId::all().iter().map(|info| info.name).filter(|name| !known.contains(*name)).collect();
     assert!(missing.is_empty(), "add a case for {missing:?}");
 }
@@ -192,7 +195,8 @@ fn every_row_of_the_headline_has_a_known_answer() {
     // This one only quotes other text.
     const QUOTES: [&str; 1] = ["Command"];
     let source = concat!(include_str!("../../../report/headline.rs"), include_str!("../../../report/headline/traffic.rs"));
-    let is_label = |text: &&str| text.starts_with(char::is_uppercase) && text.chars().skip(1).all(|one| one.is_lowercase() || one == ' ');
+    let is_label =
+        |text: &&str| text.starts_with(char::is_uppercase) && text.chars().skip(1).all(|char| char.is_lowercase() || char == ' ');
     let labels: BTreeSet<&str> = source.split('"').filter(is_label).filter(|label| !QUOTES.contains(label)).collect();
     assert!(labels.contains("Throughput") && labels.contains("Records"), "{labels:?}");
     let parts: Vec<&str> = all_cases().iter().flat_map(|case| case.summary).copied().filter(|part| !part.contains('*')).collect();

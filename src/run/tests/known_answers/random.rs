@@ -16,14 +16,17 @@ const SOURCES: [(&str, u32); 3] = [("a", 1), ("a", 2), ("b", 1)];
 fn with_second(mut sample: Sample, second: i64, acks: &[Ack], end_ms: i64) -> Sample {
     for (source, (group, worker)) in SOURCES.into_iter().enumerate() {
         let mut times = LatencyHistogram::new();
-        acks.iter().filter(|ack| ack.0.div_euclid(1_000) == second && ack.2 == source).for_each(|ack| times.record(ack.1));
+        for ack in acks.iter().filter(|ack| ack.0.div_euclid(1_000) == second && ack.2 == source) {
+            times.record(ack.1);
+        }
         sample = sample.second(group, second, |second| {
             second.counts = Totals { due: times.count(), sent: times.count(), ok: times.count(), ..Totals::default() };
             second.histograms.clear();
             second.put_histogram("response_ok", &times).unwrap();
         });
         let event = sample.events.last_mut().unwrap();
-        (event.worker, event.time_us) = (worker, event.time_us.min(end_ms * 1_000));
+        event.worker = worker;
+        event.time_us = event.time_us.min(end_ms * 1_000);
     }
     sample
 }

@@ -75,7 +75,8 @@ fn trace(broker: &Broker, listener: &str, properties: &str, more: &[&str]) -> (i
 
 fn valid_configurations_are_healthy(broker: &Broker, endpoint: SocketAddr) {
     let pem = |chain, key| {
-        let (chain, key) = (inline(chain), inline(key));
+        let chain = inline(chain);
+        let key = inline(key);
         format!("security.protocol=SSL\nssl.keystore.certificate.chain={chain}\nssl.keystore.key={key}\nssl.key.password=key-secret\n")
     };
     let rows = [

@@ -19,7 +19,8 @@ const OTHER_FILES: [(&str, &str); 2] = [
 impl Security {
     /// A warning for each reason why these settings, which were read from `text`, ignore some of it.
     pub fn ignored_in(&self, text: &str) -> Vec<String> {
-        let (entries, protocol) = (parse(text), self.protocol());
+        let entries = parse(text);
+        let protocol = self.protocol();
         let names = HashSet::<&str>::from_iter(entries.iter().map(|entry| entry.name.as_str()));
         let is_stated = names.contains(PROTOCOL);
         let mut warnings = Vec::new();

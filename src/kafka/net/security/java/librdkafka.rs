@@ -70,7 +70,10 @@ impl Properties {
         let given = ["sasl.username", "sasl.password", "sasl.oauthbearer.extensions"].into_iter().filter(|name| self.get(name).is_some());
         let quoted = |(name, value): &(String, String)| format!(" {name}=\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\""));
         let jaas = format!("LoginModule required{};", String::from_iter(options.iter().map(quoted)));
-        Vec::from_iter(given).into_iter().try_for_each(|name| self.translate(name, JAAS, &jaas))
+        for name in Vec::from_iter(given) {
+            self.translate(name, JAAS, &jaas)?;
+        }
+        Ok(())
     }
 
     fn rename(&mut self, prefix: &str) -> Result<(), PropertiesError> {

@@ -106,9 +106,12 @@ pub(super) fn read(properties: &Properties, read: ReadFile<'_>) -> Result<Sasl, 
     if options.get("tokenauth").is_some_and(|value| value.eq_ignore_ascii_case("true")) {
         return Err(properties.invalid(JAAS, "sets tokenauth, but delegation tokens are not supported"));
     }
-    let missing = |name: &'static str, option: &str| match properties.1.contains_key(JAAS) {
-        true => PropertiesError::Missing { name, why: NEEDS_LOGIN },
-        false => properties.invalid(JAAS, format!("has no {option}")),
+    let missing = |name: &'static str, option: &str| {
+        if properties.1.contains_key(JAAS) {
+            PropertiesError::Missing { name, why: NEEDS_LOGIN }
+        } else {
+            properties.invalid(JAAS, format!("has no {option}"))
+        }
     };
     let [user, password] = [("sasl.username", "username"), ("sasl.password", "password")]
         .map(|(name, option)| options.get(option).ok_or_else(|| missing(name, option)));

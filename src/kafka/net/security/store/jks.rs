@@ -33,7 +33,9 @@ impl<'a> Store<'a> {
     pub(super) fn open(bytes: &'a [u8], password: Option<&str>) -> Result<Self, StoreError> {
         let (body, hash) = bytes.split_last_chunk::<SHA1_OUTPUT_LEN>().ok_or(StoreError::Corrupt)?;
         let mut rest = body;
-        let (_magic, version, count) = (rest.try_get_u32()?, rest.try_get_u32()?, rest.try_get_u32()?);
+        let _magic = rest.try_get_u32()?;
+        let version = rest.try_get_u32()?;
+        let count = rest.try_get_u32()?;
         if version != VERSION {
             return Err(StoreError::Unsupported(format!("JKS version {version}")));
         }
@@ -58,7 +60,8 @@ impl<'a> Store<'a> {
         };
         let first = self.certificates.len();
         for _ in 0..count {
-            let (_type, certificate) = (field(rest, 2)?, field(rest, 4)?);
+            let _type = field(rest, 2)?;
+            let certificate = field(rest, 4)?;
             self.certificates.push(certificate.to_vec().into());
         }
         self.keys.extend(key.map(|key| (key, first..self.certificates.len())));
@@ -105,7 +108,9 @@ fn decrypt(protected: &[u8], password: &str) -> Result<PrivateKeyDer<'static>, S
     let mut key = encrypted.to_vec();
     let mut pad = sha1(password, &[salt]);
     for block in key.chunks_mut(SHA1_OUTPUT_LEN) {
-        block.iter_mut().zip(pad.as_ref()).for_each(|(byte, pad)| *byte ^= pad);
+        for (byte, pad) in block.iter_mut().zip(pad.as_ref()) {
+            *byte ^= pad;
+        }
         pad = sha1(password, &[pad.as_ref()]);
     }
     if sha1(password, &[&key]).as_ref() == hash { Ok(PrivateKeyDer::Pkcs8(key.into())) } else { Err(StoreError::KeyPassword) }
@@ -114,7 +119,9 @@ fn decrypt(protected: &[u8], password: &str) -> Result<PrivateKeyDer<'static>, S
 /// The hash of the password in UTF-16, followed by `parts`.
 fn sha1(password: &str, parts: &[&[u8]]) -> Digest {
     let mut context = Context::new(&SHA1_FOR_LEGACY_USE_ONLY);
-    password.encode_utf16().for_each(|unit| context.update(&unit.to_be_bytes()));
+    for unit in password.encode_utf16() {
+        context.update(&unit.to_be_bytes());
+    }
     for part in parts {
         context.update(part);
     }

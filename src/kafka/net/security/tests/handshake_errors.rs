@@ -11,7 +11,8 @@ async fn handshake_error(security: &Security, broker: Broker, host: &str) -> Han
 
 #[tokio::test]
 async fn an_invalid_broker_certificate_is_rejected() {
-    let (authority, other) = (Authority::new(), Authority::new());
+    let authority = Authority::new();
+    let other = Authority::new();
     let security = Security::new(Some(&trusting(&authority)), None).unwrap();
     let broker = |certificate| Broker { tls: Some(ServerTls::of(certificate)), ..Broker::default() };
     let rejected = async |certificate| handshake_error(&security, broker(certificate), "localhost").await;

@@ -62,7 +62,8 @@ fn excessive_iteration_counts_are_rejected() {
 #[tokio::test]
 async fn the_key_from_the_brokers_ca_is_selected() {
     use super::super::tls::{Tls, pem_key};
-    let (authority, other) = (Authority::new(), Authority::new());
+    let authority = Authority::new();
+    let other = Authority::new();
     let (chain, key) = other.client("other");
     let keys = vec![pem_key(&chain, &key, "").unwrap(), pem_key(&text("client.pem"), &text("client.key"), "").unwrap()];
     let tls = Tls { keys, ..Tls::of(&trusting(&authority)).unwrap() }.into_config().unwrap();

@@ -48,10 +48,12 @@ async fn a_self_signed_ca_certificate_must_be_trusted_current_and_for_the_host()
     let self_signed = |until_year| {
         let mut params = named("broker", &["localhost"]);
         let key = KeyPair::generate().unwrap();
-        (params.is_ca, params.not_after) = (IsCa::Ca(BasicConstraints::Unconstrained), date_time_ymd(until_year, 1, 1));
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.not_after = date_time_ymd(until_year, 1, 1);
         (params.self_signed(&key).unwrap().pem(), key.serialize_pem())
     };
-    let (current, expired) = (self_signed(3001), self_signed(2001));
+    let current = self_signed(3001);
+    let expired = self_signed(2001);
     verify(&current.0, &current, "localhost").await.unwrap();
     assert!(matches!(verify(&current.0, &current, "other").await, Err(HandshakeError::WrongHost(_))));
     assert!(matches!(verify(&expired.0, &expired, "localhost").await, Err(HandshakeError::OutOfTime(_))));
