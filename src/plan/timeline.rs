@@ -72,7 +72,7 @@ mod tests {
     #[test]
     fn a_rolling_restart_takes_each_brokers_downtime_and_wait() {
         let how = Down::Kill;
-        let roll = |then| rolling::operation(Vec::new(), how, seconds(4), then, seconds(60));
+        let roll = |then: Option<Condition>| rolling::operation(&[], how, seconds(4), then.as_ref(), seconds(60));
         let waiting = length_of(&roll(Some(Condition::IsrFull)), 3).acknowledged;
         assert_eq!(waiting, Estimate { least: seconds(12), expected: seconds(66), most: seconds(3 * 64) });
         let hurried = length_of(&roll(None), 3);

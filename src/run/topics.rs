@@ -334,7 +334,7 @@ mod tests {
 
     #[test]
     fn topics_of_repeated_steps_are_found() {
-        let create = Timed { at: Duration::ZERO, operation: create_topic::operation(spec(1)), line: 1 };
+        let create = Timed { at: Duration::ZERO, operation: create_topic::operation(&spec(1)), line: 1 };
         let repeat = Timed { at: Duration::ZERO, operation: repeat::operation(2, vec![create]), line: 1 };
         assert_eq!(created_by(&[repeat]), [TopicName::from("orders")]);
     }

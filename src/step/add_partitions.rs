@@ -25,13 +25,13 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         scene.error(arguments.span_of("to"), message, "`to` is the new total and must exceed the current partition count");
     }
     scene.topics.grow(topic.value, to);
-    Some(operation(topic.value.into(), to))
+    Some(operation(&topic.value.into(), to))
 }
 
-pub fn operation(topic: TopicName, to: u32) -> Operation {
+pub fn operation(topic: &TopicName, to: u32) -> Operation {
     let call = Call::new(perform, (topic.clone(), to));
-    let operation = Operation::admin(KIND.kind(), &topic, format!(" to {to}"), call).details(format!("(to {to})"));
-    Operation { partitions: Some(to), ..operation }.about(Subject::of_topic(&topic, TopicChange::Grow { from: None, to }))
+    let operation = Operation::admin(KIND.kind(), topic, format!(" to {to}"), call).details(format!("(to {to})"));
+    Operation { partitions: Some(to), ..operation }.about(Subject::of_topic(topic, TopicChange::Grow { from: None, to }))
 }
 
 async fn perform(step: Attempt, (topic, to): (TopicName, u32)) -> Confirmed {

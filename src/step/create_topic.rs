@@ -42,11 +42,11 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     scene.topics.set_replicas(name, shape.as_ref().map(|shape| shape.replication.count()));
     let mut topic = shape?;
     topic.name = TopicName::from(name);
-    Some(operation(topic))
+    Some(operation(&topic))
 }
 
-pub fn operation(topic: TopicSpec) -> Operation {
-    let TopicSpec { name, partitions, replication, .. } = &topic;
+pub fn operation(topic: &TopicSpec) -> Operation {
+    let TopicSpec { name, partitions, replication, .. } = topic;
     let call = Call::new(perform, topic.clone());
     let operation = Operation::admin(KIND.kind(), name, format!(": {partitions} partitions, {replication}"), call)
         .details(format!("({partitions} partition{})", if *partitions == 1 { "" } else { "s" }));

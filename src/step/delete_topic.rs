@@ -11,12 +11,12 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     scene.topic(&topic)?;
     let line = scene.line(&topic.span);
     scene.topics.delete(topic.value, line);
-    Some(operation(topic.value.into()))
+    Some(operation(&topic.value.into()))
 }
 
-pub fn operation(topic: TopicName) -> Operation {
+pub fn operation(topic: &TopicName) -> Operation {
     let call = Call::new(perform, topic.clone());
-    Operation::admin(KIND.kind(), &topic, "", call).about(Subject::of_topic(&topic, TopicChange::Delete))
+    Operation::admin(KIND.kind(), topic, "", call).about(Subject::of_topic(topic, TopicChange::Delete))
 }
 
 async fn perform(step: Attempt, topic: TopicName) -> Confirmed {

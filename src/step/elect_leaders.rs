@@ -42,13 +42,13 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let may_change_nothing = arguments.choice("unchanged") == Some("continue");
     let (topic, partition) = targets::partitions(arguments, scene)?;
     let election = if election? == "unclean" { Election::Unclean } else { Election::Preferred };
-    Some(Operation { may_change_nothing, ..operation(topic, partition, election) })
+    Some(Operation { may_change_nothing, ..operation(&topic, partition, election) })
 }
 
-pub fn operation(topic: TopicName, partition: Option<PartitionIndex>, election: Election) -> Operation {
+pub fn operation(topic: &TopicName, partition: Option<PartitionIndex>, election: Election) -> Operation {
     let call = Call::new(perform, (topic.clone(), partition, election));
-    let operation = Operation::admin(KIND.kind(), text::partitions(&topic, partition), format!(": {}", election.name()), call);
-    operation.about(Subject::of_topic(&topic, TopicChange::Partitions)).details(format!("({})", election.name()))
+    let operation = Operation::admin(KIND.kind(), text::partitions(topic, partition), format!(": {}", election.name()), call);
+    operation.about(Subject::of_topic(topic, TopicChange::Partitions)).details(format!("({})", election.name()))
 }
 
 async fn perform(step: Attempt, (topic, partition, election): (TopicName, Option<PartitionIndex>, Election)) -> Confirmed {

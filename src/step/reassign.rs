@@ -43,7 +43,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let topic = TopicName::from(topic.value);
     let to = to?;
     let within = within?;
-    let unthrottled = operation(topic.clone(), to.clone(), within);
+    let unthrottled = operation(&topic, &to, within);
     let Some(rate) = throttle? else { return Some(unthrottled) };
     let limit = format!("at {}/s", crate::digits::bytes(rate));
     let summary = format!("{} {limit}", unthrottled.summary);
@@ -88,12 +88,12 @@ fn over_brokers(arguments: &Fields<'_>, topic: &At<&str>, scene: &Scene<'_>) -> 
     Some(Reassignment::Over(brokers))
 }
 
-pub fn operation(topic: TopicName, to: Reassignment, within: Duration) -> Operation {
-    let target = text::partitions(&topic, if let Reassignment::One(partition, _) = to { Some(partition) } else { None });
+pub fn operation(topic: &TopicName, to: &Reassignment, within: Duration) -> Operation {
+    let target = text::partitions(topic, if let Reassignment::One(partition, _) = to { Some(*partition) } else { None });
     let call = Call::new(perform, (topic.clone(), to.clone(), within, None));
     let operation = Operation::admin(KIND.kind(), target, format!(": {to} within {}", show_duration(within)), call);
     operation
-        .about(Subject::of_topic(&topic, TopicChange::Partitions))
+        .about(Subject::of_topic(topic, TopicChange::Partitions))
         .details(format!("({to})"))
         .takes(StepDuration::background(MOVE, within))
 }

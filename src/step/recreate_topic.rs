@@ -44,18 +44,18 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let replicas = shape.replication.as_ref().map(Replication::count).or_else(|| scene.topics.replicas_of(topic.value));
     scene.topics.create(topic.value, partitions);
     scene.topics.set_replicas(topic.value, replicas);
-    Some(operation(topic.value.into(), shape))
+    Some(operation(&topic.value.into(), &shape))
 }
 
-pub fn operation(topic: TopicName, shape: Reshape) -> Operation {
+pub fn operation(topic: &TopicName, shape: &Reshape) -> Operation {
     let call = Call::new(perform, (topic.clone(), shape.clone()));
     let mut kind = KIND.kind();
     // With its own `config`, the step does not read the old topic's.
     if shape.config.is_some() {
         kind.footprint = kind.footprint.needs(&[TOPIC_IDS]);
     }
-    let operation = Operation::admin(kind, &topic, format!(": {shape}"), call).details(format!("({shape})"));
-    Operation { partitions: shape.partitions, ..operation }.about(Subject::of_topic(&topic, TopicChange::Recreate))
+    let operation = Operation::admin(kind, topic, format!(": {shape}"), call).details(format!("({shape})"));
+    Operation { partitions: shape.partitions, ..operation }.about(Subject::of_topic(topic, TopicChange::Recreate))
 }
 
 /// Confirmed when all running brokers show the same new topic id.

@@ -45,7 +45,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     }
     let each = brokers.clone().unwrap_or_else(|| scene.nodes.brokers().to_vec());
     roll(&each, arguments.span_of("brokers"), scene);
-    Some(operation(brokers.unwrap_or_default(), how?, down?, then, within?))
+    Some(operation(&brokers.unwrap_or_default(), how?, down?, then.as_ref(), within?))
 }
 
 /// Applies a rolling restart to the scene. Each broker must be running before its turn.
@@ -73,9 +73,9 @@ pub(super) fn waits(then: Option<&Condition>, within: Duration) -> Vec<Operation
 }
 
 /// Empty `brokers` means all.
-pub fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Condition>, within: Duration) -> Operation {
-    let waits = waits(then.as_ref(), within);
-    let listed = brokers.clone();
+pub fn operation(brokers: &[BrokerId], how: Down, down: Duration, then: Option<&Condition>, within: Duration) -> Operation {
+    let waits = waits(then, within);
+    let listed = brokers.to_vec();
     let longest_wait = within * waits.len() as u32;
     let parts = Arc::new(move |all: Vec<BrokerId>| {
         let round = |(node, round): (&BrokerId, u32)| {
@@ -85,9 +85,9 @@ pub fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option
         };
         (if listed.is_empty() { &all } else { &listed }).iter().zip(1..).flat_map(round).collect()
     });
-    let target = if brokers.is_empty() { "all".to_owned() } else { text::nodes(&brokers) };
+    let target = if brokers.is_empty() { "all".to_owned() } else { text::nodes(brokers) };
     let subject = if brokers.is_empty() { "all brokers".to_owned() } else { format!("brokers {target}") };
-    let after = then.as_ref().map_or_else(String::new, |until| format!(", then {}", wait::describe(until, within)));
+    let after = then.map_or_else(String::new, |until| format!(", then {}", wait::describe(until, within)));
     let summary = format!("{subject}: {how}, {} down{after}", show_duration(down));
     let operation = restarting(Operation::new(KIND.kind(), summary, Work::Parts(parts)), how, down);
 
@@ -95,7 +95,7 @@ pub fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option
     let outage = (operation.length)(1).acknowledged;
     let startup = StepDuration::start().observed;
     let isr = if how == Down::Kill { ISR_AFTER_KILL } else { ISR_AFTER_STOP };
-    let waited = then.as_ref().map_or_else(Estimate::default, |until| wait::estimate(until, startup.expected + isr, longest_wait));
+    let waited = then.map_or_else(Estimate::default, |until| wait::estimate(until, startup.expected + isr, longest_wait));
     let length = Arc::new(move |all| {
         let count = u32::try_from(if listed == 0 { all } else { listed }).unwrap_or(u32::MAX);
         let acknowledged = (outage + waited).times(count);

@@ -149,10 +149,10 @@ async fn a_start_is_observed_when_the_node_serves_and_meanwhile_the_next_step_fi
 async fn a_rolling_restart_goes_through_every_node() {
     let cluster = with_orders(3, &[&[1, 2, 3]]).await;
     let rolling = rolling::operation(
-        vec![],
+        &[],
         Down::Stop { grace: Duration::from_secs(1) },
         Duration::from_millis(20),
-        Some(Condition::IsrFull),
+        Some(&Condition::IsrFull),
         Duration::from_secs(5),
     );
     let run = succeed(&cluster, [rolling]).await;
@@ -171,8 +171,8 @@ async fn a_topic_is_observed_when_every_running_broker_shows_it() {
         tokio::time::sleep(Duration::from_millis(150)).await;
         cluster.state.lock().unwrap().without_topics.clear();
     };
-    let grow = add_partitions::operation("orders".into(), 6);
-    let (run, ()) = tokio::join!(run(&cluster, [create_topic::operation(spec("orders", 3)), grow]), reveal);
+    let grow = add_partitions::operation(&"orders".into(), 6);
+    let (run, ()) = tokio::join!(run(&cluster, [create_topic::operation(&spec("orders", 3)), grow]), reveal);
     assert!(run.summary.failed.is_empty(), "{:?}", run.summary.failed);
     let [_, acknowledged, observed] = run.log.times(1);
     assert!(observed.unwrap().since(acknowledged.unwrap()) >= Duration::from_millis(50), "broker 2 did not show it before");
@@ -182,7 +182,7 @@ async fn a_topic_is_observed_when_every_running_broker_shows_it() {
 async fn a_step_that_a_broker_never_shows_is_not_observed() {
     let cluster = Arc::new(FakeCluster::start(2).await);
     cluster.state.lock().unwrap().without_topics.insert(2);
-    let create = create_topic::operation(spec("orders", 3));
+    let create = create_topic::operation(&spec("orders", 3));
     let run = run_observing(&cluster, [create], Duration::from_millis(300)).await;
     assert_eq!(run.only_failure(), Outcome::NotObserved("broker 2: does not show topic orders".to_owned()));
 }
@@ -192,9 +192,9 @@ async fn a_step_that_would_change_nothing_is_a_no_op_and_stops_the_plan() {
     let rows = [
         process::start(&node(1)),
         pause::unpause(&node(1)),
-        add_partitions::operation("orders".into(), 2),
-        create_topic::operation(spec("orders", 1)),
-        delete_topic::operation("nothing".into()),
+        add_partitions::operation(&"orders".into(), 2),
+        create_topic::operation(&spec("orders", 1)),
+        delete_topic::operation(&"nothing".into()),
     ];
     for operation in rows {
         let cluster = with_orders(1, &[&[1], &[1]]).await;
@@ -208,7 +208,7 @@ async fn a_step_that_would_change_nothing_is_a_no_op_and_stops_the_plan() {
 #[tokio::test(start_paused = true)]
 async fn adding_partitions_to_a_missing_topic_fails() {
     let cluster = Arc::new(FakeCluster::start(1).await);
-    let run = run(&cluster, [add_partitions::operation("orders".into(), 2)]).await;
+    let run = run(&cluster, [add_partitions::operation(&"orders".into(), 2)]).await;
     assert_eq!(run.only_failure(), Outcome::Failed("topic orders: UNKNOWN_TOPIC_OR_PARTITION (3)".to_owned()));
 }
 
@@ -231,15 +231,16 @@ async fn a_wait_that_times_out_names_the_unmet_condition() {
     assert!(run.log.times(1)[2].is_some(), "the first wait came true");
 }
 
-fn node_link(from: Target, to: Target, act: LinkAct, duration: Option<Duration>) -> Operation {
-    link::nodes::operation(&from, &to, act, duration)
+fn node_link(from: &Target, to: &Target, act: LinkAct, duration: Option<Duration>) -> Operation {
+    link::nodes::operation(from, to, act, duration)
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_link_that_is_cut_stays_so_and_is_healed_by_its_guard() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     let run =
-        succeed(&cluster, [node_link(node(2), Target::All, LinkAct::Cut, None), node_link(node(2), node(1), LinkAct::Restore, None)]).await;
+        succeed(&cluster, [node_link(&node(2), &Target::All, LinkAct::Cut, None), node_link(&node(2), &node(1), LinkAct::Restore, None)])
+            .await;
     assert_eq!(cluster.calls(), ["cut 2 -> 1, 3", "restore 2 -> 1"]);
     assert_eq!(run.guards.in_force(), [UndoKey::Link { from: BrokerId(2), to: BrokerId(3) }]);
     assert!(run.guards.undo_all(&*cluster, &Clock::real(), true).await.is_empty());
@@ -250,7 +251,7 @@ async fn a_link_that_is_cut_stays_so_and_is_healed_by_its_guard() {
 async fn a_temporary_link_fault_is_repaired_between_the_same_two_nodes() {
     let cluster = with_orders(2, &[&[2, 1]]).await;
     let duration = Duration::from_millis(40);
-    let run = succeed(&cluster, [node_link(Target::LeaderOf(orders(0)), Target::Controller, LinkAct::Cut, Some(duration))]).await;
+    let run = succeed(&cluster, [node_link(&Target::LeaderOf(orders(0)), &Target::Controller, LinkAct::Cut, Some(duration))]).await;
     assert_eq!(cluster.calls(), ["cut 2 -> 1", "restore 2 -> 1"]);
     let [[_, cut, _], [restored, ..]] = [run.log.times(2), run.log.times(3)];
     assert!(restored.unwrap().since(cut.unwrap()) >= duration);
@@ -259,19 +260,19 @@ async fn a_temporary_link_fault_is_repaired_between_the_same_two_nodes() {
 
 #[tokio::test(start_paused = true)]
 async fn an_unchanged_link_is_a_no_op_and_a_link_to_itself_fails() {
-    let cut = || node_link(node(2), node(1), LinkAct::Cut, None);
+    let cut = || node_link(&node(2), &node(1), LinkAct::Cut, None);
     let cluster = Arc::new(FakeCluster::start(2).await);
     let twice = run(&cluster, [cut(), cut()]).await;
     assert_eq!(twice.only_failure(), Outcome::NoOp("node 2 is already cut off from node 1".to_owned()));
     let cluster = Arc::new(FakeCluster::start(2).await);
-    let restore = run(&cluster, [node_link(node(2), node(1), LinkAct::Restore, None)]).await;
+    let restore = run(&cluster, [node_link(&node(2), &node(1), LinkAct::Restore, None)]).await;
     assert_eq!(restore.only_failure(), Outcome::NoOp("node 2 can already reach node 1".to_owned()));
-    let itself = run(&cluster, [node_link(node(1), Target::Controller, LinkAct::Cut, None)]).await;
+    let itself = run(&cluster, [node_link(&node(1), &Target::Controller, LinkAct::Cut, None)]).await;
     assert_eq!(itself.only_failure(), Outcome::Failed("node 1 has no link to itself".to_owned()));
 }
 
-fn client_link(to: Target, group: Option<&str>, fault: ClientFault, duration: Option<Duration>) -> Operation {
-    link::clients::operation(&to, group.map(str::to_owned), fault, duration)
+fn client_link(to: &Target, group: Option<&str>, fault: ClientFault, duration: Option<Duration>) -> Operation {
+    link::clients::operation(to, group.map(str::to_owned), fault, duration)
 }
 
 #[tokio::test(start_paused = true)]
@@ -280,10 +281,10 @@ async fn client_link_faults_are_injected_confirmed_and_undone() {
     let delay = Duration::from_millis(30);
     let slow = ClientFault::Slow(Pace { delay, ..Pace::default() });
     let operations = [
-        client_link(node(2), None, ClientFault::BlackHole, Some(Duration::from_millis(10))),
-        client_link(Target::All, Some("steady"), slow, None),
-        client_link(Target::Controller, None, ClientFault::Reset, None),
-        client_link(node(2), None, ClientFault::HalfOpen, None),
+        client_link(&node(2), None, ClientFault::BlackHole, Some(Duration::from_millis(10))),
+        client_link(&Target::All, Some("steady"), slow, None),
+        client_link(&Target::Controller, None, ClientFault::Reset, None),
+        client_link(&node(2), None, ClientFault::HalfOpen, None),
     ];
     let run = tokio::select! { run = run(&cluster, operations) => run, () = proxy => panic!("the proxy has stopped") };
     assert!(run.summary.failed.is_empty(), "{:?}", run.summary.failed);
@@ -304,7 +305,7 @@ async fn client_link_faults_are_injected_confirmed_and_undone() {
 #[tokio::test(start_paused = true)]
 async fn an_unchanged_client_link_is_a_no_op() {
     let (cluster, _proxy) = FakeCluster::start(2).await.with_proxy();
-    let run = run(&cluster, [client_link(Target::All, None, ClientFault::None, None)]).await;
+    let run = run(&cluster, [client_link(&Target::All, None, ClientFault::None, None)]).await;
     assert_eq!(run.only_failure(), Outcome::NoOp("the links between these clients and broker 1, 2 are already in this state".to_owned()));
     assert_eq!(run.guards.in_force(), []);
 }
@@ -323,7 +324,7 @@ async fn all_nodes_are_hit_at_once_as_parts_of_a_group() {
 async fn a_disconnected_node_is_not_queried_until_it_reconnects() {
     let cluster = with_orders(3, &[&[1, 2]]).await;
     let disconnect = || network::disconnect(&Target::LeaderOf(orders(0)));
-    let grow = add_partitions::operation("orders".into(), 2);
+    let grow = add_partitions::operation(&"orders".into(), 2);
     let run = succeed(&cluster, [disconnect(), grow, network::connect(&node(1)), disconnect()]).await;
     assert_eq!(cluster.calls(), ["disconnect 1", "connect 1", "disconnect 1"]);
     assert_eq!(run.log.node(1), Some(ResolvedNode { id: BrokerId(1), was_controller: Some(true), led: Some(1) }));
@@ -400,7 +401,7 @@ async fn a_run_that_is_cut_off_leaves_guards_that_heal_in_reverse_order() {
 #[tokio::test(start_paused = true)]
 async fn leaders_are_elected_where_it_is_needed_and_shown_by_every_broker() {
     let cluster = with_orders(3, &[&[1, 2], &[2, 3]]).await;
-    let elect = |partition: Option<i32>| elect_leaders::operation("orders".into(), partition.map(PartitionIndex), Election::Preferred);
+    let elect = |partition: Option<i32>| elect_leaders::operation(&"orders".into(), partition.map(PartitionIndex), Election::Preferred);
     {
         let mut state = cluster.state.lock().unwrap();
         state.leaders.insert(("orders".to_owned(), 1), 3);
@@ -417,7 +418,7 @@ async fn leaders_are_elected_where_it_is_needed_and_shown_by_every_broker() {
 async fn a_reassignment_is_confirmed_when_it_completes() {
     let cluster = with_orders(3, &[&[1, 2], &[2, 1]]).await;
     cluster.state.lock().unwrap().reassignment_polls = 3;
-    let reassign = |to| reassign::operation("orders".into(), to, Duration::from_secs(5));
+    let reassign = |to| reassign::operation(&"orders".into(), &to, Duration::from_secs(5));
     let to_three = Reassignment::One(PartitionIndex(1), vec![BrokerId(3), BrokerId(1)]);
     let over_all = Reassignment::Over(vec![]);
     let found = wait::operation(&Condition::Elapsed(Duration::from_secs(1)), Duration::from_secs(1));
@@ -432,11 +433,11 @@ async fn a_recreated_topic_has_a_new_id_and_keeps_its_settings() {
     let cluster = Arc::new(FakeCluster::start(2).await);
     let mut spec = spec("orders", 3);
     spec.config.insert("retention.ms".to_owned(), "5".to_owned());
-    let recreate = |shape| recreate_topic::operation("orders".into(), shape);
+    let recreate = |shape| recreate_topic::operation(&"orders".into(), &shape);
     let smaller = Reshape { partitions: Some(1), config: Some([].into()), ..Reshape::default() };
     // The first recreation gets TOPIC_ALREADY_EXISTS (36) once and must retry.
     cluster.state.lock().unwrap().errors.extend([0, 36, 0]);
-    let run = succeed(&cluster, [create_topic::operation(spec), recreate(Reshape::default()), recreate(smaller)]).await;
+    let run = succeed(&cluster, [create_topic::operation(&spec), recreate(Reshape::default()), recreate(smaller)]).await;
     let id = |number: u128| uuid::Uuid::from_u128(number);
     assert_eq!(run.log.detail(2), format!("topic id {} -> {}, seen by broker 1, 2", id(1), id(2)));
     assert_eq!(run.log.detail(3), format!("topic id {} -> {}, seen by broker 1, 2", id(2), id(3)));
@@ -450,8 +451,8 @@ async fn a_broker_that_lags_does_not_take_a_topics_properties_away() {
     let mut spec = spec("orders", 3);
     spec.config.insert("retention.ms".to_owned(), "5".to_owned());
     cluster.state.lock().unwrap().stale_configs.insert(1, 2);
-    let recreate = recreate_topic::operation("orders".into(), Reshape::default());
-    succeed(&cluster, [create_topic::operation(spec), recreate]).await;
+    let recreate = recreate_topic::operation(&"orders".into(), &Reshape::default());
+    succeed(&cluster, [create_topic::operation(&spec), recreate]).await;
     let state = cluster.state.lock().unwrap();
     assert_eq!((state.stale_configs[&1], state.configs[&(2, "orders".to_owned())].len()), (0, 1));
 }
@@ -460,8 +461,8 @@ async fn a_broker_that_lags_does_not_take_a_topics_properties_away() {
 async fn topic_and_broker_properties_change_and_broker_properties_are_restored() {
     let cluster = with_orders(2, &[&[1, 2]]).await;
     let change = |name: &str, value: &str| PropertyChange { set: [(name.to_owned(), value.to_owned())].into(), unset: [].into() };
-    let topic = config::of_topic("orders".into(), change("retention.ms", "5"));
-    let broker = |target, value| config::of_broker(&target, change("num.io.threads", value));
+    let topic = config::of_topic(&"orders".into(), &change("retention.ms", "5"));
+    let broker = |target, value| config::of_broker(&target, &change("num.io.threads", value));
     let run = run(&cluster, [topic.clone(), broker(Target::All, "4"), broker(Target::LeaderOf(orders(0)), "2"), topic]).await;
     assert_eq!(run.log.detail(1), "confirmed by broker 1, 2");
     assert_eq!(run.log.detail(5), "confirmed by broker 1");

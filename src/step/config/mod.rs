@@ -52,7 +52,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         scene.topic(&topic)?;
         let change = change?;
         topics::config(arguments, "set", Severity::Warning, scene);
-        return Some(of_topic(topic.value.into(), change));
+        return Some(of_topic(&topic.value.into(), &change));
     }
     let target = targets::read(arguments, scene)?;
     let span = arguments.span_of("broker");
@@ -63,7 +63,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     }
     let change = change?;
     dynamic::warn_of_static(arguments, scene);
-    Some(of_broker(&target, change))
+    Some(of_broker(&target, &change))
 }
 
 fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
@@ -99,14 +99,13 @@ fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
     is_valid.then_some(PropertyChange { set, unset })
 }
 
-pub fn of_topic(topic: TopicName, change: PropertyChange) -> Operation {
+pub fn of_topic(topic: &TopicName, change: &PropertyChange) -> Operation {
     let call = Call::new(configure_topic, (topic.clone(), change.clone()));
-    let operation =
-        Operation::admin(KIND.kind(), &topic, format!(": {change}"), call).about(Subject::of_topic(&topic, TopicChange::Config));
+    let operation = Operation::admin(KIND.kind(), topic, format!(": {change}"), call).about(Subject::of_topic(topic, TopicChange::Config));
     operation.details(format!("({change})"))
 }
 
-pub fn of_broker(target: &Target, change: PropertyChange) -> Operation {
+pub fn of_broker(target: &Target, change: &PropertyChange) -> Operation {
     let each = change.clone();
     let operation =
         node::each(KIND.kind(), target, &format!(": {change}"), move |broker| Call::new(configure_broker, (broker, each.clone())));

@@ -131,7 +131,7 @@ pub fn operation(to: &Target, group: Option<String>, fault: ClientFault, duratio
     let ends = format!("{clients} to {to}{}", if *to == Target::All { " brokers" } else { "" });
     super::operation(&ends, &fault.to_string(), duration, Capability::ClientLinks, work)
         .on(format!("{clients} -> {}", text::target(to)))
-        .about(Subject::ClientLinks { group: group.clone() })
+        .about(Subject::ClientLinks { group })
         .repairs_if(fault == ClientFault::None && duration.is_none())
 }
 

@@ -33,9 +33,9 @@ fn wait() -> Operation {
     wait::operation(&Condition::IsrFull, s(60))
 }
 
-fn rolling(brokers: &[i32], then: Option<Condition>) -> Operation {
-    let brokers = brokers.iter().copied().map(BrokerId).collect();
-    rolling::operation(brokers, Down::Kill, s(4), then, s(60))
+fn rolling(brokers: &[i32], then: Option<&Condition>) -> Operation {
+    let brokers: Vec<_> = brokers.iter().copied().map(BrokerId).collect();
+    rolling::operation(&brokers, Down::Kill, s(4), then, s(60))
 }
 
 /// What a schedule waits for when no instruction is due.
@@ -186,7 +186,7 @@ fn downtime_counts_from_the_acknowledgement() {
 
 #[test]
 fn a_rolling_restart_goes_node_by_node() {
-    let mut driver = Driver::new(&[step(0, rolling(&[], Some(Condition::IsrFull))), step(1, kill(1))]);
+    let mut driver = Driver::new(&[step(0, rolling(&[], Some(&Condition::IsrFull))), step(1, kill(1))]);
     driver.drain();
     for number in [2, 5, 8] {
         driver.complete(number);
@@ -278,7 +278,7 @@ fn a_link_fault_resolves_both_ends_and_is_repaired_after_its_duration() {
 
 #[test]
 fn groups_nest() {
-    let repeat = repeat::operation(1, vec![step(0, rolling(&[2], Some(Condition::CaughtUp)))]);
+    let repeat = repeat::operation(1, vec![step(0, rolling(&[2], Some(&Condition::CaughtUp)))]);
     let mut driver = Driver::new(&[step(0, repeat)]);
     driver.drain();
     driver.complete(3);
@@ -375,7 +375,7 @@ fn step_descriptions_use_the_terms_of_the_plan() {
             "2 -> all",
             "link",
         ),
-        (add_partitions::operation("orders".into(), 6), "add-partitions (to 6)", "orders", "add-partitions"),
+        (add_partitions::operation(&"orders".into(), 6), "add-partitions (to 6)", "orders", "add-partitions"),
         (wait::operation(&Condition::Elapsed(Duration::from_millis(1500)), s(2)), "wait 1500ms", "", "wait"),
     ];
     for (operation, text, target, name) in operations {
