@@ -44,7 +44,8 @@ fn append(criterion: &mut Criterion) {
     let view = support::cluster::topic_view(PARTITIONS);
     let topic = support::broker::topic();
     for (name, batch_bytes) in BATCH_BYTES {
-        let config = ProducerConfig { batch_bytes, ..ProducerConfig::default() };
+        let properties = BTreeMap::from([("batch.size".to_owned(), batch_bytes.to_string())]);
+        let config = ProducerConfig::from_properties(&properties).unwrap();
         let mut accumulator = Accumulator::new(&config);
         let mut random = ChaCha8Rng::seed_from_u64(1);
         group.bench_function(name, |bench| {

@@ -16,10 +16,10 @@ use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
 /// Set if this process is `chaos`, and not another program that uses the library.
-pub static OWN_PROGRAM: OnceLock<PathBuf> = OnceLock::new();
+pub(crate) static OWN_PROGRAM: OnceLock<PathBuf> = OnceLock::new();
 
 /// The arguments of the child.
-pub const COMMAND: [&str; 2] = ["parse", "--"];
+pub(crate) const COMMAND: [&str; 2] = ["parse", "--"];
 
 /// Half of the main thread's usual stack.
 const STACK_BYTES: usize = 4 << 20;
@@ -35,7 +35,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 static LIMITS: OnceLock<Mutex<Option<Limits>>> = OnceLock::new();
 
 #[derive(Debug, Serialize, Deserialize)]
-pub enum Task {
+pub(crate) enum Task {
     /// The schema and the records of a producer group.
     Records {
         plan: String,
@@ -48,7 +48,7 @@ pub enum Task {
 }
 
 #[derive(Debug)]
-pub enum Failure {
+pub(crate) enum Failure {
     /// The task's own error.
     Invalid(String),
     /// The limit that it exceeded, or why it could not be tried.
@@ -57,7 +57,7 @@ pub enum Failure {
 
 impl Failure {
     /// Any other error is left for the caller to find again.
-    pub fn exceeded(self) -> Option<String> {
+    pub(crate) fn exceeded(self) -> Option<String> {
         if let Self::Exceeded(why) = self { Some(why) } else { None }
     }
 }
@@ -74,7 +74,7 @@ const OUT_OF_TIME: i32 = 3;
 const OUT_OF_MEMORY: i32 = 4;
 
 /// Returns whether the task was tried, which needs [`OWN_PROGRAM`].
-pub fn try_first(task: &Task) -> Result<bool, Failure> {
+pub(crate) fn try_first(task: &Task) -> Result<bool, Failure> {
     let Some(program) = OWN_PROGRAM.get() else { return Ok(false) };
     let failed = |doing: &str, error| Failure::Exceeded(format!("cannot {doing} {} to check it: {error}", program.display()));
     let mut command = Command::new(program);
@@ -116,7 +116,7 @@ fn outcome(output: &Output) -> Result<(), Failure> {
 const HINT: &str = "look for a cycle of references, deep nesting, or references that multiply";
 
 /// The child's main function. Its standard input has the task.
-pub fn serve(work: fn(Task) -> Result<(), String>) -> std::io::Result<()> {
+pub(crate) fn serve(work: fn(Task) -> Result<(), String>) -> std::io::Result<()> {
     let parent = std::os::unix::process::parent_id();
     let task = serde_json::from_reader(std::io::stdin().lock())?;
     setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) })?;
@@ -138,7 +138,7 @@ pub fn serve(work: fn(Task) -> Result<(), String>) -> std::io::Result<()> {
 }
 
 /// In the child, applies the limits to this work.
-pub fn limited<T>(work: impl FnOnce() -> T) -> T {
+pub(crate) fn limited<T>(work: impl FnOnce() -> T) -> T {
     if let Some(mut limits) = limits() {
         *limits = Some(Limits { cpu_time: cpu_time() + TIME_MAX, resident_bytes: resident_bytes() + MEMORY_BYTES_MAX });
     }
@@ -150,12 +150,12 @@ pub fn limited<T>(work: impl FnOnce() -> T) -> T {
 }
 
 /// Extends the time limit for one more record, so that a file of any length can be checked.
-pub fn allow_record(bytes: usize) {
+pub(crate) fn allow_record(bytes: usize) {
     allow(TIME_PER_RECORD + TIME_PER_BYTE * bytes as u32);
 }
 
 /// Extends the time limit. Unused time does not add up.
-pub fn allow(time: Duration) {
+pub(crate) fn allow(time: Duration) {
     if let Some(Some(limits)) = limits().as_deref_mut() {
         limits.cpu_time = limits.cpu_time.min(cpu_time() + TIME_MAX) + time;
     }

@@ -3,15 +3,15 @@
 //! Pure code takes a [`Moment`], and I/O code a [`Clock`]. Callers sleep through [`Clock::instant_of`]. The real clock reads tokio's, so
 //! that tokio's paused time drives it in tests.
 
-pub mod as_micros;
+pub(crate) mod as_micros;
 #[cfg(test)]
-pub mod loopback;
+pub(crate) mod loopback;
 
 use std::ops::{Add, Sub};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-pub const SECOND_US: i64 = 1_000_000;
+pub(crate) const SECOND_US: i64 = 1_000_000;
 
 /// A point on the process's monotonic clock, in microseconds since the clock was created. It includes a fixed offset, so that subtracting a
 /// configured age never underflows.
@@ -37,12 +37,12 @@ impl Moment {
 }
 
 /// Whole microseconds, saturating.
-pub fn micros(span: Duration) -> u64 {
+pub(crate) fn micros(span: Duration) -> u64 {
     u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }
 
 /// Whole milliseconds, saturating.
-pub fn millis(span: Duration) -> u64 {
+pub(crate) fn millis(span: Duration) -> u64 {
     u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }
 
@@ -66,7 +66,11 @@ pub struct Clock(Source);
 
 #[derive(Clone, Debug)]
 enum Source {
-    Real { origin: tokio::time::Instant, wall_origin: SystemTime },
+    Real {
+        origin: tokio::time::Instant,
+        wall_origin: SystemTime,
+    },
+    #[cfg_attr(not(test), expect(dead_code, reason = "only tests stop time"))]
     Manual(std::sync::Arc<AtomicU64>),
 }
 
@@ -79,8 +83,8 @@ impl Clock {
     }
 
     /// A clock that moves only by [`Clock::advance`]; for tests of pure code.
-    #[must_use]
-    pub fn manual() -> Self {
+    #[cfg(test)]
+    pub(crate) fn manual() -> Self {
         Self(Source::Manual(std::sync::Arc::new(AtomicU64::new(FIRST_READING_US))))
     }
 
@@ -97,7 +101,8 @@ impl Clock {
     }
 
     /// Advances a manual clock. Has no effect on a real clock.
-    pub fn advance(&self, span: Duration) {
+    #[cfg(test)]
+    pub(crate) fn advance(&self, span: Duration) {
         if let Source::Manual(at) = &self.0 {
             at.fetch_add(micros(span), Ordering::Relaxed);
         }
@@ -116,7 +121,7 @@ impl Clock {
     }
 
     /// Sleeps until `moment`, or forever if it is `None`.
-    pub async fn sleep_until(&self, moment: Option<Moment>) {
+    pub(crate) async fn sleep_until(&self, moment: Option<Moment>) {
         match moment {
             Some(moment) => tokio::time::sleep_until(self.instant_of(moment)).await,
             None => std::future::pending().await,
@@ -135,9 +140,8 @@ impl Clock {
 
     /// How far the system clock is ahead of [`Self::wall_time_of`], in microseconds: the sum of its steps and drift since this clock was
     /// created.
-    #[must_use]
     #[allow(clippy::disallowed_methods, reason = "this is the one place that reads time")]
-    pub fn wall_set_by_us(&self) -> i64 {
+    pub(crate) fn wall_set_by_us(&self) -> i64 {
         if let Source::Manual(_) = &self.0 {
             return 0;
         }
@@ -153,7 +157,7 @@ impl Clock {
     }
 
     /// [`Self::unix_time_of`] in microseconds.
-    pub fn unix_us_of(&self, moment: Moment) -> i64 {
+    pub(crate) fn unix_us_of(&self, moment: Moment) -> i64 {
         i64::try_from(self.unix_time_of(moment).as_micros()).unwrap_or(0)
     }
 }

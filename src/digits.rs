@@ -17,13 +17,12 @@ pub fn grouped(count: u64) -> String {
 }
 
 /// `1 topic`, `6,000 partitions`.
-pub fn counted(count: usize, noun: &str) -> String {
+pub(crate) fn counted(count: usize, noun: &str) -> String {
     format!("{} {noun}{}", grouped(count as u64), if count == 1 { "" } else { "s" })
 }
 
 /// Bytes in decimal units: `412 B`, `3.4 kB`, `40.0 MB`.
-#[must_use]
-pub fn bytes(bytes: u64) -> String {
+pub(crate) fn bytes(bytes: u64) -> String {
     let tenths = |unit: u64| format!("{}.{}", bytes / unit, bytes % unit / (unit / 10));
     match bytes {
         0..1_000 => format!("{bytes} B"),
@@ -33,12 +32,12 @@ pub fn bytes(bytes: u64) -> String {
     }
 }
 
-pub fn joined(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
+pub(crate) fn joined(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
 }
 
 /// `1`, `1 and 2`, `1, 2 and 3`.
-pub fn listed<T: std::fmt::Display>(items: &[T]) -> String {
+pub(crate) fn listed<T: std::fmt::Display>(items: &[T]) -> String {
     match items {
         [] => String::new(),
         [only] => only.to_string(),
@@ -47,39 +46,39 @@ pub fn listed<T: std::fmt::Display>(items: &[T]) -> String {
 }
 
 /// The text with its first letter in upper case.
-pub fn capitalize(text: &str) -> String {
+pub(crate) fn capitalize(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
 /// Two lower-case hexadecimal digits for each byte.
-pub fn hex(bytes: &[u8]) -> String {
+pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// `broker 1`, or `brokers 1 and 2`.
-pub fn named<T: std::fmt::Display>(noun: &str, items: &[T]) -> String {
+pub(crate) fn named<T: std::fmt::Display>(noun: &str, items: &[T]) -> String {
     format!("{noun}{} {}", if items.len() == 1 { "" } else { "s" }, listed(items))
 }
 
-pub fn shell_quote(word: &str) -> String {
+pub(crate) fn shell_quote(word: &str) -> String {
     shell_escape::unix::escape(word.into()).into_owned()
 }
 
 /// Percent-encodes a name as one segment of a URL's path.
-pub fn url_segment(name: &str) -> String {
+pub(crate) fn url_segment(name: &str) -> String {
     const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
     utf8_percent_encode(name, ESCAPED).to_string()
 }
 
 /// A duration in seconds with one decimal, without its unit.
-pub fn seconds(us: i64) -> String {
+pub(crate) fn seconds(us: i64) -> String {
     let tenths = (us + 50_000).div_euclid(100_000);
     format!("{}{}.{}", if tenths < 0 { "-" } else { "" }, tenths.abs() / 10, tenths.abs() % 10)
 }
 
 /// A span given in milliseconds: `0`, `830 ms`, `9.24 s`, `13.2 s`, `125 s`.
-pub fn span_ms(ms: i64) -> String {
+pub(crate) fn span_ms(ms: i64) -> String {
     let sign = if ms < 0 { "-" } else { "" };
     let ms = ms.unsigned_abs();
     match ms {
@@ -92,7 +91,7 @@ pub fn span_ms(ms: i64) -> String {
 }
 
 /// A span given in microseconds: `830 us`, `2.35 ms`, then as [`span_ms`].
-pub fn span_us(us: u64) -> String {
+pub(crate) fn span_us(us: u64) -> String {
     match us {
         0 => "0".to_owned(),
         1..1_000 => format!("{us} us"),
@@ -103,7 +102,7 @@ pub fn span_us(us: u64) -> String {
 }
 
 /// A moment of the run given in milliseconds: `-1.9 s`, `12.0 s`.
-pub fn moment_ms(ms: i64) -> String {
+pub(crate) fn moment_ms(ms: i64) -> String {
     format!("{} s", seconds(ms.saturating_mul(1_000)))
 }
 

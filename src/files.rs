@@ -6,7 +6,7 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 /// Reads to the end. A pipe or a device has no size, so the limit applies to what is read.
-pub fn read_up_to(reader: impl Read, bytes_max: u64) -> io::Result<Vec<u8>> {
+pub(crate) fn read_up_to(reader: impl Read, bytes_max: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     reader.take(bytes_max + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > bytes_max {
@@ -17,7 +17,7 @@ pub fn read_up_to(reader: impl Read, bytes_max: u64) -> io::Result<Vec<u8>> {
 }
 
 /// Decodes UTF-8, or UTF-16 with a byte order mark, as Windows PowerShell writes it. Removes the mark, and keeps the line ends.
-pub fn decode(bytes: &[u8]) -> io::Result<String> {
+pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
     let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(bytes);
     // UTF-32, UTF-16 without a mark and some key stores decode without an error, but to nonsense.
     if text.contains('\0') {
@@ -31,7 +31,7 @@ pub fn decode(bytes: &[u8]) -> io::Result<String> {
 
 /// How [`replace`] creates its file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WriteMode {
+pub(crate) enum WriteMode {
     /// The umask decides who can read it.
     Ordinary,
     /// Every user can read it, whatever the umask.
@@ -41,7 +41,7 @@ pub enum WriteMode {
 }
 
 /// Replaces a file atomically: a reader gets the former content or the new one, even if this process is killed.
-pub fn replace(path: &Path, content: &[u8], mode: WriteMode) -> io::Result<()> {
+pub(crate) fn replace(path: &Path, content: &[u8], mode: WriteMode) -> io::Result<()> {
     let partial = partial_path(path);
     let permissions = if mode == WriteMode::PrivateAndSynced { 0o600 } else { 0o666 };
     let mut file = File::options().write(true).create(true).truncate(true).mode(permissions).open(&partial)?;
@@ -55,7 +55,7 @@ pub fn replace(path: &Path, content: &[u8], mode: WriteMode) -> io::Result<()> {
 }
 
 /// The temporary file of [`replace`]. Its name is fixed, so that one left by a killed process is reused or can be removed.
-pub fn partial_path(path: &Path) -> PathBuf {
+pub(crate) fn partial_path(path: &Path) -> PathBuf {
     let mut name = path.file_name().unwrap_or_default().to_os_string();
     name.push(".part");
     path.with_file_name(name)

@@ -15,7 +15,7 @@ thread_local! {
 }
 
 /// Appends `plain` to `target` as one complete gzip member.
-pub fn append_member(plain: &[u8], level: u32, target: &mut Vec<u8>) -> io::Result<()> {
+pub(crate) fn append_member(plain: &[u8], level: u32, target: &mut Vec<u8>) -> io::Result<()> {
     COMPRESSORS.with_borrow_mut(|compressors| {
         let compressor = compressors.entry(level).or_insert_with(|| Compress::new_gzip(Compression::new(level), WINDOW_BITS));
         compressor.reset();

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 /// The values of `security.protocol`.
-pub const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
+pub(crate) const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 
 /// How long a JVM caches a name's addresses, in seconds, and its default. A negative value means forever.
-pub const DNS_CACHE_TTL: &str = "networkaddress.cache.ttl";
-pub const DNS_CACHE_SECONDS: u64 = 30;
+pub(crate) const DNS_CACHE_TTL: &str = "networkaddress.cache.ttl";
+pub(crate) const DNS_CACHE_SECONDS: u64 = 30;
 
-pub fn security_protocol(has_tls: bool, has_sasl: bool) -> &'static str {
+pub(crate) fn security_protocol(has_tls: bool, has_sasl: bool) -> &'static str {
     SECURITY_PROTOCOLS[2 * usize::from(has_sasl) + usize::from(has_tls)]
 }
 
@@ -88,15 +88,14 @@ pub struct UpdateVersion(pub u64);
 #[display("{id} in epoch {epoch}")]
 pub struct ProducerIdAndEpoch {
     /// The id, from 0.
-    pub id: i64,
+    pub(crate) id: i64,
     /// The epoch, from 0.
-    pub epoch: i16,
+    pub(crate) epoch: i16,
 }
 
 impl ProducerIdAndEpoch {
     /// Whether a broker can have assigned it; -1 means none.
-    #[must_use]
-    pub fn is_valid(self) -> bool {
+    pub(crate) fn is_valid(self) -> bool {
         self.id >= 0 && self.epoch >= 0
     }
 }
@@ -142,7 +141,7 @@ impl fmt::Display for HostPort {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum GroupProtocol {
+pub(crate) enum GroupProtocol {
     Classic,
     /// KIP-848.
     Consumer,
@@ -153,7 +152,7 @@ pub enum GroupProtocol {
 /// What an application's process is doing when it sends a request. The first one that applies counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum ClientPhase {
+pub(crate) enum ClientPhase {
     Shutdown,
     StartUp,
     Rebalance,
@@ -169,7 +168,7 @@ pub enum ClientPhase {
 /// A property of a request, without which a broker never returns some errors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Precondition {
+pub(crate) enum Precondition {
     AcksAll,
     /// It continues a fetch session or a share session.
     Session,
@@ -197,7 +196,7 @@ pub enum Precondition {
 /// Something that decides whether a client gets a working connection to a broker. Events and histories hold these names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum AccessEvent {
+pub(crate) enum AccessEvent {
     /// The broker's name has a new address.
     Moved,
     /// The client has sent a request to the old address, which is silent.
@@ -218,20 +217,20 @@ pub enum AccessEvent {
 }
 
 impl ClientPhase {
-    pub const NAMES: [&str; 7] = ["shutdown", "start-up", "rebalance", "retry", "recovery", "transaction", "steady"];
+    pub(crate) const NAMES: [&str; 7] = ["shutdown", "start-up", "rebalance", "retry", "recovery", "transaction", "steady"];
     const ALL: [Self; 7] = [Self::Shutdown, Self::StartUp, Self::Rebalance, Self::Retry, Self::Recovery, Self::Transaction, Self::Steady];
 
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         Self::NAMES[self as usize]
     }
 
-    pub fn named(name: &str) -> Option<Self> {
+    pub(crate) fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|phase| phase.name() == name)
     }
 }
 
 /// For tests: a partition of the topic `orders`.
 #[cfg(test)]
-pub fn orders(partition: i32) -> TopicPartition {
+pub(crate) fn orders(partition: i32) -> TopicPartition {
     TopicPartition { topic: "orders".into(), partition: PartitionIndex(partition) }
 }

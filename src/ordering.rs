@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Stable sorts, like `sort_by` and `sort_by_key`.
-pub trait Order<T> {
+pub(crate) trait Order<T> {
     fn order_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering);
 
     fn order_by_key<K: Ord>(&mut self, mut key: impl FnMut(&T) -> K) {
@@ -43,7 +43,7 @@ fn permute(mut sources: Vec<usize>, swap: &mut dyn FnMut(usize, usize)) {
 }
 
 /// A B-tree that is filled by insertion.
-pub trait Tree<Item>: Default + Extend<Item> {
+pub(crate) trait Tree<Item>: Default + Extend<Item> {
     fn of(items: impl IntoIterator<Item = Item>) -> Self {
         let mut tree = Self::default();
         tree.extend(items);
@@ -55,7 +55,7 @@ impl<K: Ord, V> Tree<(K, V)> for BTreeMap<K, V> {}
 
 impl<T: Ord> Tree<T> for BTreeSet<T> {}
 
-pub trait CollectTree: Iterator + Sized {
+pub(crate) trait CollectTree: Iterator + Sized {
     fn collect_tree<T: Tree<Self::Item>>(self) -> T {
         T::of(self)
     }

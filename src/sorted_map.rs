@@ -4,7 +4,7 @@
 //! and removing take linear time, so the keys must be few: partitions or brokers, but not producers.
 
 #[derive(Clone, Debug)]
-pub struct SortedMap<K, V>(Vec<(K, V)>);
+pub(crate) struct SortedMap<K, V>(Vec<(K, V)>);
 
 impl<K, V> Default for SortedMap<K, V> {
     fn default() -> Self {
@@ -19,16 +19,16 @@ impl<K: Ord, V> SortedMap<K, V> {
     }
 
     #[inline]
-    pub fn get(&self, key: &K) -> Option<&V> {
+    pub(crate) fn get(&self, key: &K) -> Option<&V> {
         self.position(key).ok().map(|position| &self.0[position].1)
     }
 
     #[inline]
-    pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+    pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         self.position(key).ok().map(|position| &mut self.0[position].1)
     }
 
-    pub fn get_or_insert_with(&mut self, key: K, value: impl FnOnce() -> V) -> &mut V {
+    pub(crate) fn get_or_insert_with(&mut self, key: K, value: impl FnOnce() -> V) -> &mut V {
         let position = self.position(&key).unwrap_or_else(|position| {
             reserve_one(&mut self.0);
             self.0.insert(position, (key, value()));
@@ -37,14 +37,14 @@ impl<K: Ord, V> SortedMap<K, V> {
         &mut self.0[position].1
     }
 
-    pub fn get_or_default(&mut self, key: K) -> &mut V
+    pub(crate) fn get_or_default(&mut self, key: K) -> &mut V
     where
         V: Default,
     {
         self.get_or_insert_with(key, V::default)
     }
 
-    pub fn insert(&mut self, key: K, value: V)
+    pub(crate) fn insert(&mut self, key: K, value: V)
     where
         V: Copy,
     {
@@ -52,7 +52,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     }
 
     /// Frees the map's memory with its last entry.
-    pub fn remove(&mut self, key: &K) {
+    pub(crate) fn remove(&mut self, key: &K) {
         if let Ok(position) = self.position(key) {
             self.0.remove(position);
         }
@@ -61,41 +61,41 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    pub fn retain(&mut self, mut keep: impl FnMut(&mut V) -> bool) {
+    pub(crate) fn retain(&mut self, mut keep: impl FnMut(&mut V) -> bool) {
         self.0.retain_mut(|(_, value)| keep(value));
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.0.len()
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         self.0.iter().map(|(key, value)| (key, value))
     }
 
-    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&K, &mut V)> {
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&K, &mut V)> {
         self.0.iter_mut().map(|(key, value)| (&*key, value))
     }
 
-    pub fn values(&self) -> impl Iterator<Item = &V> {
+    pub(crate) fn values(&self) -> impl Iterator<Item = &V> {
         self.0.iter().map(|(_, value)| value)
     }
 
-    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
         self.0.iter_mut().map(|(_, value)| value)
     }
 
-    pub fn into_values(self) -> impl Iterator<Item = V> {
+    pub(crate) fn into_values(self) -> impl Iterator<Item = V> {
         self.0.into_iter().map(|(_, value)| value)
     }
 }
 
 /// A `push` for the small vectors of which there are thousands.
-pub fn push_compact<T>(items: &mut Vec<T>, item: T) {
+pub(crate) fn push_compact<T>(items: &mut Vec<T>, item: T) {
     reserve_one(items);
     items.push(item);
 }

@@ -9,21 +9,21 @@ use tokio::process::Command;
 const OUTPUT_BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Clone, Copy, Debug)]
-pub enum Capture {
+pub(crate) enum Capture {
     Stderr,
     StdoutAndStderr,
 }
 
 /// It has no `Debug`, because the output may hold secrets.
-pub struct Finished {
+pub(crate) struct Finished {
     /// `None` if the command exceeded its time, and was killed.
-    pub status: Option<ExitStatus>,
+    pub(crate) status: Option<ExitStatus>,
     /// The start of what it printed, not yet masked.
-    pub output: String,
+    pub(crate) output: String,
 }
 
 /// Fails if the command cannot be started. Dropping the future kills the command.
-pub async fn run(mut command: Command, input: &str, capture: Capture, within: Duration) -> io::Result<Finished> {
+pub(crate) async fn run(mut command: Command, input: &str, capture: Capture, within: Duration) -> io::Result<Finished> {
     // Files rather than pipes: a daemon that the command starts may keep them open, and must be able to outlive chaos.
     let mut stdin = tempfile::tempfile()?;
     stdin.write_all(input.as_bytes())?;

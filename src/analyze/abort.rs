@@ -8,7 +8,7 @@ use crate::model::{Expectation, MetricId, Point, plain};
 
 impl Analysis {
     /// Why the run must stop, if one of the conditions holds. A metric that is unknown so far aborts nothing.
-    pub fn abort_reason(&self, conditions: &[Expectation], live: &[LiveGroup]) -> Option<String> {
+    pub(crate) fn abort_reason(&self, conditions: &[Expectation], live: &[LiveGroup]) -> Option<String> {
         let needs_layers = conditions.iter().any(|condition| matches!(condition.metric, MetricId::Layer(..)));
         let findings = if needs_layers { self.finish() } else { self.measurements() };
         let measured = MetricSource::of(self, &findings);

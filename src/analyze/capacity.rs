@@ -17,24 +17,24 @@ const LOWEST_DIVISOR: u64 = 16;
 /// The dimension of the load that the search increases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Axis {
+pub(crate) enum Axis {
     Rate,
     Clients,
 }
 
 impl Axis {
-    pub fn unit(self) -> &'static str {
+    pub(crate) fn unit(self) -> &'static str {
         if self == Self::Rate { "records/s" } else { "producers" }
     }
 
-    pub fn describe(self, load: u64) -> String {
+    pub(crate) fn describe(self, load: u64) -> String {
         format!("{} {}", grouped(load), self.unit())
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Outcome {
+pub(crate) enum Outcome {
     Passed,
     Failed,
     GeneratorLimit,
@@ -42,24 +42,24 @@ pub enum Outcome {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct SearchRun {
+pub(crate) struct SearchRun {
     /// Its directory, relative to that of the search.
-    pub run: String,
-    pub load: u64,
-    pub outcome: Outcome,
-    pub reason: Option<String>,
+    pub(crate) run: String,
+    pub(crate) load: u64,
+    pub(crate) outcome: Outcome,
+    pub(crate) reason: Option<String>,
     /// This and the latency are those of the baseline.
-    pub records_per_second: Option<f64>,
-    pub latency_p99_us: Option<u64>,
-    pub longest_outage_ms: i64,
-    pub expectations: Vec<ExpectationFinding>,
+    pub(crate) records_per_second: Option<f64>,
+    pub(crate) latency_p99_us: Option<u64>,
+    pub(crate) longest_outage_ms: i64,
+    pub(crate) expectations: Vec<ExpectationFinding>,
     /// The throughput at the end of the baseline, if a queue was growing.
     #[serde(skip)]
-    pub overloaded_at: Option<f64>,
+    pub(crate) overloaded_at: Option<f64>,
 }
 
 impl SearchRun {
-    pub fn of(run: String, load: u64, findings: &Findings) -> Self {
+    pub(crate) fn of(run: String, load: u64, findings: &Findings) -> Self {
         let own = findings.groups.iter().filter(|group| group.engine != APP_ENGINE);
         let unsent: u64 = own.map(|group| group.totals.due.saturating_sub(group.totals.sent)).sum();
         let limit = findings.reason_codes.iter().position(|code| matches!(code.class, Class::GeneratorLimit | Class::GeneratorLate));
@@ -93,37 +93,37 @@ impl SearchRun {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Search {
-    pub plan: String,
-    pub raised: Axis,
-    pub from: u64,
-    pub to: u64,
+pub(crate) struct Search {
+    pub(crate) plan: String,
+    pub(crate) raised: Axis,
+    pub(crate) from: u64,
+    pub(crate) to: u64,
     /// The search ends when the lowest load that did not pass is at most this much above the highest that did.
-    pub precision_percent: u64,
+    pub(crate) precision_percent: u64,
     #[serde(skip)]
-    pub thresholds: Vec<f64>,
+    pub(crate) thresholds: Vec<f64>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub is_unoptimised: bool,
+    pub(crate) is_unoptimised: bool,
     /// In the order in which they ran.
-    pub runs: Vec<SearchRun>,
+    pub(crate) runs: Vec<SearchRun>,
 }
 
 impl Search {
     /// The last run at each load.
-    pub fn last_runs(&self) -> Vec<&SearchRun> {
+    pub(crate) fn last_runs(&self) -> Vec<&SearchRun> {
         let by_load: std::collections::BTreeMap<u64, &SearchRun> = self.runs.iter().map(|point| (point.load, point)).collect_tree();
         by_load.into_values().collect()
     }
 
     /// The highest passing load below the lowest load that did not pass, and the run at the latter.
-    pub fn bounds(&self) -> (Option<u64>, Option<&SearchRun>) {
+    pub(crate) fn bounds(&self) -> (Option<u64>, Option<&SearchRun>) {
         let last_runs = self.last_runs();
         let passed = last_runs.iter().take_while(|point| point.outcome == Outcome::Passed).count();
         (last_runs[..passed].last().map(|point| point.load), last_runs.get(passed).copied())
     }
 
     /// The load of the next run, or `None` if the search is complete.
-    pub fn next(&self) -> Option<u64> {
+    pub(crate) fn next(&self) -> Option<u64> {
         let Some(last) = self.runs.last() else { return Some(self.from) };
         if !last.is_conclusive() && self.runs.iter().filter(|point| point.load == last.load).count() == 1 {
             return Some(last.load);
@@ -146,7 +146,7 @@ impl Search {
         self.runs[at..].iter().any(|later| later.overloaded_at.zip(self.runs[at].records_per_second).is_some_and(|(now, then)| now < then))
     }
 
-    pub fn conclusion(&self) -> [String; 2] {
+    pub(crate) fn conclusion(&self) -> [String; 2] {
         let (passed, limit) = self.bounds();
         let describe = |load| self.raised.describe(load);
         let capacity = match (passed, limit.map(|limit| limit.outcome)) {
@@ -170,13 +170,13 @@ impl Search {
 }
 
 #[cfg(test)]
-pub mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::analyze::Analysis;
     use crate::record::sample::Sample;
 
     /// A complete search from 100 to 3,000. `outcome` takes the load and the run's index.
-    pub fn run_search(outcome: impl Fn(u64, usize) -> Outcome) -> Search {
+    pub(crate) fn run_search(outcome: impl Fn(u64, usize) -> Outcome) -> Search {
         let plan = "<p>".to_owned();
         let thresholds = vec![15_000.0];
         let mut search = Search {

@@ -17,35 +17,35 @@ use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 /// All consumers, in plan order.
 #[derive(Clone, Debug, Default)]
-pub struct Consumers {
+pub(crate) struct Consumers {
     all: Vec<Consumer>,
     steady_us: i64,
     /// The reported seconds in which the load ran to their end.
-    pub under_load: Coverage,
+    pub(crate) under_load: Coverage,
     /// Histograms that could not be decoded, because the file is damaged or from another program.
-    pub unreadable: u64,
+    pub(crate) unreadable: u64,
 }
 
 #[derive(Clone, Debug, serde::Serialize)]
-pub struct ConsumerError {
-    pub consumer: String,
-    pub window: &'static str,
-    pub error: String,
-    pub count: u64,
+pub(crate) struct ConsumerError {
+    pub(crate) consumer: String,
+    pub(crate) window: &'static str,
+    pub(crate) error: String,
+    pub(crate) count: u64,
 }
 
-pub fn error_name(kind: &str) -> String {
+pub(crate) fn error_name(kind: &str) -> String {
     kind.parse().map_or_else(|_| kind.to_owned(), |code| ErrorCode(code).name())
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Consumer {
-    pub name: String,
+pub(crate) struct Consumer {
+    pub(crate) name: String,
     finding: ConsumerFinding,
     /// Record counts, end-to-end latencies and errors, each for warm-up, baseline and after.
     records: [u64; 3],
     /// Received in the seconds of [`Consumers::under_load`].
-    pub records_under_load: BTreeMap<RunPart, u64>,
+    pub(crate) records_under_load: BTreeMap<RunPart, u64>,
     times: [Option<LatencyHistogram>; 3],
     errors: [BTreeMap<String, u64>; 3],
     /// By kind, the count and the seconds from the first error to the last.
@@ -55,7 +55,7 @@ pub struct Consumer {
 }
 
 impl Consumers {
-    pub fn fold(&mut self, timed: &TimedEvent, parts: &RunParts) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, parts: &RunParts) {
         match &timed.event {
             Event::RunStarted(run) => {
                 self.steady_us = run.phases_us[1];
@@ -76,11 +76,11 @@ impl Consumers {
         }
     }
 
-    pub fn findings(&self) -> Vec<ConsumerFinding> {
+    pub(crate) fn findings(&self) -> Vec<ConsumerFinding> {
         self.all.iter().map(Consumer::finding).collect()
     }
 
-    pub fn errors(&self) -> Vec<ConsumerError> {
+    pub(crate) fn errors(&self) -> Vec<ConsumerError> {
         let mut all = Vec::new();
         for Consumer { name, errors, .. } in &self.all {
             for (window, errors) in ["warm-up", "baseline", "after"].into_iter().zip(errors) {
@@ -96,7 +96,7 @@ impl Consumers {
     }
 
     /// The consumer with this name, or all if `None`.
-    pub fn named<'a>(&'a self, name: Option<&'a str>) -> impl Iterator<Item = &'a Consumer> {
+    pub(crate) fn named<'a>(&'a self, name: Option<&'a str>) -> impl Iterator<Item = &'a Consumer> {
         self.all.iter().filter(move |consumer| name.is_none_or(|name| consumer.name == name))
     }
 }
@@ -142,11 +142,11 @@ impl Consumer {
     }
 
     /// The latency histograms that make up a window.
-    pub fn times(&self, window: &NamedWindow) -> impl Iterator<Item = &LatencyHistogram> {
+    pub(crate) fn times(&self, window: &NamedWindow) -> impl Iterator<Item = &LatencyHistogram> {
         Self::window_indices(window).iter().filter_map(|index| self.times[*index].as_ref())
     }
 
-    pub fn records(&self, window: &NamedWindow) -> u64 {
+    pub(crate) fn records(&self, window: &NamedWindow) -> u64 {
         Self::window_indices(window).iter().map(|index| self.records[*index]).sum()
     }
 }

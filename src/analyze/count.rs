@@ -10,29 +10,29 @@ use crate::digits::{counted, grouped};
 
 /// An exact count or a lower bound. An unknown count is the lower bound 0, so a sum with an unknown part is never exact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Count {
-    pub at_least: u64,
-    pub is_exact: bool,
+pub(crate) struct Count {
+    pub(crate) at_least: u64,
+    pub(crate) is_exact: bool,
 }
 
 impl Count {
-    pub const UNKNOWN: Self = Self::at_least(0);
+    pub(crate) const UNKNOWN: Self = Self::at_least(0);
 
-    pub const fn exactly(count: u64) -> Self {
+    pub(crate) const fn exactly(count: u64) -> Self {
         Self { at_least: count, is_exact: true }
     }
 
-    pub const fn at_least(count: u64) -> Self {
+    pub(crate) const fn at_least(count: u64) -> Self {
         Self { at_least: count, is_exact: false }
     }
 
     /// `3 lost`, `at least 3 lost` or `lost unknown`.
-    pub fn labelled(self, label: &str) -> String {
+    pub(crate) fn labelled(self, label: &str) -> String {
         if self == Self::UNKNOWN { format!("{label} unknown") } else { format!("{self} {label}") }
     }
 
     /// `1 record` or `at least 3 records`.
-    pub fn records(self) -> String {
+    pub(crate) fn records(self) -> String {
         let bound = if self.is_exact { "" } else { "at least " };
         format!("{bound}{}", counted(self.at_least as usize, "record"))
     }

@@ -8,15 +8,15 @@ use crate::ordering::Order;
 
 /// A part's seconds are consecutive, so one range describes them, however many groups and workers report them.
 #[derive(Clone, Debug, Default)]
-pub struct Coverage(BTreeMap<RunPart, Range<i64>>);
+pub(crate) struct Coverage(BTreeMap<RunPart, Range<i64>>);
 
 impl Coverage {
-    pub fn add(&mut self, part: RunPart, during_us: Range<i64>) {
+    pub(crate) fn add(&mut self, part: RunPart, during_us: Range<i64>) {
         let known = self.0.entry(part).or_insert_with(|| during_us.clone());
         *known = known.start.min(during_us.start)..known.end.max(during_us.end);
     }
 
-    pub fn ranges_us(&self, is_in: impl Fn(RunPart) -> bool) -> impl Iterator<Item = Range<i64>> {
+    pub(crate) fn ranges_us(&self, is_in: impl Fn(RunPart) -> bool) -> impl Iterator<Item = Range<i64>> {
         self.0.iter().filter(move |(part, _)| is_in(**part)).map(|(_, range)| range.clone())
     }
 }
@@ -33,7 +33,7 @@ pub(super) fn joined(mut periods: Vec<Range<i64>>, gap_us: i64) -> Vec<Range<i64
 }
 
 /// The time that lies in at least one of the ranges.
-pub fn length_us(ranges_us: impl Iterator<Item = Range<i64>>) -> i64 {
+pub(crate) fn length_us(ranges_us: impl Iterator<Item = Range<i64>>) -> i64 {
     joined(ranges_us.collect(), 0).iter().map(|range| (range.end - range.start).max(0)).sum()
 }
 

@@ -42,50 +42,50 @@ pub(super) struct FlowResults {
 
 /// An entry of `flows` in `run.json`.
 #[derive(Clone, Debug, Serialize)]
-pub struct Flow {
-    pub name: String,
-    pub from: Option<TopicName>,
-    pub to: Option<TopicName>,
+pub(crate) struct Flow {
+    pub(crate) name: String,
+    pub(crate) from: Option<TopicName>,
+    pub(crate) to: Option<TopicName>,
     dead_letter: Option<TopicName>,
-    pub guarantee: &'static str,
+    pub(crate) guarantee: &'static str,
     #[serde(skip)]
-    pub is_exactly_once: bool,
-    pub verdict: Verdict,
-    pub apps: Vec<String>,
+    pub(crate) is_exactly_once: bool,
+    pub(crate) verdict: Verdict,
+    pub(crate) apps: Vec<String>,
     #[serde(flatten)]
-    pub counts: FlowCounts,
-    pub latency: Option<FlowLatency>,
-    pub findings: Vec<AttributedFinding>,
+    pub(crate) counts: FlowCounts,
+    pub(crate) latency: Option<FlowLatency>,
+    pub(crate) findings: Vec<AttributedFinding>,
     /// How the guarantee is broken.
-    pub broken: Vec<String>,
+    pub(crate) broken: Vec<String>,
     /// One for each of those.
     #[serde(skip)]
-    pub broken_kinds: Vec<FindingKind>,
+    pub(crate) broken_kinds: Vec<FindingKind>,
     #[serde(skip)]
-    pub may_be_filter: bool,
-    pub unknown: Vec<String>,
-    pub summary: String,
+    pub(crate) may_be_filter: bool,
+    pub(crate) unknown: Vec<String>,
+    pub(crate) summary: String,
     took_ms: u64,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct AttributedFinding {
+pub(crate) struct AttributedFinding {
     #[serde(flatten)]
-    pub records: FlowFinding,
+    pub(crate) records: FlowFinding,
     /// The incident of the process end that caused it, or else the one that is closest in time.
-    pub incident: Option<u32>,
+    pub(crate) incident: Option<u32>,
     /// The application had committed these last inputs when the end of the run stopped it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub is_at_final_stop: bool,
+    pub(crate) is_at_final_stop: bool,
 }
 
 /// An entry of `commands` in `run.json`.
 #[derive(Clone, Debug, Serialize)]
-pub struct Command {
+pub(crate) struct Command {
     #[serde(flatten)]
-    pub result: CommandResult,
-    pub verdict: Verdict,
-    pub summary: String,
+    pub(crate) result: CommandResult,
+    pub(crate) verdict: Verdict,
+    pub(crate) summary: String,
 }
 
 fn replace<T: Clone>(all: &mut Vec<T>, new: &T, name: fn(&T) -> &str) {
@@ -118,7 +118,7 @@ impl FlowResults {
 }
 
 impl FindingKind {
-    pub fn label(self) -> &'static str {
+    pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Missing => "missing",
             Self::Unexpected => "unexpected",
@@ -331,7 +331,7 @@ fn counts_text(counts: &FlowCounts, is_lag: bool, is_from_topic: bool) -> String
 }
 
 impl CommandKind {
-    pub fn label(self) -> &'static str {
+    pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Check => "check",
             Self::Helper => "helper",

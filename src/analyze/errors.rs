@@ -25,7 +25,7 @@ const LAST_RETRY_US: i64 = 5 * SECOND_US;
 
 /// What the count of an error is that of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Counted {
+pub(crate) enum Counted {
     FailedRecords,
     IndeterminateRecords,
     /// Those of requests, retries or a consumer.
@@ -34,22 +34,22 @@ pub enum Counted {
 
 /// One error of one client.
 #[derive(Clone, Debug)]
-pub struct ClientError {
-    pub client: String,
-    pub first_us: i64,
-    pub count: u64,
-    pub is_retry: bool,
-    pub counted: Counted,
+pub(crate) struct ClientError {
+    pub(crate) client: String,
+    pub(crate) first_us: i64,
+    pub(crate) count: u64,
+    pub(crate) is_retry: bool,
+    pub(crate) counted: Counted,
     /// Such as `INVALID_RECORD`.
-    pub name: String,
+    pub(crate) name: String,
     /// Such as "20 records of `g` failed with INVALID_RECORD".
-    pub what: String,
+    pub(crate) what: String,
     message: Masked,
 }
 
 impl ClientError {
     /// Without its full stop.
-    pub fn message(&self) -> Option<&str> {
+    pub(crate) fn message(&self) -> Option<&str> {
         let message = self.message.strip_suffix('.').filter(|rest| !rest.ends_with('.')).unwrap_or(&self.message);
         Some(message).filter(|message| !message.is_empty())
     }
@@ -59,21 +59,21 @@ impl ClientError {
         self.message().map_or_else(String::new, |message| format!(": \"{message}\""))
     }
 
-    pub fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         self.what.clone() + &self.quotation()
     }
 }
 
 /// The errors of the clients that had failures. Their counts cover the whole run.
 #[derive(Clone, Debug, Default)]
-pub struct Errors {
+pub(crate) struct Errors {
     all: Vec<ClientError>,
     /// The groups and applications whose failed records have an error.
     writers: BTreeSet<String>,
 }
 
 impl Errors {
-    pub fn all(&self, apps: &[App]) -> Vec<ClientError> {
+    pub(crate) fn all(&self, apps: &[App]) -> Vec<ClientError> {
         let on_wire = apps.iter().filter(|app| app.is_process()).flat_map(|app| on_wire(app, self.writers.contains(&app.name)));
         self.all.iter().cloned().chain(on_wire).collect()
     }

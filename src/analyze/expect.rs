@@ -30,7 +30,7 @@ pub(super) fn invalidate(finding: &mut ExpectationFinding, why: String) {
 }
 
 #[derive(Clone, Debug)]
-pub struct Expected {
+pub(crate) struct Expected {
     /// The recorded metric name, which this version may not know.
     name: String,
     metric: Option<MetricId>,
@@ -43,7 +43,7 @@ pub struct Expected {
 }
 
 impl Expected {
-    pub fn from_event(event: &Event) -> Option<Self> {
+    pub(crate) fn from_event(event: &Event) -> Option<Self> {
         let Event::Expected { metric, group, window, except, comparison, value } = event else { return None };
         Some(Self {
             name: metric.clone(),
@@ -58,7 +58,7 @@ impl Expected {
 
     /// Whether it names this group and sets its acknowledged records, or requires some to fail. The plan then overrides the built-in check
     /// for a group without any acknowledgement.
-    pub fn covers_acks(&self, group: &str) -> bool {
+    pub(crate) fn covers_acks(&self, group: &str) -> bool {
         let applies = match self.metric {
             Some(MetricId::Records(Fate::Ok)) => true,
             Some(MetricId::Records(Fate::Failed | Fate::Indeterminate) | MetricId::RecordsFailedPercent) => !self.allows_zero(),
@@ -68,13 +68,13 @@ impl Expected {
     }
 
     /// Whether it names this group, and can be met only if sends fail: it limits the acknowledged records, or requires others.
-    pub fn requires_failures(&self, group: &str) -> bool {
+    pub(crate) fn requires_failures(&self, group: &str) -> bool {
         let allows_any_acknowledged = self.is_on(MetricId::Records(Fate::Ok)) && !self.is_upper_bound();
         self.covers_acks(group) && !allows_any_acknowledged
     }
 
     /// Whether it is about lost, duplicated, skipped or hanging records, which no lateness of the generator can cause.
-    pub fn is_about_damage(&self) -> bool {
+    pub(crate) fn is_about_damage(&self) -> bool {
         use GroupMetric::{PausedAtEnd, Unread};
         self.is_upper_bound()
             && match self.metric {
@@ -87,25 +87,25 @@ impl Expected {
     }
 
     /// Whether it limits this kind of harm to the group's records.
-    pub fn covers(&self, harm: Harm, group: Option<&str>) -> bool {
+    pub(crate) fn covers(&self, harm: Harm, group: Option<&str>) -> bool {
         self.is_on(harm.metric()) && (self.group.is_none() || self.group.as_deref() == group)
     }
 
-    pub fn is_on(&self, metric: MetricId) -> bool {
+    pub(crate) fn is_on(&self, metric: MetricId) -> bool {
         self.metric == Some(metric)
     }
 
-    pub fn group(&self) -> Option<&str> {
+    pub(crate) fn group(&self) -> Option<&str> {
         self.group.as_deref()
     }
 
     /// Whether it limits a metric over all groups, and `group` alone exceeds the limit.
-    pub fn is_exceeded_by(&self, group: &str, measured: &MetricSource<'_>) -> bool {
+    pub(crate) fn is_exceeded_by(&self, group: &str, measured: &MetricSource<'_>) -> bool {
         let own = Self { group: Some(group.to_owned()), ..self.clone() };
         self.group.is_none() && self.is_upper_bound() && own.check(measured).met == Some(false)
     }
 
-    pub fn is_upper_bound(&self) -> bool {
+    pub(crate) fn is_upper_bound(&self) -> bool {
         self.comparison().is_some_and(|comparison| !comparison.holds(f64::MAX, self.value)) && self.allows_zero()
     }
 
@@ -119,7 +119,7 @@ impl Expected {
     }
 
     /// Whether it names this group and sets how many of its pairs may never recover.
-    pub fn covers_hangs(&self, group: &str) -> bool {
+    pub(crate) fn covers_hangs(&self, group: &str) -> bool {
         let is_of_hangs = |metric| matches!(metric, MetricId::OutageHang | MetricId::Group(GroupMetric::PausedAtEnd));
         self.metric.is_some_and(is_of_hangs) && self.group.as_deref() == Some(group) && self.is_whole_run()
     }
@@ -130,7 +130,7 @@ impl Expected {
     }
 
     /// A metric whose default window is the baseline must also hold after it. Pooling the two would dilute a percentile.
-    pub fn check(&self, measured: &MetricSource<'_>) -> ExpectationFinding {
+    pub(crate) fn check(&self, measured: &MetricSource<'_>) -> ExpectationFinding {
         let Some(metric) = self.metric else { return self.finding(Err(Unknown::Metric)) };
         let measure =
             |window: &Window| measured.value_of(&MetricKey { metric, group: self.group.clone(), window: window.clone() }, &self.except);

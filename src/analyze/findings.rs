@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::clients::{
+pub(crate) use self::clients::{
     ConsumerFinding, GroupFinding, LatencyFinding, ProcessFinding, Quantiles, RequestFinding, RequesterFinding, StageFinding, WindowFinding,
 };
 use crate::analyze::apps::model::App;
@@ -24,7 +24,7 @@ use crate::analyze::labels::Labelled;
 use crate::analyze::layers::results::{LayerFinding, ProbeFinding};
 use crate::analyze::load_test::model::{Backlog, LoadTest, Overload};
 use crate::analyze::metrics::traffic::Traffic;
-pub use crate::analyze::outage::OutageMetrics;
+pub(crate) use crate::analyze::outage::OutageMetrics;
 use crate::analyze::problems::Problem;
 use crate::analyze::spread::Spread;
 use crate::analyze::storm::findings::StormFinding;
@@ -72,138 +72,138 @@ impl Verdict {
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Findings {
     /// The worst first. Every view of the run derives from this list.
-    pub problems: Vec<Problem>,
+    pub(crate) problems: Vec<Problem>,
     /// The outcome in one word.
     pub verdict: Verdict,
     /// Why it is not PASS, most severe first.
     pub reasons: Vec<String>,
     /// What happened, in sentences.
-    pub summary: Vec<String>,
+    pub(crate) summary: Vec<String>,
     /// Records of all groups.
     pub totals: Totals,
     /// The plan's expectations, in its order.
-    pub expectations: Vec<ExpectationFinding>,
+    pub(crate) expectations: Vec<ExpectationFinding>,
     /// The checks that determine the verdict, each with its own verdict.
     pub checks: Vec<CheckFinding>,
     /// Groups in plan order.
-    pub groups: Vec<GroupFinding>,
+    pub(crate) groups: Vec<GroupFinding>,
     /// Requester groups in plan order.
-    pub requesters: Vec<RequesterFinding>,
+    pub(crate) requesters: Vec<RequesterFinding>,
     /// Consumers in plan order.
-    pub consumers: Vec<ConsumerFinding>,
+    pub(crate) consumers: Vec<ConsumerFinding>,
     /// Metadata requests and CPU by part of the run: warm-up, baseline, and each step.
-    pub storm: Vec<StormFinding>,
+    pub(crate) storm: Vec<StormFinding>,
     /// Steps in the order in which they fired.
     pub steps: Vec<StepFinding>,
     /// Stalls that no step explains, by group; only groups that had any.
-    pub outside_steps: Vec<OutageMetrics>,
+    pub(crate) outside_steps: Vec<OutageMetrics>,
     /// Stalls that began in the warm-up, while brokers and clients were cold. They are not part of the baseline.
-    pub warm_up_stalls: Vec<OutageMetrics>,
+    pub(crate) warm_up_stalls: Vec<OutageMetrics>,
     /// How each group's metadata caches followed each step that added partitions.
     pub growth: Vec<GrowthFinding>,
     /// How each step propagated through the layers. Empty if the metadata log was not read.
     pub layers: Vec<LayerFinding>,
     /// The cost of probing the layers. `None` if no probe ran.
-    pub probes: Option<ProbeFinding>,
+    pub(crate) probes: Option<ProbeFinding>,
     /// The topics' contents compared with the outcomes that clients reported. `None` if they were not read back.
-    pub audit: Option<AuditFinding>,
+    pub(crate) audit: Option<AuditFinding>,
     /// The load generator's own health.
-    pub generator: GeneratorFinding,
+    pub(crate) generator: GeneratorFinding,
     /// Producer-partition pairs and outage intervals that exceeded the tracking limit.
-    pub stretches_not_kept: u64,
+    pub(crate) stretches_not_kept: u64,
     /// Nodes found in a state that no step caused.
-    pub unplanned: Vec<UnplannedFinding>,
+    pub(crate) unplanned: Vec<UnplannedFinding>,
     /// Events dropped because the event stream was full.
     #[serde(rename = "facts_lost")]
-    pub events_lost: u64,
+    pub(crate) events_lost: u64,
     /// Client connections that the proxy could not accept or forward because of the open-file limit.
     #[serde(rename = "relay_refused")]
-    pub proxy_refused: u64,
+    pub(crate) proxy_refused: u64,
     /// Warnings that do not change the verdict.
-    pub warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
     /// End of the run in milliseconds since the start of `steady`; `None`: it was cut off.
-    pub ended_ms: Option<i64>,
+    pub(crate) ended_ms: Option<i64>,
     /// One for each of the verdict's reasons, in their order.
-    pub reason_codes: Vec<ReasonCode>,
+    pub(crate) reason_codes: Vec<ReasonCode>,
     /// The worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub damage: Vec<Damage>,
+    pub(crate) damage: Vec<Damage>,
     /// In order of time.
-    pub incidents: Vec<Incident>,
+    pub(crate) incidents: Vec<Incident>,
     /// Lasting problems of clients that no incident lists.
-    pub other_changes: Vec<Change>,
-    pub traffic: Traffic,
-    pub consumer_errors: Vec<ConsumerError>,
-    pub consumer_groups: Vec<ConsumerGroup>,
-    pub apps: Vec<App>,
+    pub(crate) other_changes: Vec<Change>,
+    pub(crate) traffic: Traffic,
+    pub(crate) consumer_errors: Vec<ConsumerError>,
+    pub(crate) consumer_groups: Vec<ConsumerGroup>,
+    pub(crate) apps: Vec<App>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub flows: Vec<Flow>,
+    pub(crate) flows: Vec<Flow>,
     /// Checks and helpers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub commands: Vec<Command>,
+    pub(crate) commands: Vec<Command>,
     /// By producer group or consumer group.
-    pub transactions: BTreeMap<String, TransactionCounts>,
+    pub(crate) transactions: BTreeMap<String, TransactionCounts>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub workers: Vec<Worker>,
+    pub(crate) workers: Vec<Worker>,
     /// The steps that ran, by the plan's `label`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub step_labels: BTreeMap<String, Labelled>,
+    pub(crate) step_labels: BTreeMap<String, Labelled>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub load_test: Option<LoadTest>,
+    pub(crate) load_test: Option<LoadTest>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub watch: Option<Watched>,
+    pub(crate) watch: Option<Watched>,
     #[serde(skip)]
-    pub overload: Option<Overload>,
+    pub(crate) overload: Option<Overload>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub backlogs: Vec<Backlog>,
+    pub(crate) backlogs: Vec<Backlog>,
     #[serde(skip)]
-    pub main_error: Errors,
+    pub(crate) main_error: Errors,
     /// The plan's producers write what an application reads.
     #[serde(skip)]
-    pub has_feeder: bool,
+    pub(crate) has_feeder: bool,
     /// The writers whose losses the plan chose not to check.
     #[serde(skip)]
-    pub unaudited: Vec<String>,
+    pub(crate) unaudited: Vec<String>,
     #[serde(skip)]
-    pub is_unoptimised: bool,
+    pub(crate) is_unoptimised: bool,
     /// Those of the run's warnings that a hunt repeats.
     #[serde(skip)]
-    pub program_warnings: Vec<String>,
+    pub(crate) program_warnings: Vec<String>,
     #[serde(skip)]
-    pub deleted_topics: BTreeMap<TopicName, u32>,
+    pub(crate) deleted_topics: BTreeMap<TopicName, u32>,
 }
 
 impl Findings {
     /// The producer groups, applications and consumer groups.
-    pub fn clients(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn clients(&self) -> impl Iterator<Item = &str> {
         let consumer_groups = self.consumer_groups.iter().filter(|group| !group.is_app).map(|group| group.name.as_str());
         self.groups.iter().map(|group| group.name.as_str()).chain(consumer_groups)
     }
 
     /// The acknowledged records that the audit missed because retention or a step had deleted them. `None` selects all clients.
-    pub fn deleted_records(&self, client: Option<&str>) -> u64 {
+    pub(crate) fn deleted_records(&self, client: Option<&str>) -> u64 {
         let deleted = self.damage.iter().filter(|damage| damage.is_planned && (client.is_none() || damage.group.as_deref() == client));
         deleted.map(|damage| damage.records).sum()
     }
 
     /// With [`Incident::rows`] in place of each incident.
-    pub fn in_rows(&self) -> Self {
+    pub(crate) fn in_rows(&self) -> Self {
         Self { incidents: self.incidents.iter().flat_map(Incident::rows).collect(), ..self.clone() }
     }
 
     /// The errors behind the run's failures, the earliest first. `None` without failures.
-    pub fn errors(&self) -> Option<String> {
+    pub(crate) fn errors(&self) -> Option<String> {
         self.main_error.sentence(&self.apps)
     }
 
     /// A reason for the run's failure, followed by its errors.
-    pub fn with_errors(&self, mut reason: String) -> String {
+    pub(crate) fn with_errors(&self, mut reason: String) -> String {
         reason.extend(self.errors().map(|errors| format!("; {errors}")));
         reason
     }
 
     /// The incidents that affected clients, the worst first.
-    pub fn by_severity(&self) -> Vec<&Incident> {
+    pub(crate) fn by_severity(&self) -> Vec<&Incident> {
         let mut incidents: Vec<&Incident> = self.incidents.iter().filter(|incident| incident.cause != Cause::None).collect();
         incidents.order_by_key(|incident| (!incident.has_skips(), !incident.is_open(), -incident.longest_outage_ms));
         incidents
@@ -212,36 +212,36 @@ impl Findings {
 
 /// An expectation and its result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct ExpectationFinding {
+pub(crate) struct ExpectationFinding {
     /// The expectation as written in the plan, such as `records.failed == 0 (steady) except step 1`.
-    pub text: String,
+    pub(crate) text: String,
     /// The metric's value; `None`: it could not be measured.
-    pub value: Option<f64>,
+    pub(crate) value: Option<f64>,
     /// Whether it is met; `None`: could not be checked.
-    pub met: Option<bool>,
+    pub(crate) met: Option<bool>,
     /// The formatted value, such as `13204 ms`.
-    pub value_in_words: String,
+    pub(crate) value_in_words: String,
     /// Why the value is unknown, if it is.
     #[serde(default)]
-    pub unknown: Option<String>,
+    pub(crate) unknown: Option<String>,
 }
 
 /// One of the checks that determine the verdict.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckFinding {
     /// The kind of check.
-    pub check: Check,
+    pub(crate) check: Check,
     /// What was checked, such as ``step 4 `kill 3` `` or the text of an expectation.
-    pub name: String,
+    pub(crate) name: String,
     /// The verdict of this check alone.
-    pub verdict: Verdict,
+    pub(crate) verdict: Verdict,
     /// Why it is not PASS, most severe first.
     pub reasons: Vec<String>,
     /// For a step, the time from its request until its effect was observed. `None` if the check has no duration or never ended.
-    pub for_ms: Option<i64>,
+    pub(crate) for_ms: Option<i64>,
     /// The problems behind its reasons, by their positions in the run's list.
     #[serde(skip)]
-    pub problems: Vec<usize>,
+    pub(crate) problems: Vec<usize>,
 }
 
 impl CheckFinding {
@@ -255,7 +255,7 @@ impl CheckFinding {
 /// The kinds of check that determine the verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Check {
+pub(crate) enum Check {
     /// The run reached its end.
     End,
     /// The run's metrics can be trusted.
@@ -270,8 +270,7 @@ pub enum Check {
 
 impl Check {
     /// The name used in files.
-    #[must_use]
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::End => "end",
             Self::Trust => "trust",
@@ -288,35 +287,35 @@ pub struct StepFinding {
     /// The step's number.
     pub step: u32,
     /// The step that contains this one.
-    pub parent: Option<u32>,
+    pub(crate) parent: Option<u32>,
     /// Round or position, from 1.
-    pub round: Option<u32>,
+    pub(crate) round: Option<u32>,
     /// Such as `kill`.
     pub action: String,
     /// The target as written in the plan.
-    pub target: String,
+    pub(crate) target: String,
     /// What the target was resolved to.
-    pub nodes: Vec<i32>,
+    pub(crate) nodes: Vec<i32>,
     /// Whether the node was the active controller.
-    pub was_controller: Option<bool>,
+    pub(crate) was_controller: Option<bool>,
     /// The time just before the action was called.
     pub requested_ms: i64,
     /// When the call returned.
-    pub acknowledged_ms: Option<i64>,
+    pub(crate) acknowledged_ms: Option<i64>,
     /// When its effect was observed.
-    pub observed_ms: Option<i64>,
+    pub(crate) observed_ms: Option<i64>,
     /// How it ended. `None` if it never did.
-    pub outcome: Option<String>,
+    pub(crate) outcome: Option<String>,
     /// A description of the outcome.
-    pub detail: String,
+    pub(crate) detail: String,
     /// Whether it has child steps. Its outages are then those of its children.
-    pub has_parts: bool,
+    pub(crate) has_parts: bool,
     /// Its outages for each group that was sending at the time.
     pub outages: Vec<OutageMetrics>,
 }
 
 impl StepFinding {
-    pub fn is_kind(&self, name: &str) -> bool {
+    pub(crate) fn is_kind(&self, name: &str) -> bool {
         self.action == name
     }
 }
@@ -325,13 +324,13 @@ impl StepFinding {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GrowthFinding {
     /// The step's number.
-    pub step: u32,
+    pub(crate) step: u32,
     /// The topic.
-    pub topic: String,
+    pub(crate) topic: String,
     /// The partition count before the step, if known.
-    pub from: Option<u32>,
+    pub(crate) from: Option<u32>,
     /// The partition count after the step.
-    pub to: u32,
+    pub(crate) to: u32,
     /// The group's name.
     pub group: String,
     /// Producers that had the topic in their caches before the step.
@@ -341,50 +340,50 @@ pub struct GrowthFinding {
     /// Time from the step's observation (or else acknowledgement, or request) until the cache showed it. 0 if the cache was first.
     pub cached_ms: Option<Spread>,
     /// Producers by the reason for the Metadata request that showed them the new count.
-    pub by_reason: BTreeMap<String, u64>,
+    pub(crate) by_reason: BTreeMap<String, u64>,
     /// Time from the cache update to the first acknowledged record on a new partition, over the producers that had one.
-    pub first_use_ms: Option<Spread>,
+    pub(crate) first_use_ms: Option<Spread>,
 }
 
 /// A node that was stopped by something other than a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UnplannedFinding {
+pub(crate) struct UnplannedFinding {
     /// The node's ID.
-    pub node: i32,
+    pub(crate) node: i32,
     /// `exited`, `paused` or `absent`, as reported by the container engine.
-    pub state: String,
+    pub(crate) state: String,
     /// The end of the second in which this state was first observed, in milliseconds since the start of `steady`.
-    pub seen_ms: i64,
+    pub(crate) seen_ms: i64,
 }
 
 /// The load generator's own health.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct GeneratorFinding {
+pub(crate) struct GeneratorFinding {
     /// Median lateness of sends over the whole load.
-    pub lateness_p50_us: Option<u64>,
+    pub(crate) lateness_p50_us: Option<u64>,
     /// The 99th percentile of lateness.
-    pub lateness_p99_us: Option<u64>,
+    pub(crate) lateness_p99_us: Option<u64>,
     /// The maximum lateness.
-    pub lateness_max_us: Option<u64>,
+    pub(crate) lateness_max_us: Option<u64>,
     /// CPU time of the process, over all workers.
-    pub cpu_seconds: f64,
+    pub(crate) cpu_seconds: f64,
     /// Peak resident memory of any worker.
-    pub rss_bytes_max: u64,
+    pub(crate) rss_bytes_max: u64,
     /// Peak number of threads of any worker.
-    pub threads_max: u64,
+    pub(crate) threads_max: u64,
     /// Lateness in the baseline alone.
-    pub baseline_lateness: Option<Quantiles>,
+    pub(crate) baseline_lateness: Option<Quantiles>,
     /// Lateness after the baseline alone.
-    pub after_lateness: Option<Quantiles>,
+    pub(crate) after_lateness: Option<Quantiles>,
     /// The longest stall of the whole process after the warm-up, a sign of a frozen or starved machine.
     #[serde(default)]
-    pub standstill_max_us: u64,
+    pub(crate) standstill_max_us: u64,
     /// The largest jump of the wall clock from one second to the next.
     #[serde(default)]
-    pub clock_step_max_us: u64,
+    pub(crate) clock_step_max_us: u64,
     /// Connections to brokers that failed because of the open-file limit.
     #[serde(default)]
-    pub refused_connections: u64,
+    pub(crate) refused_connections: u64,
     /// CPU time in the baseline, in percent of one core, over all workers.
-    pub baseline_cpu_percent: Option<f64>,
+    pub(crate) baseline_cpu_percent: Option<f64>,
 }

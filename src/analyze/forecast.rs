@@ -19,28 +19,28 @@ const EXPLAINED_WITHIN: f64 = 1.25;
 
 /// Metadata requests and the bytes of their responses, per second.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Rates {
-    pub requests_per_second: f64,
+pub(crate) struct Rates {
+    pub(crate) requests_per_second: f64,
     /// `None` if the client does not report them.
-    pub response_bytes_per_second: Option<f64>,
+    pub(crate) response_bytes_per_second: Option<f64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Measurement {
-    pub run: String,
-    pub plan: String,
-    pub group: String,
-    pub clients: u32,
-    pub max_age_ms: i64,
-    pub baseline_seconds: u64,
-    pub steady: Rates,
+pub(crate) struct Measurement {
+    pub(crate) run: String,
+    pub(crate) plan: String,
+    pub(crate) group: String,
+    pub(crate) clients: u32,
+    pub(crate) max_age_ms: i64,
+    pub(crate) baseline_seconds: u64,
+    pub(crate) steady: Rates,
     /// The busiest second after the first step. `None` without steps.
-    pub peak: Option<Rates>,
+    pub(crate) peak: Option<Rates>,
 }
 
 impl Measurement {
     /// The error says why the run cannot be used.
-    pub fn of(run: String, analysis: &Analysis, group: Option<&str>) -> Result<Self, String> {
+    pub(crate) fn of(run: String, analysis: &Analysis, group: Option<&str>) -> Result<Self, String> {
         let findings = analysis.finish();
         let started = analysis.run().ok_or("it has no first event")?;
         if matches!(findings.verdict, Verdict::Unknown | Verdict::Interrupted) {
@@ -87,35 +87,35 @@ impl Measurement {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Estimate {
-    pub value: f64,
-    pub low: f64,
-    pub high: f64,
+pub(crate) struct Estimate {
+    pub(crate) value: f64,
+    pub(crate) low: f64,
+    pub(crate) high: f64,
 }
 
 /// `None`: some run did not measure it.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Projected {
-    pub requests_per_second: Option<Estimate>,
-    pub response_bytes_per_second: Option<Estimate>,
+pub(crate) struct Projected {
+    pub(crate) requests_per_second: Option<Estimate>,
+    pub(crate) response_bytes_per_second: Option<Estimate>,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Projection {
-    pub clients: u32,
-    pub max_age_ms: i64,
-    pub steady: Projected,
-    pub peak: Projected,
+pub(crate) struct Projection {
+    pub(crate) clients: u32,
+    pub(crate) max_age_ms: i64,
+    pub(crate) steady: Projected,
+    pub(crate) peak: Projected,
     /// The top of the range of `peak`.
-    pub peak_at_most: Option<Rates>,
-    pub warnings: Vec<String>,
+    pub(crate) peak_at_most: Option<Rates>,
+    pub(crate) warnings: Vec<String>,
     /// By client count.
-    pub runs: Vec<Measurement>,
+    pub(crate) runs: Vec<Measurement>,
 }
 
 impl Projection {
     /// Without `max_age_ms`, that of the runs is used.
-    pub fn of(mut runs: Vec<Measurement>, clients: u32, max_age_ms: Option<i64>) -> Result<Self, String> {
+    pub(crate) fn of(mut runs: Vec<Measurement>, clients: u32, max_age_ms: Option<i64>) -> Result<Self, String> {
         runs.order_by_key(|run| run.clients);
         let (Some(first), 2..) = (runs.first(), runs.iter().map(|run| run.clients).collect_tree::<BTreeSet<_>>().len()) else {
             let command = "chaos compare PLAN --vary 'producers.*.count=100,300,1000' --repeat 2";
@@ -164,12 +164,12 @@ fn estimate(runs: &[(f64, f64)], clients: f64) -> Estimate {
 }
 
 #[cfg(test)]
-pub mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::record::sample::Sample;
 
     /// With a max.age of 10 s and responses of 500 bytes.
-    pub fn measured(clients: u32, steady: f64, peak: Option<f64>) -> Measurement {
+    pub(crate) fn measured(clients: u32, steady: f64, peak: Option<f64>) -> Measurement {
         let rates = |requests| Rates { requests_per_second: requests, response_bytes_per_second: Some(requests * 500.0) };
         let run = format!("run-{clients}");
         let plan = "p".to_owned();

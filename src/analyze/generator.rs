@@ -30,7 +30,7 @@ struct WorkerHealth {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Generator {
+pub(crate) struct Generator {
     steady_us: i64,
     all: Option<LatencyHistogram>,
     baseline: Option<LatencyHistogram>,
@@ -38,14 +38,14 @@ pub struct Generator {
     workers: BTreeMap<u32, WorkerHealth>,
     stall_max_us: u64,
     /// The largest wall-clock jump between two seconds.
-    pub clock_step_max_us: u64,
+    pub(crate) clock_step_max_us: u64,
     threads_max: u64,
     /// Histograms that could not be decoded.
-    pub unreadable: u64,
+    pub(crate) unreadable: u64,
 }
 
 impl Generator {
-    pub fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms) {
         match &timed.event {
             Event::RunStarted(run) => self.steady_us = run.phases_us[1],
             Event::Generator(second) => self.second(timed.worker, second, histograms),
@@ -89,7 +89,7 @@ impl Generator {
     }
 
     /// Lateness in the baseline, after it, or over the whole load. `None` if nothing was sent, or for any other window.
-    pub fn lateness(&self, window: &NamedWindow) -> Option<&LatencyHistogram> {
+    pub(crate) fn lateness(&self, window: &NamedWindow) -> Option<&LatencyHistogram> {
         match window {
             NamedWindow::Baseline => self.baseline.as_ref(),
             NamedWindow::After => self.after.as_ref(),
@@ -107,7 +107,7 @@ impl Generator {
         })
     }
 
-    pub fn finding(&self) -> GeneratorFinding {
+    pub(crate) fn finding(&self) -> GeneratorFinding {
         let all = quantiles(self.all.as_ref());
         let percents: Vec<f64> = self.workers.values().filter_map(WorkerHealth::baseline_percent).collect();
         GeneratorFinding {

@@ -32,14 +32,14 @@ struct CountIncrease {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Growth {
+pub(crate) struct Growth {
     views: CachedTopics,
     /// Whether a step has added partitions. First uses before that are ignored.
     begun: bool,
 }
 
 impl Growth {
-    pub fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
         match &timed.event {
             Event::StepRequested { step, .. } => {
                 self.begun |= steps.get(*step).is_some_and(|step| TopicGrowth::of(&step.subject).is_some());
@@ -67,7 +67,7 @@ impl Growth {
     }
 
     /// Findings for each step that added partitions, by step and group (in the given order).
-    pub fn findings(&self, steps: &StepLedger, groups: &[String]) -> Vec<GrowthFinding> {
+    pub(crate) fn findings(&self, steps: &StepLedger, groups: &[String]) -> Vec<GrowthFinding> {
         let mut findings = Vec::new();
         for (step, change) in steps.steps().filter_map(|step| Some((step, TopicGrowth::of(&step.subject)?))) {
             for group in groups {
@@ -146,7 +146,7 @@ impl CachedTopic {
 }
 
 /// The producers that learned of growth for a reason other than age. They must not be mistaken for the effect of a setting.
-pub fn non_periodic(finding: &GrowthFinding) -> u64 {
+pub(crate) fn non_periodic(finding: &GrowthFinding) -> u64 {
     finding.by_reason.iter().filter(|(reason, _)| *reason != "age" && *reason != UNKNOWN_REASON).map(|(_, count)| count).sum()
 }
 

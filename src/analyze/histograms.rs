@@ -7,17 +7,17 @@ use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 /// A histogram is `None` if the event does not have it.
 #[derive(Clone, Debug, Default)]
-pub struct Histograms {
-    pub response_ok: Option<LatencyHistogram>,
-    pub response_bad: Option<LatencyHistogram>,
-    pub service_ok: Option<LatencyHistogram>,
-    pub lateness: Option<LatencyHistogram>,
+pub(crate) struct Histograms {
+    pub(crate) response_ok: Option<LatencyHistogram>,
+    pub(crate) response_bad: Option<LatencyHistogram>,
+    pub(crate) service_ok: Option<LatencyHistogram>,
+    pub(crate) lateness: Option<LatencyHistogram>,
     /// One of them could not be decoded, because the file is damaged or from another program.
-    pub is_unreadable: bool,
+    pub(crate) is_unreadable: bool,
 }
 
 impl Histograms {
-    pub fn of(event: &Event) -> Self {
+    pub(crate) fn of(event: &Event) -> Self {
         match event {
             Event::Second(second) => Self::of_group(second),
             Event::Generator(second) => Self::of_generator(second),
@@ -49,7 +49,7 @@ impl Histograms {
 }
 
 /// Merges an optional histogram into a sum that is created on first use.
-pub fn merge(sum: &mut Option<LatencyHistogram>, more: Option<LatencyHistogram>) -> Result<(), HistogramError> {
+pub(crate) fn merge(sum: &mut Option<LatencyHistogram>, more: Option<LatencyHistogram>) -> Result<(), HistogramError> {
     match (sum.as_mut(), more) {
         (_, None) => Ok(()),
         (None, Some(more)) => {
@@ -61,7 +61,7 @@ pub fn merge(sum: &mut Option<LatencyHistogram>, more: Option<LatencyHistogram>)
 }
 
 /// Like `merge`, for a borrowed histogram.
-pub fn add(sum: &mut Option<LatencyHistogram>, more: &LatencyHistogram) -> Result<(), HistogramError> {
+pub(crate) fn add(sum: &mut Option<LatencyHistogram>, more: &LatencyHistogram) -> Result<(), HistogramError> {
     match sum {
         Some(sum) => sum.merge(more),
         None => {
@@ -72,7 +72,7 @@ pub fn add(sum: &mut Option<LatencyHistogram>, more: &LatencyHistogram) -> Resul
 }
 
 /// Several histograms as one; `None` without any.
-pub fn merged<'a>(histograms: impl IntoIterator<Item = &'a LatencyHistogram>) -> Option<Cow<'a, LatencyHistogram>> {
+pub(crate) fn merged<'a>(histograms: impl IntoIterator<Item = &'a LatencyHistogram>) -> Option<Cow<'a, LatencyHistogram>> {
     let mut sum: Option<Cow<'a, LatencyHistogram>> = None;
     for histogram in histograms {
         match &mut sum {

@@ -2,7 +2,7 @@
 
 /// A sum (or another fold) over parts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Known<T>(Option<T>);
+pub(crate) struct Known<T>(Option<T>);
 
 impl<T: Default> Default for Known<T> {
     fn default() -> Self {
@@ -12,14 +12,14 @@ impl<T: Default> Default for Known<T> {
 
 impl<T> Known<T> {
     /// Adds a part. `None` makes the aggregate unknown for good.
-    pub fn add<P>(&mut self, part: Option<P>, combine: impl FnOnce(&mut T, P)) {
+    pub(crate) fn add<P>(&mut self, part: Option<P>, combine: impl FnOnce(&mut T, P)) {
         match (self.0.as_mut(), part) {
             (Some(whole), Some(part)) => combine(whole, part),
             _ => self.0 = None,
         }
     }
 
-    pub fn get(&self) -> Option<&T> {
+    pub(crate) fn get(&self) -> Option<&T> {
         self.0.as_ref()
     }
 }

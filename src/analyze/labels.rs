@@ -9,10 +9,10 @@ use crate::record::course::RunEvent;
 use crate::record::event::Event;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Labelled {
-    pub steps: Vec<u32>,
+pub(crate) struct Labelled {
+    pub(crate) steps: Vec<u32>,
     /// Each of its steps has an `if`, so it is valid for none of them to have run.
-    pub is_conditional: bool,
+    pub(crate) is_conditional: bool,
 }
 
 #[derive(Clone, Debug, Default)]

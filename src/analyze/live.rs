@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::analyze::outage::ABOVE_BASELINE_US;
 use crate::ids::{StepNumber, TopicName};
-pub use crate::record::apps::Progress;
+pub(crate) use crate::record::apps::Progress;
 use crate::record::apps::{APP_ENGINE, AppEvent, owner_of};
 use crate::record::course::Effect;
 use crate::record::event::{Event, GroupSecond, TimedEvent, Totals};
@@ -14,31 +14,31 @@ use crate::record::workers::WorkerEvent;
 
 /// Live metrics of all groups.
 #[derive(Clone, Debug, Default)]
-pub struct Live {
+pub(crate) struct Live {
     groups: Vec<LiveGroup>,
     step: Option<LiveStep>,
 }
 
 /// A group's live metrics.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct LiveGroup {
+pub(crate) struct LiveGroup {
     /// The group's name.
-    pub name: String,
+    pub(crate) name: String,
     /// Its latest second.
-    pub second: i64,
+    pub(crate) second: i64,
     /// Records of that second.
-    pub last: Totals,
+    pub(crate) last: Totals,
     /// Records since the start.
-    pub totals: Totals,
+    pub(crate) totals: Totals,
     /// Records passed to `send()` that have no outcome yet.
-    pub in_flight: u64,
+    pub(crate) in_flight: u64,
     /// Metadata requests sent in that second; `None`: the group's client does not count them.
-    pub metadata_requests: Option<u64>,
+    pub(crate) metadata_requests: Option<u64>,
     /// Stalled producer-partition pairs. `None` if the client does not report them.
-    pub stalled_pairs: Option<u64>,
+    pub(crate) stalled_pairs: Option<u64>,
     /// How long the worst of them has been stalled.
-    pub stalled_max_ms: Option<u64>,
-    pub role: LiveRole,
+    pub(crate) stalled_max_ms: Option<u64>,
+    pub(crate) role: LiveRole,
     /// The topics that it writes, or that an application reads. Only in a run with applications.
     topics: BTreeSet<TopicName>,
     /// The latest second of each worker.
@@ -47,7 +47,7 @@ pub struct LiveGroup {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum LiveRole {
+pub(crate) enum LiveRole {
     #[default]
     Producers,
     /// Producers whose records an application reads.
@@ -76,23 +76,23 @@ struct LiveStep {
 
 /// A group has recovered on every pair.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Recovered {
+pub(crate) struct Recovered {
     /// The group's name.
-    pub group: String,
+    pub(crate) group: String,
     /// The latest step before the recovery, with its action and target. `None` if no step has run.
-    pub step: Option<(StepNumber, String)>,
+    pub(crate) step: Option<(StepNumber, String)>,
     /// Time from that step's request to the acknowledgement that ended the last outage. `None` without a step, or if the outages ended
     /// before it.
-    pub since_request_us: Option<i64>,
+    pub(crate) since_request_us: Option<i64>,
     /// The number of outage intervals that have ended.
-    pub stretches: u64,
+    pub(crate) stretches: u64,
     /// The longest of them.
-    pub longest_us: i64,
+    pub(crate) longest_us: i64,
 }
 
 impl Live {
     /// Applies an event, and returns a recovery if the event shows one.
-    pub fn fold(&mut self, timed: &TimedEvent) -> Option<Recovered> {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) -> Option<Recovered> {
         match &timed.event {
             Event::RunStarted(run) => {
                 let (apps, producers): (Vec<_>, Vec<_>) = run.groups.iter().partition(|group| group.engine == APP_ENGINE);
@@ -131,8 +131,7 @@ impl Live {
     }
 
     /// The applications, and then the producer groups, in plan order.
-    #[must_use]
-    pub fn groups(&self) -> &[LiveGroup] {
+    pub(crate) fn groups(&self) -> &[LiveGroup] {
         &self.groups
     }
 

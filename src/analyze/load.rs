@@ -16,47 +16,47 @@ use crate::record::event::{Event, GroupSecond, TimedEvent, Totals};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 /// The 99th percentile of fewer values is only their maximum.
-pub const P99_COUNT_MIN: u64 = 100;
+pub(crate) const P99_COUNT_MIN: u64 = 100;
 
 #[derive(Clone, Debug, Default)]
-pub struct GroupLoad {
+pub(crate) struct GroupLoad {
     /// The sum of its per-second counts.
-    pub seconds: Totals,
-    pub producers: BTreeMap<ProducerIndex, Totals>,
+    pub(crate) seconds: Totals,
+    pub(crate) producers: BTreeMap<ProducerIndex, Totals>,
     /// End of the last second in which a record was due.
-    pub due_until_us: i64,
+    pub(crate) due_until_us: i64,
     /// Values above the histograms' bound.
-    pub out_of_range: u64,
+    pub(crate) out_of_range: u64,
     blocked_metadata_us: Known<u64>,
     blocked_memory_us: Known<u64>,
     /// The minimum and maximum partition count in any producer's cache at the end.
-    pub cached_partitions: Known<Option<(u32, u32)>>,
+    pub(crate) cached_partitions: Known<Option<(u32, u32)>>,
     parts: BTreeMap<RunPart, PartLoad>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct PartLoad {
-    pub counts: Totals,
+pub(crate) struct PartLoad {
+    pub(crate) counts: Totals,
     /// Acknowledged in the seconds of [`Loads::under_load`].
-    pub ok_under_load: u64,
-    pub response_ok: Option<LatencyHistogram>,
+    pub(crate) ok_under_load: u64,
+    pub(crate) response_ok: Option<LatencyHistogram>,
     response_bad: Option<LatencyHistogram>,
-    pub service_ok: Option<LatencyHistogram>,
+    pub(crate) service_ok: Option<LatencyHistogram>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Loads {
+pub(crate) struct Loads {
     groups: BTreeMap<String, GroupLoad>,
-    pub metadata_requests: PeakSecond,
+    pub(crate) metadata_requests: PeakSecond,
     /// The reported seconds in which the load ran to their end.
-    pub under_load: Coverage,
+    pub(crate) under_load: Coverage,
     /// Histograms that could not be decoded, because the file is damaged or from another program.
-    pub unreadable: u64,
+    pub(crate) unreadable: u64,
 }
 
 impl Loads {
     /// Applies an event with its histograms. `parts` must have applied it already.
-    pub fn fold(&mut self, timed: &TimedEvent, histograms: Histograms, parts: &RunParts) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, histograms: Histograms, parts: &RunParts) {
         match &timed.event {
             Event::RunStarted(run) => {
                 self.groups.extend(run.groups.iter().map(|group| (group.name.clone(), GroupLoad::default())));
@@ -91,11 +91,11 @@ impl Loads {
         }
     }
 
-    pub fn get(&self, group: &str) -> Option<&GroupLoad> {
+    pub(crate) fn get(&self, group: &str) -> Option<&GroupLoad> {
         self.groups.get(group)
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (&str, &GroupLoad)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &GroupLoad)> {
         self.groups.iter().map(|(name, load)| (name.as_str(), load))
     }
 }
@@ -115,7 +115,7 @@ impl GroupLoad {
     }
 
     /// The group's record counts: its producers' own totals if all `producers` reported them, else the sum of its seconds.
-    pub fn totals(&self, producers: u32) -> Totals {
+    pub(crate) fn totals(&self, producers: u32) -> Totals {
         if self.producers.len() < usize::try_from(producers).unwrap_or(usize::MAX).max(1) {
             return self.seconds;
         }
@@ -127,12 +127,12 @@ impl GroupLoad {
     }
 
     /// How long its producers' sends waited for metadata. Also `None` if no producer has reported its totals.
-    pub fn blocked_metadata_ms(&self) -> Option<u64> {
+    pub(crate) fn blocked_metadata_ms(&self) -> Option<u64> {
         self.lifetime_ms(&self.blocked_metadata_us)
     }
 
     /// The same for waits for memory.
-    pub fn blocked_memory_ms(&self) -> Option<u64> {
+    pub(crate) fn blocked_memory_ms(&self) -> Option<u64> {
         self.lifetime_ms(&self.blocked_memory_us)
     }
 
@@ -140,17 +140,17 @@ impl GroupLoad {
         sum_us.get().filter(|_| !self.producers.is_empty()).map(|us| us / 1000)
     }
 
-    pub fn parts(&self) -> impl Iterator<Item = (RunPart, &PartLoad)> {
+    pub(crate) fn parts(&self) -> impl Iterator<Item = (RunPart, &PartLoad)> {
         self.parts.iter().map(|(part, load)| (*part, load))
     }
 
     /// Its record counts in one part of the run.
-    pub fn counts(&self, part: RunPart) -> Totals {
+    pub(crate) fn counts(&self, part: RunPart) -> Totals {
         self.parts.get(&part).map(|load| load.counts).unwrap_or_default()
     }
 
     /// p99 of the response time in the baseline. An application has only a service time.
-    pub fn baseline_p99_us(&self) -> Option<i64> {
+    pub(crate) fn baseline_p99_us(&self) -> Option<i64> {
         self.latency_us(RunPart::Baseline, 0.99)
     }
 
@@ -168,7 +168,7 @@ impl GroupLoad {
         Some(self.baseline_p99_us()?.min(USUAL_LATENCY_MAX_US.max(2 * of_warm_up_us.max(median_us))))
     }
 
-    pub fn latency(&self) -> LatencyFinding {
+    pub(crate) fn latency(&self) -> LatencyFinding {
         let finding = |is_in: fn(RunPart) -> bool| {
             let loads = || self.parts().filter(move |(part, _)| is_in(*part)).map(|(_, load)| load);
             WindowFinding {
@@ -203,13 +203,13 @@ impl Totals {
 
 impl Quantiles {
     /// The 99th percentile, if there are enough values to show it in a summary.
-    pub fn reliable_p99_us(self) -> Option<u64> {
+    pub(crate) fn reliable_p99_us(self) -> Option<u64> {
         (self.count >= P99_COUNT_MIN).then_some(self.p99_us)
     }
 }
 
 /// The quantiles of a histogram, or `None` if it is empty.
-pub fn quantiles(histogram: Option<&LatencyHistogram>) -> Option<Quantiles> {
+pub(crate) fn quantiles(histogram: Option<&LatencyHistogram>) -> Option<Quantiles> {
     let histogram = histogram?;
     Some(Quantiles {
         count: histogram.count(),

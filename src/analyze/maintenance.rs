@@ -43,7 +43,7 @@ struct Move {
 }
 
 #[derive(Debug, Default)]
-pub struct Detector {
+pub(crate) struct Detector {
     is_watching: bool,
     steps: u32,
     /// Steps must be in order of time, and after the baseline.
@@ -57,7 +57,7 @@ pub struct Detector {
 
 impl Detector {
     /// Applies an event, and returns the events of any steps that it confirms.
-    pub fn fold(&mut self, TimedEvent { time_us, event, .. }: &TimedEvent) -> Vec<TimedEvent> {
+    pub(crate) fn fold(&mut self, TimedEvent { time_us, event, .. }: &TimedEvent) -> Vec<TimedEvent> {
         match event {
             Event::PhaseStarted { phase: Phase::Steps } => {
                 self.is_watching = true;

@@ -10,13 +10,13 @@ use crate::record::event::{Event, GeneratorSecond, GroupSecond, Phase, Requester
 use crate::record::histogram::LatencyHistogram;
 
 /// The most groups of each kind that are reported.
-pub const GROUPS_MAX: usize = 200;
+pub(crate) const GROUPS_MAX: usize = 200;
 /// The most distinct labels (reasons or actions) of one kind. Further ones are summed under [`OTHER`].
-pub const WORDS_MAX: usize = 32;
+pub(crate) const WORDS_MAX: usize = 32;
 /// The label for everything beyond that limit.
-pub const OTHER: &str = "other";
+pub(crate) const OTHER: &str = "other";
 /// The upper bounds of the latency buckets, in microseconds.
-pub const BOUNDS_US: [u64; 16] = [
+pub(crate) const BOUNDS_US: [u64; 16] = [
     1_000,
     2_500,
     5_000,
@@ -37,91 +37,91 @@ pub const BOUNDS_US: [u64; 16] = [
 
 /// The cumulative metrics of a run.
 #[derive(Clone, Debug, Default)]
-pub struct Meters {
+pub(crate) struct Meters {
     /// The run's labels: `run_id`, `plan`, and the versions of `chaos` and `kafka`. Empty before its first event.
-    pub run: BTreeMap<&'static str, String>,
+    pub(crate) run: BTreeMap<&'static str, String>,
     /// The current phase. `None` before the load begins.
-    pub phase: Option<Phase>,
+    pub(crate) phase: Option<Phase>,
     /// Groups of producers in plan order.
-    pub groups: Vec<GroupMeters>,
+    pub(crate) groups: Vec<GroupMeters>,
     /// Groups of requesters in plan order.
-    pub requesters: Vec<RequesterMeters>,
+    pub(crate) requesters: Vec<RequesterMeters>,
     /// Groups of either kind beyond [`GROUPS_MAX`].
-    pub groups_left_out: u64,
+    pub(crate) groups_left_out: u64,
     /// Steps, including child steps.
-    pub steps: StepMeters,
+    pub(crate) steps: StepMeters,
     /// The load generator.
-    pub generator: GeneratorMeters,
+    pub(crate) generator: GeneratorMeters,
     /// Events dropped because the event stream was full.
-    pub events_lost: u64,
+    pub(crate) events_lost: u64,
     /// Histograms that could not be decoded.
-    pub unreadable: u64,
+    pub(crate) unreadable: u64,
 }
 
 /// A group of producers.
 #[derive(Clone, Debug, Default)]
-pub struct GroupMeters {
+pub(crate) struct GroupMeters {
     /// The group's name.
-    pub name: String,
+    pub(crate) name: String,
     /// Metadata requests by reason; `None`: its client does not count them, or there is no client yet.
-    pub metadata_requests: Option<BTreeMap<String, u64>>,
+    pub(crate) metadata_requests: Option<BTreeMap<String, u64>>,
     /// Response times of acknowledged records.
-    pub response_ok: Classes,
+    pub(crate) response_ok: Classes,
     /// Response times of failed and indeterminate records.
-    pub response_bad: Classes,
+    pub(crate) response_bad: Classes,
 }
 
 /// A group of requesters.
 #[derive(Clone, Debug, Default)]
-pub struct RequesterMeters {
+pub(crate) struct RequesterMeters {
     /// The group's name.
-    pub name: String,
+    pub(crate) name: String,
     /// Requests that became due.
-    pub due: u64,
+    pub(crate) due: u64,
     /// Requests that were sent.
-    pub sent: u64,
+    pub(crate) sent: u64,
     /// Requests that got a response.
-    pub ok: u64,
+    pub(crate) ok: u64,
     /// Requests that failed without a response.
-    pub failed: u64,
+    pub(crate) failed: u64,
     /// Requests in flight.
-    pub in_flight: u64,
+    pub(crate) in_flight: u64,
 }
 
 /// Counts of the plan's steps and their child steps.
 #[derive(Clone, Debug, Default)]
-pub struct StepMeters {
+pub(crate) struct StepMeters {
     /// Requested steps by action.
-    pub requested: BTreeMap<String, u64>,
+    pub(crate) requested: BTreeMap<String, u64>,
     /// Finished steps by outcome.
-    pub finished: BTreeMap<&'static str, u64>,
+    pub(crate) finished: BTreeMap<&'static str, u64>,
     /// The latest step, if any, with the time of its request in microseconds since the start of `steady`.
-    pub latest: Option<(StepNumber, i64)>,
+    pub(crate) latest: Option<(StepNumber, i64)>,
     /// The steps in progress.
-    pub open: BTreeSet<StepNumber>,
+    pub(crate) open: BTreeSet<StepNumber>,
 }
 
 /// The load generator: this process.
 #[derive(Clone, Debug, Default)]
-pub struct GeneratorMeters {
+pub(crate) struct GeneratorMeters {
     /// How late records were passed to `send()`.
-    pub lateness: Classes,
+    pub(crate) lateness: Classes,
     /// CPU time in microseconds, memory in bytes, and threads. `None` before the first report.
-    pub process: Option<(u64, u64, u64)>,
+    pub(crate) process: Option<(u64, u64, u64)>,
 }
 
 /// A latency histogram with fixed buckets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Classes {
+pub(crate) struct Classes {
     /// The non-cumulative count in each bucket of [`BOUNDS_US`]. The last entry counts values above all bounds.
     counts: [u64; BOUNDS_US.len() + 1],
     /// The sum of all values in microseconds, to three significant digits.
-    pub sum_us: u64,
+    pub(crate) sum_us: u64,
 }
 
 impl Classes {
     /// Each bound with the number of values at or below it.
-    pub fn up_to(&self) -> impl Iterator<Item = (u64, u64)> {
+    pub(crate) fn up_to(&self) -> impl Iterator<Item = (u64, u64)> {
         let mut sum = 0;
         BOUNDS_US.iter().zip(&self.counts).map(move |(bound_us, count)| {
             sum += count;
@@ -130,8 +130,7 @@ impl Classes {
     }
 
     /// The number of values.
-    #[must_use]
-    pub fn count(&self) -> u64 {
+    pub(crate) fn count(&self) -> u64 {
         self.counts.iter().sum()
     }
 
@@ -145,7 +144,7 @@ impl Classes {
 
 impl Meters {
     /// Applies an event.
-    pub fn fold(&mut self, timed: &TimedEvent) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
         match &timed.event {
             Event::RunStarted(run) => {
                 let version = |of: &str| run.versions.get(of).cloned().unwrap_or_default();

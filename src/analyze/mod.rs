@@ -12,61 +12,61 @@
 //! ```
 
 mod abort;
-pub mod apps;
-pub mod audit;
-pub mod bench;
-pub mod capacity;
-pub mod compare;
-pub mod consumers;
-pub mod count;
+pub(crate) mod apps;
+pub(crate) mod audit;
+pub(crate) mod bench;
+pub(crate) mod capacity;
+pub(crate) mod compare;
+pub(crate) mod consumers;
+pub(crate) mod count;
 mod coverage;
-pub mod effects;
+pub(crate) mod effects;
 mod ending;
-pub mod errors;
+pub(crate) mod errors;
 mod evidence;
 mod expect;
-pub mod explanation;
+pub(crate) mod explanation;
 pub mod findings;
 mod first_ack;
-pub mod forecast;
+pub(crate) mod forecast;
 mod generator;
-pub mod groups;
+pub(crate) mod groups;
 mod growth;
 mod histograms;
-pub mod incident;
+pub(crate) mod incident;
 mod known;
-pub mod labels;
+pub(crate) mod labels;
 pub mod layers;
-pub mod live;
+pub(crate) mod live;
 mod load;
-pub mod load_test;
-pub mod maintenance;
-pub mod meters;
-pub mod metrics;
+pub(crate) mod load_test;
+pub(crate) mod maintenance;
+pub(crate) mod meters;
+pub(crate) mod metrics;
 mod outage;
 mod parts;
 mod peak;
-pub mod problems;
+pub(crate) mod problems;
 mod processes;
 mod replication;
 mod requesters;
 mod requests;
 mod retention;
-pub mod series;
+pub(crate) mod series;
 mod settings;
 mod spread;
-pub mod storm;
-pub mod summary;
+pub(crate) mod storm;
+pub(crate) mod summary;
 mod unplanned;
-pub mod verdict;
+pub(crate) mod verdict;
 mod warnings;
 mod window;
-pub mod workers;
+pub(crate) mod workers;
 
 pub use expect::expected;
-pub use load::P99_COUNT_MIN;
-pub use outage::ABOVE_BASELINE_US;
-pub use spread::Spread;
+pub(crate) use load::P99_COUNT_MIN;
+pub(crate) use outage::ABOVE_BASELINE_US;
+pub(crate) use spread::Spread;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
@@ -87,7 +87,7 @@ use crate::record::files::{RecoveryRow, millis};
 use crate::record::step::{StepLedger, StepRecord};
 
 /// The limit on rows for pairs that a step did not affect. Beyond it, only outages are written.
-pub const ZERO_ROWS_MAX: usize = 100_000;
+pub(crate) const ZERO_ROWS_MAX: usize = 100_000;
 
 /// All folds of a run.
 #[derive(Clone, Debug, Default)]
@@ -214,18 +214,11 @@ impl Analysis {
     }
 
     /// The number of potential outages so far. It grows when [`Self::recovery_rows`] may have changed.
-    #[must_use]
-    pub fn stretches(&self) -> usize {
+    pub(crate) fn stretches(&self) -> usize {
         self.intervals.intervals.len()
     }
 
-    /// The rows of `recovery.csv` so far. With `zeros`, also one for each pair that a step did not affect (up to [`ZERO_ROWS_MAX`]).
-    #[must_use]
-    pub fn recovery_rows(&self, zeros: bool) -> Vec<RecoveryRow> {
-        self.iter_recovery_rows(zeros).collect()
-    }
-
-    pub fn iter_recovery_rows(&self, zeros: bool) -> impl Iterator<Item = RecoveryRow> {
+    pub(crate) fn recovery_rows(&self, zeros: bool) -> impl Iterator<Item = RecoveryRow> {
         outage::rows(self, zeros && !self.too_many_zero_rows())
     }
 
@@ -235,7 +228,7 @@ impl Analysis {
         self.findings().clone()
     }
 
-    pub fn findings(&self) -> &Findings {
+    pub(crate) fn findings(&self) -> &Findings {
         self.results.get_or_init(|| Box::new(self.compute_findings()))
     }
 
@@ -352,14 +345,12 @@ impl Analysis {
     }
 
     /// The time series for the run's charts.
-    #[must_use]
-    pub fn series(&self) -> series::charts::SeriesFinding {
+    pub(crate) fn series(&self) -> series::charts::SeriesFinding {
         self.series.finding(self)
     }
 
     /// Summed errors of records and batches.
-    #[must_use]
-    pub fn errors(&self) -> &ErrorLedger {
+    pub(crate) fn errors(&self) -> &ErrorLedger {
         &self.errors
     }
 
@@ -383,7 +374,7 @@ impl Analysis {
     }
 
     /// Without steps and a recovery phase, only the drain follows the baseline.
-    pub fn has_time_after_baseline(&self) -> bool {
+    pub(crate) fn has_time_after_baseline(&self) -> bool {
         !self.steps.is_empty() || self.settings.plan.as_ref().is_some_and(|plan| !plan.phases.recovery.is_zero())
     }
 
@@ -461,7 +452,7 @@ impl Analysis {
 
 #[cfg(test)]
 impl Analysis {
-    pub fn of_sample(stream: &crate::record::sample::Sample) -> Self {
+    pub(crate) fn of_sample(stream: &crate::record::sample::Sample) -> Self {
         let mut analysis = Self::new();
         for event in &stream.events {
             analysis.fold(event);

@@ -13,10 +13,10 @@ use crate::record::event::{Event, Phase, TimedEvent};
 use crate::record::step::StepLedger;
 
 /// Later steps share one part, because each part holds histograms.
-pub const STEPS_MAX: usize = 50;
+pub(crate) const STEPS_MAX: usize = 50;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RunPart {
+pub(crate) enum RunPart {
     Warmup,
     Baseline,
     /// After the baseline and before the first step.
@@ -27,7 +27,7 @@ pub enum RunPart {
 }
 
 impl RunPart {
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Warmup => "warm-up",
             Self::Baseline => "baseline",
@@ -37,11 +37,11 @@ impl RunPart {
         }
     }
 
-    pub fn is_after(self) -> bool {
+    pub(crate) fn is_after(self) -> bool {
         !matches!(self, Self::Warmup | Self::Baseline)
     }
 
-    pub fn step(self) -> Option<StepNumber> {
+    pub(crate) fn step(self) -> Option<StepNumber> {
         match self {
             Self::Step(step) => Some(step),
             _ => None,
@@ -50,7 +50,7 @@ impl RunPart {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct RunParts {
+pub(crate) struct RunParts {
     load_began_us: Option<i64>,
     steady_us: i64,
     /// The start of the drain, or the moment at which the run was stopped.
@@ -60,7 +60,7 @@ pub struct RunParts {
 }
 
 impl RunParts {
-    pub fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
         match &timed.event {
             Event::RunStarted(run) => {
                 self.load_began_us = Some(-run.phases_us[0]);
@@ -79,7 +79,7 @@ impl RunParts {
         }
     }
 
-    pub fn of(&self, second: i64) -> RunPart {
+    pub(crate) fn of(&self, second: i64) -> RunPart {
         let end_us = (second + 1).saturating_mul(SECOND_US);
         match self.steps.iter().rposition(|(requested_us, _)| *requested_us < end_us) {
             Some(at) if at < STEPS_MAX => RunPart::Step(self.steps[at].1),
@@ -93,28 +93,28 @@ impl RunParts {
     }
 
     /// What a report of `second` at `reported_us` covers. The first and the last second of a run can be partial.
-    pub fn covered_us(&self, second: i64, reported_us: i64) -> Range<i64> {
+    pub(crate) fn covered_us(&self, second: i64, reported_us: i64) -> Range<i64> {
         let end_us = (second + 1) * SECOND_US;
         let from_us = self.load_began_us.unwrap_or(i64::MIN).clamp(end_us - SECOND_US, end_us);
         from_us..reported_us.clamp(from_us, end_us)
     }
 
     /// Whether the load lasted to the end of this second. The count of the second in which it ends includes records of the drain.
-    pub fn is_under_load(&self, second: i64) -> bool {
+    pub(crate) fn is_under_load(&self, second: i64) -> bool {
         self.load_ended_us.is_none_or(|ended_us| (second + 1) * SECOND_US <= ended_us)
     }
 
-    pub fn steady_us(&self) -> i64 {
+    pub(crate) fn steady_us(&self) -> i64 {
         self.steady_us
     }
 
     /// The steps that share [`RunPart::MoreSteps`].
-    pub fn more_steps(&self) -> impl Iterator<Item = StepNumber> {
+    pub(crate) fn more_steps(&self) -> impl Iterator<Item = StepNumber> {
         self.steps.iter().skip(STEPS_MAX).map(|(_, step)| *step)
     }
 
     /// Number of steps without a part of their own.
-    pub fn merged_steps(&self) -> u64 {
+    pub(crate) fn merged_steps(&self) -> u64 {
         self.steps.len().saturating_sub(STEPS_MAX) as u64
     }
 }

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use super::window::OPEN_SECONDS;
 
 #[derive(Clone, Debug, Default)]
-pub struct PeakSecond {
+pub(crate) struct PeakSecond {
     open: BTreeMap<i64, u64>,
     max: Option<u64>,
 }
 
 impl PeakSecond {
-    pub fn add(&mut self, second: i64, more: u64) {
+    pub(crate) fn add(&mut self, second: i64, more: u64) {
         let sum = self.open.entry(second).or_default();
         *sum += more;
         self.max = self.max.max(Some(*sum));
@@ -21,11 +21,11 @@ impl PeakSecond {
     }
 
     /// `None` before the first second.
-    pub fn get(&self) -> Option<u64> {
+    pub(crate) fn get(&self) -> Option<u64> {
         self.max
     }
 
-    pub fn max(&self) -> u64 {
+    pub(crate) fn max(&self) -> u64 {
         self.max.unwrap_or(0)
     }
 }

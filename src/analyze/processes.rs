@@ -6,12 +6,12 @@ use crate::analyze::findings::ProcessFinding;
 use crate::record::event::{ClientProcess, Event, TimedEvent};
 
 #[derive(Clone, Debug, Default)]
-pub struct Processes {
+pub(crate) struct Processes {
     groups: BTreeMap<String, ClientProcess>,
 }
 
 impl Processes {
-    pub fn fold(&mut self, timed: &TimedEvent) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
         let Event::ClientProcess(seen) = &timed.event else { return };
         let peak = self.groups.entry(seen.group.clone()).or_default();
         peak.cpu_us_total = peak.cpu_us_total.max(seen.cpu_us_total);
@@ -20,7 +20,7 @@ impl Processes {
     }
 
     /// `None` if the group has no process of its own.
-    pub fn finding(&self, group: &str) -> Option<ProcessFinding> {
+    pub(crate) fn finding(&self, group: &str) -> Option<ProcessFinding> {
         let peak = self.groups.get(group)?;
         Some(ProcessFinding {
             cpu_seconds: (peak.cpu_us_total / 10_000) as f64 / 100.0,

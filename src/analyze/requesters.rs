@@ -11,11 +11,11 @@ use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 /// All requester groups, in plan order.
 #[derive(Clone, Debug, Default)]
-pub struct Requesters {
+pub(crate) struct Requesters {
     groups: Vec<RequesterTotals>,
     steady_us: i64,
     /// Number of histograms that could not be decoded, as in a corrupt or foreign file.
-    pub unreadable: u64,
+    pub(crate) unreadable: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -28,7 +28,7 @@ struct RequesterTotals {
 }
 
 impl Requesters {
-    pub fn fold(&mut self, timed: &TimedEvent) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
         match &timed.event {
             Event::RunStarted(run) => {
                 self.steady_us = run.phases_us[1];
@@ -45,7 +45,7 @@ impl Requesters {
         }
     }
 
-    pub fn findings(&self) -> Vec<RequesterFinding> {
+    pub(crate) fn findings(&self) -> Vec<RequesterFinding> {
         self.groups.iter().map(RequesterTotals::finding).collect()
     }
 }

@@ -35,12 +35,12 @@ struct GroupRequests {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Requests {
+pub(crate) struct Requests {
     groups: BTreeMap<String, GroupRequests>,
 }
 
 impl Requests {
-    pub fn fold(&mut self, timed: &TimedEvent) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
         match &timed.event {
             Event::RunStarted(run) => {
                 for GroupInfo { name, share, .. } in &run.groups {
@@ -67,20 +67,20 @@ impl Requests {
         }
     }
 
-    pub fn finding(&self, group: &str) -> RequestFinding {
+    pub(crate) fn finding(&self, group: &str) -> RequestFinding {
         let Some(group) = self.groups.get(group) else { return GroupRequests::default().finding() };
         group.finding()
     }
 
     /// Request count of each client. `None` if the client does not count requests or the group is unknown.
-    pub fn per_producer(&self, group: &str) -> Option<Vec<u64>> {
+    pub(crate) fn per_producer(&self, group: &str) -> Option<Vec<u64>> {
         let group = self.groups.get(group)?;
         let counts: Option<Vec<u64>> = group.clients().map(|reasons| reasons.map(sum)).collect();
         counts.filter(|_| group.has_reported() && group.seconds.get().is_some())
     }
 
     /// Number of producers whose reported total differs from their per-request events. 0 for clients that emit no such events.
-    pub fn disagreeing(&self, group: &str) -> usize {
+    pub(crate) fn disagreeing(&self, group: &str) -> usize {
         let Some(group) = self.groups.get(group).filter(|group| group.has_details()) else { return 0 };
         group
             .reported

@@ -11,32 +11,32 @@ use crate::record::event::RunStarted;
 use crate::record::unapplied::{Found, TopicSetting, Unapplied};
 
 #[derive(Clone, Copy, Debug)]
-pub struct Property {
-    pub name: &'static str,
-    pub default: i64,
+pub(crate) struct Property {
+    pub(crate) name: &'static str,
+    pub(crate) default: i64,
 }
 
-pub const fn property(name: &'static str, default: i64) -> Property {
+pub(crate) const fn property(name: &'static str, default: i64) -> Property {
     Property { name, default }
 }
 
 const SESSION_TIMEOUT: Property = property("broker.session.timeout.ms", 9_000);
 const ZOOKEEPER_SESSION_TIMEOUT: Property = property("zookeeper.session.timeout.ms", 18_000);
-pub const HEARTBEAT_INTERVAL: Property = property("broker.heartbeat.interval.ms", 2_000);
-pub const QUORUM_FETCH_TIMEOUT: Property = property("controller.quorum.fetch.timeout.ms", 2_000);
-pub const REPLICA_LAG: Property = property("replica.lag.time.max.ms", 30_000);
-pub const MIN_ISR: Property = property("min.insync.replicas", 1);
-pub const REQUEST_TIMEOUT: Property = property("request.timeout.ms", 30_000);
-pub const MAX_AGE: Property = property("metadata.max.age.ms", 300_000);
-pub const MAX_IN_FLIGHT: Property = property("max.in.flight.requests.per.connection", 5);
-pub const UNCLEAN_ELECTIONS: &str = "unclean.leader.election.enable";
+pub(crate) const HEARTBEAT_INTERVAL: Property = property("broker.heartbeat.interval.ms", 2_000);
+pub(crate) const QUORUM_FETCH_TIMEOUT: Property = property("controller.quorum.fetch.timeout.ms", 2_000);
+pub(crate) const REPLICA_LAG: Property = property("replica.lag.time.max.ms", 30_000);
+pub(crate) const MIN_ISR: Property = property("min.insync.replicas", 1);
+pub(crate) const REQUEST_TIMEOUT: Property = property("request.timeout.ms", 30_000);
+pub(crate) const MAX_AGE: Property = property("metadata.max.age.ms", 300_000);
+pub(crate) const MAX_IN_FLIGHT: Property = property("max.in.flight.requests.per.connection", 5);
+pub(crate) const UNCLEAN_ELECTIONS: &str = "unclean.leader.election.enable";
 
 /// What the plan configured. Every value is `None` if this version cannot read the plan.
 #[derive(Clone, Debug, Default)]
-pub struct Settings {
-    pub plan: Option<Arc<Scenario>>,
+pub(crate) struct Settings {
+    pub(crate) plan: Option<Arc<Scenario>>,
     /// The plan as it was written, for advice that names its keys.
-    pub written: toml::Table,
+    pub(crate) written: toml::Table,
     /// Why the plan cannot be read.
     pub(super) error: Option<String>,
     /// Used if the plan cannot be read. Runs before 0.3.0 did not record them.
@@ -44,7 +44,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    pub fn of(run: &RunStarted) -> Self {
+    pub(crate) fn of(run: &RunStarted) -> Self {
         let (plan, error) = match crate::plan::read(&run.plan_path, &run.plan_text) {
             Ok(mut parsed) => {
                 use_actual_values(&mut parsed.plan.topics, &run.unapplied);
@@ -60,91 +60,91 @@ impl Settings {
     }
 
     /// Why the plan cannot be read, unless it never had a text.
-    pub fn error(&self) -> Option<&str> {
+    pub(crate) fn error(&self) -> Option<&str> {
         let is_built_in_code = self.criteria.as_ref().is_some_and(|criteria| criteria.is_built_in_code);
         if is_built_in_code { None } else { self.error.as_deref() }
     }
 
-    pub fn consumer_groups(&self) -> &[GroupSpec] {
+    pub(crate) fn consumer_groups(&self) -> &[GroupSpec] {
         self.plan.as_ref().map_or(&[], |plan| &plan.groups)
     }
 
     /// Also `true` if that is unknown, because an exit then proves nothing.
-    pub fn may_be_job(&self, app: &str) -> bool {
+    pub(crate) fn may_be_job(&self, app: &str) -> bool {
         match &self.plan {
             Some(plan) => plan.apps.iter().any(|spec| spec.name == app && spec.is_job),
             None => self.criteria.as_ref().is_none_or(|criteria| criteria.jobs.iter().any(|job| job == app)),
         }
     }
 
-    pub fn is_strict(&self) -> bool {
+    pub(crate) fn is_strict(&self) -> bool {
         match &self.plan {
             Some(plan) => plan.is_strict,
             None => self.criteria.as_ref().is_some_and(|criteria| criteria.is_strict),
         }
     }
 
-    pub fn existing(&self) -> Option<&ExistingSpec> {
+    pub(crate) fn existing(&self) -> Option<&ExistingSpec> {
         self.plan.as_ref()?.existing.as_ref()
     }
 
-    pub fn uses_zookeeper(&self) -> bool {
+    pub(crate) fn uses_zookeeper(&self) -> bool {
         self.plan.as_ref().is_some_and(|plan| plan.cluster.uses_zookeeper)
     }
 
     /// The timeout after which the cluster gives up on a silent broker.
-    pub fn session_timeout(&self) -> Property {
+    pub(crate) fn session_timeout(&self) -> Property {
         if self.uses_zookeeper() { ZOOKEEPER_SESSION_TIMEOUT } else { SESSION_TIMEOUT }
     }
 
     /// Whether the plan has `brokers` and `controllers`. In ZooKeeper mode, `nodes` gives a dedicated layout too.
-    pub fn counts_roles(&self) -> bool {
+    pub(crate) fn counts_roles(&self) -> bool {
         self.written.get("cluster").is_some_and(|cluster| cluster.get("brokers").is_some())
     }
 
-    pub fn consumer_group(&self, name: &str) -> Option<&GroupSpec> {
+    pub(crate) fn consumer_group(&self, name: &str) -> Option<&GroupSpec> {
         self.consumer_groups().iter().find(|group| group.name == name)
     }
 
-    pub fn outage_threshold_us(&self) -> Option<i64> {
+    pub(crate) fn outage_threshold_us(&self) -> Option<i64> {
         crate::model::units::duration(self.written.get("outage-threshold")?.as_str()?).ok()?.as_micros().try_into().ok()
     }
 
-    pub fn group(&self, name: &str) -> Option<&ProducerSpec> {
+    pub(crate) fn group(&self, name: &str) -> Option<&ProducerSpec> {
         self.plan.as_ref()?.producer(name)
     }
 
-    pub fn topic(&self, name: &str) -> Option<&TopicSpec> {
+    pub(crate) fn topic(&self, name: &str) -> Option<&TopicSpec> {
         self.plan.as_ref()?.topics.iter().find(|topic| topic.name.as_str() == name)
     }
 
     /// A property that an existing cluster did not report is unknown.
-    pub fn of_brokers(&self, property: Property) -> Option<i64> {
+    pub(crate) fn of_brokers(&self, property: Property) -> Option<i64> {
         number(self.plan.as_ref()?.cluster.config.get(property.name), self.existing().is_none().then_some(property.default))
     }
 
-    pub fn of_topic(&self, topic: &str, property: Property) -> Option<i64> {
+    pub(crate) fn of_topic(&self, topic: &str, property: Property) -> Option<i64> {
         number(self.topic(topic)?.config.get(property.name), self.of_brokers(property))
     }
 
-    pub fn allows_unclean_elections(&self, topic: &str) -> bool {
+    pub(crate) fn allows_unclean_elections(&self, topic: &str) -> bool {
         let of_brokers = || self.plan.as_ref()?.cluster.config.get(UNCLEAN_ELECTIONS);
         let value = self.topic(topic).and_then(|topic| topic.config.get(UNCLEAN_ELECTIONS)).or_else(of_brokers);
         value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
     }
 
     /// The defaults are the Java client's, so an unset property of librdkafka is unknown.
-    pub fn of_group(&self, group: &str, property: Property) -> Option<i64> {
+    pub(crate) fn of_group(&self, group: &str, property: Property) -> Option<i64> {
         let group = self.group(group)?;
         number(group.config.get(property.name), (group.engine != EngineKind::Librdkafka).then_some(property.default))
     }
 
     /// A broker timeout in microseconds, as a bound on how long ago a failure began. Falls back to Kafka's default if unknown.
-    pub fn timeout_us(&self, property: Property) -> i64 {
+    pub(crate) fn timeout_us(&self, property: Property) -> i64 {
         self.of_brokers(property).unwrap_or(property.default).clamp(0, i32::MAX.into()) * 1_000
     }
 
-    pub fn waits_for_followers(&self, group: &str) -> bool {
+    pub(crate) fn waits_for_followers(&self, group: &str) -> bool {
         self.group(group).is_none_or(ProducerSpec::waits_for_followers)
     }
 }

@@ -6,21 +6,20 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spread {
     /// Number of values.
-    pub count: u64,
+    pub(crate) count: u64,
     /// The smallest value.
-    pub min: i64,
+    pub(crate) min: i64,
     /// For an even count, the lower middle value, so that it is always an observed value.
     pub median: i64,
     /// The 99th percentile, by nearest rank.
-    pub p99: i64,
+    pub(crate) p99: i64,
     /// The largest value.
     pub max: i64,
 }
 
 impl Spread {
     /// Summarizes `values`; `None` if there are none.
-    #[must_use]
-    pub fn of(values: impl IntoIterator<Item = i64>) -> Option<Self> {
+    pub(crate) fn of(values: impl IntoIterator<Item = i64>) -> Option<Self> {
         let mut sorted: Vec<i64> = values.into_iter().collect();
         sorted.sort_unstable();
         let min = *sorted.first()?;

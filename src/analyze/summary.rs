@@ -15,7 +15,7 @@ use crate::record::event::{Totals, UNKNOWN_REASON};
 const INCIDENTS_MAX: usize = 5;
 
 /// All sentences, the most important first.
-pub fn sentences(findings: &Findings) -> Vec<String> {
+pub(crate) fn sentences(findings: &Findings) -> Vec<String> {
     let mut sentences = Vec::from_iter((!has_only_apps(findings)).then(|| format!("Records: {}.", records(findings))));
     sentences.extend(findings.errors().map(|errors| format!("Errors: {errors}.")));
     sentences.extend(findings.apps.iter().flat_map(|app| &app.bugs).map(|bug| format!("Client bug: {}", bug.evidence)));
@@ -36,19 +36,19 @@ pub fn sentences(findings: &Findings) -> Vec<String> {
     sentences
 }
 
-pub fn has_only_apps(findings: &Findings) -> bool {
+pub(crate) fn has_only_apps(findings: &Findings) -> bool {
     !findings.groups.is_empty() && findings.groups.iter().all(|group| group.engine == APP_ENGINE)
 }
 
 /// Where the audit found a loss, or what it left out. Records that were only deleted are no loss.
-pub fn audit_sentence(findings: &Findings) -> Option<String> {
+pub(crate) fn audit_sentence(findings: &Findings) -> Option<String> {
     let audit = findings.audit.as_ref()?;
     let is_only_deleted = (1..=findings.deleted_records(None)).contains(&audit.totals.lost);
     if is_only_deleted { None } else { audit::sentence(audit) }
 }
 
 /// Findings that belong to no incident: deleted topics and the time to discover new partitions.
-pub fn notes(findings: &Findings) -> Vec<String> {
+pub(crate) fn notes(findings: &Findings) -> Vec<String> {
     findings.deleted_topics.iter().map(deleted_topic).chain(findings.growth.iter().map(growth)).collect()
 }
 
@@ -61,7 +61,7 @@ fn incident(incident: &Incident) -> String {
 }
 
 /// The outages that span several incidents, the longest first.
-pub fn overlaps(findings: &Findings) -> Vec<String> {
+pub(crate) fn overlaps(findings: &Findings) -> Vec<String> {
     let mut overlaps: Vec<&Overlap> = findings.incidents.iter().filter_map(|incident| incident.overlap.as_ref()).collect();
     overlaps.order_by_key(|overlap| -overlap.outage_ms);
     overlaps.dedup();
@@ -77,7 +77,7 @@ pub fn overlaps(findings: &Findings) -> Vec<String> {
 }
 
 /// `88,242 acknowledged, 0 failed, 0 lost, 0 duplicated, 0 reordered`.
-pub fn records(findings: &Findings) -> String {
+pub(crate) fn records(findings: &Findings) -> String {
     // Applications are reported separately, because their failures are not visible on the wire.
     let mut totals = findings.totals;
     let audit = findings.audit.as_ref();
@@ -156,7 +156,7 @@ fn growth(growth: &GrowthFinding) -> String {
     text + "."
 }
 
-pub fn pairs(count: u64) -> String {
+pub(crate) fn pairs(count: u64) -> String {
     if count == 1 { "1 producer-partition pair".to_owned() } else { format!("{count} producer-partition pairs") }
 }
 

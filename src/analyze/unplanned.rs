@@ -28,7 +28,7 @@ impl Default for Planned {
 
 /// Nodes observed in a state that no step explains.
 #[derive(Clone, Debug, Default)]
-pub struct Unplanned {
+pub(crate) struct Unplanned {
     planned: BTreeMap<BrokerId, Planned>,
     /// The first finding per node, except that a removal replaces an exit.
     found: BTreeMap<BrokerId, UnplannedFinding>,
@@ -36,7 +36,7 @@ pub struct Unplanned {
 
 impl Unplanned {
     /// A step's request is recorded before it executes, so its effect is never observed first.
-    pub fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
         match &timed.event {
             Event::StepRequested { step, nodes, .. } => {
                 let effect = steps.get(*step).map(|step| step.effect.on_nodes());
@@ -90,13 +90,13 @@ impl Unplanned {
     }
 
     /// Sorted by node.
-    pub fn findings(&self) -> Vec<UnplannedFinding> {
+    pub(crate) fn findings(&self) -> Vec<UnplannedFinding> {
         self.found.values().cloned().collect()
     }
 }
 
 impl UnplannedFinding {
-    pub fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let what = match self.state.as_str() {
             "absent" => "was removed",
             "paused" => "was paused",

@@ -9,8 +9,8 @@ mod tests;
 mod untested;
 
 use self::checks::{CHECKS, Rule};
-pub use self::checks::{DRAIN_CUT_SHORT, NOT_AUDITED, NOT_EXPOSED, RECORDS_FAILED};
-pub use self::class::{Class, Damage, ReasonCode, classes};
+pub(crate) use self::checks::{DRAIN_CUT_SHORT, NOT_AUDITED, NOT_EXPOSED, RECORDS_FAILED};
+pub(crate) use self::class::{Class, Damage, ReasonCode, classes};
 use super::Analysis;
 use super::apps::model::App;
 use super::effects::{Command, Flow};
@@ -81,12 +81,12 @@ struct Case<'a> {
 }
 
 /// The name of the case whose reasons mean that an application was not tested. Scorecards look it up.
-pub fn app_setup_case(app: &str) -> String {
+pub(crate) fn app_setup_case(app: &str) -> String {
     format!("`{app}` used the cluster")
 }
 
 /// Whether the audit is all that a run with these reason codes lacks. Its other measurements can then be compared.
-pub fn lacks_only_audit<'a>(mut codes: impl ExactSizeIterator<Item = &'a str>) -> bool {
+pub(crate) fn lacks_only_audit<'a>(mut codes: impl ExactSizeIterator<Item = &'a str>) -> bool {
     codes.len() > 0 && codes.all(|code| code == NOT_AUDITED.name)
 }
 

@@ -10,11 +10,11 @@ use crate::record::step::{StepLedger, StepRecord};
 
 /// Every group has reported a second once this many later seconds have been seen. Its details can then be discarded, which keeps memory
 /// independent of the run's length.
-pub const OPEN_SECONDS: usize = 600;
+pub(crate) const OPEN_SECONDS: usize = 600;
 
 /// A period of the load with separate latency metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Window {
+pub(crate) enum Window {
     Warmup,
     Baseline,
     After,
@@ -22,7 +22,7 @@ pub enum Window {
 
 impl Window {
     /// The window of a second. No step fires before the planned end of `steady`, so the planned length decides, regardless of event order.
-    pub fn of(second: i64, steady_us: i64) -> Self {
+    pub(crate) fn of(second: i64, steady_us: i64) -> Self {
         if second < 0 {
             Self::Warmup
         } else if (second + 1) * SECOND_US <= steady_us {
@@ -35,22 +35,22 @@ impl Window {
 
 /// The interval attributed to a leaf step: from its request until the next disruptive step at the same or a higher level is requested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StepWindow {
-    pub step: StepNumber,
-    pub parent: Option<StepNumber>,
-    pub round: Option<u32>,
-    pub requested_us: i64,
+pub(crate) struct StepWindow {
+    pub(crate) step: StepNumber,
+    pub(crate) parent: Option<StepNumber>,
+    pub(crate) round: Option<u32>,
+    pub(crate) requested_us: i64,
     /// `i64::MAX` for the last one.
-    pub until_us: i64,
+    pub(crate) until_us: i64,
 }
 
 impl StepWindow {
-    pub fn overlaps(&self, from_us: i64, until_us: i64) -> bool {
+    pub(crate) fn overlaps(&self, from_us: i64, until_us: i64) -> bool {
         from_us < self.until_us && until_us > self.requested_us
     }
 }
 
-pub fn step_windows(steps: &StepLedger) -> Vec<StepWindow> {
+pub(crate) fn step_windows(steps: &StepLedger) -> Vec<StepWindow> {
     let parents: BTreeSet<StepNumber> = steps.steps().filter_map(|step| step.parent).collect_tree();
     steps
         .steps()

@@ -11,25 +11,25 @@ use crate::record::workers::WorkerEvent;
 
 /// An entry of `workers` in `run.json`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
-pub struct Worker {
-    pub worker: u32,
-    pub name: String,
-    pub state: State,
-    pub lost_at_ms: Option<i64>,
-    pub lost_reason: Option<String>,
-    pub producers: u32,
-    pub requesters: u32,
-    pub members: u32,
-    pub totals: Totals,
-    pub clock_error_us: u64,
-    pub system_clock_offset_us: i64,
+pub(crate) struct Worker {
+    pub(crate) worker: u32,
+    pub(crate) name: String,
+    pub(crate) state: State,
+    pub(crate) lost_at_ms: Option<i64>,
+    pub(crate) lost_reason: Option<String>,
+    pub(crate) producers: u32,
+    pub(crate) requesters: u32,
+    pub(crate) members: u32,
+    pub(crate) totals: Totals,
+    pub(crate) clock_error_us: u64,
+    pub(crate) system_clock_offset_us: i64,
     #[serde(flatten)]
-    pub usage: Usage,
+    pub(crate) usage: Usage,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum State {
+pub(crate) enum State {
     /// The run ended before its results arrived.
     #[default]
     Unfinished,
@@ -39,16 +39,16 @@ pub enum State {
 
 /// Resource usage and send lateness of one process. `None` if not reported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-pub struct Usage {
-    pub baseline_cpu_percent: Option<f64>,
-    pub rss_bytes_max: Option<u64>,
-    pub baseline_lateness_p99_us: Option<u64>,
-    pub lateness_max_us: Option<u64>,
+pub(crate) struct Usage {
+    pub(crate) baseline_cpu_percent: Option<f64>,
+    pub(crate) rss_bytes_max: Option<u64>,
+    pub(crate) baseline_lateness_p99_us: Option<u64>,
+    pub(crate) lateness_max_us: Option<u64>,
 }
 
 impl Worker {
     /// `worker 2 (pod NAME)`.
-    pub fn title(&self) -> String {
+    pub(crate) fn title(&self) -> String {
         format!("worker {} ({})", self.worker, self.name)
     }
 }

@@ -44,7 +44,7 @@ fn value_hash(value: &[u8]) -> u64 {
 
 /// The acknowledgements that one application received, and the outcomes that it reported.
 #[derive(Debug, Default)]
-pub struct AppClaims {
+pub(crate) struct AppClaims {
     partitions: BTreeMap<TopicPartition, PartitionClaims>,
     /// By topic, then by the hash of the value.
     reported: BTreeMap<TopicName, FxHashMap<u64, ReportedValue>>,
@@ -95,7 +95,7 @@ impl AppClaims {
         self.stored <= STORED_MAX
     }
 
-    pub fn acknowledged(&mut self, partition: &TopicPartition, offset: i64, batch: &BatchHeader) {
+    pub(crate) fn acknowledged(&mut self, partition: &TopicPartition, offset: i64, batch: &BatchHeader) {
         self.records += u64::from(batch.records);
         if self.reserve() {
             let claims = self.partitions.entry(partition.clone()).or_default();
@@ -104,7 +104,7 @@ impl AppClaims {
         }
     }
 
-    pub fn indeterminate(&mut self, partition: &TopicPartition, batch: &BatchHeader) {
+    pub(crate) fn indeterminate(&mut self, partition: &TopicPartition, batch: &BatchHeader) {
         if self.reserve() {
             let claims = self.partitions.entry(partition.clone()).or_default();
             claims.indeterminate.insert(batch.fingerprint);
@@ -114,7 +114,7 @@ impl AppClaims {
         }
     }
 
-    pub fn reported(&mut self, process: u32, topic: TopicName, value: &str, is_acknowledged: bool) {
+    pub(crate) fn reported(&mut self, process: u32, topic: TopicName, value: &str, is_acknowledged: bool) {
         let sequence = value.rsplit('.').next().and_then(|number| number.parse().ok()).map(|number| (process, number));
         if self.reserve() {
             let report =
@@ -123,7 +123,7 @@ impl AppClaims {
         }
     }
 
-    pub fn consumed(&mut self, partition: TopicPartition, offsets: Range<u64>) {
+    pub(crate) fn consumed(&mut self, partition: TopicPartition, offsets: Range<u64>) {
         let count = offsets.end.saturating_sub(offsets.start);
         let new = self.partitions.entry(partition).or_default().consumed.insert_range(offsets);
         *self.reprocessed.get_or_insert(0) += count - new;
@@ -131,8 +131,8 @@ impl AppClaims {
 }
 
 #[derive(Debug, Default)]
-pub struct AppAuditor {
-    pub claims: BTreeMap<String, AppClaims>,
+pub(crate) struct AppAuditor {
+    pub(crate) claims: BTreeMap<String, AppClaims>,
     /// For each partition, in the order of `claims`.
     seen: Mutex<BTreeMap<TopicPartition, Vec<AppRecords>>>,
 }
@@ -274,7 +274,7 @@ impl AppAuditor {
         self.claims.values().any(|claims| !has_producers || has_sent(claims))
     }
 
-    pub fn topics(&self) -> BTreeSet<TopicName> {
+    pub(crate) fn topics(&self) -> BTreeSet<TopicName> {
         self.claims.values().flat_map(|claims| claims.partitions.keys()).map(|partition| partition.topic.clone()).collect_tree()
     }
 

@@ -22,7 +22,7 @@ pub(super) const EPOCHS_MAX: usize = 1_000;
 
 /// The incremental audit of one partition's log.
 #[derive(Debug)]
-pub struct PartitionCheck {
+pub(crate) struct PartitionCheck {
     partition: TopicPartition,
     topic_id: Option<TopicId>,
     next_offset: i64,
@@ -52,23 +52,22 @@ struct ProducerRecords {
 
 /// The audit result of a partition.
 #[derive(Debug)]
-pub struct PartitionFindings {
+pub(crate) struct PartitionFindings {
     /// Summary of the log.
-    pub partition: AuditPartition,
+    pub(crate) partition: AuditPartition,
     /// Producers that wrote to the partition or reported outcomes for it.
-    pub pairs: Vec<AuditPair>,
+    pub(crate) pairs: Vec<AuditPair>,
     /// Ranges of lost records, up to the requested limit.
-    pub lost: Vec<LostRecords>,
+    pub(crate) lost: Vec<LostRecords>,
     /// Number of lost records outside those ranges.
-    pub lost_unlisted: u64,
+    pub(crate) lost_unlisted: u64,
     /// `None` unless a consumer group or a transaction is audited against the partition.
     pub(super) shape: Option<LogShape>,
 }
 
 impl PartitionCheck {
     /// Starts the audit of a log that begins at `log_start_offset`.
-    #[must_use]
-    pub fn new(partition: TopicPartition, log_start_offset: i64) -> Self {
+    pub(crate) fn new(partition: TopicPartition, log_start_offset: i64) -> Self {
         let summary = AuditPartition::empty(partition.clone(), log_start_offset);
         Self {
             partition,
@@ -93,8 +92,7 @@ impl PartitionCheck {
     }
 
     /// The first offset not yet seen. Earlier records are ignored.
-    #[must_use]
-    pub fn next_offset(&self) -> i64 {
+    pub(crate) fn next_offset(&self) -> i64 {
         self.next_offset
     }
 
@@ -103,7 +101,7 @@ impl PartitionCheck {
     }
 
     /// Processes the log's next batch.
-    pub fn batch(&mut self, batch: &LogBatch, index: &Index) {
+    pub(crate) fn batch(&mut self, batch: &LogBatch, index: &Index) {
         if batch.next_offset <= self.next_offset {
             return;
         }
@@ -184,8 +182,7 @@ impl PartitionCheck {
     }
 
     /// Ends the log at `end_offset` and compares it with the reported outcomes. Returns at most `lost_max` ranges of lost records.
-    #[must_use]
-    pub fn finish(mut self, end_offset: i64, index: &Index, lost_max: usize) -> PartitionFindings {
+    pub(crate) fn finish(mut self, end_offset: i64, index: &Index, lost_max: usize) -> PartitionFindings {
         self.count_gap(end_offset);
         self.summary.end_offset = self.next_offset;
         let shape = self.shape.take().map(|shape| {

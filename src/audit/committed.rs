@@ -19,20 +19,20 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 
 /// Receives each committed record, and may end the read.
-pub type Visit<'a> = dyn FnMut(&TopicPartition, &RecordEntry<'_>) -> ControlFlow<()> + Send + 'a;
+pub(crate) type Visit<'a> = dyn FnMut(&TopicPartition, &RecordEntry<'_>) -> ControlFlow<()> + Send + 'a;
 
 #[derive(Clone, Debug)]
-pub struct CommittedReader {
-    pub clock: Clock,
-    pub security: Security,
-    pub brokers: BTreeMap<BrokerId, HostPort>,
+pub(crate) struct CommittedReader {
+    pub(crate) clock: Clock,
+    pub(crate) security: Security,
+    pub(crate) brokers: BTreeMap<BrokerId, HostPort>,
     /// How long a read may go without progress.
-    pub stall_timeout: Duration,
+    pub(crate) stall_timeout: Duration,
 }
 
 /// How much of a topic's history was available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Extent {
+pub(crate) enum Extent {
     Complete,
     /// Retention, compaction or DeleteRecords has removed records.
     Trimmed,
@@ -72,12 +72,12 @@ impl Transactions {
 
 impl CommittedReader {
     /// Returns the reason as an error if the topic cannot be read to its end.
-    pub async fn read(&self, topic: &TopicName, visit: &mut Visit<'_>) -> Result<Extent, String> {
+    pub(crate) async fn read(&self, topic: &TopicName, visit: &mut Visit<'_>) -> Result<Extent, String> {
         self.read_with_hidden(topic, visit, None).await
     }
 
     /// `hidden` receives the records behind an open transaction, except aborted ones. Without it, the read waits for the transaction.
-    pub async fn read_with_hidden(
+    pub(crate) async fn read_with_hidden(
         &self,
         topic: &TopicName,
         visit: &mut Visit<'_>,
@@ -210,10 +210,11 @@ impl ReadCursor {
             let is_visible = !batch.is_control && batch.txn_producer_id.is_none_or(|producer| !aborting.contains(&producer));
             for entry in batch.entries() {
                 let entry = entry?;
-                if batch.is_control && entry.record.commits() == Some(false) {
-                    if let Some(producer) = &batch.txn_producer_id {
-                        aborting.remove(producer);
-                    }
+                if batch.is_control
+                    && entry.record.commits() == Some(false)
+                    && let Some(producer) = &batch.txn_producer_id
+                {
+                    aborting.remove(producer);
                 }
                 if entry.record.offset >= *offset {
                     self.is_trimmed |= entry.record.offset > *offset;

@@ -12,18 +12,18 @@ use crate::record::event::Event;
 
 /// Audit inputs other than the logs.
 #[derive(Clone, Debug, Default)]
-pub struct AuditContext {
+pub(crate) struct AuditContext {
     /// How long reading took.
-    pub took: Duration,
+    pub(crate) took: Duration,
     /// Number of records whose outcomes did not fit in the ledger.
-    pub refused: u64,
+    pub(crate) refused: u64,
     /// Groups whose records are too short to identify their producer.
-    pub unidentified: Vec<String>,
+    pub(crate) unidentified: Vec<String>,
 }
 
 /// Returns the events of an audit: each partition with its producers and lost records, then records without a partition, then the totals.
 /// They are created one at a time, because there is one for every producer and partition.
-pub fn events(mut reading: Reading, index: &Index, context: AuditContext) -> impl Iterator<Item = Event> + Send {
+pub(crate) fn events(mut reading: Reading, index: &Index, context: AuditContext) -> impl Iterator<Item = Event> + Send {
     let mut shapes = BTreeMap::new();
     for (partition, findings) in &mut reading.read {
         if let Some(shape) = findings.shape.take() {

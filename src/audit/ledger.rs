@@ -19,13 +19,13 @@ use crate::load::seed::group_hash;
 pub const RECORDS_MAX: u64 = 200_000_000;
 
 /// Placeholder for records that failed or are waiting before a partition was assigned.
-pub const NO_PARTITION: PartitionIndex = PartitionIndex(-1);
+pub(crate) const NO_PARTITION: PartitionIndex = PartitionIndex(-1);
 
 /// The outcomes that a client reported for one producer's records on one partition.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Outcomes {
+pub(crate) struct Outcomes {
     /// Sequence numbers of acknowledged records.
-    pub acknowledged: Sequences,
+    pub(crate) acknowledged: Sequences,
     /// Failed and indeterminate records. Boxed because most partitions have none.
     unacknowledged: Option<Box<Unacknowledged>>,
 }
@@ -40,62 +40,58 @@ static NONE: std::sync::LazyLock<Unacknowledged> = std::sync::LazyLock::new(Unac
 
 impl Outcomes {
     /// Records that are definitely not in the log, according to the client.
-    #[must_use]
-    pub fn failed(&self) -> &Sequences {
+    pub(crate) fn failed(&self) -> &Sequences {
         &self.unacknowledged.as_deref().unwrap_or(&NONE).failed
     }
 
     /// Records that may be in the log.
-    #[must_use]
-    pub fn indeterminate(&self) -> &Sequences {
+    pub(crate) fn indeterminate(&self) -> &Sequences {
         &self.unacknowledged.as_deref().unwrap_or(&NONE).indeterminate
     }
 
     /// The set to which failed records are added.
-    pub fn failed_mut(&mut self) -> &mut Sequences {
+    pub(crate) fn failed_mut(&mut self) -> &mut Sequences {
         &mut self.unacknowledged.get_or_insert_default().failed
     }
 
     /// The set to which indeterminate records are added.
-    pub fn indeterminate_mut(&mut self) -> &mut Sequences {
+    pub(crate) fn indeterminate_mut(&mut self) -> &mut Sequences {
         &mut self.unacknowledged.get_or_insert_default().indeterminate
     }
 
     /// Total number of outcomes.
-    #[must_use]
-    pub fn len(&self) -> u64 {
+    pub(crate) fn len(&self) -> u64 {
         self.acknowledged.len() + self.failed().len() + self.indeterminate().len()
     }
 
     /// Whether no outcome was reported.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.len() == 0
     }
 }
 
 /// A producer's outcomes with the partition that they belong to.
 #[derive(Clone, Debug, PartialEq)]
-pub struct PairOutcomes {
+pub(crate) struct PairOutcomes {
     /// Topic name.
-    pub topic: TopicName,
+    pub(crate) topic: TopicName,
     /// Partition index, or -1 if none had been assigned.
-    pub partition: PartitionIndex,
+    pub(crate) partition: PartitionIndex,
     /// The reported outcomes.
-    pub outcomes: Outcomes,
+    pub(crate) outcomes: Outcomes,
 }
 
 /// The outcomes of a producer that has stopped.
 #[derive(Clone, Debug, PartialEq)]
-pub struct ProducerEntry {
+pub(crate) struct ProducerEntry {
     /// Group name.
-    pub group: String,
+    pub(crate) group: String,
     /// Index within the group.
-    pub producer: ProducerIndex,
+    pub(crate) producer: ProducerIndex,
     /// Number of records passed to the client. Their sequence numbers start at 0.
-    pub sent: u64,
+    pub(crate) sent: u64,
     /// Outcomes by partition.
-    pub pairs: Vec<PairOutcomes>,
+    pub(crate) pairs: Vec<PairOutcomes>,
 }
 
 /// The store of outcomes, shared by all groups of a run.
@@ -107,7 +103,7 @@ pub struct Ledger {
     producers: Mutex<BTreeMap<(String, ProducerIndex), ProducerEntry>>,
     deleted: Mutex<BTreeMap<(TopicId, PartitionIndex), i64>>,
     /// Kept even when the audit is off.
-    pub service: ServiceReports,
+    pub(crate) service: ServiceReports,
     claims: Mutex<Claims>,
 }
 
@@ -127,13 +123,12 @@ impl Ledger {
     }
 
     /// Whether outcomes are stored for an audit.
-    #[must_use]
-    pub fn is_kept(&self) -> bool {
+    pub(crate) fn is_kept(&self) -> bool {
         self.records_max > 0
     }
 
     /// Reserves capacity for a batch's outcomes. Returns `false` if they must not be stored.
-    pub fn admit(&self, records: u64) -> bool {
+    pub(crate) fn admit(&self, records: u64) -> bool {
         if !self.is_kept() {
             return false;
         }
@@ -145,18 +140,17 @@ impl Ledger {
     }
 
     /// Counts records whose outcomes are not stored.
-    pub fn refuse(&self, records: u64) {
+    pub(crate) fn refuse(&self, records: u64) {
         self.refused.fetch_add(records, Ordering::Relaxed);
     }
 
     /// Number of records whose outcomes did not fit.
-    #[must_use]
-    pub fn refused(&self) -> u64 {
+    pub(crate) fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 
     /// Stores the outcomes of a producer that has stopped.
-    pub fn enter(&self, entry: ProducerEntry) {
+    pub(crate) fn enter(&self, entry: ProducerEntry) {
         if self.is_kept() {
             let key = (entry.group.clone(), entry.producer);
             self.producers.lock().insert(key, entry);
@@ -164,39 +158,38 @@ impl Ledger {
     }
 
     /// Adds a producer whose outcomes were lost with its worker, so that the audit still recognises its records.
-    pub fn add_unknown(&self, group: &str, producer: ProducerIndex) {
+    pub(crate) fn add_unknown(&self, group: &str, producer: ProducerIndex) {
         let unknown = || ProducerEntry { group: group.to_owned(), producer, sent: 0, pairs: Vec::new() };
         self.producers.lock().entry((group.to_owned(), producer)).or_insert_with(unknown);
     }
 
-    pub fn take_producers(&self) -> impl Iterator<Item = ProducerEntry> + use<> {
+    pub(crate) fn take_producers(&self) -> impl Iterator<Item = ProducerEntry> + use<> {
         std::mem::take(&mut *self.producers.lock()).into_values()
     }
 
     /// Moves all entries into a queryable index and leaves the ledger empty.
-    #[must_use]
-    pub fn take(&self) -> Index {
+    pub(crate) fn take(&self) -> Index {
         let deleted = self.deleted.lock().clone();
         Index { deleted, claims: std::mem::take(&mut self.claims()), ..Index::new(self.take_producers()) }
     }
 
     /// The audit inputs from consumer groups and transactional producers.
-    pub fn claims(&self) -> MutexGuard<'_, Claims> {
+    pub(crate) fn claims(&self) -> MutexGuard<'_, Claims> {
         self.claims.lock()
     }
 
     /// The plan deletes the records before this offset, so the audit does not count them as lost.
-    pub fn record_deletion(&self, topic: TopicId, partition: PartitionIndex, before: i64) {
+    pub(crate) fn record_deletion(&self, topic: TopicId, partition: PartitionIndex, before: i64) {
         self.deleted.lock().insert((topic, partition), before);
     }
 }
 
 /// The producer that a record's payload names: hash of the group name, and producer index.
-pub type Author = (u32, ProducerIndex);
+pub(crate) type Author = (u32, ProducerIndex);
 
 /// All producers' outcomes, indexed by partition and by author.
 #[derive(Debug, Default)]
-pub struct Index {
+pub(crate) struct Index {
     producers: Vec<ProducerEntry>,
     by_author: HashMap<Author, usize>,
     /// For each partition: positions in `producers` and in that producer's `pairs`.
@@ -223,37 +216,34 @@ impl Index {
     }
 
     /// The position of the producer that a record names, for [`Index::producer`].
-    #[must_use]
-    pub fn place_of(&self, author: Author) -> Option<usize> {
+    pub(crate) fn place_of(&self, author: Author) -> Option<usize> {
         self.by_author.get(&author).copied()
     }
 
     /// All producers.
-    pub fn producers(&self) -> impl ExactSizeIterator<Item = &ProducerEntry> {
+    pub(crate) fn producers(&self) -> impl ExactSizeIterator<Item = &ProducerEntry> {
         self.producers.iter()
     }
 
     /// The producer at this position.
-    #[must_use]
-    pub fn producer(&self, position: usize) -> &ProducerEntry {
+    pub(crate) fn producer(&self, position: usize) -> &ProducerEntry {
         &self.producers[position]
     }
 
     /// The position and outcomes of each producer that reported records on this partition.
-    pub fn on(&self, partition: &TopicPartition) -> impl Iterator<Item = (usize, &Outcomes)> {
+    pub(crate) fn on(&self, partition: &TopicPartition) -> impl Iterator<Item = (usize, &Outcomes)> {
         let pairs = self.by_partition.get(partition).map_or(&[][..], Vec::as_slice);
         pairs.iter().map(|(position, pair)| (*position, &self.producers[*position].pairs[*pair].outcomes))
     }
 
     /// The outcomes of a producer's records for `topic` that were never assigned a partition.
-    #[must_use]
-    pub fn without_partition(&self, position: usize, topic: &TopicName) -> Option<&Outcomes> {
+    pub(crate) fn without_partition(&self, position: usize, topic: &TopicName) -> Option<&Outcomes> {
         let pair = self.producers[position].pairs.iter().find(|pair| pair.partition == NO_PARTITION && pair.topic == *topic)?;
         Some(&pair.outcomes)
     }
 
     /// Partitions with outcomes, excluding the placeholder for unassigned records.
-    pub fn partitions(&self) -> impl Iterator<Item = &TopicPartition> {
+    pub(crate) fn partitions(&self) -> impl Iterator<Item = &TopicPartition> {
         self.by_partition.keys().filter(|partition| partition.partition != NO_PARTITION)
     }
 }

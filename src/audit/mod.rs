@@ -12,21 +12,20 @@
 //!
 //! `engine` fills the ledger and `run` starts the audit. `load::payload` defines the record format, and `analyze` explains lost records.
 
-pub mod apps;
-pub mod check;
-pub mod committed;
-pub mod consumed;
-pub mod events;
-pub mod flow;
+pub(crate) mod apps;
+pub(crate) mod check;
+pub(crate) mod committed;
+pub(crate) mod consumed;
+pub(crate) mod events;
+pub(crate) mod flow;
 pub mod ledger;
 mod log;
 mod lost;
-pub mod reader;
-pub mod sequences;
-pub mod service;
+pub(crate) mod reader;
+pub(crate) mod sequences;
+pub(crate) mod service;
 #[cfg(test)]
 mod tests;
 
-pub use check::{PartitionCheck, PartitionFindings};
-pub use ledger::{Index, Ledger, Outcomes, PairOutcomes, ProducerEntry};
-pub use sequences::Sequences;
+pub use ledger::Ledger;
+pub(crate) use ledger::{Index, Outcomes, PairOutcomes, ProducerEntry};

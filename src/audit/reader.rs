@@ -20,7 +20,7 @@ use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, ErrorCode, NO_TOPIC_ID, Security, Traffic};
 
 /// The reader's `client.id`, as shown in broker logs.
-pub const CLIENT_ID: &str = "chaos-audit";
+pub(crate) const CLIENT_ID: &str = "chaos-audit";
 /// Delay between passes over the partitions that could not be read yet.
 const PASS_INTERVAL: Duration = Duration::from_millis(250);
 /// Maximum ranges of lost records reported per partition. All lost records are counted.
@@ -28,22 +28,22 @@ pub(super) const LOST_MAX: usize = 1_000;
 
 /// The scope and time limit of an audit.
 #[derive(Clone, Debug)]
-pub struct Job {
+pub(crate) struct Job {
     /// The run's clock.
-    pub clock: Clock,
+    pub(crate) clock: Clock,
     /// Security settings of the brokers' listeners.
-    pub security: Security,
+    pub(crate) security: Security,
     /// Where to find the leaders.
-    pub brokers: Brokers,
+    pub(crate) brokers: Brokers,
     /// Topics to read, in addition to those in the ledger.
-    pub topics: BTreeSet<TopicName>,
+    pub(crate) topics: BTreeSet<TopicName>,
     /// Time limit for the whole read.
-    pub within: Duration,
+    pub(crate) within: Duration,
 }
 
 /// The brokers that an audit may read from.
 #[derive(Clone, Debug)]
-pub enum Brokers {
+pub(crate) enum Brokers {
     /// Each one's address, which need not be the advertised one.
     Known(BTreeMap<BrokerId, HostPort>),
     /// Those that Metadata lists, because maintenance may have replaced the ones that the run began with.
@@ -57,24 +57,24 @@ pub enum Brokers {
 
 /// Progress counters of an audit.
 #[derive(Debug, Default)]
-pub struct Progress {
+pub(crate) struct Progress {
     /// Records read so far.
-    pub records: AtomicU64,
+    pub(crate) records: AtomicU64,
     /// Partitions read to their end.
-    pub partitions_read: AtomicU64,
+    pub(crate) partitions_read: AtomicU64,
     /// Total number of known partitions.
-    pub partitions: AtomicU64,
+    pub(crate) partitions: AtomicU64,
 }
 
 /// The result of reading all partitions.
 #[derive(Debug, Default)]
-pub struct Reading {
+pub(crate) struct Reading {
     /// Partitions that were read to their end or no longer exist.
-    pub read: BTreeMap<TopicPartition, PartitionFindings>,
+    pub(crate) read: BTreeMap<TopicPartition, PartitionFindings>,
     /// Partitions that could not be read, with the reason.
-    pub unread: BTreeMap<TopicPartition, String>,
+    pub(crate) unread: BTreeMap<TopicPartition, String>,
     /// Response bytes received.
-    pub bytes: u64,
+    pub(crate) bytes: u64,
 }
 
 #[derive(Debug, Default)]
@@ -85,7 +85,7 @@ struct Classified {
 }
 
 /// Reads and checks all partitions of the job.
-pub async fn read(job: &Job, index: &Arc<Index>, progress: &Arc<Progress>) -> Reading {
+pub(crate) async fn read(job: &Job, index: &Arc<Index>, progress: &Arc<Progress>) -> Reading {
     let traffic = Traffic::default();
     let identity = job.security.named(CLIENT_ID);
     let admin = match &job.brokers {

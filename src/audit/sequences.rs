@@ -16,7 +16,7 @@ const INLINE_MAX: usize = 5;
 
 /// A set of sequence numbers up to 2^32 - 1.
 #[derive(Clone, Debug)]
-pub struct Sequences(Storage);
+pub(crate) struct Sequences(Storage);
 
 /// A bitmap allocates about 150 bytes for its first number, and most producer-partition pairs of a large fleet get only a few.
 #[derive(Clone, Debug)]
@@ -61,7 +61,7 @@ impl Sequences {
     }
 
     /// Inserts a number. Returns `false` if it was already present.
-    pub fn insert(&mut self, number: u32) -> bool {
+    pub(crate) fn insert(&mut self, number: u32) -> bool {
         match &mut self.0 {
             Storage::Inline { numbers, count } if numbers[..usize::from(*count)].contains(&number) => false,
             Storage::Inline { numbers, count } if usize::from(*count) < INLINE_MAX => {
@@ -74,7 +74,7 @@ impl Sequences {
     }
 
     /// Inserts numbers. Fastest if they are consecutive.
-    pub fn extend(&mut self, numbers: impl IntoIterator<Item = u32>) {
+    pub(crate) fn extend(&mut self, numbers: impl IntoIterator<Item = u32>) {
         let mut numbers = numbers.into_iter();
         let Some(first) = numbers.next() else { return };
         let mut from = first;
@@ -102,8 +102,7 @@ impl Sequences {
     }
 
     /// The size of the set.
-    #[must_use]
-    pub fn len(&self) -> u64 {
+    pub(crate) fn len(&self) -> u64 {
         match &self.0 {
             Storage::Inline { count, .. } => u64::from(*count),
             Storage::Bitmap(bitmap) => bitmap.len(),
@@ -111,15 +110,14 @@ impl Sequences {
     }
 
     /// Whether the set is empty.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         // A bitmap always has at least one number.
         matches!(self.0, Storage::Inline { count: 0, .. })
     }
 
     /// Whether the set contains `number`.
-    #[must_use]
-    pub fn contains(&self, number: u32) -> bool {
+    #[cfg(test)]
+    pub(crate) fn contains(&self, number: u32) -> bool {
         match &self.0 {
             Storage::Inline { numbers, count } => numbers[..usize::from(*count)].contains(&number),
             Storage::Bitmap(bitmap) => bitmap.contains(number),
@@ -127,38 +125,35 @@ impl Sequences {
     }
 
     /// The size of the intersection with `other`.
-    #[must_use]
-    pub fn count_in(&self, other: &Self) -> u64 {
+    pub(crate) fn count_in(&self, other: &Self) -> u64 {
         self.bitmap().intersection_len(&other.bitmap())
     }
 
     /// The numbers that are not in `other`.
-    #[must_use]
-    pub fn without(&self, other: &Self) -> Self {
+    pub(crate) fn without(&self, other: &Self) -> Self {
         Self::of_bitmap(&*self.bitmap() - &*other.bitmap())
     }
 
     /// Counts the numbers strictly between `after` and `before`.
-    #[must_use]
-    pub fn count_between(&self, after: u32, before: u32) -> u64 {
+    pub(crate) fn count_between(&self, after: u32, before: u32) -> u64 {
         self.bitmap().range_cardinality((Bound::Excluded(after), Bound::Excluded(before)))
     }
 
     /// Roaring's portable format in Base64. An empty set is an empty string.
-    pub fn encode(&self) -> String {
+    pub(crate) fn encode(&self) -> String {
         let mut bytes = Vec::new();
         // Writing to memory cannot fail.
         let _ = (!self.is_empty()).then(|| self.bitmap().serialize_into(&mut bytes));
         BASE64_STANDARD.encode(bytes)
     }
 
-    pub fn decode(text: &str) -> io::Result<Self> {
+    pub(crate) fn decode(text: &str) -> io::Result<Self> {
         let bytes = BASE64_STANDARD.decode(text).map_err(io::Error::other)?;
         if bytes.is_empty() { Ok(Self::default()) } else { RoaringBitmap::deserialize_from(&bytes[..]).map(Self::of_bitmap) }
     }
 
     /// The numbers as ascending ranges.
-    pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<u32>> {
+    pub(crate) fn ranges(&self) -> impl Iterator<Item = RangeInclusive<u32>> {
         let mut numbers = self.bitmap().into_owned().into_iter();
         std::iter::from_fn(move || numbers.next_range())
     }

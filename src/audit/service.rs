@@ -8,21 +8,21 @@ use parking_lot::{Mutex, MutexGuard};
 use crate::clock::Moment;
 
 #[derive(Debug, Default)]
-pub struct ServiceReports(Mutex<Reports>);
+pub(crate) struct ServiceReports(Mutex<Reports>);
 
 type Reports = BTreeMap<(String, u32), GroupService>;
 
 /// A group's report. The default means that nothing is known.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct GroupService {
-    pub at: Option<Moment>,
+pub(crate) struct GroupService {
+    pub(crate) at: Option<Moment>,
     /// Outside its `active` interval.
-    pub is_idle: bool,
-    pub stalled_pairs: u64,
+    pub(crate) is_idle: bool,
+    pub(crate) stalled_pairs: u64,
     /// Records that were sent before the previous report and have no outcome. Every engine provides this.
-    pub overdue: u64,
+    pub(crate) overdue: u64,
     /// Some records were sent between this moment and the previous report.
-    pub sent_after: Option<Moment>,
+    pub(crate) sent_after: Option<Moment>,
 }
 
 impl ServiceReports {
@@ -30,30 +30,30 @@ impl ServiceReports {
         self.0.lock()
     }
 
-    pub fn report(&self, group: &str, report: GroupService) {
+    pub(crate) fn report(&self, group: &str, report: GroupService) {
         self.report_of(0, group, report);
     }
 
-    pub fn report_of(&self, worker: u32, group: &str, report: GroupService) {
+    pub(crate) fn report_of(&self, worker: u32, group: &str, report: GroupService) {
         self.reports().insert((group.to_owned(), worker), report);
     }
 
     /// This process's own report.
-    pub fn of(&self, group: &str) -> GroupService {
+    pub(crate) fn of(&self, group: &str) -> GroupService {
         self.reports().get(&(group.to_owned(), 0)).copied().unwrap_or_default()
     }
 
     /// Drops a lost worker's reports, so that they do not block a wait.
-    pub fn remove_worker(&self, worker: u32) {
+    pub(crate) fn remove_worker(&self, worker: u32) {
         self.reports().retain(|(_, of), _| *of != worker);
     }
 
-    pub fn has_overdue_records(&self) -> bool {
+    pub(crate) fn has_overdue_records(&self) -> bool {
         self.reports().values().any(|group| group.overdue > 0)
     }
 
     /// Whether each of these applications has reported no stall after `since`. An idle one has none.
-    pub fn unstalled_since(&self, since: Moment, apps: &[String]) -> Result<String, String> {
+    pub(crate) fn unstalled_since(&self, since: Moment, apps: &[String]) -> Result<String, String> {
         let problem = |name: &String| match self.of(name) {
             GroupService { at, .. } if at < Some(since) => Some(format!("`{name}` has not reported")),
             GroupService { stalled_pairs: 1.., .. } => Some(format!("`{name}` is stalled")),
@@ -65,7 +65,7 @@ impl ServiceReports {
 
     /// `Ok` lists the served groups if every active group is served, judged by records sent after `since`. `Err` lists the others with
     /// reasons.
-    pub fn served_since(&self, since: Moment) -> Result<String, String> {
+    pub(crate) fn served_since(&self, since: Moment) -> Result<String, String> {
         let mut served = Vec::new();
         let mut unserved = Vec::new();
         for ((name, worker), group) in self.reports().iter() {

@@ -53,7 +53,7 @@ use crate::run::RunError;
 use crate::run::compare::CompareError;
 use crate::ui::colour::{ColourChoice, Painter, Tone};
 use crate::ui::{Screen, Style};
-pub use exit::Exit;
+pub(crate) use exit::Exit;
 use exit::UsageError;
 use output::Output;
 
@@ -142,7 +142,7 @@ Exit codes: 0 pass, 1 fail or hang, 2 invalid plan or arguments, 3 environment e
 
 /// Options of every command.
 #[derive(Clone, Copy, Debug, clap::Args)]
-pub struct Globals {
+pub(crate) struct Globals {
     /// When to use colours (NO_COLOR is honoured with `auto`)
     #[arg(long, global = true, value_enum, default_value = "auto", env = "CHAOS_COLOR")]
     color: ColorArgument,
@@ -198,8 +198,7 @@ enum Command {
 
 impl Globals {
     /// Whether colours are used on this output.
-    #[must_use]
-    pub fn colours_on(self, output: &impl IsTerminal) -> bool {
+    pub(crate) fn colours_on(self, output: &impl IsTerminal) -> bool {
         let choice = match self.color {
             ColorArgument::Auto => ColourChoice::Auto,
             ColorArgument::Always => ColourChoice::Always,
@@ -209,8 +208,7 @@ impl Globals {
     }
 
     /// A painter with the colour setting for this output.
-    #[must_use]
-    pub fn painter_for(self, output: &impl IsTerminal) -> Painter {
+    pub(crate) fn painter_for(self, output: &impl IsTerminal) -> Painter {
         Painter { enabled: self.colours_on(output) }
     }
 
@@ -234,8 +232,7 @@ impl Globals {
     }
 
     /// Whether logging is on. Progress is then printed as plain lines, so that the two do not overwrite each other.
-    #[must_use]
-    pub fn is_verbose(self) -> bool {
+    pub(crate) fn is_verbose(self) -> bool {
         self.verbose > 0
     }
 }

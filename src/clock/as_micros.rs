@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{Moment, micros};
 
-pub trait Micros {
+pub(crate) trait Micros {
     type Number: Serialize + DeserializeOwned;
     fn to_number(&self) -> Self::Number;
     fn from_number(number: Self::Number) -> Self;
@@ -49,10 +49,10 @@ impl<T: Micros> Micros for Option<T> {
     }
 }
 
-pub fn serialize<T: Micros, S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn serialize<T: Micros, S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
     value.to_number().serialize(serializer)
 }
 
-pub fn deserialize<'de, T: Micros, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error> {
+pub(crate) fn deserialize<'de, T: Micros, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error> {
     T::Number::deserialize(deserializer).map(T::from_number)
 }

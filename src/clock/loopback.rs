@@ -9,7 +9,7 @@ const ROUNDS: usize = 8;
 
 /// Makes paused time advance 1 ms at a time, with socket I/O in between; otherwise tokio jumps to a request's timeout while the response
 /// is still in the kernel. Fake brokers call this. Sockets need `TCP_NODELAY`, because the kernel's timers run in real time.
-pub fn pace_time() {
+pub(crate) fn pace_time() {
     thread_local!(static PACER: Cell<Option<tokio::task::JoinHandle<()>>> = const { Cell::new(None) });
     let pace = async {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
@@ -27,7 +27,7 @@ pub fn pace_time() {
 }
 
 /// A loopback address that refuses connections as long as the socket lives.
-pub fn closed_port() -> (tokio::net::TcpSocket, crate::ids::HostPort) {
+pub(crate) fn closed_port() -> (tokio::net::TcpSocket, crate::ids::HostPort) {
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
     socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
     let address = socket.local_addr().unwrap().into();

@@ -38,7 +38,7 @@ impl Daemon {
     ///
     /// # Errors
     /// [`ClusterError::EngineUnreachable`] if no engine responds there.
-    pub async fn connect_to(address: &str) -> Result<Self, ClusterError> {
+    pub(crate) async fn connect_to(address: &str) -> Result<Self, ClusterError> {
         let unreachable = |reason| ClusterError::EngineUnreachable { address: address.to_owned(), reason };
         let negotiate = async {
             // Without negotiation, an engine older than the client rejects every request.
@@ -55,20 +55,17 @@ impl Daemon {
     }
 
     /// The engine's address, in `DOCKER_HOST` format.
-    #[must_use]
-    pub fn address(&self) -> &str {
+    pub(crate) fn address(&self) -> &str {
         &self.address
     }
 
     /// The engine's release version.
-    #[must_use]
-    pub fn version(&self) -> &str {
+    pub(crate) fn version(&self) -> &str {
         &self.version
     }
 
     /// The negotiated API version.
-    #[must_use]
-    pub fn api_version(&self) -> &str {
+    pub(crate) fn api_version(&self) -> &str {
         &self.api_version
     }
 
@@ -76,16 +73,16 @@ impl Daemon {
     ///
     /// # Errors
     /// If the engine does not respond.
-    pub async fn memory_bytes(&self) -> Result<Option<u64>, ClusterError> {
+    pub(crate) async fn memory_bytes(&self) -> Result<Option<u64>, ClusterError> {
         let info = self.docker.info().await.map_err(engine_error("report its total memory"))?;
         Ok(info.mem_total.and_then(|bytes| u64::try_from(bytes).ok()))
     }
 
-    pub async fn check_local(&self) -> Result<(), ClusterError> {
+    pub(crate) async fn check_local(&self) -> Result<(), ClusterError> {
         address::check_local(&self.address).await
     }
 
-    pub fn client(&self) -> &Docker {
+    pub(crate) fn client(&self) -> &Docker {
         &self.docker
     }
 
@@ -114,13 +111,13 @@ impl Daemon {
     }
 
     /// A client whose requests may take `extra` longer than usual.
-    pub fn client_with_extra_timeout(&self, extra: Duration) -> Docker {
+    pub(crate) fn client_with_extra_timeout(&self, extra: Duration) -> Docker {
         self.docker.clone().with_timeout(REQUEST_TIMEOUT + extra)
     }
 }
 
 /// Applies a timeout to an operation that consists of several requests or a stream.
-pub async fn with_timeout<T>(
+pub(crate) async fn with_timeout<T>(
     within: Duration,
     action: &str,
     work: impl Future<Output = Result<T, ClusterError>>,
@@ -128,7 +125,7 @@ pub async fn with_timeout<T>(
     tokio::time::timeout(within, work).await.map_err(|_| ClusterError::EngineTooSlow { doing: action.to_owned(), within })?
 }
 
-pub fn engine_error(action: impl Into<String>) -> impl FnOnce(Error) -> ClusterError {
+pub(crate) fn engine_error(action: impl Into<String>) -> impl FnOnce(Error) -> ClusterError {
     let action = action.into();
     move |source| ClusterError::Engine { doing: action, source: Box::new(source) }
 }
@@ -141,7 +138,7 @@ pub(super) fn if_exists<T>(response: Result<T, ClusterError>) -> Result<Option<T
     }
 }
 
-pub fn status_of(error: &Error) -> Option<u16> {
+pub(crate) fn status_of(error: &Error) -> Option<u16> {
     match error {
         Error::DockerResponseServerError { status_code, .. } => Some(*status_code),
         _ => None,

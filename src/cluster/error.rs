@@ -274,18 +274,17 @@ impl ClusterError {
     }
 
     /// An environment error on an existing cluster.
-    pub fn unusable(reason: String) -> Self {
+    pub(crate) fn unusable(reason: String) -> Self {
         Self::Existing { reason, is_request_fault: false }
     }
 
     /// The plan or the command line does not fit an existing cluster.
-    pub fn misuse(reason: String) -> Self {
+    pub(crate) fn misuse(reason: String) -> Self {
         Self::Existing { reason, is_request_fault: true }
     }
 
     /// Whether the request is invalid (exit code 2), as opposed to an environment error (exit code 3).
-    #[must_use]
-    pub fn is_request_fault(&self) -> bool {
+    pub(crate) fn is_request_fault(&self) -> bool {
         matches!(
             self,
             Self::ReservedProperty { .. }

@@ -12,7 +12,7 @@ pub(super) fn spec(layout: Layout, network: NetworkMode) -> ClusterConfig {
 }
 
 /// A combined broker and controller node that exists from the start.
-pub fn node(id: i32, client_listener: Option<HostPort>) -> Node {
+pub(crate) fn node(id: i32, client_listener: Option<HostPort>) -> Node {
     Node { is_broker: true, ..Node::of(BrokerId(id), client_listener, true) }
 }
 

@@ -39,28 +39,28 @@ pub struct GuestHost {
 
 /// The definition of a guest container.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GuestRequest {
+pub(crate) struct GuestRequest {
     /// The producer group that it runs.
-    pub group: String,
+    pub(crate) group: String,
     /// The image, which must exist locally. Its entry point is the program.
-    pub image: String,
+    pub(crate) image: String,
     /// Its environment, as `NAME=value`.
-    pub environment: Vec<String>,
+    pub(crate) environment: Vec<String>,
 }
 
 /// A running guest.
-pub struct Guest {
+pub(crate) struct Guest {
     /// Its standard input.
-    pub input: Pin<Box<dyn AsyncWrite + Send>>,
+    pub(crate) input: Pin<Box<dyn AsyncWrite + Send>>,
     /// Its standard output and error. The stream ends when the guest exits, and the program blocks if it is not read.
-    pub output: BoxStream<'static, Result<GuestOutput, ClusterError>>,
+    pub(crate) output: BoxStream<'static, Result<GuestOutput, ClusterError>>,
     /// The handle for its exit and removal.
-    pub end: GuestEnd,
+    pub(crate) end: GuestEnd,
 }
 
 /// A chunk of a guest's output.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum GuestOutput {
+pub(crate) enum GuestOutput {
     /// From standard output.
     Out(Bytes),
     /// From standard error.
@@ -74,23 +74,22 @@ impl fmt::Debug for Guest {
 }
 
 impl GuestHost {
-    pub fn new(daemon: Daemon, run: RunId) -> Self {
+    pub(crate) fn new(daemon: Daemon, run: RunId) -> Self {
         Self { daemon, run, prefix: String::new(), name_server: None }
     }
 
     /// For a run that shares its cluster with others.
-    pub fn within(self, namespace: Option<&str>) -> Self {
+    pub(crate) fn within(self, namespace: Option<&str>) -> Self {
         Self { prefix: namespace.unwrap_or_default().to_owned(), ..self }
     }
 
     /// Its guests use this name server in place of the engine's.
-    pub fn resolving_with(self, server: Option<SocketAddr>) -> Self {
+    pub(crate) fn resolving_with(self, server: Option<SocketAddr>) -> Self {
         Self { name_server: server.map(|server| server.ip()), ..self }
     }
 
     /// The container engine.
-    #[must_use]
-    pub fn daemon(&self) -> &Daemon {
+    pub(crate) fn daemon(&self) -> &Daemon {
         &self.daemon
     }
 
@@ -99,13 +98,13 @@ impl GuestHost {
     ///
     /// # Errors
     /// An engine error, for example if another process runs a guest with that name.
-    pub async fn start(&self, request: &GuestRequest) -> Result<Guest, ClusterError> {
+    pub(crate) async fn start(&self, request: &GuestRequest) -> Result<Guest, ClusterError> {
         self.create(request, self.body(request), None).await
     }
 
     /// Starts an application as a guest. `command` replaces the image's entry point and arguments, unless it is empty. An init process
     /// forwards signals, which a program with PID 1 would ignore by default.
-    pub async fn start_application(
+    pub(crate) async fn start_application(
         &self,
         request: &GuestRequest,
         command: &[String],
@@ -231,54 +230,53 @@ fn output_of(chunk: LogOutput) -> Option<GuestOutput> {
 
 /// Waits for a guest to exit.
 #[derive(Debug)]
-pub struct GuestEnd {
+pub(crate) struct GuestEnd {
     remover: GuestRemover,
     exit: AbortOnDropHandle<Option<i64>>,
 }
 
 /// Signals, pauses and removes a guest.
 #[derive(Clone, Debug)]
-pub struct GuestRemover {
+pub(crate) struct GuestRemover {
     host: GuestHost,
     name: String,
 }
 
 impl GuestEnd {
     /// Waits for the guest to exit. Returns its exit code, if known.
-    pub async fn exit_code(&mut self) -> Option<i64> {
+    pub(crate) async fn exit_code(&mut self) -> Option<i64> {
         (&mut self.exit).await.ok().flatten()
     }
 
     /// A handle that can remove the guest.
-    #[must_use]
-    pub fn remover(&self) -> GuestRemover {
+    pub(crate) fn remover(&self) -> GuestRemover {
         self.remover.clone()
     }
 }
 
 impl GuestRemover {
     /// Sends a signal, such as `SIGTERM`.
-    pub async fn signal(&self, signal: &str) -> Result<(), ClusterError> {
+    pub(crate) async fn signal(&self, signal: &str) -> Result<(), ClusterError> {
         let options = KillContainerOptionsBuilder::new().signal(signal).build();
         self.host.daemon.client().kill_container(&self.name, Some(options)).await.map_err(engine_error(format!("signal {}", self.name)))
     }
 
     /// Sends the signal that `docker stop` would: the image's `STOPSIGNAL`, Compose's `stop_signal`, or else SIGTERM.
-    pub async fn send_stop_signal(&self) -> Result<(), ClusterError> {
+    pub(crate) async fn send_stop_signal(&self) -> Result<(), ClusterError> {
         let container = self.host.daemon.inspect(&self.name).await?;
         let own = container.config.and_then(|config| config.stop_signal).filter(|signal| !signal.is_empty());
         self.signal(own.as_deref().unwrap_or("SIGTERM")).await
     }
 
     /// The ID of its first process. `None` if it does not run, or the engine's process IDs are not those of this machine.
-    pub async fn pid(&self) -> Option<i32> {
+    pub(crate) async fn pid(&self) -> Option<i32> {
         let container = self.host.daemon.inspect(&self.name).await.ok()?;
         let pid = i32::try_from(container.state?.pid?).ok()?;
         tokio::fs::read_to_string(format!("/proc/{pid}/cgroup")).await.ok()?.contains(&container.id?).then_some(pid)
     }
 
     /// Freezes or thaws all its processes.
-    pub async fn set_paused(&self, is_paused: bool) -> Result<(), ClusterError> {
+    pub(crate) async fn set_paused(&self, is_paused: bool) -> Result<(), ClusterError> {
         let client = self.host.daemon.client();
         let name = &self.name;
         let changed = if is_paused { client.pause_container(name).await } else { client.unpause_container(name).await };
@@ -289,7 +287,7 @@ impl GuestRemover {
     ///
     /// # Errors
     /// An engine error or a timeout. A guest that is already gone is not an error.
-    pub async fn remove(&self) -> Result<(), ClusterError> {
+    pub(crate) async fn remove(&self) -> Result<(), ClusterError> {
         self.host.remove(&self.name, true).await
     }
 }

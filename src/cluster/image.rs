@@ -10,7 +10,7 @@ use super::daemon::{Daemon, engine_error, if_exists};
 use super::{ClusterError, Progress, ProgressFn};
 use crate::model::Release;
 
-pub const PULL_TIMEOUT: Duration = Duration::from_secs(300);
+pub(crate) const PULL_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Images that can run a Kafka version, in order of preference.
 #[must_use]
@@ -57,7 +57,7 @@ pub(super) async fn obtain(daemon: &Daemon, release: &Release, within: Duration,
 ///
 /// # Errors
 /// [`ClusterError::ImageMissing`] if that fails or takes longer than `within`; the message names the command that builds one.
-pub async fn pull(daemon: &Daemon, version: &str, within: Duration) -> Result<String, ClusterError> {
+pub(crate) async fn pull(daemon: &Daemon, version: &str, within: Duration) -> Result<String, ClusterError> {
     let [image, _] = candidates(version);
     download(daemon, &image, within).await.map_err(|reason| ClusterError::ImageMissing { version: version.to_owned(), reason })?;
     Ok(image)

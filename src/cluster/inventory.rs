@@ -14,28 +14,28 @@ use crate::ordering::Order;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Container {
     /// Container ID.
-    pub id: String,
+    pub(crate) id: String,
     /// Name, without the leading slash.
     pub name: String,
     /// The engine's state string, such as `running`, `paused` or `exited`.
-    pub state: String,
+    pub(crate) state: String,
     /// The engine's status text, such as "Up 3 minutes".
-    pub status: String,
+    pub(crate) status: String,
     /// Creation time in seconds since the Unix epoch.
-    pub created_s: i64,
+    pub(crate) created_s: i64,
     /// All labels.
-    pub labels: HashMap<String, String>,
+    pub(crate) labels: HashMap<String, String>,
 }
 
 /// A network or volume with our label.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Object {
     /// The network ID, or the volume name.
-    pub id: String,
+    pub(crate) id: String,
     /// The network or volume name.
     pub name: String,
     /// All labels.
-    pub labels: HashMap<String, String>,
+    pub(crate) labels: HashMap<String, String>,
 }
 
 /// All resources with one run's label.
@@ -51,12 +51,12 @@ pub struct RunObjects {
 
 impl RunObjects {
     /// The Kafka containers, sorted by node ID.
-    pub fn nodes(&self) -> impl Iterator<Item = &Container> {
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = &Container> {
         self.containers.iter().filter(|container| container.labels.contains_key(labels::NODE))
     }
 
     /// The containers that hold the nodes' addresses. There are none on the host network.
-    pub fn anchors(&self) -> impl Iterator<Item = &Container> {
+    pub(crate) fn anchors(&self) -> impl Iterator<Item = &Container> {
         self.containers.iter().filter(|container| container.labels.contains_key(labels::ANCHOR_OF))
     }
 
@@ -66,8 +66,7 @@ impl RunObjects {
     }
 
     /// The value of a label on any resource that has it.
-    #[must_use]
-    pub fn label(&self, name: &str) -> Option<&str> {
+    pub(crate) fn label(&self, name: &str) -> Option<&str> {
         self.label_maps().find_map(|labels| labels.get(name)).map(String::as_str)
     }
 
@@ -78,15 +77,13 @@ impl RunObjects {
     }
 
     /// The ports on 127.0.0.1 that its containers use, including stopped ones.
-    #[must_use]
-    pub fn ports(&self) -> Vec<u16> {
+    pub(crate) fn ports(&self) -> Vec<u16> {
         let listed = self.containers.iter().filter_map(|container| container.labels.get(labels::PORTS));
         listed.flat_map(|ports| ports.split(',')).filter_map(|port| port.parse().ok()).collect()
     }
 
     /// Whether the cluster is meant to outlive its owner.
-    #[must_use]
-    pub fn is_kept(&self) -> bool {
+    pub(crate) fn is_kept(&self) -> bool {
         self.label(labels::KEEP) == Some("true")
     }
 }

@@ -29,8 +29,7 @@ pub enum Fate {
 
 impl Fate {
     /// Whether a sweep removes it. A normal sweep removes only orphans; `all` adds kept clusters and those with an unknown owner.
-    #[must_use]
-    pub fn is_swept(self, all: bool) -> bool {
+    pub(crate) fn is_swept(self, all: bool) -> bool {
         match self {
             Self::Leftover => true,
             Self::Kept | Self::Unknown => all,
@@ -39,8 +38,7 @@ impl Fate {
     }
 
     /// A description for listings.
-    #[must_use]
-    pub fn words(self) -> &'static str {
+    pub(crate) fn words(self) -> &'static str {
         match self {
             Self::Leftover => "orphaned (its process has exited)",
             Self::Kept => "kept",
@@ -68,18 +66,18 @@ fn decide(is_kept: bool, owner: Option<Liveness>) -> Fate {
 
 /// The result of a sweep.
 #[derive(Debug, Default)]
-pub struct Sweep {
+pub(crate) struct Sweep {
     /// The runs that were removed.
-    pub removed: Vec<String>,
+    pub(crate) removed: Vec<String>,
     /// The runs that could not be removed completely, with the error.
-    pub left: Vec<(String, ClusterError)>,
+    pub(crate) left: Vec<(String, ClusterError)>,
 }
 
 /// Removes orphaned clusters. One that cannot be removed does not block the others, and stays for the next sweep.
 ///
 /// # Errors
 /// If the engine cannot list the resources.
-pub async fn sweep(daemon: &Daemon) -> Result<Sweep, ClusterError> {
+pub(crate) async fn sweep(daemon: &Daemon) -> Result<Sweep, ClusterError> {
     let mut sweep = Sweep::default();
     for (run, objects) in inventory::all(daemon).await? {
         if fate_of(&objects).is_swept(false) {

@@ -11,7 +11,7 @@ const SOURCES_LABEL: &str = "io.kafka-chaos.java-client";
 
 /// The state of the image, with its name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum JavaImage {
+pub(crate) enum JavaImage {
     /// It exists and was built from the sources embedded in this program.
     Ready(String),
     /// It exists but was built from other sources.
@@ -25,7 +25,7 @@ impl JavaImage {
     ///
     /// # Errors
     /// If the engine does not respond.
-    pub async fn find(daemon: &Daemon, kafka: &str) -> Result<Self, ClusterError> {
+    pub(crate) async fn find(daemon: &Daemon, kafka: &str) -> Result<Self, ClusterError> {
         let image = format!("chaos-java-client:{kafka}");
         let Some(found) = image::inspect(daemon, &image).await? else { return Ok(Self::Missing(image)) };
         let labels = found.config.and_then(|config| config.labels).unwrap_or_default();
@@ -33,8 +33,7 @@ impl JavaImage {
     }
 
     /// The command that builds the image.
-    #[must_use]
-    pub fn fix(kafka: &str) -> String {
+    pub(crate) fn fix(kafka: &str) -> String {
         format!("chaos setup --kafka {kafka}")
     }
 }

@@ -18,30 +18,30 @@ use crate::model::{ClusterConfig, Layout, Login, NetworkMode, PasswordSource, Se
 /// The run ID, on every container and network.
 pub const RUN: &str = "io.kafka-chaos.run";
 /// `node.id`, on the containers that Kafka runs in.
-pub const NODE: &str = "io.kafka-chaos.node";
+pub(crate) const NODE: &str = "io.kafka-chaos.node";
 /// The `node.id` whose address a container holds, on anchors.
-pub const ANCHOR_OF: &str = "io.kafka-chaos.anchor-of";
+pub(crate) const ANCHOR_OF: &str = "io.kafka-chaos.anchor-of";
 /// `broker`, `controller` or `broker,controller`, on containers.
-pub const ROLES: &str = "io.kafka-chaos.roles";
+pub(crate) const ROLES: &str = "io.kafka-chaos.roles";
 /// The client port on 127.0.0.1, on broker containers.
-pub const CLIENT_PORT: &str = "io.kafka-chaos.client-port";
+pub(crate) const CLIENT_PORT: &str = "io.kafka-chaos.client-port";
 /// The controller listener's port on 127.0.0.1, on controller containers.
-pub const CONTROLLER_PORT: &str = "io.kafka-chaos.controller-port";
+pub(crate) const CONTROLLER_PORT: &str = "io.kafka-chaos.controller-port";
 /// The proxy's port on 127.0.0.1, on containers of brokers that advertise it.
-pub const PROXY_PORT: &str = "io.kafka-chaos.relay-port";
+pub(crate) const PROXY_PORT: &str = "io.kafka-chaos.relay-port";
 /// The producer group whose clients run in the container.
-pub const CLIENTS_OF: &str = "io.kafka-chaos.clients-of";
+pub(crate) const CLIENTS_OF: &str = "io.kafka-chaos.clients-of";
 /// All ports of 127.0.0.1 that the container needs, joined by commas.
-pub const PORTS: &str = "io.kafka-chaos.ports";
+pub(crate) const PORTS: &str = "io.kafka-chaos.ports";
 /// Kafka's version.
-pub const KAFKA: &str = "io.kafka-chaos.kafka";
+pub(crate) const KAFKA: &str = "io.kafka-chaos.kafka";
 /// The image's name at creation. Docker loses it when the tag moves to a newer build.
-pub const IMAGE: &str = "io.kafka-chaos.image-name";
+pub(crate) const IMAGE: &str = "io.kafka-chaos.image-name";
 /// Digest of the cluster's configuration. Equal digests mean equal clusters.
-pub const SPEC: &str = "io.kafka-chaos.spec";
+pub(crate) const SPEC: &str = "io.kafka-chaos.spec";
 /// `true` on the volume that marks a kept cluster, which is meant to outlive its owner. A container cannot be labelled once the cluster is
 /// ready, and labelling it earlier would make a failed start look like a kept cluster.
-pub const KEEP: &str = "io.kafka-chaos.keep";
+pub(crate) const KEEP: &str = "io.kafka-chaos.keep";
 /// PID of the process that created the object.
 pub const OWNER_PID: &str = "io.kafka-chaos.owner-pid";
 /// When that process started.
@@ -85,14 +85,12 @@ impl RunId {
     }
 
     /// Name of the run's network.
-    #[must_use]
-    pub fn network_name(&self) -> String {
+    pub(crate) fn network_name(&self) -> String {
         format!("chaos-{self}")
     }
 
     /// Name of the volume that marks the run's cluster as kept.
-    #[must_use]
-    pub fn keep_mark_name(&self) -> String {
+    pub(crate) fn keep_mark_name(&self) -> String {
         format!("chaos-{self}-kept")
     }
 
@@ -103,14 +101,12 @@ impl RunId {
     }
 
     /// Name of the container that a producer group's clients run in.
-    #[must_use]
-    pub fn clients_name(&self, group: &str) -> String {
+    pub(crate) fn clients_name(&self, group: &str) -> String {
         format!("chaos-{self}-clients-{group}")
     }
 
     /// Name of the container that holds a node's address.
-    #[must_use]
-    pub fn anchor_name(&self, node: BrokerId) -> String {
+    pub(crate) fn anchor_name(&self, node: BrokerId) -> String {
         format!("chaos-{self}-{node}-anchor")
     }
 }
@@ -159,20 +155,7 @@ fn optional(text: Option<String>) -> String {
     text.map_or_else(|| "None".to_owned(), |text| format!("Some({text})"))
 }
 
-/// Describes a layout for `chaos cluster status`.
-#[must_use]
-pub fn layout_words(layout: Layout, network: NetworkMode) -> String {
-    let nodes = match layout {
-        Layout::Combined { nodes } => format!("{nodes} combined nodes"),
-        Layout::Dedicated { brokers, controllers } => format!("{brokers} brokers, {controllers} controllers"),
-    };
-    match network {
-        NetworkMode::Bridge => nodes,
-        NetworkMode::Host => format!("{nodes}, host network"),
-    }
-}
-
-pub fn of_run(run: &RunId, owner: &Owner) -> HashMap<String, String> {
+pub(crate) fn of_run(run: &RunId, owner: &Owner) -> HashMap<String, String> {
     [
         (RUN, run.to_string()),
         (OWNER_PID, owner.pid.to_string()),
@@ -184,7 +167,7 @@ pub fn of_run(run: &RunId, owner: &Owner) -> HashMap<String, String> {
 }
 
 /// Reads the owner back; `None` if a label is missing or unreadable.
-pub fn owner_of(labels: &HashMap<String, String>) -> Option<Owner> {
+pub(crate) fn owner_of(labels: &HashMap<String, String>) -> Option<Owner> {
     Some(Owner {
         pid: labels.get(OWNER_PID)?.parse().ok()?,
         start_ticks: labels.get(OWNER_START)?.parse().ok()?,

@@ -8,15 +8,14 @@ use crate::model::{Ceiling, LimitChange};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// CPU time in thousandths of a core; `None`: unlimited.
-    pub cpu_thousandths: Option<u64>,
+    pub(crate) cpu_thousandths: Option<u64>,
     /// Memory; `None`: unlimited.
-    pub memory_bytes: Option<u64>,
+    pub(crate) memory_bytes: Option<u64>,
 }
 
 impl Limits {
     /// Applies a change. `usual` are the limits that nodes start with.
-    #[must_use]
-    pub fn after(self, change: LimitChange, usual: Self) -> Self {
+    pub(crate) fn after(self, change: LimitChange, usual: Self) -> Self {
         let after = |change, now, usual| match change {
             None => now,
             Some(Ceiling::AtMost(most)) => Some(most),

@@ -15,48 +15,51 @@
 //! ```
 
 mod address;
-pub mod compose;
+pub(crate) mod compose;
 pub mod daemon;
-pub mod docker;
+pub(crate) mod docker;
 mod error;
 mod exec;
-pub mod existing;
+pub(crate) mod existing;
 #[cfg(test)]
 mod fake;
 #[cfg(test)]
-pub mod fixtures;
-pub mod guest;
+pub(crate) mod fixtures;
+pub(crate) mod guest;
 pub mod image;
 pub mod inventory;
 pub mod janitor;
-pub mod java_image;
-pub mod kubernetes;
+pub(crate) mod java_image;
+pub(crate) mod kubernetes;
 pub mod labels;
 mod limits;
 pub mod owner;
-pub mod ports;
-pub mod process_usage;
+pub(crate) mod ports;
+pub(crate) mod process_usage;
 mod progress;
 mod properties;
-pub mod proxy;
+pub(crate) mod proxy;
 mod ready;
-pub mod remove;
-pub mod runtime;
+pub(crate) mod remove;
+pub(crate) mod runtime;
 mod security;
-pub mod sources;
+pub(crate) mod sources;
 mod subnet;
-pub mod temporary;
+pub(crate) mod temporary;
 mod zookeeper;
 
-pub use docker::{DockerCluster, RequestCounts, SavedLog, SavedLogs, UpOptions};
+pub use docker::{DockerCluster, UpOptions};
+pub(crate) use docker::{SavedLog, SavedLogs};
 pub use error::ClusterError;
-pub use guest::GuestHost;
+pub(crate) use guest::GuestHost;
 pub use labels::RunId;
-pub use limits::Limits;
+pub(crate) use limits::Limits;
 pub use progress::{Progress, ProgressFn};
-pub use properties::ports_needed;
-pub use proxy::{LinkProxy, PROBE_CLIENT_SUFFIX};
-pub use security::{Access, AccessParts};
+pub(crate) use properties::ports_needed;
+pub use proxy::LinkProxy;
+pub(crate) use proxy::PROBE_CLIENT_SUFFIX;
+pub(crate) use security::Access;
+pub use security::AccessParts;
 
 use std::fmt::Debug;
 use std::net::SocketAddr;
@@ -84,11 +87,11 @@ pub struct Node {
     /// The controller's listener as published to this machine; `None` for a node that is broker only.
     pub controller_listener: Option<SocketAddr>,
     /// The node is not part of the cluster until a step adds it ([`NodeState::NotStarted`]).
-    pub joins_later: bool,
+    pub(crate) joins_later: bool,
 }
 
 impl Node {
-    pub fn broker(id: BrokerId, listener: HostPort) -> Self {
+    pub(crate) fn broker(id: BrokerId, listener: HostPort) -> Self {
         Self::of(id, Some(listener), false)
     }
 
@@ -99,23 +102,23 @@ impl Node {
     }
 
     /// The listener for load clients: the proxy's if there is one, else the broker's own.
-    pub fn load_listener(&self) -> Option<HostPort> {
+    pub(crate) fn load_listener(&self) -> Option<HostPort> {
         self.proxy_listener.clone().or_else(|| self.client_listener.clone())
     }
 }
 
-pub fn load_listeners(nodes: &[Node]) -> Vec<(BrokerId, HostPort)> {
+pub(crate) fn load_listeners(nodes: &[Node]) -> Vec<(BrokerId, HostPort)> {
     let listener = |node: &Node| Some((node.id, node.load_listener()?));
     nodes.iter().filter(|node| !node.joins_later).filter_map(listener).collect()
 }
 
 /// [`load_listeners`] as a bootstrap list.
-pub fn load_bootstrap(nodes: &[Node]) -> Vec<HostPort> {
+pub(crate) fn load_bootstrap(nodes: &[Node]) -> Vec<HostPort> {
     load_listeners(nodes).into_iter().map(|(_, listener)| listener).collect()
 }
 
 /// The initial brokers' own client listeners, for probes and admin requests.
-pub fn bootstrap(nodes: &[Node]) -> Vec<HostPort> {
+pub(crate) fn bootstrap(nodes: &[Node]) -> Vec<HostPort> {
     nodes.iter().filter(|node| !node.joins_later).filter_map(|node| node.client_listener.clone()).collect()
 }
 
@@ -143,22 +146,22 @@ pub enum NodeState {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeUsage {
     /// CPU time since the node was started.
-    pub cpu_us_total: Option<u64>,
+    pub(crate) cpu_us_total: Option<u64>,
     /// Resident memory of its process. If only the container engine has data, the cgroup's memory without inactive file pages.
-    pub memory_bytes: Option<u64>,
+    pub(crate) memory_bytes: Option<u64>,
     /// Bytes received since the cluster was created.
     pub rx_bytes_total: Option<u64>,
     /// Bytes sent since the cluster was created.
-    pub tx_bytes_total: Option<u64>,
+    pub(crate) tx_bytes_total: Option<u64>,
 }
 
 /// How a node differs from the one that it replaces. It keeps its ID and properties.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Replacement {
     /// `None`: the same image.
-    pub release: Option<Release>,
-    pub has_empty_disk: bool,
-    pub has_new_address: bool,
+    pub(crate) release: Option<Release>,
+    pub(crate) has_empty_disk: bool,
+    pub(crate) has_new_address: bool,
 }
 
 /// A cluster whose nodes can be faulted and restored individually. Each action returns once the engine has acknowledged it; use

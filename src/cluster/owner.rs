@@ -22,16 +22,16 @@ pub struct Owner {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
     /// Host name.
-    pub host: String,
+    pub(crate) host: String,
     /// The kernel's id of this boot; empty where there is none.
-    pub boot: String,
+    pub(crate) boot: String,
     /// The pid namespace; empty where there is none.
-    pub namespace: String,
+    pub(crate) namespace: String,
 }
 
 /// Whether an owner is still alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Liveness {
+pub(crate) enum Liveness {
     /// It runs.
     Alive,
     /// It has ended.
@@ -49,12 +49,11 @@ impl Owner {
     }
 
     /// Whether this owner is still alive, as far as this process can see.
-    #[must_use]
-    pub fn liveness(&self) -> Liveness {
+    pub(crate) fn liveness(&self) -> Liveness {
         self.liveness_from(&Place::current(), Path::new("/proc"))
     }
 
-    pub fn is_suspended(&self) -> bool {
+    pub(crate) fn is_suspended(&self) -> bool {
         let stat = procfs_core::process::Stat::from_file(format!("/proc/{}/stat", self.pid));
         self.liveness() == Liveness::Alive && stat.is_ok_and(|stat| stat.state == 'T')
     }
@@ -79,8 +78,7 @@ impl Owner {
 
 impl Place {
     /// This machine, boot and namespace.
-    #[must_use]
-    pub fn current() -> Self {
+    pub(crate) fn current() -> Self {
         let line = |path: &str| fs::read_to_string(path).map(|text| text.trim().to_owned()).unwrap_or_default();
         let namespace = fs::read_link("/proc/self/ns/pid").map(|link| link.to_string_lossy().into_owned()).unwrap_or_default();
         Self { host: line("/proc/sys/kernel/hostname"), boot: line("/proc/sys/kernel/random/boot_id"), namespace }
@@ -93,8 +91,7 @@ impl Place {
     }
 
     /// Parses a label value; `None` if it is malformed.
-    #[must_use]
-    pub fn from_label(value: &str) -> Option<Self> {
+    pub(crate) fn from_label(value: &str) -> Option<Self> {
         let mut words = value.split(' ').map(str::to_owned);
         let place = Self { host: words.next()?, boot: words.next()?, namespace: words.next()? };
         words.next().is_none().then_some(place)

@@ -20,8 +20,7 @@ const DEFAULT_EPHEMERAL: RangeInclusive<u16> = 32_768..=60_999;
 const RANGE_MIN: usize = 500;
 
 /// The ports that clusters of this machine may use.
-#[must_use]
-pub fn usable_range() -> RangeInclusive<u16> {
+pub(crate) fn usable_range() -> RangeInclusive<u16> {
     let text = fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
     outside_ephemeral(parse_range(&text).unwrap_or(DEFAULT_EPHEMERAL))
 }
@@ -43,7 +42,7 @@ fn outside_ephemeral(ephemeral: RangeInclusive<u16>) -> RangeInclusive<u16> {
 ///
 /// # Errors
 /// [`ClusterError::NoFreePorts`] if the range has too few.
-pub fn choose(
+pub(crate) fn choose(
     wanted: usize,
     range: &RangeInclusive<u16>,
     taken: &BTreeSet<u16>,
@@ -62,8 +61,7 @@ pub fn choose(
 }
 
 /// Whether a port of 127.0.0.1 can be bound now.
-#[must_use]
-pub fn is_free(port: u16) -> bool {
+pub(crate) fn is_free(port: u16) -> bool {
     TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
 }
 

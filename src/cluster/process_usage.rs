@@ -4,17 +4,17 @@ use procfs_core::FromRead;
 use procfs_core::process::{Stat, StatM};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ProcessUsage {
+pub(crate) struct ProcessUsage {
     /// CPU time of all threads, including finished ones, at a resolution of 10 ms.
-    pub cpu_us: u64,
+    pub(crate) cpu_us: u64,
     /// Resident memory.
-    pub rss_bytes: u64,
-    pub threads: u64,
+    pub(crate) rss_bytes: u64,
+    pub(crate) threads: u64,
 }
 
 impl ProcessUsage {
     /// Reads a process directory such as `/proc/self`; `None` if it does not exist.
-    pub fn read(folder: &str) -> Option<Self> {
+    pub(crate) fn read(folder: &str) -> Option<Self> {
         let stat = Stat::from_file(format!("{folder}/stat")).ok()?;
         Some(Self {
             cpu_us: (stat.utime + stat.stime) * 1_000_000 / rustix::param::clock_ticks_per_second(),

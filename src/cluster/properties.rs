@@ -16,43 +16,43 @@ use crate::model::{ClusterConfig, NetworkMode, RESERVED_PROPERTIES, SecuritySpec
 use crate::ordering::CollectTree;
 
 /// Port of the listener between brokers, inside the cluster's own network.
-pub const INTERNAL_PORT: u16 = 9092;
+pub(crate) const INTERNAL_PORT: u16 = 9092;
 /// Port of the controller's listener, inside the cluster's own network.
-pub const CONTROLLER_PORT: u16 = 9093;
+pub(crate) const CONTROLLER_PORT: u16 = 9093;
 /// Port of the clients' listener inside the container; it is advertised as the published one.
-pub const CLIENT_PORT: u16 = 9094;
+pub(crate) const CLIENT_PORT: u16 = 9094;
 
 /// Where a node keeps its data: in an anonymous volume, which a replacement can take over and which is removed with its last container.
-pub const LOG_DIR: &str = "/var/lib/kafka/data";
+pub(crate) const LOG_DIR: &str = "/var/lib/kafka/data";
 pub(super) const CONFIG_DIR: &str = "/mnt/shared/config";
 /// Mount point of the small disk. The metadata log stays in the first log directory.
-pub const SMALL_DISK: &str = "/tmp/kafka-small-disk";
+pub(crate) const SMALL_DISK: &str = "/tmp/kafka-small-disk";
 
 /// A node and the ports of 127.0.0.1 that it uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Wiring {
-    pub id: BrokerId,
+pub(crate) struct Wiring {
+    pub(crate) id: BrokerId,
     /// The client listener, published or (on the host network) bound; `None` for a dedicated controller.
-    pub client: Option<u16>,
+    pub(crate) client: Option<u16>,
     /// The controller's listener, published or bound; `None` for a node that is broker only.
-    pub controller: Option<u16>,
+    pub(crate) controller: Option<u16>,
     /// The inter-broker listener, on the host network only.
-    pub internal: Option<u16>,
+    pub(crate) internal: Option<u16>,
     /// Whether it is started by a step.
-    pub joins_later: bool,
+    pub(crate) joins_later: bool,
     /// The proxy's listener for this broker, if any. The broker then advertises it.
-    pub proxy: Option<u16>,
+    pub(crate) proxy: Option<u16>,
     /// What it advertises to the other brokers, if that is not its own listener.
-    pub replication_proxy: Option<std::net::SocketAddr>,
+    pub(crate) replication_proxy: Option<std::net::SocketAddr>,
 }
 
 impl Wiring {
-    pub fn ports(&self) -> Vec<u16> {
+    pub(crate) fn ports(&self) -> Vec<u16> {
         [self.client, self.controller, self.internal, self.proxy].into_iter().flatten().collect()
     }
 
     /// `process.roles`.
-    pub fn roles(&self) -> &'static str {
+    pub(crate) fn roles(&self) -> &'static str {
         match (self.client.is_some(), self.controller.is_some()) {
             (true, true) => "broker,controller",
             (true, false) => "broker",
@@ -60,7 +60,7 @@ impl Wiring {
         }
     }
 
-    pub fn node(&self) -> Node {
+    pub(crate) fn node(&self) -> Node {
         Node {
             id: self.id,
             is_broker: self.client.is_some(),
@@ -73,7 +73,7 @@ impl Wiring {
     }
 }
 
-pub fn ports_needed(spec: &ClusterConfig) -> usize {
+pub(crate) fn ports_needed(spec: &ClusterConfig) -> usize {
     let brokers = spec.layout.brokers().len() + usize::from(spec.joining);
     let internal = if spec.network == NetworkMode::Host { brokers } else { 0 };
     let proxy = if spec.links.clients { brokers } else { 0 };
@@ -81,7 +81,7 @@ pub fn ports_needed(spec: &ClusterConfig) -> usize {
 }
 
 /// Assigns ports to the nodes. `ports` must have [`ports_needed`] entries.
-pub fn wire(spec: &ClusterConfig, ports: &[u16]) -> Vec<Wiring> {
+pub(crate) fn wire(spec: &ClusterConfig, ports: &[u16]) -> Vec<Wiring> {
     let brokers = spec.layout.brokers();
     let controllers = spec.layout.controllers();
     let joiners = spec.joiners();
@@ -131,7 +131,7 @@ pub(super) fn generated(
 }
 
 /// The environment of one node's container in KRaft mode. It fails as [`generated`] does.
-pub fn environment(
+pub(crate) fn environment(
     spec: &ClusterConfig,
     run: &RunId,
     all: &[Wiring],
@@ -163,13 +163,13 @@ pub(super) fn script_environment(spec: &ClusterConfig, request_log: bool) -> BTr
 }
 
 /// The plan's properties, as lines of `server.properties`.
-pub fn file(spec: &ClusterConfig) -> String {
+pub(crate) fn file(spec: &ClusterConfig) -> String {
     let properties = spec.config.iter().filter(|(name, _)| !is_script_setting(name));
     properties.map(|(name, value)| property_line(&name.to_lowercase(), value)).collect()
 }
 
 /// Name and content of the logging configuration. The image's own keeps controller, authorizer and request logs inside the container.
-pub fn logging(spec: &ClusterConfig, kafka: &str) -> (&'static str, String) {
+pub(crate) fn logging(spec: &ClusterConfig, kafka: &str) -> (&'static str, String) {
     let level = spec.config.iter().find(|(name, _)| variable_of(name) == ROOT_LEVEL).map_or("INFO", |(_, level)| level.trim());
     let level: String = level.chars().filter(char::is_ascii_alphabetic).collect();
     let (name, template) = if kafka.starts_with("3.") {
@@ -216,7 +216,7 @@ fn own_properties(spec: &ClusterConfig, run: &RunId, all: &[Wiring], node: &Wiri
     properties
 }
 
-pub fn has_small_disk(spec: &ClusterConfig, node: &Wiring) -> bool {
+pub(crate) fn has_small_disk(spec: &ClusterConfig, node: &Wiring) -> bool {
     spec.disk.is_some_and(|disk| disk.broker == node.id)
 }
 

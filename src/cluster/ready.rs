@@ -33,7 +33,7 @@ struct ReadinessPoll {
 ///
 /// # Errors
 /// [`ClusterError::NotReady`] after `within`, or as soon as the request is rejected. It includes the nodes' last log lines.
-pub async fn create_user(cluster: &DockerCluster, user: &Credentials, clock: &Clock, within: Duration) -> Result<(), ClusterError> {
+pub(crate) async fn create_user(cluster: &DockerCluster, user: &Credentials, clock: &Clock, within: Duration) -> Result<(), ClusterError> {
     let controllers = cluster.nodes().iter().filter_map(|node| node.controller_listener);
     let controllers = controllers.map(HostPort::from).collect();
     let client = cluster.access().controllers.named("chaos-admin");
@@ -47,7 +47,7 @@ pub async fn create_user(cluster: &DockerCluster, user: &Credentials, clock: &Cl
 ///
 /// # Errors
 /// [`ClusterError::NodeEnded`] as soon as a node exits, [`ClusterError::NotReady`] after `within`. Both include the last log lines.
-pub async fn wait(cluster: &DockerCluster, clock: &Clock, within: Duration, progress: &ProgressFn) -> Result<(), ClusterError> {
+pub(crate) async fn wait(cluster: &DockerCluster, clock: &Clock, within: Duration, progress: &ProgressFn) -> Result<(), ClusterError> {
     let admin = Admin::new(cluster.bootstrap(), cluster.access().clients.named("chaos-admin"), clock.clone())
         .with_call_timeout(RESPONSE_TIMEOUT)
         .with_retry_timeout(Duration::ZERO);

@@ -24,17 +24,16 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 
 /// Counts of removed objects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Removed {
+pub(crate) struct Removed {
     /// The number of containers.
-    pub containers: usize,
+    pub(crate) containers: usize,
     /// The number of networks.
-    pub networks: usize,
+    pub(crate) networks: usize,
 }
 
 impl Removed {
     /// Formats the counts: "3 containers, 1 network".
-    #[must_use]
-    pub fn words(&self) -> String {
+    pub(crate) fn words(&self) -> String {
         let count = |count: usize, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
         format!("{}, {}", count(self.containers, "container"), count(self.networks, "network"))
     }
@@ -45,7 +44,7 @@ impl Removed {
 /// # Errors
 /// The engine's error or [`ClusterError::NotRemoved`] if objects remain after a minute; [`ClusterError::EngineTooSlow`] if no listing
 /// returns.
-pub async fn run(daemon: &Daemon, run: &str) -> Result<Removed, ClusterError> {
+pub(crate) async fn run(daemon: &Daemon, run: &str) -> Result<Removed, ClusterError> {
     run_within(daemon, run, REMOVE_TIMEOUT).await
 }
 
@@ -177,7 +176,7 @@ fn names(left: &RunObjects) -> String {
 /// Cheap to clone. It fires at most once across all clones, and never after an orderly teardown. It blocks the calling thread for at most
 /// 30 s longer than [`run`].
 #[derive(Clone, Debug)]
-pub struct LastResort(Arc<CleanupTarget>);
+pub(crate) struct LastResort(Arc<CleanupTarget>);
 
 #[derive(Debug)]
 struct CleanupTarget {
@@ -187,12 +186,12 @@ struct CleanupTarget {
 }
 
 impl LastResort {
-    pub fn armed(address: &str, run: &RunId) -> Self {
+    pub(crate) fn armed(address: &str, run: &RunId) -> Self {
         Self(Arc::new(CleanupTarget { address: address.to_owned(), run: run.clone(), is_armed: AtomicBool::new(true) }))
     }
 
     /// Disables the cleanup, because the run was removed or is kept.
-    pub fn disarm(&self) {
+    pub(crate) fn disarm(&self) {
         self.0.is_armed.store(false, Ordering::SeqCst);
     }
 
@@ -200,7 +199,7 @@ impl LastResort {
     ///
     /// # Errors
     /// As [`run`]. The janitor removes any leftovers at the next start.
-    pub fn fire(&self) -> Result<(), ClusterError> {
+    pub(crate) fn fire(&self) -> Result<(), ClusterError> {
         if !self.0.is_armed.swap(false, Ordering::SeqCst) {
             return Ok(());
         }
@@ -239,7 +238,7 @@ fn no_runtime(source: std::io::Error) -> ClusterError {
 
 /// Runs the emergency cleanup when dropped: on a panic, an error, or cancellation of the future that holds it.
 #[derive(Debug)]
-pub struct CleanupGuard(pub LastResort);
+pub(crate) struct CleanupGuard(pub(crate) LastResort);
 
 impl Drop for CleanupGuard {
     fn drop(&mut self) {

@@ -15,10 +15,10 @@ use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::model::{ClusterConfig, NodeAction};
 
 /// The runtime of `chaos run` and `chaos compare`.
-pub const DEFAULT: &dyn Runtime = &super::docker::DockerRuntime;
+pub(crate) const DEFAULT: &dyn Runtime = &super::docker::DockerRuntime;
 
 /// An operation in progress. Dropping it cancels it.
-pub type Operation<'a, T> = BoxFuture<'a, Result<T, ClusterError>>;
+pub(crate) type Operation<'a, T> = BoxFuture<'a, Result<T, ClusterError>>;
 
 /// Something that a plan may need and a runtime may lack. Its text completes "the plan needs to".
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -64,17 +64,17 @@ pub enum Capability {
 /// What a power loss has removed from a node's logs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Truncation {
-    pub bytes: u64,
-    pub partitions: usize,
+    pub(crate) bytes: u64,
+    pub(crate) partitions: usize,
 }
 
 impl Capability {
-    pub fn requires_kraft(self) -> bool {
+    pub(crate) fn requires_kraft(self) -> bool {
         matches!(self, Self::Upgrade | Self::Features | Self::Replace | Self::NewAddress | Self::Acls)
     }
 }
 
-pub trait Runtime: Send + Sync {
+pub(crate) trait Runtime: Send + Sync {
     /// Whether its cluster for `spec` would have a capability. Does no I/O.
     fn supports(&self, spec: &ClusterConfig, capability: Capability) -> bool;
     /// Fails if this machine lacks what a supported capability needs.

@@ -9,12 +9,12 @@ use std::path::Path;
 pub(super) const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/image_sources.rs"));
 
 /// Builds the fallback image. Argument: Kafka's version.
-pub const BUILD_KAFKA: &str = "images/kafka/build";
+pub(crate) const BUILD_KAFKA: &str = "images/kafka/build";
 /// Builds the Java engine. Arguments: a Kafka image and its version.
-pub const BUILD_JAVA: &str = "clients/java/build";
+pub(crate) const BUILD_JAVA: &str = "clients/java/build";
 
 /// Writes the files below a directory, as in a checkout.
-pub fn extract(root: &Path) -> io::Result<()> {
+pub(crate) fn extract(root: &Path) -> io::Result<()> {
     for (path, content) in FILES {
         let path = root.join(path);
         fs::create_dir_all(path.parent().unwrap_or(root))?;

@@ -12,19 +12,19 @@ const PREFIX_MAX: u32 = 24;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
 #[display("{}/{prefix}", Ipv4Addr::from_bits(*base))]
-pub struct Subnet {
+pub(crate) struct Subnet {
     base: u32,
     prefix: u32,
 }
 
 impl Subnet {
     /// A node's address. The first one is the gateway's.
-    pub fn address_of(self, node: BrokerId) -> Ipv4Addr {
+    pub(crate) fn address_of(self, node: BrokerId) -> Ipv4Addr {
         Ipv4Addr::from_bits(self.base + 1 + node.0.unsigned_abs())
     }
 
     /// The upper half, for containers that are not nodes.
-    pub fn upper_half(self) -> Self {
+    pub(crate) fn upper_half(self) -> Self {
         let prefix = self.prefix + 1;
         Self { base: self.base + (1 << (32 - prefix)), prefix }
     }

@@ -25,14 +25,14 @@ const USUAL_ROOT: &str = "/tmp";
 
 /// Who can reach the files by their path. A container that mounts the directory can in either case.
 #[derive(Clone, Copy, Debug)]
-pub enum Readers {
+pub(crate) enum Readers {
     User,
     Everyone,
 }
 
 /// It is removed on drop.
 #[derive(Debug)]
-pub struct TemporaryDirectory {
+pub(crate) struct TemporaryDirectory {
     files: PathBuf,
     link: Option<PathBuf>,
     _directory: TempDir,
@@ -42,7 +42,7 @@ pub struct TemporaryDirectory {
 
 impl TemporaryDirectory {
     /// `run` is `None` outside a run.
-    pub fn create(run: Option<&RunId>, readers: Readers) -> io::Result<Self> {
+    pub(crate) fn create(run: Option<&RunId>, readers: Readers) -> io::Result<Self> {
         let root = std::env::temp_dir();
         Self::create_in(&root, Path::new(USUAL_ROOT), run, readers).map_err(|error| {
             io::Error::new(error.kind(), format!("cannot create a temporary directory in {}: {error}; check TMPDIR", root.display()))
@@ -69,7 +69,7 @@ impl TemporaryDirectory {
         Ok(Self { files, link, _directory: directory, _lock: lock })
     }
 
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.files
     }
 }
@@ -88,17 +88,17 @@ fn process_of(owner: &Owner) -> String {
 
 /// The directory of a process that has ended.
 #[derive(Debug)]
-pub struct Leftover {
-    pub path: PathBuf,
+pub(crate) struct Leftover {
+    pub(crate) path: PathBuf,
     /// Empty outside a run.
-    pub run: String,
+    pub(crate) run: String,
     process: String,
     link: Option<PathBuf>,
 }
 
 impl Leftover {
     /// In `TMPDIR` and in `/tmp`.
-    pub fn all() -> Vec<Self> {
+    pub(crate) fn all() -> Vec<Self> {
         Self::all_in(&[Path::new(USUAL_ROOT), &std::env::temp_dir()])
     }
 
@@ -139,13 +139,13 @@ impl Leftover {
 
     /// Keeps those of the run's process: the runs of a hunt or a comparison, and their cluster, each have an ID of their own.
     /// `owner` is the process that has created the run's containers.
-    pub fn retain_of_run(all: &mut Vec<Self>, run: &str, owner: Option<&Owner>) {
+    pub(crate) fn retain_of_run(all: &mut Vec<Self>, run: &str, owner: Option<&Owner>) {
         let process = all.iter().find(|one| one.run == run).map(|one| one.process.clone()).or_else(|| owner.map(process_of));
         all.retain(|one| Some(&one.process) == process.as_ref());
     }
 
     /// The marker is removed last, so that a failed removal can be repeated.
-    pub fn remove(&self) -> io::Result<()> {
+    pub(crate) fn remove(&self) -> io::Result<()> {
         // Another process may be removing it too.
         let unless_gone =
             |result: io::Result<()>| result.or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) });

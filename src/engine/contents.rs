@@ -6,11 +6,11 @@ use super::EngineError;
 use crate::load::content::{Content, PlanFiles};
 use crate::plan::Scenario;
 
-pub fn files(plan: &Scenario) -> PlanFiles {
+pub(crate) fn files(plan: &Scenario) -> PlanFiles {
     PlanFiles { directory: plan.directory(), ..PlanFiles::default() }
 }
 
-pub fn load(plan: &Scenario, files: &PlanFiles) -> Result<BTreeMap<String, Content>, EngineError> {
+pub(crate) fn load(plan: &Scenario, files: &PlanFiles) -> Result<BTreeMap<String, Content>, EngineError> {
     let mut contents = BTreeMap::new();
     for (group, spec) in plan.contents() {
         let content = Content::load(group, spec, files);

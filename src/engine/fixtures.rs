@@ -10,7 +10,7 @@ use crate::plan::Scenario;
 use crate::record::event::RunStarted;
 
 /// One native producer, `g`, that sends 100-byte records without keys to `orders` as fast as it can.
-pub fn group() -> ProducerSpec {
+pub(crate) fn group() -> ProducerSpec {
     ProducerSpec {
         name: "g".to_owned(),
         count: 1,
@@ -30,7 +30,7 @@ pub fn group() -> ProducerSpec {
 }
 
 /// A context without brokers or an audit. `steady` begins at the origin of `events`.
-pub fn context(clock: &Clock, load_start: Moment, events: EventSink) -> EngineContext {
+pub(crate) fn context(clock: &Clock, load_start: Moment, events: EventSink) -> EngineContext {
     let clock = clock.clone();
     let security = Security::plaintext();
     let steady = events.origin();
@@ -55,7 +55,7 @@ pub fn context(clock: &Clock, load_start: Moment, events: EventSink) -> EngineCo
 
 /// A plan's consumers and requesters, and its producers or each worker's share of them. All run on the caller's runtime, and so in its
 /// virtual time.
-pub fn on_this_runtime<'a>(plan: &'a Scenario, shares: &[Share]) -> Vec<Box<dyn Workload + 'a>> {
+pub(crate) fn on_this_runtime<'a>(plan: &'a Scenario, shares: &[Share]) -> Vec<Box<dyn Workload + 'a>> {
     let producers = || producers::workloads(plan).into_iter().map(Result::unwrap);
     let mut all: Vec<Box<dyn Workload + 'a>> = vec![Box::new(Local::Consumers(plan)), Box::new(Local::Requesters(plan))];
     if shares.is_empty() {

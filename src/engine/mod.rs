@@ -7,30 +7,30 @@ mod apps;
 mod bootstrap;
 mod compressibility;
 pub mod consumers;
-pub mod contents;
+pub(crate) mod contents;
 mod dedicated;
 mod effects;
 mod evidence;
 #[cfg(test)]
-pub mod fixtures;
+pub(crate) mod fixtures;
 pub mod generator;
 mod group;
-pub mod java;
+pub(crate) mod java;
 #[cfg(feature = "librdkafka")]
-pub mod librdkafka;
+pub(crate) mod librdkafka;
 mod members;
 pub mod native;
 mod producers;
 mod program_proxy;
 pub mod recorder;
 pub mod registry;
-pub mod remote;
+pub(crate) mod remote;
 pub mod requesters;
 mod schedule;
-pub mod share;
-pub mod traffic;
+pub(crate) mod share;
+pub(crate) mod traffic;
 mod witness;
-pub mod workload;
+pub(crate) mod workload;
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -90,17 +90,17 @@ pub struct EngineContext {
 #[derive(Clone, Debug)]
 pub struct Stage {
     /// The run's clock.
-    pub clock: Clock,
+    pub(crate) clock: Clock,
     /// The cluster's listeners for clients, or the group's own list.
-    pub bootstrap: Vec<HostPort>,
+    pub(crate) bootstrap: Vec<HostPort>,
     /// Security settings for clients in other processes.
-    pub access: Access,
+    pub(crate) access: Access,
     /// The plan's seed.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// The cluster's version of Kafka.
-    pub kafka: String,
+    pub(crate) kafka: String,
     /// Creates client containers.
-    pub guests: GuestHost,
+    pub(crate) guests: GuestHost,
 }
 
 /// A client implementation that can generate a group's load.
@@ -227,8 +227,7 @@ pub enum EngineError {
 
 impl EngineError {
     /// Whether the plan is at fault, as opposed to the environment (exit codes 2 and 3).
-    #[must_use]
-    pub fn is_plan_fault(&self) -> bool {
+    pub(crate) fn is_plan_fault(&self) -> bool {
         matches!(self, Self::Config { .. } | Self::ConsumerGroup { is_plan_fault: true, .. } | Self::App { is_plan_fault: true, .. })
     }
 }

@@ -10,14 +10,14 @@ use crate::model::RequesterGroup;
 use crate::plan::Scenario;
 
 #[derive(Debug)]
-pub struct Clients<'a> {
+pub(crate) struct Clients<'a> {
     producers: Vec<Producers<'a>>,
     requesters: Vec<RequesterGroup>,
 }
 
 impl<'a> Clients<'a> {
     /// Checks that this build can run them.
-    pub fn of(plan: &'a Scenario, share: &Share, nodes: &[Node], access: &Access) -> Result<Self, EngineError> {
+    pub(crate) fn of(plan: &'a Scenario, share: &Share, nodes: &[Node], access: &Access) -> Result<Self, EngineError> {
         let is_divided = |group: &str| share.divided(group).is_some();
         let producers = producers::groups(plan, is_divided).into_iter().collect::<Result<Vec<_>, _>>()?;
         for group in &producers {
@@ -26,7 +26,11 @@ impl<'a> Clients<'a> {
         Ok(Self { producers, requesters: plan.requesters.iter().filter(|group| is_divided(&group.name)).cloned().collect() })
     }
 
-    pub async fn start(&self, brokers: &[(BrokerId, HostPort)], context: &EngineContext) -> Result<Vec<Box<dyn GroupHandle>>, EngineError> {
+    pub(crate) async fn start(
+        &self,
+        brokers: &[(BrokerId, HostPort)],
+        context: &EngineContext,
+    ) -> Result<Vec<Box<dyn GroupHandle>>, EngineError> {
         let mut handles = Vec::new();
         for group in &self.producers {
             handles.push(group.start(brokers, context).await?);

@@ -12,7 +12,7 @@ use crate::model::EngineKind;
 use crate::plan::Scenario;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ClientKind {
+pub(crate) enum ClientKind {
     Producers,
     Requesters,
     Members,
@@ -24,45 +24,45 @@ pub struct Share(BTreeMap<String, (ClientKind, Range<u32>)>);
 
 impl Share {
     /// The indexes that this process runs, of a group with `count` of them.
-    pub fn of(&self, group: &str, count: u32) -> Range<u32> {
+    pub(crate) fn of(&self, group: &str, count: u32) -> Range<u32> {
         self.divided(group).unwrap_or(0..count)
     }
 
     /// The same, or `None` if the whole group runs in the coordinator.
-    pub fn divided(&self, group: &str) -> Option<Range<u32>> {
+    pub(crate) fn divided(&self, group: &str) -> Option<Range<u32>> {
         self.0.get(group).map(|(_, range)| range.clone())
     }
 
     /// The groups of a kind that this process has a part of.
-    pub fn groups(&self, kind: ClientKind) -> impl Iterator<Item = (&str, Range<u32>)> {
+    pub(crate) fn groups(&self, kind: ClientKind) -> impl Iterator<Item = (&str, Range<u32>)> {
         let parts = self.0.iter().filter(move |(_, (of, range))| *of == kind && !range.is_empty());
         parts.map(|(name, (_, range))| (name.as_str(), range.clone()))
     }
 
     /// Its producers, requesters and members.
-    pub fn counts(&self) -> [u32; 3] {
+    pub(crate) fn counts(&self) -> [u32; 3] {
         [ClientKind::Producers, ClientKind::Requesters, ClientKind::Members]
             .map(|kind| self.groups(kind).map(|(_, range)| range.end - range.start).sum())
     }
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Division {
+pub(crate) struct Division {
     /// Has none of the divided groups.
-    pub coordinator: Share,
-    pub workers: Vec<Share>,
+    pub(crate) coordinator: Share,
+    pub(crate) workers: Vec<Share>,
     /// The groups that stay in the coordinator, because they need its containers or its proxy.
-    pub undivided: Vec<String>,
+    pub(crate) undivided: Vec<String>,
 }
 
 impl Division {
     /// [`Share::counts`] of each worker.
-    pub fn counts(&self) -> Vec<[u32; 3]> {
+    pub(crate) fn counts(&self) -> Vec<[u32; 3]> {
         self.workers.iter().map(Share::counts).collect()
     }
 
     /// Each worker gets a contiguous range of each group. Remainders are assigned round-robin, so that small groups spread too.
-    pub fn of(plan: &Scenario, workers: u32) -> Result<Self, String> {
+    pub(crate) fn of(plan: &Scenario, workers: u32) -> Result<Self, String> {
         let Scenario { groups, apps, observed, .. } = plan;
         let producers = plan
             .producers

@@ -30,43 +30,43 @@ const KINDS: &[fn(&Scenario) -> Workloads<'_>] =
     &[consumers::workloads, members::workloads, apps::workloads, producers::workloads, requesters::workloads];
 
 /// Workloads of a plan, with an error in place of each one that this build cannot run.
-pub type Workloads<'a> = Vec<Result<Box<dyn Workload + 'a>, EngineError>>;
+pub(crate) type Workloads<'a> = Vec<Result<Box<dyn Workload + 'a>, EngineError>>;
 
-pub type Starting<'a> = BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>>;
+pub(crate) type Starting<'a> = BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>>;
 
 /// Displays the progress of a long task.
-pub type Progress<'a> = &'a (dyn Fn(&str) + Sync);
+pub(crate) type Progress<'a> = &'a (dyn Fn(&str) + Sync);
 
 /// The resources that a workload may use before the start time of the load is fixed.
 #[derive(Clone, Copy)]
-pub struct SetupContext<'a> {
-    pub cluster: &'a dyn Deployment,
-    pub clock: &'a Clock,
-    pub run: &'a RunId,
-    pub folder: &'a Path,
+pub(crate) struct SetupContext<'a> {
+    pub(crate) cluster: &'a dyn Deployment,
+    pub(crate) clock: &'a Clock,
+    pub(crate) run: &'a RunId,
+    pub(crate) folder: &'a Path,
     /// Runs group members, if the run has workers.
-    pub workers: Option<&'a Arc<dyn Remote>>,
-    pub warnings: &'a Warnings,
+    pub(crate) workers: Option<&'a Arc<dyn Remote>>,
+    pub(crate) warnings: &'a Warnings,
     /// The bytes of the programs' Produce requests so far.
-    pub produced_bytes: &'a Arc<AtomicU64>,
+    pub(crate) produced_bytes: &'a Arc<AtomicU64>,
     /// Whether programs may write to the plan's `existing-topics`.
-    pub allows_writes: bool,
+    pub(crate) allows_writes: bool,
 }
 
 /// Distinct warnings about the user's programs. They can arise before the event stream exists, so the run records them at its end.
 #[derive(Clone, Debug, Default)]
-pub struct Warnings(Arc<Mutex<BTreeSet<String>>>);
+pub(crate) struct Warnings(Arc<Mutex<BTreeSet<String>>>);
 
 impl Warnings {
     const MAX: usize = 200;
 
-    pub fn add(&self, warning: String) {
+    pub(crate) fn add(&self, warning: String) {
         let mut all = self.0.lock();
         let is_kept = all.len() < Self::MAX || all.contains(&warning);
         all.insert(if is_kept { warning } else { format!("only the first {} warnings about programs are listed", Self::MAX) });
     }
 
-    pub fn take(&self) -> BTreeSet<String> {
+    pub(crate) fn take(&self) -> BTreeSet<String> {
         std::mem::take(&mut self.0.lock())
     }
 }
@@ -97,19 +97,19 @@ impl FirstFailure {
 
 /// A client that has not recovered, and its deadline for doing so.
 #[derive(Clone, Debug)]
-pub struct Awaited {
-    pub name: String,
-    pub until: Moment,
+pub(crate) struct Awaited {
+    pub(crate) name: String,
+    pub(crate) until: Moment,
 }
 
 #[derive(Debug, Default)]
-pub struct Remarks {
+pub(crate) struct Remarks {
     /// Shown only at the start.
-    pub notes: Vec<String>,
-    pub warnings: Vec<String>,
+    pub(crate) notes: Vec<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
-pub trait Workload: Debug + Send + Sync {
+pub(crate) trait Workload: Debug + Send + Sync {
     /// Validates the configuration without starting anything, and returns warnings.
     fn check(&self) -> Result<Vec<String>, EngineError> {
         Ok(Vec::new())
@@ -178,6 +178,6 @@ pub trait Workload: Debug + Send + Sync {
 }
 
 /// All workloads of a plan, in start order. Does no I/O.
-pub fn of(plan: &Scenario) -> Workloads<'_> {
+pub(crate) fn of(plan: &Scenario) -> Workloads<'_> {
     KINDS.iter().flat_map(|kind| kind(plan)).collect()
 }

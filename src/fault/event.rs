@@ -9,26 +9,24 @@ use crate::ids::{BrokerId, StepNumber};
 
 /// The position of a step within its parent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Scope {
+pub(crate) struct Scope {
     /// The enclosing step; `None` for a top-level step.
-    pub parent: Option<StepNumber>,
+    pub(crate) parent: Option<StepNumber>,
     /// The iteration of a `repeat` parent, or the position of the node in a `rolling` parent. Starts at 1.
-    pub round: Option<u32>,
+    pub(crate) round: Option<u32>,
 }
 
 #[derive(Clone, Debug)]
-pub struct NumberedStep {
-    pub number: StepNumber,
-    pub scope: Scope,
-    /// Whether it only contains other steps, and so must not be counted in addition to them.
-    pub is_group: bool,
-    pub line: usize,
-    pub operation: Operation,
+pub(crate) struct NumberedStep {
+    pub(crate) number: StepNumber,
+    pub(crate) scope: Scope,
+
+    pub(crate) operation: Operation,
 }
 
 /// How a step ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub(crate) enum Outcome {
     /// The step was applied and its effect was observed.
     Done,
     /// The step was skipped because it would have changed nothing.
@@ -41,14 +39,13 @@ pub enum Outcome {
 
 impl Outcome {
     /// Whether the step succeeded. Any other outcome fails the run.
-    #[must_use]
-    pub fn is_done(&self) -> bool {
+    pub(crate) fn is_done(&self) -> bool {
         *self == Self::Done
     }
 
     /// A short label for tables.
-    #[must_use]
-    pub fn name(&self) -> &'static str {
+    #[cfg(test)]
+    pub(crate) fn name(&self) -> &'static str {
         match self {
             Self::Done => "done",
             Self::NoOp(_) => "no-op",
@@ -58,8 +55,7 @@ impl Outcome {
     }
 
     /// Why the step did not succeed; empty if it did.
-    #[must_use]
-    pub fn reason(&self) -> &str {
+    pub(crate) fn reason(&self) -> &str {
         match self {
             Self::Done => "",
             Self::NoOp(why) | Self::Failed(why) | Self::NotObserved(why) => why,
@@ -68,7 +64,7 @@ impl Outcome {
 }
 
 /// Receives the progress of each step, in the order of these methods. Called from several tasks; must not block.
-pub trait StepObserver: fmt::Debug + Send + Sync {
+pub(crate) trait StepObserver: fmt::Debug + Send + Sync {
     /// Called just before the step acts. `nodes` are the nodes that its target resolved to.
     fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>, at: Moment);
 

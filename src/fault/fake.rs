@@ -15,10 +15,10 @@ use crate::kafka::admin::fake::{FakeBroker, Shared, shared};
 
 /// Combined nodes with ids from 1; node 1 is the active controller.
 #[derive(Debug, Default)]
-pub struct FakeCluster {
-    pub state: Shared,
-    pub nodes: Vec<Node>,
-    pub unresponsive: Option<BrokerId>,
+pub(crate) struct FakeCluster {
+    pub(crate) state: Shared,
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) unresponsive: Option<BrokerId>,
     up: Mutex<BTreeMap<BrokerId, FakeNode>>,
     /// Nodes that are off the network; their brokers are frozen.
     disconnected: Mutex<BTreeSet<BrokerId>>,
@@ -29,8 +29,8 @@ pub struct FakeCluster {
     proxy: Option<LinkProxy>,
     /// Cut links, as (sender, receiver).
     cut: Mutex<BTreeSet<(BrokerId, BrokerId)>>,
-    pub teardown_error: Option<&'static str>,
-    pub calls: Mutex<Vec<String>>,
+    pub(crate) teardown_error: Option<&'static str>,
+    pub(crate) calls: Mutex<Vec<String>>,
 }
 
 #[derive(Debug)]
@@ -42,12 +42,12 @@ enum FakeNode {
 }
 
 impl FakeCluster {
-    pub async fn start(nodes: i32) -> Self {
+    pub(crate) async fn start(nodes: i32) -> Self {
         Self::start_slow(nodes, Duration::ZERO).await
     }
 
     /// Starts a cluster whose restarted nodes serve only after `boot`.
-    pub async fn start_slow(nodes: i32, boot: Duration) -> Self {
+    pub(crate) async fn start_slow(nodes: i32, boot: Duration) -> Self {
         let state = shared(1);
         let mut up = BTreeMap::new();
         let mut known = Vec::new();
@@ -61,7 +61,7 @@ impl FakeCluster {
     }
 
     /// Puts a proxy in front of every broker. The proxy runs while the future is polled.
-    pub fn with_proxy(mut self) -> (Arc<Self>, impl Future<Output = ()>) {
+    pub(crate) fn with_proxy(mut self) -> (Arc<Self>, impl Future<Output = ()>) {
         let target = |node: &Node| (Ipv4Addr::LOCALHOST, node.client_listener.as_ref().unwrap().port).into();
         let legs: Vec<ProxiedBroker> =
             self.nodes.iter().map(|node| ProxiedBroker { broker: node.id, port: 0, target: target(node) }).collect();
@@ -73,7 +73,7 @@ impl FakeCluster {
         (Arc::new(self), work())
     }
 
-    pub async fn with_joiner(mut self) -> Self {
+    pub(crate) async fn with_joiner(mut self) -> Self {
         let id = self.nodes.len() as i32 + 1;
         let broker = FakeBroker::start(id, 0, &self.state).await;
         let client_listener = Some(broker.host_port());
@@ -85,12 +85,12 @@ impl FakeCluster {
     }
 
     /// Creates a topic with these replicas per partition. The first replica is the leader.
-    pub fn topic(&self, name: &str, partitions: &[&[i32]]) {
+    pub(crate) fn topic(&self, name: &str, partitions: &[&[i32]]) {
         let partitions = partitions.iter().map(|replicas| replicas.to_vec()).collect();
         self.state.lock().unwrap().topics.insert(name.to_owned(), partitions);
     }
 
-    pub fn calls(&self) -> Vec<String> {
+    pub(crate) fn calls(&self) -> Vec<String> {
         self.calls.lock().unwrap().clone()
     }
 

@@ -5,17 +5,17 @@ use kafka_protocol::messages::ApiKey;
 use crate::model::NodeAction;
 
 /// The first version of Metadata with topic IDs.
-pub const TOPIC_IDS: (ApiKey, i16) = (ApiKey::Metadata, 10);
+pub(crate) const TOPIC_IDS: (ApiKey, i16) = (ApiKey::Metadata, 10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Footprint {
+pub(crate) struct Footprint {
     /// The requests that it sends, each with its lowest usable version, apart from those that every run with topics needs.
-    pub apis: &'static [(ApiKey, i16)],
-    pub change: Change,
+    pub(crate) apis: &'static [(ApiKey, i16)],
+    pub(crate) change: Change,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Change {
+pub(crate) enum Change {
     /// None of the others: it changes only what the run owns, or needs a capability that an existing cluster lacks.
     Own,
     /// It performs this action if its target is a node.
@@ -29,17 +29,17 @@ pub enum Change {
 }
 
 impl Footprint {
-    pub const OWN: Self = Self::of(Change::Own);
+    pub(crate) const OWN: Self = Self::of(Change::Own);
 
-    pub const fn of(change: Change) -> Self {
+    pub(crate) const fn of(change: Change) -> Self {
         Self { apis: &[], change }
     }
 
-    pub const fn needs(self, apis: &'static [(ApiKey, i16)]) -> Self {
+    pub(crate) const fn needs(self, apis: &'static [(ApiKey, i16)]) -> Self {
         Self { apis, ..self }
     }
 
-    pub fn node_action(self) -> Option<NodeAction> {
+    pub(crate) fn node_action(self) -> Option<NodeAction> {
         if let Change::Node(action) = self.change { Some(action) } else { None }
     }
 }

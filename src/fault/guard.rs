@@ -16,7 +16,7 @@ use crate::kafka::admin::{Acl, AdminError, ConfigChange};
 
 /// Identifies an action that undoes a fault. Its text completes "cannot".
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
-pub enum UndoKey {
+pub(crate) enum UndoKey {
     #[display("unpause node {_0}")]
     Unpause(BrokerId),
     #[display("start node {_0}")]
@@ -46,7 +46,7 @@ pub enum UndoKey {
 
 /// Why a fault could not be undone.
 #[derive(Debug, thiserror::Error)]
-pub enum UndoError {
+pub(crate) enum UndoError {
     /// The container engine failed.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
@@ -61,26 +61,26 @@ type UndoCall = dyn for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + S
 #[derive(Clone, derive_more::Debug, derive_more::Display)]
 #[debug("{key:?}")]
 #[display("{key}")]
-pub struct Undo {
+pub(crate) struct Undo {
     key: UndoKey,
     before_teardown: bool,
     call: Arc<UndoCall>,
 }
 
 impl Undo {
-    pub fn new(key: UndoKey, call: impl for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + Send + Sync + 'static) -> Self {
+    pub(crate) fn new(key: UndoKey, call: impl for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + Send + Sync + 'static) -> Self {
         Self { key, before_teardown: false, call: Arc::new(call) }
     }
 
     /// Also runs if the cluster is about to be removed.
-    pub fn before_teardown(self) -> Self {
+    pub(crate) fn before_teardown(self) -> Self {
         Self { before_teardown: true, ..self }
     }
 }
 
 /// The active faults. Outlives the [`super::StepRunner`] that fills it, which may be dropped mid-step.
 #[derive(Debug, Default)]
-pub struct Guards {
+pub(crate) struct Guards {
     held: Mutex<Vec<Undo>>,
     /// Held while the faults are undone, so that two callers do not both undo one, and both report its failure.
     undoing: tokio::sync::Mutex<()>,
@@ -89,13 +89,13 @@ pub struct Guards {
 impl Guards {
     /// The actions that would undo the active faults, latest fault first.
     #[cfg(test)]
-    pub fn in_force(&self) -> Vec<UndoKey> {
+    pub(crate) fn in_force(&self) -> Vec<UndoKey> {
         self.lock().iter().rev().map(|undo| undo.key.clone()).collect()
     }
 
     /// Undoes the active faults, latest first. Unless the cluster `is_kept`, only those that would hinder its teardown are undone.
     /// Continues after a failure, forgets all faults and returns the failures.
-    pub async fn undo_all(&self, cluster: &dyn Cluster, clock: &Clock, is_kept: bool) -> Vec<(Undo, UndoError)> {
+    pub(crate) async fn undo_all(&self, cluster: &dyn Cluster, clock: &Clock, is_kept: bool) -> Vec<(Undo, UndoError)> {
         let _one_at_a_time = self.undoing.lock().await;
         let mut failed = Vec::new();
         // Release each fault only after undoing it, so that a cancelled caller can call again and resume.
@@ -108,13 +108,13 @@ impl Guards {
     }
 
     /// Call this before injecting the fault, so that a step that is dropped in mid-call is still undone.
-    pub fn hold(&self, undo: Undo) {
+    pub(crate) fn hold(&self, undo: Undo) {
         self.release(&undo);
         self.lock().push(undo);
     }
 
     /// Forgets a fault that is no longer active.
-    pub fn release(&self, undo: &Undo) {
+    pub(crate) fn release(&self, undo: &Undo) {
         self.lock().retain(|held| held.key != undo.key);
     }
 

@@ -26,40 +26,40 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Acts on one cluster.
 #[derive(Clone, Debug)]
-pub struct Injector {
-    pub cluster: Arc<dyn Cluster>,
+pub(crate) struct Injector {
+    pub(crate) cluster: Arc<dyn Cluster>,
     /// The same cluster. `None` for a program that uses the library with a cluster of its own.
-    pub deployment: Option<Arc<dyn Deployment>>,
-    pub admin: Arc<Admin>,
-    pub guards: Arc<Guards>,
-    pub clock: Clock,
-    pub members: Control,
+    pub(crate) deployment: Option<Arc<dyn Deployment>>,
+    pub(crate) admin: Arc<Admin>,
+    pub(crate) guards: Arc<Guards>,
+    pub(crate) clock: Clock,
+    pub(crate) members: Control,
     /// The results reported by the run's producers.
-    pub ledger: Arc<Ledger>,
+    pub(crate) ledger: Arc<Ledger>,
     /// Ids of the topics that were deleted by recreation, by name.
-    pub deleted_ids: Arc<Mutex<BTreeMap<TopicName, Vec<TopicId>>>>,
-    pub hung_apps: Arc<HungApps>,
+    pub(crate) deleted_ids: Arc<Mutex<BTreeMap<TopicName, Vec<TopicId>>>>,
+    pub(crate) hung_apps: Arc<HungApps>,
 }
 
 /// The applications for which a wait has given up, and that have not been seen to recover since.
 #[derive(Debug, Default)]
-pub struct HungApps(Mutex<BTreeSet<String>>);
+pub(crate) struct HungApps(Mutex<BTreeSet<String>>);
 
 impl HungApps {
     fn lock(&self) -> MutexGuard<'_, BTreeSet<String>> {
         self.0.lock()
     }
 
-    pub fn add(&self, apps: impl Iterator<Item = String>) {
+    pub(crate) fn add(&self, apps: impl Iterator<Item = String>) {
         self.lock().extend(apps);
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.lock().is_empty()
     }
 
     /// Forgets those that have recovered, and removes the others from `apps`.
-    pub fn remove_from(&self, apps: &mut Vec<String>, is_stalled: impl Fn(&String) -> bool) {
+    pub(crate) fn remove_from(&self, apps: &mut Vec<String>, is_stalled: impl Fn(&String) -> bool) {
         let mut hung = self.lock();
         hung.retain(is_stalled);
         apps.retain(|app| !hung.contains(app));
@@ -69,7 +69,7 @@ impl HungApps {
 impl Injector {
     /// Polls until `poll` finds something. A broker's metadata may lag behind a change that was just acknowledged, so `None` is returned
     /// only after `LAG_MAX`.
-    pub async fn poll_until_some<T, F, L>(&self, mut poll: F) -> Result<Option<T>, Outcome>
+    pub(crate) async fn poll_until_some<T, F, L>(&self, mut poll: F) -> Result<Option<T>, Outcome>
     where
         F: FnMut() -> L,
         L: Future<Output = Result<Option<T>, Outcome>>,
@@ -86,25 +86,29 @@ impl Injector {
         }
     }
 
-    pub async fn call_runtime<T>(&self, call: impl Future<Output = Result<T, ClusterError>>) -> Result<T, Outcome> {
+    pub(crate) async fn call_runtime<T>(&self, call: impl Future<Output = Result<T, ClusterError>>) -> Result<T, Outcome> {
         self.call_with_grace(Duration::ZERO, call).await
     }
 
     /// Awaits a runtime call with a timeout that is extended by `grace`.
-    pub async fn call_with_grace<T>(&self, grace: Duration, call: impl Future<Output = Result<T, ClusterError>>) -> Result<T, Outcome> {
+    pub(crate) async fn call_with_grace<T>(
+        &self,
+        grace: Duration,
+        call: impl Future<Output = Result<T, ClusterError>>,
+    ) -> Result<T, Outcome> {
         let limit = grace + ENGINE_TIMEOUT;
         let response = timeout_at(self.clock.instant_of(self.clock.now() + limit), call).await;
         let response = response.map_err(|_| Outcome::Failed(format!("the container engine did not respond within {limit:?}")))?;
         response.map_err(|error| Outcome::Failed(error.to_string()))
     }
 
-    pub async fn running_brokers(&self) -> Result<Vec<(BrokerId, &HostPort)>, Outcome> {
+    pub(crate) async fn running_brokers(&self) -> Result<Vec<(BrokerId, &HostPort)>, Outcome> {
         self.call_runtime(running_brokers(&*self.cluster)).await
     }
 
     /// The freshest view of a topic among the running brokers, and the brokers listed in that view. A broker that lags or is cut off from
     /// the controller has stale metadata.
-    pub async fn topic(&self, name: &TopicName) -> Result<(TopicView, Vec<BrokerId>), Outcome> {
+    pub(crate) async fn topic(&self, name: &TopicName) -> Result<(TopicView, Vec<BrokerId>), Outcome> {
         let found = self.poll_until_some(|| async {
             let brokers = self.running_brokers().await?;
             let requested = Some(std::slice::from_ref(name));
@@ -119,7 +123,7 @@ impl Injector {
     }
 
     /// Remembers the id of a deleted topic. Returns all deleted ids for this name, the latest last.
-    pub fn record_deleted(&self, name: &TopicName, id: Option<TopicId>) -> Vec<TopicId> {
+    pub(crate) fn record_deleted(&self, name: &TopicName, id: Option<TopicId>) -> Vec<TopicId> {
         let mut deleted_ids = self.deleted_ids.lock();
         let ids = deleted_ids.entry(name.clone()).or_default();
         ids.extend(id);
@@ -146,15 +150,15 @@ fn freshest(name: &TopicName, views: impl Iterator<Item = ClusterView>, deleted_
 }
 
 #[cfg(test)]
-pub mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::kafka::admin::{self, PartitionView};
 
-    pub fn ids(of: &[i32]) -> Vec<BrokerId> {
+    pub(crate) fn ids(of: &[i32]) -> Vec<BrokerId> {
         of.iter().copied().map(BrokerId).collect()
     }
 
-    pub fn partition(index: i32, replicas: &[i32], leader: Option<i32>, epoch: i32) -> PartitionView {
+    pub(crate) fn partition(index: i32, replicas: &[i32], leader: Option<i32>, epoch: i32) -> PartitionView {
         PartitionView { leader: leader.map(BrokerId), ..PartitionView::sample(index, (epoch >= 0).then_some(epoch), replicas, &[]) }
     }
 

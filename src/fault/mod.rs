@@ -10,28 +10,28 @@
 //! through [`StepRunner`].
 
 mod event;
-pub mod footprint;
+pub(crate) mod footprint;
 mod guard;
-pub mod inject;
+pub(crate) mod inject;
 mod lookup;
-pub mod operation;
+pub(crate) mod operation;
 mod poll;
 mod runner;
-pub mod schedule;
-pub mod target;
+pub(crate) mod schedule;
+pub(crate) mod target;
 
 #[cfg(test)]
-pub mod fake;
+pub(crate) mod fake;
 
-pub use event::{Outcome, Scope};
-pub use guard::{Guards, UndoError, UndoKey};
+pub(crate) use event::Outcome;
+pub(crate) use guard::{Guards, UndoKey};
 #[cfg(test)]
-pub use runner::StepResults;
-pub use runner::StepRunner;
-pub use target::ResolvedNode;
+pub(crate) use runner::StepResults;
+pub(crate) use runner::StepRunner;
+pub(crate) use target::ResolvedNode;
 
-pub use event::{NumberedStep, StepObserver};
-pub use guard::Undo;
-pub use inject::Injector;
-pub use poll::{PollResult, Poller, running};
-pub use runner::{ADMIN_CLIENT_ID, Attempt, Confirmed, PROBE_CLIENT_ID};
+pub(crate) use event::{NumberedStep, StepObserver};
+pub(crate) use guard::Undo;
+pub(crate) use inject::Injector;
+pub(crate) use poll::{PollResult, Poller, running};
+pub(crate) use runner::{ADMIN_CLIENT_ID, Attempt, Confirmed, PROBE_CLIENT_ID};

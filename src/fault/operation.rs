@@ -20,13 +20,13 @@ type Function<A, R> = Arc<dyn Fn(A) -> R + Send + Sync>;
 pub struct StepKind {
     /// Its key in plans, and its `action` in results.
     pub name: &'static str,
-    pub effect: Effect,
-    pub footprint: Footprint,
+    pub(crate) effect: Effect,
+    pub(crate) footprint: Footprint,
 }
 
 #[derive(Clone, Debug)]
 pub struct Timed {
-    pub at: Duration,
+    pub(crate) at: Duration,
     pub line: usize,
     pub operation: Operation,
 }
@@ -37,32 +37,32 @@ pub struct Operation {
     pub kind: StepKind,
     pub subject: Subject,
     /// Whether it ends a fault of its own kind.
-    pub is_repair: bool,
+    pub(crate) is_repair: bool,
     /// Its description in timelines, with all arguments.
     pub summary: String,
     /// Its description in a run's results, after the kind's name. Only for display.
-    pub target: String,
-    pub details: String,
+    pub(crate) target: String,
+    pub(crate) details: String,
     /// Its estimated duration, by the number of brokers.
-    pub length: Function<usize, StepDuration>,
+    pub(crate) length: Function<usize, StepDuration>,
     /// The kinds of its parts that `[[expect]]` can name as windows.
-    pub parts: Vec<StepKind>,
-    pub needs: Option<Capability>,
+    pub(crate) parts: Vec<StepKind>,
+    pub(crate) needs: Option<Capability>,
     /// The partition count that it gives its topic.
-    pub partitions: Option<u32>,
+    pub(crate) partitions: Option<u32>,
     /// The topic that it creates.
-    pub new_topic: Option<TopicSpec>,
-    pub broker_properties: Option<PropertyChange>,
-    pub label: Option<String>,
+    pub(crate) new_topic: Option<TopicSpec>,
+    pub(crate) broker_properties: Option<PropertyChange>,
+    pub(crate) label: Option<String>,
     /// The schedule skips it unless this holds when it is due.
-    pub only_if: Option<Usage>,
+    pub(crate) only_if: Option<Usage>,
     /// A no-op neither fails the run nor drops the later steps.
-    pub may_change_nothing: bool,
-    pub work: Work,
+    pub(crate) may_change_nothing: bool,
+    pub(crate) work: Work,
 }
 
 #[derive(Clone)]
-pub enum Work {
+pub(crate) enum Work {
     Call(Call),
     /// One call for each node of the target, all at once.
     EachNode(Target, Function<BrokerId, Call>),
@@ -80,22 +80,22 @@ pub enum Work {
 }
 
 #[derive(Clone)]
-pub struct Part {
+pub(crate) struct Part {
     /// Starts this long after the previous part was acknowledged, but not before that part is confirmed. `None`: immediately.
-    pub after: Option<Duration>,
-    pub round: Option<u32>,
-    pub operation: Operation,
+    pub(crate) after: Option<Duration>,
+    pub(crate) round: Option<u32>,
+    pub(crate) operation: Operation,
 }
 
 /// Injects one change and confirms it.
 #[derive(Clone)]
-pub struct Call {
-    pub perform: Function<Attempt, BoxFuture<'static, Confirmed>>,
+pub(crate) struct Call {
+    pub(crate) perform: Function<Attempt, BoxFuture<'static, Confirmed>>,
 }
 
 impl Operation {
     /// An operation that takes no time and needs nothing special; `arguments` follow the kind's name in its summary.
-    pub fn new(kind: StepKind, arguments: impl Display, work: Work) -> Self {
+    pub(crate) fn new(kind: StepKind, arguments: impl Display, work: Work) -> Self {
         Self {
             kind,
             subject: Subject::Cluster,
@@ -117,60 +117,60 @@ impl Operation {
     }
 
     /// An operation that sends one admin request for `target`. `more` is appended to its summary.
-    pub fn admin(kind: StepKind, target: impl Display, more: impl Display, call: Call) -> Self {
+    pub(crate) fn admin(kind: StepKind, target: impl Display, more: impl Display, call: Call) -> Self {
         Self::new(kind, format!("{target}{more}"), Work::Call(call)).on(target).takes(StepDuration::admin_change())
     }
 
-    pub fn on(self, target: impl Display) -> Self {
+    pub(crate) fn on(self, target: impl Display) -> Self {
         Self { target: target.to_string(), ..self }
     }
 
-    pub fn details(self, details: impl Display) -> Self {
+    pub(crate) fn details(self, details: impl Display) -> Self {
         Self { details: format!("{} {details}", self.details).trim_start().to_owned(), ..self }
     }
 
-    pub fn about(self, subject: Subject) -> Self {
+    pub(crate) fn about(self, subject: Subject) -> Self {
         Self { subject, ..self }
     }
 
     /// For a kind that both injects and ends a fault. The analysis pairs the two by their subjects and nodes.
-    pub fn repairs_if(self, is_repair: bool) -> Self {
+    pub(crate) fn repairs_if(self, is_repair: bool) -> Self {
         Self { is_repair, ..self }
     }
 
-    pub fn effect(&self) -> Effect {
+    pub(crate) fn effect(&self) -> Effect {
         if self.is_repair { Effect::Repair(NodeEffect::Unchanged) } else { self.kind.effect }
     }
 
     /// Whether it sets a limit that stays in force.
-    pub fn sets_limit(&self) -> bool {
+    pub(crate) fn sets_limit(&self) -> bool {
         self.kind.footprint.change == Change::Limit && !self.is_repair && (self.length)(1).acknowledged.least.is_zero()
     }
 
     /// The kind's name with the details.
-    pub fn action(&self) -> String {
+    pub(crate) fn action(&self) -> String {
         format!("{} {}", self.kind.name, self.details).trim_end().to_owned()
     }
 
-    pub fn needs(self, capability: Capability) -> Self {
+    pub(crate) fn needs(self, capability: Capability) -> Self {
         Self { needs: Some(capability), ..self }
     }
 
-    pub fn takes(self, length: StepDuration) -> Self {
+    pub(crate) fn takes(self, length: StepDuration) -> Self {
         Self { length: Arc::new(move |_| length), ..self }
     }
 }
 
 impl Work {
     /// A fault and, a while later, its repair.
-    pub fn temporary(fault: Operation, duration: Duration, repair: Operation) -> Self {
+    pub(crate) fn temporary(fault: Operation, duration: Duration, repair: Operation) -> Self {
         let parts = [(None, fault), (Some(duration), repair)].map(|(after, operation)| Part { after, round: None, operation });
         Self::Parts(Arc::new(move |_| parts.to_vec()))
     }
 }
 
 impl Call {
-    pub fn new<A: Clone + Send + Sync + 'static, F>(perform: fn(Attempt, A) -> F, arguments: A) -> Self
+    pub(crate) fn new<A: Clone + Send + Sync + 'static, F>(perform: fn(Attempt, A) -> F, arguments: A) -> Self
     where
         F: Future<Output = Confirmed> + Send + 'static,
     {
@@ -179,12 +179,12 @@ impl Call {
 }
 
 /// The steps, with each `repeat` replaced by its body.
-pub fn flatten(steps: &[Timed]) -> Vec<&Timed> {
+pub(crate) fn flatten(steps: &[Timed]) -> Vec<&Timed> {
     steps.iter().flat_map(|step| if let Work::Repeat(_, body) = &step.operation.work { flatten(body) } else { vec![step] }).collect()
 }
 
 /// The number of brokers that the steps add.
-pub fn joining(steps: &[Timed]) -> u32 {
+pub(crate) fn joining(steps: &[Timed]) -> u32 {
     let of = |step: &Timed| match &step.operation.work {
         Work::Join(_) => 1,
         Work::Repeat(times, steps) => joining(steps).saturating_mul(*times),

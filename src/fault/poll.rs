@@ -15,7 +15,7 @@ use crate::kafka::admin::{Admin, AdminError, ClusterView, QuorumView};
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
-pub enum PollResult<T> {
+pub(crate) enum PollResult<T> {
     Met(T),
     NotYet(String),
     Never(String),
@@ -23,7 +23,7 @@ pub enum PollResult<T> {
 
 impl<T> PollResult<T> {
     /// Inspects the result of a query. A failed query yields `NotYet`.
-    pub async fn after<V, L>(query: impl Future<Output = Result<V, impl ToString>>, poll: impl FnOnce(V) -> L) -> Self
+    pub(crate) async fn after<V, L>(query: impl Future<Output = Result<V, impl ToString>>, poll: impl FnOnce(V) -> L) -> Self
     where
         L: Future<Output = Self>,
     {
@@ -41,18 +41,18 @@ impl<T> From<Result<T, String>> for PollResult<T> {
 }
 
 #[derive(Clone, Debug)]
-pub struct Poller {
-    pub cluster: Arc<dyn Cluster>,
+pub(crate) struct Poller {
+    pub(crate) cluster: Arc<dyn Cluster>,
     /// An admin client with a short timeout and no retries.
-    pub probe: Arc<Admin>,
+    pub(crate) probe: Arc<Admin>,
     /// The same for the listeners of dedicated controllers.
-    pub controller_probe: Arc<Admin>,
-    pub clock: Clock,
+    pub(crate) controller_probe: Arc<Admin>,
+    pub(crate) clock: Clock,
 }
 
 impl Poller {
     /// Polls until the condition holds, and returns the end time and value of that poll. Otherwise returns the last reason.
-    pub async fn until<T, F, L>(&self, every: Duration, within: Duration, mut poll: F) -> Result<(Moment, T), String>
+    pub(crate) async fn until<T, F, L>(&self, every: Duration, within: Duration, mut poll: F) -> Result<(Moment, T), String>
     where
         F: FnMut() -> L,
         L: Future<Output = PollResult<T>>,
@@ -77,12 +77,16 @@ impl Poller {
     }
 
     /// Checks every running broker's own metadata for a topic; all must pass.
-    pub async fn poll_topic(&self, topic: &TopicName, mut check: impl FnMut(&ClusterView) -> Result<(), String>) -> PollResult<String> {
+    pub(crate) async fn poll_topic(
+        &self,
+        topic: &TopicName,
+        mut check: impl FnMut(&ClusterView) -> Result<(), String>,
+    ) -> PollResult<String> {
         self.poll_metadata(Some(std::slice::from_ref(topic)), |_, view| check(view)).await
     }
 
     /// Like [`Poller::poll_topic`], for the given topics (`None`: all). `check` also receives the running brokers.
-    pub async fn poll_metadata(
+    pub(crate) async fn poll_metadata(
         &self,
         topics: Option<&[TopicName]>,
         mut check: impl FnMut(&[BrokerId], &ClusterView) -> Result<(), String>,
@@ -103,16 +107,16 @@ impl Poller {
         PollResult::Met(format!("seen by broker {}", crate::model::describe::join(&ids)))
     }
 
-    pub async fn running_brokers(&self) -> Result<Vec<(BrokerId, &HostPort)>, ClusterError> {
+    pub(crate) async fn running_brokers(&self) -> Result<Vec<(BrokerId, &HostPort)>, ClusterError> {
         running_brokers(&*self.cluster).await
     }
 
     /// The metadata of all topics from the first broker that responds.
-    pub async fn any_view(&self, brokers: &[(BrokerId, &HostPort)]) -> Option<ClusterView> {
+    pub(crate) async fn any_view(&self, brokers: &[(BrokerId, &HostPort)]) -> Option<ClusterView> {
         first_response(brokers.iter().map(|(_, listener)| Box::pin(self.probe.metadata_of(listener, None)) as BoxFuture<'_, _>)).await
     }
 
-    pub async fn any_quorum(&self, brokers: &[(BrokerId, &HostPort)]) -> Option<QuorumView> {
+    pub(crate) async fn any_quorum(&self, brokers: &[(BrokerId, &HostPort)]) -> Option<QuorumView> {
         first_response(brokers.iter().map(|(_, listener)| Box::pin(self.probe.quorum_of(listener)) as BoxFuture<'_, _>)).await
     }
 }
@@ -125,12 +129,12 @@ pub(super) async fn states(cluster: &dyn Cluster) -> Result<Vec<(&Node, NodeStat
 }
 
 /// The nodes that the container engine reports as running.
-pub async fn running(cluster: &dyn Cluster) -> Result<Vec<&Node>, ClusterError> {
+pub(crate) async fn running(cluster: &dyn Cluster) -> Result<Vec<&Node>, ClusterError> {
     let states = states(cluster).await?;
     Ok(states.into_iter().filter(|(_, state)| *state == NodeState::Running).map(|(node, _)| node).collect())
 }
 
-pub async fn running_brokers(cluster: &dyn Cluster) -> Result<Vec<(BrokerId, &HostPort)>, ClusterError> {
+pub(crate) async fn running_brokers(cluster: &dyn Cluster) -> Result<Vec<(BrokerId, &HostPort)>, ClusterError> {
     let running = running(cluster).await?;
     Ok(running.into_iter().filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect())
 }

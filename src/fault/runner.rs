@@ -26,8 +26,8 @@ use crate::ids::{BrokerId, HostPort, StepNumber};
 use crate::kafka::admin::{Admin, AdminError, ErrorCode};
 use crate::member::control::Control;
 
-pub const ADMIN_CLIENT_ID: &str = "chaos-admin";
-pub const PROBE_CLIENT_ID: &str = "chaos-observer";
+pub(crate) const ADMIN_CLIENT_ID: &str = "chaos-admin";
+pub(crate) const PROBE_CLIENT_ID: &str = "chaos-observer";
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// On a slow network, the probe timeout is the time needed to open this many connections.
 const CONNECTIONS_PER_PROBE: u32 = 3;
@@ -42,7 +42,7 @@ const RANDOM_STREAM: u64 = 0x7461_7267;
 
 /// Runs steps on a cluster.
 #[derive(Debug)]
-pub struct StepRunner {
+pub(crate) struct StepRunner {
     seed: u64,
     context: StepContext,
 }
@@ -61,21 +61,27 @@ enum StepReport {
 }
 
 #[derive(Debug, Default)]
-pub struct StepResults {
+pub(crate) struct StepResults {
     /// Lists the failed parts of a group, not the group itself.
-    pub failed: Vec<(NumberedStep, Outcome)>,
-    pub dropped: usize,
-    pub last_acknowledged: Option<Moment>,
+    pub(crate) failed: Vec<(NumberedStep, Outcome)>,
+    pub(crate) dropped: usize,
+    pub(crate) last_acknowledged: Option<Moment>,
 }
 
 impl StepRunner {
     /// `seed` is the plan's.
     #[cfg(test)]
-    pub fn new(cluster: Arc<dyn Cluster>, clock: Clock, seed: u64, guards: Arc<Guards>, observer: Arc<dyn StepObserver>) -> Self {
+    pub(crate) fn new(cluster: Arc<dyn Cluster>, clock: Clock, seed: u64, guards: Arc<Guards>, observer: Arc<dyn StepObserver>) -> Self {
         Self::build(cluster, None, clock, seed, guards, observer)
     }
 
-    pub fn on(deployment: &Arc<dyn Deployment>, clock: Clock, seed: u64, guards: Arc<Guards>, observer: Arc<dyn StepObserver>) -> Self {
+    pub(crate) fn on(
+        deployment: &Arc<dyn Deployment>,
+        clock: Clock,
+        seed: u64,
+        guards: Arc<Guards>,
+        observer: Arc<dyn StepObserver>,
+    ) -> Self {
         Self::build(Arc::clone(deployment) as _, Some(Arc::clone(deployment)), clock, seed, guards, observer)
     }
 
@@ -120,25 +126,25 @@ impl StepRunner {
     }
 
     /// Sets the timeout for observing a step's effect (default 60 s).
-    #[must_use]
-    pub fn with_observe_within(mut self, within: Duration) -> Self {
+    #[cfg(test)]
+    pub(crate) fn with_observe_within(mut self, within: Duration) -> Self {
         self.context.observe_within = within;
         self
     }
 
     /// Connects the steps to the run's producers.
-    pub fn with_ledger(mut self, ledger: Arc<Ledger>) -> Self {
+    pub(crate) fn with_ledger(mut self, ledger: Arc<Ledger>) -> Self {
         self.context.injector.ledger = ledger;
         self
     }
 
-    pub fn with_members(mut self, members: Control) -> Self {
+    pub(crate) fn with_members(mut self, members: Control) -> Self {
         self.context.injector.members = members;
         self
     }
 
     /// Runs steps, whose times count from `zero`, until all are finished. After the first failure, no more start.
-    pub async fn run(&self, steps: &[Timed], zero: Moment) -> StepResults {
+    pub(crate) async fn run(&self, steps: &[Timed], zero: Moment) -> StepResults {
         let brokers = self.context.injector.cluster.nodes().iter().filter(|node| node.is_broker);
         let (joiners, brokers): (Vec<&Node>, Vec<&Node>) = brokers.partition(|node| node.joins_later);
         let ids = |nodes: Vec<&Node>| nodes.into_iter().map(|node| node.id).collect();
@@ -253,14 +259,14 @@ impl StepContext {
 }
 
 /// The time and details of a step's confirmation, or the outcome if it did not succeed.
-pub type Confirmed = Result<(Moment, String), Outcome>;
+pub(crate) type Confirmed = Result<(Moment, String), Outcome>;
 
 /// One execution of a step: its access to the cluster, and the reporting of its progress.
 #[derive(Clone)]
-pub struct Attempt {
-    pub injector: Injector,
-    pub poller: Poller,
-    pub confirm_within: Duration,
+pub(crate) struct Attempt {
+    pub(crate) injector: Injector,
+    pub(crate) poller: Poller,
+    pub(crate) confirm_within: Duration,
     observer: Arc<dyn StepObserver>,
     step: NumberedStep,
     nodes: Vec<ResolvedNode>,
@@ -269,27 +275,27 @@ pub struct Attempt {
 }
 
 impl Attempt {
-    pub fn cluster(&self) -> &dyn Cluster {
+    pub(crate) fn cluster(&self) -> &dyn Cluster {
         &*self.injector.cluster
     }
 
-    pub fn report_removed_data(&self, node: BrokerId, is_whole_disk: bool) {
+    pub(crate) fn report_removed_data(&self, node: BrokerId, is_whole_disk: bool) {
         self.observer.removed_data(node, is_whole_disk, self.injector.clock.now());
     }
 
     /// Reports the step as requested, once.
-    pub fn request(&self) {
+    pub(crate) fn request(&self) {
         self.requested.get_or_init(|| self.observer.requested(&self.step, self.nodes.clone(), self.injector.clock.now()));
     }
 
     /// Reports the step as acknowledged, which lets the next one fire.
-    pub async fn acknowledge(&self, at: Moment) {
+    pub(crate) async fn acknowledge(&self, at: Moment) {
         self.observer.acknowledged(self.step.number, at);
         let _ = self.reports.send(StepReport::Acknowledged(self.step.number, at)).await;
     }
 
     /// Makes the step's change, between its request and its acknowledgement.
-    pub async fn inject<T>(&self, change: impl Future<Output = Result<T, Outcome>>) -> Result<T, Outcome> {
+    pub(crate) async fn inject<T>(&self, change: impl Future<Output = Result<T, Outcome>>) -> Result<T, Outcome> {
         self.request();
         let done = change.await?;
         self.acknowledge(self.injector.clock.now()).await;
@@ -297,13 +303,13 @@ impl Attempt {
     }
 
     /// Injects an admin request; `no_op` is Kafka's error code for "nothing to change".
-    pub async fn change<T>(&self, request: impl Future<Output = Result<T, AdminError>>, no_op: ErrorCode) -> Result<T, Outcome> {
+    pub(crate) async fn change<T>(&self, request: impl Future<Output = Result<T, AdminError>>, no_op: ErrorCode) -> Result<T, Outcome> {
         let outcome = |error: AdminError| if error.code() == Some(no_op) { Outcome::NoOp(error.to_string()) } else { error.into() };
         self.inject(async { request.await.map_err(outcome) }).await
     }
 
     /// Polls until the change is visible from outside.
-    pub async fn confirm<L: Future<Output = PollResult<String>>>(&self, check: impl FnMut() -> L) -> Confirmed {
+    pub(crate) async fn confirm<L: Future<Output = PollResult<String>>>(&self, check: impl FnMut() -> L) -> Confirmed {
         self.poller.until(CONFIRM_INTERVAL, self.confirm_within, check).await.map_err(Outcome::NotObserved)
     }
 }

@@ -19,7 +19,7 @@ use crate::ids::{BrokerId, StepNumber};
 use crate::model::{Target, Usage};
 use crate::record::course::Effect;
 
-pub enum Instruction {
+pub(crate) enum Instruction {
     /// Find the target's nodes, and pass them to [`Schedule::resolved`] before anything else. `is_fault`: their roles matter too.
     Resolve {
         target: Target,
@@ -67,7 +67,6 @@ enum Due {
 #[derive(Clone)]
 struct Pending {
     scope: Scope,
-    line: usize,
     operation: Operation,
     nodes: Vec<ResolvedNode>,
 }
@@ -80,17 +79,17 @@ struct Group {
     failed: Option<StepNumber>,
 }
 
-fn item(due: Due, scope: Scope, line: usize, operation: Operation) -> QueueItem {
-    QueueItem::Step(due, Box::new(Pending { scope, line, operation, nodes: Vec::new() }))
+fn item(due: Due, scope: Scope, operation: Operation) -> QueueItem {
+    QueueItem::Step(due, Box::new(Pending { scope, operation, nodes: Vec::new() }))
 }
 
 /// Converts steps to queue items whose due times count from `origin`.
 fn items(steps: &[Timed], origin: Moment, scope: Scope) -> impl DoubleEndedIterator<Item = QueueItem> {
-    steps.iter().map(move |step| item(Due::At(origin + step.at), scope, step.line, step.operation.clone()))
+    steps.iter().map(move |step| item(Due::At(origin + step.at), scope, step.operation.clone()))
 }
 
 /// The steps of a plan and their progress.
-pub struct Schedule {
+pub(crate) struct Schedule {
     brokers: Vec<BrokerId>,
     /// Brokers that can still join, next first.
     joiners: VecDeque<BrokerId>,
@@ -116,7 +115,7 @@ impl fmt::Debug for Schedule {
 }
 
 impl Schedule {
-    pub fn new(steps: &[Timed], brokers: Vec<BrokerId>, joiners: Vec<BrokerId>, zero: Moment) -> Self {
+    pub(crate) fn new(steps: &[Timed], brokers: Vec<BrokerId>, joiners: Vec<BrokerId>, zero: Moment) -> Self {
         Self {
             brokers,
             joiners: joiners.into(),
@@ -133,7 +132,7 @@ impl Schedule {
     }
 
     /// `holds` decides the `if` condition of a step that is due.
-    pub fn next(&mut self, now: Moment, holds: &dyn Fn(&Usage) -> bool) -> Instruction {
+    pub(crate) fn next(&mut self, now: Moment, holds: &dyn Fn(&Usage) -> bool) -> Instruction {
         loop {
             if let Some(instruction) = self.outbox.pop_front() {
                 return instruction;
@@ -171,7 +170,7 @@ impl Schedule {
     }
 
     /// Supplies the result of [`Next::Resolve`].
-    pub fn resolved(&mut self, nodes: Result<Vec<ResolvedNode>, TargetError>) {
+    pub(crate) fn resolved(&mut self, nodes: Result<Vec<ResolvedNode>, TargetError>) {
         let Some(mut pending) = self.resolving.take() else { return };
         match nodes {
             Ok(nodes) => pending.nodes.extend(nodes),
@@ -189,21 +188,21 @@ impl Schedule {
     }
 
     fn unresolved(&mut self, pending: &Pending, error: TargetError) {
-        let step = self.open(pending, false);
+        let step = self.open(pending);
         let number = step.number;
         self.outbox.push_back(Instruction::Unresolved { step, error });
         self.finished(number, false);
     }
 
     /// Records that a fired step's call has returned.
-    pub fn acknowledged(&mut self, step: StepNumber, now: Moment) {
+    pub(crate) fn acknowledged(&mut self, step: StepNumber, now: Moment) {
         if self.acting.remove(&step) {
             self.acknowledged_at = now;
         }
     }
 
     /// Records that a fired step was observed or has failed.
-    pub fn finished(&mut self, step: StepNumber, is_done: bool) {
+    pub(crate) fn finished(&mut self, step: StepNumber, is_done: bool) {
         self.acting.remove(&step);
         if !is_done {
             self.drop_queued();
@@ -212,8 +211,7 @@ impl Schedule {
     }
 
     /// Number of steps skipped after a failure. Children of `rolling` and `repeat` count only if they were already expanded.
-    #[must_use]
-    pub fn dropped(&self) -> usize {
+    pub(crate) fn dropped(&self) -> usize {
         self.dropped
     }
 
@@ -238,7 +236,7 @@ impl Schedule {
             Work::Parts(parts) => {
                 let parent = Some(self.begin(&pending));
                 for Part { after, round, operation } in parts(self.brokers.clone()).into_iter().rev() {
-                    self.queue.push_front(item(after.map_or(Due::Now, Due::AfterDown), Scope { parent, round }, pending.line, operation));
+                    self.queue.push_front(item(after.map_or(Due::Now, Due::AfterDown), Scope { parent, round }, operation));
                 }
             }
             Work::Repeat(times, steps) => {
@@ -256,17 +254,17 @@ impl Schedule {
     }
 
     /// Assigns a step its number and marks it as unfinished.
-    fn open(&mut self, pending: &Pending, is_group: bool) -> NumberedStep {
+    fn open(&mut self, pending: &Pending) -> NumberedStep {
         self.last_number += 1;
-        let Pending { scope, line, operation, .. } = pending.clone();
-        let step = NumberedStep { number: StepNumber(self.last_number), scope, is_group, line, operation };
+        let Pending { scope, operation, .. } = pending.clone();
+        let step = NumberedStep { number: StepNumber(self.last_number), scope, operation };
         self.unfinished.insert(step.number, step.scope);
         step
     }
 
     /// Starts a group. The caller pushes its parts onto the front of the queue.
     fn begin(&mut self, pending: &Pending) -> StepNumber {
-        let step = self.open(pending, true);
+        let step = self.open(pending);
         let number = step.number;
         self.groups.insert(number, Group::default());
         self.queue.push_front(QueueItem::End(number));
@@ -279,7 +277,7 @@ impl Schedule {
     }
 
     fn fire(&mut self, pending: &Pending, call: Call) {
-        let step = self.open(pending, false);
+        let step = self.open(pending);
         self.acting.insert(step.number);
         self.outbox.push_back(Instruction::Fire(step, call, pending.nodes.clone()));
     }

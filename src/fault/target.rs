@@ -11,33 +11,33 @@ use crate::model::{Rack, Target};
 
 /// A snapshot of the cluster just before a step fires.
 #[derive(Clone, Debug, Default)]
-pub struct Sight {
+pub(crate) struct Sight {
     /// Ids of all nodes.
-    pub nodes: Vec<BrokerId>,
+    pub(crate) nodes: Vec<BrokerId>,
     /// Ids of the nodes that are brokers, in order.
-    pub brokers: Vec<BrokerId>,
+    pub(crate) brokers: Vec<BrokerId>,
     /// Brokers that the container engine reports as running, in order.
-    pub running: Vec<BrokerId>,
+    pub(crate) running: Vec<BrokerId>,
     /// The active controller, if one could be found.
-    pub controller: Option<BrokerId>,
+    pub(crate) controller: Option<BrokerId>,
     /// A running broker's metadata for all topics, if one responded.
-    pub view: Option<ClusterView>,
+    pub(crate) view: Option<ClusterView>,
 }
 
 /// A node that a target resolved to, and its roles just before the step fired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ResolvedNode {
+pub(crate) struct ResolvedNode {
     /// The node id.
-    pub id: BrokerId,
+    pub(crate) id: BrokerId,
     /// Whether it was the active controller. `None` if the query timed out or was not needed, as for a start.
-    pub was_controller: Option<bool>,
+    pub(crate) was_controller: Option<bool>,
     /// Number of partitions that it led. `None` if the query timed out or was not needed.
-    pub led: Option<usize>,
+    pub(crate) led: Option<usize>,
 }
 
 /// Why a target resolves to no node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum TargetError {
+pub(crate) enum TargetError {
     /// No node has this id.
     #[error("node {0} does not exist")]
     NoSuchNode(BrokerId),
@@ -80,7 +80,7 @@ pub enum TargetError {
 }
 
 /// Resolves `target` to at least one node. A coordinator target must already have been replaced by its node.
-pub fn nodes_of(target: &Target, snapshot: &Sight, rng: &mut ChaCha12Rng) -> Result<Vec<ResolvedNode>, TargetError> {
+pub(crate) fn nodes_of(target: &Target, snapshot: &Sight, rng: &mut ChaCha12Rng) -> Result<Vec<ResolvedNode>, TargetError> {
     let ids = match target {
         Target::Node(node) if snapshot.nodes.contains(node) => vec![*node],
         Target::Node(node) => return Err(TargetError::NoSuchNode(*node)),

@@ -27,7 +27,7 @@ pub struct Problems {
 }
 
 impl Problems {
-    pub fn new(path: &str, text: &str, mut list: Vec<Problem>) -> Self {
+    pub(crate) fn new(path: &str, text: &str, mut list: Vec<Problem>) -> Self {
         let masked = secret::mask_plan(text);
         for problem in &mut list {
             if let Some((source, shown)) = text.get(problem.span.clone()).zip(masked.get(problem.span.clone()))
@@ -62,7 +62,7 @@ impl Problems {
     }
 
     /// The message of the first error.
-    pub fn first_error(&self) -> String {
+    pub(crate) fn first_error(&self) -> String {
         self.list.iter().find(|problem| problem.severity == Severity::Error).map_or_else(String::new, |problem| problem.message.clone())
     }
 
@@ -82,7 +82,7 @@ impl Problems {
         self.list.iter().filter(|problem| problem.severity != Severity::Note).map(|problem| self.line(problem)).collect()
     }
 
-    pub fn notes(&self) -> Vec<String> {
+    pub(crate) fn notes(&self) -> Vec<String> {
         self.list.iter().filter(|problem| problem.severity == Severity::Note).map(|problem| self.line(problem)).collect()
     }
 
@@ -131,7 +131,7 @@ fn shorten(message: &mut String) {
 }
 
 /// The 1-based line and column (in characters) of a byte offset.
-pub fn position(text: &str, offset: usize) -> (usize, usize) {
+pub(crate) fn position(text: &str, offset: usize) -> (usize, usize) {
     let before = text.get(..offset).unwrap_or(text);
     let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
     (before.matches('\n').count() + 1, before[line_start..].chars().count() + 1)

@@ -2,39 +2,39 @@
 //!
 //! The declarations are the single source for validation, "did you mean" hints, defaults and the JSON Schema.
 
-pub mod diagnostic;
-pub mod problem;
-pub mod raw;
-pub mod words;
+pub(crate) mod diagnostic;
+pub(crate) mod problem;
+pub(crate) mod raw;
+pub(crate) mod words;
 
 #[derive(Debug)]
-pub struct Table {
-    pub name: &'static str,
+pub(crate) struct Table {
+    pub(crate) name: &'static str,
     /// Its name among the schema's definitions.
-    pub id: &'static str,
-    pub about: &'static str,
+    pub(crate) id: &'static str,
+    pub(crate) about: &'static str,
     /// Its keys, in documentation order.
-    pub keys: &'static [Key],
-    pub choices: &'static [OneOf],
+    pub(crate) keys: &'static [Key],
+    pub(crate) choices: &'static [OneOf],
 }
 
 #[derive(Debug)]
-pub struct OneOf {
-    pub keys: &'static [&'static str],
-    pub required: bool,
+pub(crate) struct OneOf {
+    pub(crate) keys: &'static [&'static str],
+    pub(crate) required: bool,
 }
 
 #[derive(Debug)]
-pub struct Key {
-    pub name: &'static str,
-    pub kind: Kind,
-    pub presence: Presence,
-    pub example: &'static str,
-    pub about: &'static str,
+pub(crate) struct Key {
+    pub(crate) name: &'static str,
+    pub(crate) kind: Kind,
+    pub(crate) presence: Presence,
+    pub(crate) example: &'static str,
+    pub(crate) about: &'static str,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub enum Presence {
+pub(crate) enum Presence {
     Required,
     /// Has no default, or one that depends on other keys.
     Optional,
@@ -43,7 +43,7 @@ pub enum Presence {
 }
 
 #[derive(Debug)]
-pub enum Kind {
+pub(crate) enum Kind {
     /// A string that follows a pattern.
     Text {
         /// Its name in messages, with an article.
@@ -105,7 +105,7 @@ pub enum Kind {
 
 impl Kind {
     /// Its name in messages, with an article.
-    pub fn what(&self) -> &'static str {
+    pub(crate) fn what(&self) -> &'static str {
         match self {
             Self::Text { what, .. } => what,
             Self::Integer { .. } => "an integer",
@@ -132,25 +132,25 @@ impl Kind {
 }
 
 impl Table {
-    pub fn key(&self, name: &str) -> Option<&'static Key> {
+    pub(crate) fn key(&self, name: &str) -> Option<&'static Key> {
         self.keys.iter().find(|key| key.name == name)
     }
 
-    pub fn names(&self) -> Vec<&'static str> {
+    pub(crate) fn names(&self) -> Vec<&'static str> {
         self.keys.iter().map(|key| key.name).collect()
     }
 }
 
-pub const fn key(name: &'static str, kind: Kind, presence: Presence, example: &'static str, about: &'static str) -> Key {
+pub(crate) const fn key(name: &'static str, kind: Kind, presence: Presence, example: &'static str, about: &'static str) -> Key {
     Key { name, kind, presence, example, about }
 }
 
 /// A key that takes one of these words, of which the first is the default.
-pub const fn choice(name: &'static str, words: &'static [&'static str], example: &'static str, about: &'static str) -> Key {
+pub(crate) const fn choice(name: &'static str, words: &'static [&'static str], example: &'static str, about: &'static str) -> Key {
     key(name, Kind::Choice { words }, Presence::Default(words[0]), example, about)
 }
 
-pub const fn arguments(
+pub(crate) const fn arguments(
     name: &'static str,
     id: &'static str,
     about: &'static str,
@@ -161,47 +161,47 @@ pub const fn arguments(
 }
 
 /// Names of plans, topics and groups may use the characters that Kafka allows in topic names.
-pub const NAME_PATTERN: &str = "^[A-Za-z0-9._-]{1,200}$";
+pub(crate) const NAME_PATTERN: &str = "^[A-Za-z0-9._-]{1,200}$";
 /// Kafka's limit of 249, minus room for `-0` and the additions in client ids.
-pub const NAME_BYTES_MAX: usize = 200;
+pub(crate) const NAME_BYTES_MAX: usize = 200;
 /// The conditions of `wait` and `then`.
-pub const CONDITION_PATTERN: &str =
+pub(crate) const CONDITION_PATTERN: &str =
     r"^(isr-full|caught-up|clients-recovered|apps-recovered|groups-stable|leader-of\([A-Za-z0-9._-]+/[0-9]+\)|[0-9].*)$";
-pub const DURATION_PATTERN: &str = r"^[0-9][0-9.,: a-zµ]*$";
+pub(crate) const DURATION_PATTERN: &str = r"^[0-9][0-9.,: a-zµ]*$";
 /// Bytes per second.
-pub const BYTE_RATE_PATTERN: &str = r"^[0-9]+ *([kKMG]|[KMG]i)?B */ *s$";
-pub const BYTE_RATE_OR_NONE: Kind =
+pub(crate) const BYTE_RATE_PATTERN: &str = r"^[0-9]+ *([kKMG]|[KMG]i)?B */ *s$";
+pub(crate) const BYTE_RATE_OR_NONE: Kind =
     Kind::Text { what: "bytes per second in quotes, or \"none\"", pattern: r"^(none|[0-9]+ *([kKMG]|[KMG]i)?B */ *s)$" };
 /// The range of CPU limits that a step can set, in thousandths of a core.
-pub const CPU_THOUSANDTHS: std::ops::RangeInclusive<u64> = 10..=1_000_000;
+pub(crate) const CPU_THOUSANDTHS: std::ops::RangeInclusive<u64> = 10..=1_000_000;
 /// Its ends, in cores.
-pub const CPU_CORES: [f64; 2] = [*CPU_THOUSANDTHS.start() as f64 / 1000.0, *CPU_THOUSANDTHS.end() as f64 / 1000.0];
-pub const SIZE_PATTERN: &str = r"^[0-9]+ *([kKMG]|[KMG]i)?B$";
+pub(crate) const CPU_CORES: [f64; 2] = [*CPU_THOUSANDTHS.start() as f64 / 1000.0, *CPU_THOUSANDTHS.end() as f64 / 1000.0];
+pub(crate) const SIZE_PATTERN: &str = r"^[0-9]+ *([kKMG]|[KMG]i)?B$";
 
-pub const TEXT: Kind = Kind::Text { what: "a string", pattern: "" };
-pub const NAME: Kind = Kind::Text { what: "a name in quotes", pattern: NAME_PATTERN };
-pub const TOPIC_NAME: Kind = Kind::Text { what: "a topic name in quotes", pattern: NAME_PATTERN };
-pub const PARTITIONS: Kind = Kind::Integer { min: 1, max: 10_000 };
-pub const PARTITION: Kind = Kind::Integer { min: 0, max: PARTITION_MAX };
-pub const PARTITION_MAX: u64 = 9_999;
-pub const REPLICATION: Kind = Kind::Integer { min: 1, max: 100 };
+pub(crate) const TEXT: Kind = Kind::Text { what: "a string", pattern: "" };
+pub(crate) const NAME: Kind = Kind::Text { what: "a name in quotes", pattern: NAME_PATTERN };
+pub(crate) const TOPIC_NAME: Kind = Kind::Text { what: "a topic name in quotes", pattern: NAME_PATTERN };
+pub(crate) const PARTITIONS: Kind = Kind::Integer { min: 1, max: 10_000 };
+pub(crate) const PARTITION: Kind = Kind::Integer { min: 0, max: PARTITION_MAX };
+pub(crate) const PARTITION_MAX: u64 = 9_999;
+pub(crate) const REPLICATION: Kind = Kind::Integer { min: 1, max: 100 };
 /// The replicas of each partition.
-pub const ASSIGNMENT: Kind = Kind::List(&Kind::List(&NODE_ID));
-pub const NODE_ID: Kind = Kind::Integer { min: 0, max: i32::MAX as u64 };
+pub(crate) const ASSIGNMENT: Kind = Kind::List(&Kind::List(&NODE_ID));
+pub(crate) const NODE_ID: Kind = Kind::Integer { min: 0, max: i32::MAX as u64 };
 /// The `config-file` key that accompanies a `config` table.
-pub const fn config_file(example: &'static str) -> Key {
+pub(crate) const fn config_file(example: &'static str) -> Key {
     let about = "Java properties file, relative to the plan. `config` overrides it, and its secrets are not read.";
     key("config-file", PATH, Presence::Optional, example, about)
 }
-pub const KAFKA_VERSION: Kind = Kind::Text { what: "a version in quotes", pattern: r"^[0-9]+\.[0-9]+(\.[0-9]+)?$" };
+pub(crate) const KAFKA_VERSION: Kind = Kind::Text { what: "a version in quotes", pattern: r"^[0-9]+\.[0-9]+(\.[0-9]+)?$" };
 /// The `image` key that accompanies a `kafka` key.
-pub const KAFKA_IMAGE: Key = key(
+pub(crate) const KAFKA_IMAGE: Key = key(
     "image",
     Kind::Text { what: "an image name in quotes", pattern: "^[A-Za-z0-9][A-Za-z0-9._/:@-]*$" },
     Presence::Optional,
     "image = \"example/kafka:4.3.0\"",
     "Image of that version, derived from apache/kafka. Requires `--allow-exec`. Default: apache/kafka.",
 );
-pub const PATH: Kind = Kind::Text { what: "a path in quotes", pattern: "" };
+pub(crate) const PATH: Kind = Kind::Text { what: "a path in quotes", pattern: "" };
 /// The key that names an existing topic.
-pub const TOPIC: Key = key("topic", TOPIC_NAME, Presence::Required, "topic = \"orders\"", "Topic name.");
+pub(crate) const TOPIC: Key = key("topic", TOPIC_NAME, Presence::Required, "topic = \"orders\"", "Topic name.");

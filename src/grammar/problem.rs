@@ -24,56 +24,56 @@ pub enum Severity {
 pub struct Problem {
     pub severity: Severity,
     /// The byte range in the plan's text.
-    pub span: Range<usize>,
+    pub(crate) span: Range<usize>,
     /// The description of the problem.
     pub message: String,
     /// A few words under the caret; may be empty.
-    pub label: String,
+    pub(crate) label: String,
     /// Suggested fixes.
     pub hints: Vec<String>,
     /// Whether it reports a missing item. After a syntax error, the item may only have failed to parse.
-    pub absent: bool,
+    pub(crate) absent: bool,
     /// Set if `span` lies in the plan's copy of another file.
-    pub origin: Option<Origin>,
+    pub(crate) origin: Option<Origin>,
 }
 
 /// A line of a `config-file`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Origin {
-    pub path: String,
-    pub line: usize,
-    pub text: String,
+pub(crate) struct Origin {
+    pub(crate) path: String,
+    pub(crate) line: usize,
+    pub(crate) text: String,
     /// Added to an error on this line.
-    pub hint: Option<&'static str>,
+    pub(crate) hint: Option<&'static str>,
 }
 
 impl Problem {
-    pub fn error(span: Range<usize>, message: impl Into<String>) -> Self {
+    pub(crate) fn error(span: Range<usize>, message: impl Into<String>) -> Self {
         let message = message.into();
         let label = String::new();
         Self { severity: Severity::Error, span, message, label, hints: Vec::new(), absent: false, origin: None }
     }
 
     /// A likely mistake that does not prevent a run.
-    pub fn warning(span: Range<usize>, message: impl Into<String>) -> Self {
+    pub(crate) fn warning(span: Range<usize>, message: impl Into<String>) -> Self {
         Self { severity: Severity::Warning, ..Self::error(span, message) }
     }
 
-    pub fn note(span: Range<usize>, message: impl Into<String>) -> Self {
+    pub(crate) fn note(span: Range<usize>, message: impl Into<String>) -> Self {
         Self { severity: Severity::Note, ..Self::error(span, message) }
     }
 
-    pub fn label(self, label: impl Into<String>) -> Self {
+    pub(crate) fn label(self, label: impl Into<String>) -> Self {
         Self { label: label.into(), ..self }
     }
 
-    pub fn hint(mut self, hint: impl Into<String>) -> Self {
+    pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hints.push(hint.into());
         self
     }
 
     /// Adds a "did you mean" hint if `known` has a word similar to `word`. Otherwise lists the known words, up to a limit.
-    pub fn did_you_mean<'k>(self, word: &str, known: impl IntoIterator<Item = &'k str>) -> Self {
+    pub(crate) fn did_you_mean<'k>(self, word: &str, known: impl IntoIterator<Item = &'k str>) -> Self {
         let known: Vec<&str> = known.into_iter().collect();
         match nearest(word, &known) {
             Some(near) => self.hint(format!("did you mean `{near}`?")),
@@ -83,7 +83,7 @@ impl Problem {
         }
     }
 
-    pub fn absent(self) -> Self {
+    pub(crate) fn absent(self) -> Self {
         Self { absent: true, ..self }
     }
 }
@@ -92,13 +92,13 @@ const KNOWN_SHOWN_MAX: usize = 24;
 const CANDIDATES_MAX: usize = 1_000;
 
 /// The most errors that a check reports, and the most warnings and notes.
-pub const PROBLEMS_MAX: usize = 100;
+pub(crate) const PROBLEMS_MAX: usize = 100;
 
-pub fn list(words: &[&str]) -> String {
+pub(crate) fn list(words: &[&str]) -> String {
     words.iter().map(|word| format!("`{word}`")).collect::<Vec<_>>().join(", ")
 }
 
-pub fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
+pub(crate) fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
     let folded = word.to_lowercase().replace('_', "-");
     let score = |candidate: &str| strsim::jaro_winkler(&folded, &candidate.to_lowercase());
     let edits = |candidate: &str| strsim::damerau_levenshtein(&folded, &candidate.to_lowercase());
@@ -114,7 +114,7 @@ pub fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
 
 /// Collects problems. Shared by reference among the readers of all parts of a plan.
 #[derive(Debug, Default)]
-pub struct Collector {
+pub(crate) struct Collector {
     problems: RefCell<Vec<Problem>>,
     errors: Cell<usize>,
     warnings: Cell<usize>,
@@ -124,7 +124,7 @@ pub struct Collector {
 
 impl Collector {
     /// Adds a problem unless it is a duplicate; steps inside `repeat` are checked more than once.
-    pub fn push(&self, problem: Problem) {
+    pub(crate) fn push(&self, problem: Problem) {
         let mut problems = self.problems.borrow_mut();
         let count = if problem.severity == Severity::Error { &self.errors } else { &self.warnings };
         if count.get() < PROBLEMS_MAX && !problems.contains(&problem) {
@@ -135,21 +135,21 @@ impl Collector {
     }
 
     /// Whether it takes no more errors. Readers then skip the rest of the plan.
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.errors.get() >= PROBLEMS_MAX
     }
 
-    pub fn takes_warnings(&self) -> bool {
+    pub(crate) fn takes_warnings(&self) -> bool {
         self.warnings.get() < PROBLEMS_MAX
     }
 
     /// Problems at this span are reported at the line of another file.
-    pub fn set_origin(&self, span: &Range<usize>, origin: Origin) {
+    pub(crate) fn set_origin(&self, span: &Range<usize>, origin: Origin) {
         self.origins.borrow_mut().insert(span.start, origin);
     }
 
     /// All problems in source order.
-    pub fn into_sorted(self) -> Vec<Problem> {
+    pub(crate) fn into_sorted(self) -> Vec<Problem> {
         let mut problems = self.problems.into_inner();
         let origins = self.origins.into_inner();
         for problem in &mut problems {

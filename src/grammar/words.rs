@@ -7,7 +7,7 @@ use crate::ids::{HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::model::Comparison;
 
 /// A name that is valid for a Kafka topic, a client id and a directory.
-pub fn name<'p>(text: &At<&'p str>, key: &str, problems: &Collector) -> Option<&'p str> {
+pub(crate) fn name<'p>(text: &At<&'p str>, key: &str, problems: &Collector) -> Option<&'p str> {
     let Err(hint) = check_name(text.value) else { return Some(text.value) };
     let message = format!("`{key}` = {:?} is not a valid name", text.value);
     problems.push(Problem::error(text.span.clone(), message).hint(hint));
@@ -15,7 +15,7 @@ pub fn name<'p>(text: &At<&'p str>, key: &str, problems: &Collector) -> Option<&
 }
 
 /// The error is a hint on valid names.
-pub fn check_name(text: &str) -> Result<(), String> {
+pub(crate) fn check_name(text: &str) -> Result<(), String> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     let fits = (1..=NAME_BYTES_MAX).contains(&text.len()) && !matches!(text, "." | "..");
     if fits && text.chars().all(allowed) {
@@ -26,26 +26,22 @@ pub fn check_name(text: &str) -> Result<(), String> {
 }
 
 /// Splits `leader-of(orders/0)` into `("leader-of", "orders", 0)`.
-pub fn call(text: &str) -> Option<(&str, &str, u32)> {
+pub(crate) fn call(text: &str) -> Option<(&str, &str, u32)> {
     let (function, rest) = text.split_once('(')?;
     let (topic, partition) = rest.strip_suffix(')')?.rsplit_once('/')?;
     let partition = partition.parse().ok().filter(|_| partition.chars().all(|c| c.is_ascii_digit()))?;
     Some((function, topic, partition))
 }
 
-pub fn partition(topic: &str, partition: u32) -> TopicPartition {
-    TopicPartition { topic: TopicName::from(topic), partition: PartitionIndex(i32::try_from(partition).unwrap_or(i32::MAX)) }
-}
-
 /// Splits `<= 5` into its operator and the remaining text.
-pub fn comparison(text: &str) -> Option<(Comparison, &str)> {
+pub(crate) fn comparison(text: &str) -> Option<(Comparison, &str)> {
     let text = text.trim();
     Comparison::ALL.iter().find_map(|(comparison, sign)| Some((*comparison, text.strip_prefix(sign)?.trim())))
 }
 
 /// `host:port`, with brackets around an IPv6 address. As in Java's `bootstrap.servers`, white space around it and a listener's name, such as
 /// `PLAINTEXT://`, have no meaning.
-pub fn host_port(text: &str) -> Option<HostPort> {
+pub(crate) fn host_port(text: &str) -> Option<HostPort> {
     let is_listener_name = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || "-%._".contains(c));
     let text = text.trim();
     let address = text.split_once("://").filter(|(name, _)| is_listener_name(name)).map_or(text, |(_, address)| address);

@@ -17,7 +17,7 @@ const ERROR_WORDS: [&str; 5] = ["error", "exception", "failed", "fatal", "panic"
 /// One row of the sequence diagram.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
-pub enum Message {
+pub(crate) enum Message {
     /// `count` equal exchanges in a row, from this time on. `broker` is that of the first.
     Exchange {
         at_ms: i64,
@@ -38,9 +38,9 @@ pub enum Message {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Evidence {
-    pub sequence: Vec<Message>,
-    pub log: Vec<Masked>,
+pub(crate) struct Evidence {
+    pub(crate) sequence: Vec<Message>,
+    pub(crate) log: Vec<Masked>,
 }
 
 impl Evidence {

@@ -27,7 +27,7 @@ pub(super) const JOINING: [&str; 3] = ["JoinGroup", "SyncGroup", "ConsumerGroupH
 /// The field names are an interface: `hunt.json` holds them in `rules`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
-pub enum Injection {
+pub(crate) enum Injection {
     Request(RequestFault),
     /// The broker with this role is killed, and stays down.
     Broker {
@@ -45,7 +45,7 @@ pub enum Injection {
 /// One injection, or two, of which the second is aimed at the recovery from the first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 #[display("{}", joined(_0, ", and then "))]
-pub struct HuntFault(pub Vec<Injection>);
+pub(crate) struct HuntFault(pub(crate) Vec<Injection>);
 
 impl Injection {
     pub(super) fn request(&self) -> Option<&RequestFault> {
@@ -192,7 +192,7 @@ impl fmt::Display for Injection {
 
 /// A fault in a trial, with the position of the catalog entry that it comes from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TrialFault {
+pub(crate) struct TrialFault {
     pub(super) entry: usize,
     pub(super) fault: HuntFault,
 }
@@ -207,12 +207,12 @@ pub(super) enum Purpose {
 }
 
 #[derive(Clone, Debug)]
-pub struct Trial {
-    pub number: u32,
+pub(crate) struct Trial {
+    pub(crate) number: u32,
     pub(super) purpose: Purpose,
     pub(super) parts: Vec<TrialFault>,
     /// How long the application may take to recover. `None`: as long as in any run.
-    pub grace: Option<Duration>,
+    pub(crate) grace: Option<Duration>,
     /// How long the run waits for a rule to fire.
     pub(super) within: Duration,
     /// The seconds that a slow start adds to the warm-up.
@@ -225,7 +225,7 @@ pub(super) fn rule_name(part: usize, injection: usize) -> String {
 
 impl Trial {
     /// No other trial may share the cluster with it.
-    pub fn kills_broker(&self) -> bool {
+    pub(crate) fn kills_broker(&self) -> bool {
         self.parts.iter().any(|part| part.fault.kills_broker())
     }
 
@@ -234,16 +234,16 @@ impl Trial {
     }
 
     /// The lifetime of the application's SASL sessions, if it is limited.
-    pub fn session(&self) -> Option<Duration> {
+    pub(crate) fn session(&self) -> Option<Duration> {
         let expiry = Injection::Steps { steps: StepFault::SessionExpiry };
         self.parts.iter().any(|part| part.fault.0.contains(&expiry)).then_some(SESSION)
     }
 
-    pub fn is_clean_run(&self) -> bool {
+    pub(crate) fn is_clean_run(&self) -> bool {
         self.purpose == Purpose::Clean
     }
 
-    pub fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         match (self.purpose, &self.parts[..]) {
             (Purpose::Clean, _) => "clean run".to_owned(),
             (Purpose::Control, _) => "repeat without a fault".to_owned(),
@@ -253,7 +253,7 @@ impl Trial {
     }
 
     /// The `[phases]` table. Rules extend the run by themselves.
-    pub fn phases(&self) -> String {
+    pub(crate) fn phases(&self) -> String {
         let steps = self
             .parts
             .iter()
@@ -272,7 +272,7 @@ impl Trial {
         format!("[phases]\nwarmup = \"{warmup}s\"\nsteady = \"{steady}s\"\nrecovery = \"{recovery}s\"\n")
     }
 
-    pub fn tables(&self) -> String {
+    pub(crate) fn tables(&self) -> String {
         let mut text = String::new();
         for (part, TrialFault { fault, .. }) in self.parts.iter().enumerate() {
             for (at, injection) in fault.0.iter().enumerate() {

@@ -23,8 +23,8 @@ mod suspect;
 #[cfg(test)]
 mod tests;
 
-pub use self::evidence::Message;
-pub use self::fault::Trial;
-pub use self::outcome::{Outcome, SymptomKind};
-pub use self::search::{Budget, Search, Settings};
-pub use self::summary::{FaultCoverage, FaultResult, Finding, Summary};
+pub(crate) use self::evidence::Message;
+pub(crate) use self::fault::Trial;
+pub(crate) use self::outcome::{Outcome, SymptomKind};
+pub(crate) use self::search::{Budget, Search, Settings};
+pub(crate) use self::summary::{FaultCoverage, FaultResult, Finding, Summary};

@@ -21,7 +21,7 @@ use crate::record::apps::{Exit, Point, StallKind};
 /// In the order in which one explains another. The names are an interface: `hunt.json` holds them in `symptom`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum SymptomKind {
+pub(crate) enum SymptomKind {
     CrashLoop,
     Crash,
     Hang,
@@ -53,7 +53,7 @@ impl SymptomKind {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Symptom {
+pub(crate) struct Symptom {
     pub(super) kind: SymptomKind,
     /// A few words. Equal words and an equal API mean one cause.
     pub(super) title: String,
@@ -136,7 +136,7 @@ pub(super) struct Fired {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Outcome {
+pub(crate) struct Outcome {
     /// The one that explains most first.
     pub(super) symptoms: Vec<Symptom>,
     /// In order of time.
@@ -163,7 +163,7 @@ pub struct Outcome {
 impl Outcome {
     /// `log` is the application's output. `namespace` is removed from the names of topics and groups. `fed` are the topics that
     /// the plan writes to, without it.
-    pub fn of(trial: &Trial, findings: &Findings, log: &Masked, namespace: &str, fed: &[&str]) -> Self {
+    pub(crate) fn of(trial: &Trial, findings: &Findings, log: &Masked, namespace: &str, fed: &[&str]) -> Self {
         let texts = findings.reasons.iter().map(|text| text.replace(namespace, ""));
         let mut reasons: Vec<(Class, String)> = classes(&findings.reason_codes).into_iter().zip(texts).collect();
         // A hunt measures no latency, and says what it could not cover.
@@ -225,7 +225,7 @@ impl Outcome {
         outcome
     }
 
-    pub fn is_worth_keeping(&self) -> bool {
+    pub(crate) fn is_worth_keeping(&self) -> bool {
         !self.symptoms.is_empty() || self.inconclusive.is_some()
     }
 }

@@ -23,34 +23,34 @@ const INCONCLUSIVE_MAX: u32 = 5;
 const FAILOVER: Duration = Duration::from_secs(15);
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub struct Settings {
-    pub seed: u64,
+pub(crate) struct Settings {
+    pub(crate) seed: u64,
     /// Whether a second instance can run beside the first.
-    pub may_scale: bool,
+    pub(crate) may_scale: bool,
     /// The ranks are ignored. This is the baseline of the benchmark.
-    pub is_random: bool,
+    pub(crate) is_random: bool,
     /// The application authenticates to the proxy, which can therefore limit its sessions.
     #[serde(default)]
-    pub has_sasl: bool,
+    pub(crate) has_sasl: bool,
     /// The proxy has generated its certificate, and can renew it.
     #[serde(default)]
-    pub has_generated_certificate: bool,
+    pub(crate) has_generated_certificate: bool,
     /// The application can be given the brokers by name.
     #[serde(default)]
-    pub may_use_names: bool,
+    pub(crate) may_use_names: bool,
     /// The cluster is the user's, so no fault may change it.
     #[serde(default)]
-    pub is_existing_cluster: bool,
+    pub(crate) is_existing_cluster: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Budget {
-    pub total: Duration,
-    pub remaining: Duration,
+pub(crate) struct Budget {
+    pub(crate) total: Duration,
+    pub(crate) remaining: Duration,
     /// The number of trials that run at once.
-    pub parallel: usize,
+    pub(crate) parallel: usize,
     /// Time that remains when the list is complete goes into further repeats of the findings.
-    pub uses_spare_time: bool,
+    pub(crate) uses_spare_time: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,7 +79,7 @@ pub(super) struct CatalogEntry {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Search {
+pub(crate) struct Search {
     pub(super) settings: Settings,
     /// `None` until the clean run has passed.
     pub(super) profile: Option<Profile>,
@@ -95,7 +95,7 @@ pub struct Search {
     pub(super) trials: u32,
     #[serde(skip)]
     doubts: u32,
-    pub elapsed: Duration,
+    pub(crate) elapsed: Duration,
     #[serde(default)]
     pub(super) pace: Pace,
     #[serde(default)]
@@ -110,12 +110,12 @@ pub struct Search {
 }
 
 impl Search {
-    pub fn new(settings: Settings) -> Self {
+    pub(crate) fn new(settings: Settings) -> Self {
         Self { settings, ..Self::default() }
     }
 
     /// Whether every position in a stored state exists.
-    pub fn is_consistent(&self) -> bool {
+    pub(crate) fn is_consistent(&self) -> bool {
         let is_known = |at: usize| at < self.suspects.len();
         let is_valid_entry =
             |entry: &CatalogEntry| !entry.fault.0.is_empty() && !matches!(entry.status, Status::Suspect(at) if !is_known(at));
@@ -127,7 +127,7 @@ impl Search {
     }
 
     /// `None`: nothing can start before a running trial has ended, or the hunt is over.
-    pub fn start(&mut self, budget: Budget) -> Option<Trial> {
+    pub(crate) fn start(&mut self, budget: Budget) -> Option<Trial> {
         if self.obstacle.is_some() || self.running.iter().any(|trial| trial.kills_broker() || trial.purpose == Purpose::Clean) {
             return None;
         }
@@ -160,17 +160,17 @@ impl Search {
     }
 
     /// Whether the clean run suggests that two copies of the application would not disturb each other.
-    pub fn seems_stateless(&self) -> bool {
+    pub(crate) fn seems_stateless(&self) -> bool {
         self.settings.may_scale && self.profile.as_ref().is_some_and(|profile| profile.seems_stateless)
     }
 
     /// The trial was cut short, and its faults are tried again.
-    pub fn cancel(&mut self, trial: &Trial) {
+    pub(crate) fn cancel(&mut self, trial: &Trial) {
         self.running.retain(|running| running.number != trial.number);
     }
 
     /// Returns a line for the user if there is something new.
-    pub fn record(&mut self, trial: &Trial, outcome: &Outcome, took: Duration) -> Option<String> {
+    pub(crate) fn record(&mut self, trial: &Trial, outcome: &Outcome, took: Duration) -> Option<String> {
         self.cancel(trial);
         self.trials += 1;
         self.warnings.extend(outcome.warnings.iter().cloned());

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// The names are an interface: `hunt.json` holds them in `rules`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 #[serde(rename_all = "snake_case")]
-pub enum StepFault {
+pub(crate) enum StepFault {
     #[display("{_0} is deleted and created again")]
     RecreateTopic(String),
     #[display("the oldest unread records of {_0} are deleted while the process is paused")]

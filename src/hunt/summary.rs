@@ -20,64 +20,64 @@ const FORMAT: u32 = 1;
 const NAMED_MAX: usize = 2;
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Summary {
+pub(crate) struct Summary {
     format: u32,
-    pub verdict: Verdict,
+    pub(crate) verdict: Verdict,
     /// Why the hunt stopped early, or why its verdict is unknown.
-    pub reasons: Vec<String>,
-    pub seed: u64,
-    pub duration_ms: u64,
-    pub trials: u32,
-    pub faults_tried: usize,
-    pub faults_not_tried: usize,
+    pub(crate) reasons: Vec<String>,
+    pub(crate) seed: u64,
+    pub(crate) duration_ms: u64,
+    pub(crate) trials: u32,
+    pub(crate) faults_tried: usize,
+    pub(crate) faults_not_tried: usize,
     /// Those of the faults not tried that more time would try. The others never fired, or a finding or a note explains them.
-    pub faults_left: usize,
+    pub(crate) faults_left: usize,
     /// An estimate. The list grows while pairs are found.
-    pub time_left_ms: Option<u64>,
-    pub findings: Vec<Finding>,
+    pub(crate) time_left_ms: Option<u64>,
+    pub(crate) findings: Vec<Finding>,
     /// Seen, but not reproduced often enough, or also seen without a fault.
-    pub unconfirmed: Vec<Finding>,
+    pub(crate) unconfirmed: Vec<Finding>,
     /// Slow recoveries, and stops that are by design.
-    pub remarks: Vec<String>,
+    pub(crate) remarks: Vec<String>,
     /// Requests that the namespace or a broker denied.
-    pub warnings: Vec<String>,
-    pub not_judged: Vec<String>,
-    pub coverage: Vec<FaultCoverage>,
+    pub(crate) warnings: Vec<String>,
+    pub(crate) not_judged: Vec<String>,
+    pub(crate) coverage: Vec<FaultCoverage>,
     /// A run without any fault has shown a symptom.
     #[serde(skip)]
-    pub fails_without_fault: bool,
+    pub(crate) fails_without_fault: bool,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Finding {
-    pub verdict: Verdict,
-    pub symptom: SymptomKind,
-    pub description: String,
+pub(crate) struct Finding {
+    pub(crate) verdict: Verdict,
+    pub(crate) symptom: SymptomKind,
+    pub(crate) description: String,
     /// As the run reports it.
-    pub detail: String,
+    pub(crate) detail: String,
     rules: Vec<Injection>,
     /// A file in the hunt's directory.
-    pub plan: String,
-    pub reproduced: u32,
-    pub repeats: u32,
-    pub reproduced_without_fault: usize,
-    pub repeats_without_fault: usize,
+    pub(crate) plan: String,
+    pub(crate) reproduced: u32,
+    pub(crate) repeats: u32,
+    pub(crate) reproduced_without_fault: usize,
+    pub(crate) repeats_without_fault: usize,
     found_after_ms: u64,
     /// The trial whose files show it.
-    pub trial: u32,
+    pub(crate) trial: u32,
     /// Other faults that showed the same symptom once.
-    pub also: Vec<String>,
+    pub(crate) also: Vec<String>,
     #[serde(flatten)]
-    pub evidence: Evidence,
+    pub(crate) evidence: Evidence,
     /// What its plan holds.
     #[serde(skip)]
-    pub reproduction: Trial,
+    pub(crate) reproduction: Trial,
 }
 
 /// In the order in which one stands for several in a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum FaultResult {
+pub(crate) enum FaultResult {
     Broke,
     Unconfirmed,
     Slow,
@@ -89,12 +89,12 @@ pub enum FaultResult {
 
 /// One fault. Of a pair, `api`, `phase` and `fault` are those of the second, but an outage gives its `api`.
 #[derive(Clone, Debug, Serialize)]
-pub struct FaultCoverage {
-    pub api: String,
-    pub phase: Option<&'static str>,
-    pub fault: String,
-    pub description: String,
-    pub result: FaultResult,
+pub(crate) struct FaultCoverage {
+    pub(crate) api: String,
+    pub(crate) phase: Option<&'static str>,
+    pub(crate) fault: String,
+    pub(crate) description: String,
+    pub(crate) result: FaultResult,
 }
 
 impl Suspect {
@@ -123,7 +123,7 @@ impl Suspect {
 
 impl Summary {
     /// PASS then needs a complete list.
-    pub fn require_complete(&mut self) {
+    pub(crate) fn require_complete(&mut self) {
         if self.verdict == Verdict::Pass && self.faults_left > 0 {
             self.verdict = Verdict::Unknown;
             self.reasons.push("the list of faults is not complete; continue with --resume, or use --until-complete".to_owned());
@@ -132,11 +132,11 @@ impl Summary {
 }
 
 impl Search {
-    pub fn faults_tried(&self) -> usize {
+    pub(crate) fn faults_tried(&self) -> usize {
         (0..self.entries.len()).filter(|entry| self.result_of_entry(*entry) <= FaultResult::Held).count()
     }
 
-    pub fn faults_left(&self) -> usize {
+    pub(crate) fn faults_left(&self) -> usize {
         let awaits_isolation = |position: usize| {
             matches!(self.entries[position].status, Status::Suspect(at) if self.suspects[at].stage == SuspectStage::Isolating)
                 && self.result_of_entry(position) == FaultResult::NotTried
@@ -144,7 +144,7 @@ impl Search {
         (0..self.entries.len()).filter(|position| self.is_left(&self.entries[*position]) || awaits_isolation(*position)).count()
     }
 
-    pub fn findings(&self) -> usize {
+    pub(crate) fn findings(&self) -> usize {
         self.suspects_with(FaultResult::Broke).count()
     }
 
@@ -153,7 +153,7 @@ impl Search {
         (0..self.suspects.len()).filter(move |at| self.finding_of(&self.suspects[*at]).is_none() && self.result_of(*at) == result)
     }
 
-    pub fn summary(&self, is_interrupted: bool) -> Summary {
+    pub(crate) fn summary(&self, is_interrupted: bool) -> Summary {
         let listed = |name: &str, result| {
             Vec::from_iter(self.suspects_with(result).zip(1..).map(|(at, number)| self.finding(at, format!("{name}-{number}.toml"))))
         };

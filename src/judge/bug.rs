@@ -4,7 +4,7 @@ use serde::Serialize;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum BugKind {
+pub(crate) enum BugKind {
     WrongLeader,
     NoRefresh,
     MetadataStorm,
@@ -25,8 +25,8 @@ pub enum BugKind {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Bug {
-    pub bug: BugKind,
-    pub at_ms: i64,
-    pub evidence: String,
+pub(crate) struct Bug {
+    pub(crate) bug: BugKind,
+    pub(crate) at_ms: i64,
+    pub(crate) evidence: String,
 }

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Cause {
+pub(crate) enum Cause {
     SessionTimeout,
     ControllerElection,
     NoQuorum,
@@ -51,7 +51,7 @@ pub enum Cause {
 }
 
 impl Cause {
-    pub fn label(self) -> String {
+    pub(crate) fn label(self) -> String {
         match self {
             Self::TlsFailed => "TLS failed".to_owned(),
             Self::SaslFailed => "SASL exchange".to_owned(),
@@ -62,7 +62,7 @@ impl Cause {
     }
 
     /// Why a group did not process a partition, as the rest of a sentence after "because".
-    pub fn of_group(self) -> Option<&'static str> {
+    pub(crate) fn of_group(self) -> Option<&'static str> {
         Some(match self {
             Self::MemberSessionTimeout => "the coordinator waited for a silent member's session to expire",
             Self::MemberDown => "its member was down or starting, and no other member took over",
@@ -79,12 +79,12 @@ impl Cause {
         })
     }
 
-    pub fn code(self) -> String {
+    pub(crate) fn code(self) -> String {
         code(self)
     }
 }
 
 /// The name under which a code such as a trigger is serialised.
-pub fn code(value: impl Serialize) -> String {
+pub(crate) fn code(value: impl Serialize) -> String {
     serde_json::to_value(value).ok().and_then(|value| value.as_str().map(str::to_owned)).unwrap_or_default()
 }

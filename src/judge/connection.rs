@@ -233,7 +233,7 @@ impl Tracker {
     }
 
     /// The open connections of an instance's last process. One with an unanswered request can be cut off by a fault, and is left out.
-    pub fn open_connections(&self, now: Moment, index: u32) -> usize {
+    pub(crate) fn open_connections(&self, now: Moment, index: u32) -> usize {
         let connections = self.instances.get(&index).into_iter().flat_map(|instance| self.connections_of(instance));
         connections.filter(|connection| connection.is_established && connection.in_flight.unanswered(now).is_none()).count()
     }

@@ -202,16 +202,16 @@ impl Tracker {
     }
 
     /// The topics whose leaders must be polled, and whether their last stable offsets matter.
-    pub fn polled_topics(&self) -> (Vec<TopicName>, bool) {
+    pub(crate) fn polled_topics(&self) -> (Vec<TopicName>, bool) {
         (self.reads.topics(), self.reads.reads_committed)
     }
 
     /// The main group first.
-    pub fn polled_groups(&self) -> Vec<Group> {
+    pub(crate) fn polled_groups(&self) -> Vec<Group> {
         self.groups.all.clone()
     }
 
-    pub fn has_used(&self, feature: Feature) -> bool {
+    pub(crate) fn has_used(&self, feature: Feature) -> bool {
         match feature {
             Feature::Group => !self.groups.all.is_empty(),
             Feature::Subscription => self.groups.protocol().is_some(),

@@ -19,16 +19,16 @@ const WAITING_MAX: usize = 200_000;
 /// Bounds the memory for reading a damaged file.
 const LINE_BYTES_MAX: u64 = 256 << 20;
 
-pub fn path_of(folder: &Path, app: &str) -> PathBuf {
+pub(crate) fn path_of(folder: &Path, app: &str) -> PathBuf {
     folder.join("apps").join(format!("{app}.history.jsonl.gz"))
 }
 
 /// The inputs that have not been written yet.
 #[derive(Debug, Default)]
-pub struct History {
+pub(crate) struct History {
     /// `None`: nothing is recorded.
-    pub waiting: Option<Vec<(u64, Input)>>,
-    pub inputs: u64,
+    pub(crate) waiting: Option<Vec<(u64, Input)>>,
+    pub(crate) inputs: u64,
 }
 
 impl History {
@@ -47,7 +47,7 @@ impl History {
 
 /// The events of one application, derived from its history by this version's rules.
 #[derive(Debug)]
-pub struct Rejudged {
+pub(crate) struct Rejudged {
     app: String,
     /// Each with the number of inputs up to the one that gave it.
     events: VecDeque<(u64, TimedEvent)>,
@@ -55,7 +55,7 @@ pub struct Rejudged {
 
 impl Rejudged {
     /// `None` if the history ends before the run does.
-    pub fn read(file: impl Read) -> io::Result<Option<Self>> {
+    pub(crate) fn read(file: impl Read) -> io::Result<Option<Self>> {
         let mut lines = BufReader::new(GzDecoder::new(file));
         let mut line = Vec::new();
         let mut next = || -> io::Result<Option<(u64, Input)>> {
@@ -85,7 +85,7 @@ impl Rejudged {
     }
 
     /// If the tracker derived this stored event during the run, returns those that take its place.
-    pub fn replace(&mut self, stored: &Event) -> Option<Vec<TimedEvent>> {
+    pub(crate) fn replace(&mut self, stored: &Event) -> Option<Vec<TimedEvent>> {
         use Event::*;
         let group = match stored {
             App(of) if of.app == self.app => match of.event {

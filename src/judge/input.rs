@@ -16,7 +16,7 @@ use crate::record::apps::{Exit, ProcessState, Resources};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Input {
+pub(crate) enum Input {
     /// Always the first input.
     Created(Box<Settings>),
     /// The times of the run are fixed.
@@ -92,24 +92,24 @@ pub enum Input {
 
 /// The parts of the plan that the tracker needs.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Settings {
-    pub name: String,
+pub(crate) struct Settings {
+    pub(crate) name: String,
     /// The time of this input, in microseconds since 1970.
-    pub unix_us: i64,
-    pub is_job: bool,
-    pub writes_irregularly: bool,
+    pub(crate) unix_us: i64,
+    pub(crate) is_job: bool,
+    pub(crate) writes_irregularly: bool,
     #[serde(with = "as_micros")]
-    pub grace: Duration,
+    pub(crate) grace: Duration,
     /// Topics on which no work is expected of it.
-    pub ignored_topics: Vec<TopicName>,
+    pub(crate) ignored_topics: Vec<TopicName>,
     /// `None` unless the application has rules, or is in a hunt.
-    pub rules: Option<Vec<RuleSpec>>,
+    pub(crate) rules: Option<Vec<RuleSpec>>,
     /// The prefix that the proxy adds to its topics and groups.
     #[serde(default)]
-    pub namespace: Option<String>,
+    pub(crate) namespace: Option<String>,
     /// The topics that get no prefix.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub existing_topics: BTreeSet<TopicName>,
+    pub(crate) existing_topics: BTreeSet<TopicName>,
 }
 
 impl Settings {
@@ -123,7 +123,7 @@ impl Settings {
 /// See [`ProxyEvent`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum OnWire {
+pub(crate) enum OnWire {
     Request(Arc<Call>),
     /// With the correlation ID and the size.
     Response(i32, usize, Reply),
@@ -144,22 +144,22 @@ pub enum OnWire {
 
 /// One broker's view of the topics that the application reads.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct LeaderPoll {
+pub(crate) struct LeaderPoll {
     /// A topic that does not exist has no partitions.
-    pub topics: Vec<(TopicName, Option<TopicId>, usize)>,
+    pub(crate) topics: Vec<(TopicName, Option<TopicId>, usize)>,
     /// Of the partitions that it leads.
-    pub offsets: Vec<(TopicPartition, LogOffsets)>,
+    pub(crate) offsets: Vec<(TopicPartition, LogOffsets)>,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub struct LogOffsets {
-    pub start: Option<i64>,
-    pub last_stable: i64,
-    pub high_watermark: i64,
+pub(crate) struct LogOffsets {
+    pub(crate) start: Option<i64>,
+    pub(crate) last_stable: i64,
+    pub(crate) high_watermark: i64,
 }
 
 impl Input {
-    pub fn of(source: ConnectionSource, event: ProxyEvent<'_>) -> Self {
+    pub(crate) fn of(source: ConnectionSource, event: ProxyEvent<'_>) -> Self {
         let observed = match event {
             ProxyEvent::Opened => return Self::Opened(source),
             ProxyEvent::Request(call) => OnWire::Request(Arc::new(call.clone())),
@@ -179,10 +179,10 @@ impl Input {
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub struct Ending {
+pub(crate) struct Ending {
     #[serde(with = "as_micros")]
-    pub steps_ended: Moment,
+    pub(crate) steps_ended: Moment,
     /// The end of the plan's recovery phase.
     #[serde(with = "as_micros")]
-    pub planned: Moment,
+    pub(crate) planned: Moment,
 }

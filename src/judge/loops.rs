@@ -36,27 +36,27 @@ const DATA_APIS: [&str; 10] = [
 
 /// Consecutive seconds in which one instance repeated a request without producing or consuming a record.
 #[derive(Clone, Debug)]
-pub struct RequestLoop {
-    pub instance: u32,
-    pub api: String,
-    pub during: Range<i64>,
-    pub requests: u64,
+pub(crate) struct RequestLoop {
+    pub(crate) instance: u32,
+    pub(crate) api: String,
+    pub(crate) during: Range<i64>,
+    pub(crate) requests: u64,
     /// The client backed off between requests. Such a loop is harmless unless nothing else explains a stall.
-    pub has_backoff: bool,
+    pub(crate) has_backoff: bool,
 }
 
 impl RequestLoop {
     /// Whether its part in this period is a loop by itself.
-    pub fn lasts_within(&self, period: &Range<i64>) -> bool {
+    pub(crate) fn lasts_within(&self, period: &Range<i64>) -> bool {
         self.during.end.min(period.end) - self.during.start.max(period.start) >= LOOP_SECONDS as i64 * SECOND_US
     }
 }
 
-pub fn during(seconds: &[&AppSecond]) -> Range<i64> {
+pub(crate) fn during(seconds: &[&AppSecond]) -> Range<i64> {
     seconds.first().map_or(0, |first| first.second * SECOND_US)..seconds.last().map_or(0, |last| (last.second + 1) * SECOND_US)
 }
 
-pub fn by_instance<'a>(seconds: impl IntoIterator<Item = &'a AppSecond>) -> BTreeMap<u32, Vec<&'a AppSecond>> {
+pub(crate) fn by_instance<'a>(seconds: impl IntoIterator<Item = &'a AppSecond>) -> BTreeMap<u32, Vec<&'a AppSecond>> {
     let mut all: BTreeMap<u32, Vec<&AppSecond>> = BTreeMap::new();
     for second in seconds {
         all.entry(second.instance).or_default().push(second);
@@ -64,7 +64,7 @@ pub fn by_instance<'a>(seconds: impl IntoIterator<Item = &'a AppSecond>) -> BTre
     all
 }
 
-pub fn loops(seconds: &[AppSecond]) -> Vec<RequestLoop> {
+pub(crate) fn loops(seconds: &[AppSecond]) -> Vec<RequestLoop> {
     let mut all = Vec::new();
     for (instance, seconds) in by_instance(seconds) {
         for api in BTreeSet::of(seconds.iter().flat_map(|second| second.counts.requests.keys())) {

@@ -21,10 +21,10 @@ const GROUPS_MAX: usize = 20;
 const MEMBERS_MAX: usize = 10_000;
 
 #[derive(Clone, Debug)]
-pub struct Group {
-    pub id: String,
+pub(crate) struct Group {
+    pub(crate) id: String,
     /// `None`: the application only commits to it.
-    pub protocol: Option<GroupProtocol>,
+    pub(crate) protocol: Option<GroupProtocol>,
     /// Its latest generation in the classic protocol, and the first JoinGroup response that had it.
     formed: Option<(i32, Moment)>,
     /// The processes that have used it.

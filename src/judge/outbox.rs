@@ -10,7 +10,7 @@ use crate::record::groups::GroupEvent;
 const WAITING_MAX: usize = 50_000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Role {
+pub(crate) enum Role {
     /// An application, known only from its traffic.
     #[default]
     App,
@@ -37,9 +37,9 @@ impl Gap {
 }
 
 #[derive(Debug, Default)]
-pub struct Outbox {
+pub(crate) struct Outbox {
     pub(super) name: String,
-    pub role: Role,
+    pub(crate) role: Role,
     waiting: Vec<(Moment, Event)>,
     lost: u64,
     /// The start of the load and of the `steady` phase.
@@ -61,7 +61,7 @@ impl Outbox {
         this
     }
 
-    pub fn event(&mut self, at: Moment, event: AppEvent) {
+    pub(crate) fn event(&mut self, at: Moment, event: AppEvent) {
         self.push(at, event.of(&self.name));
     }
 
@@ -108,7 +108,7 @@ impl Outbox {
     }
 
     /// The events with their times in the run, once the load has started. Those from before that get its start as their time.
-    pub fn take(&mut self) -> Vec<(i64, Event)> {
+    pub(crate) fn take(&mut self) -> Vec<(i64, Event)> {
         let Some((load_start, steady)) = self.times else { return Vec::new() };
         let in_run = |time_us: i64| absolute_us(load_start).max(time_us) - absolute_us(steady);
         let mut events = Vec::new();

@@ -13,7 +13,7 @@ const SIMPLE_REQUESTS_MIN: usize = 8;
 const SIMPLE_APIS: [&str; 6] = ["ApiVersions", "Metadata", "FindCoordinator", "OffsetFetch", "ListOffsets", "Heartbeat"];
 
 /// Slow brokers can explain a hang, but no client bug.
-pub fn is_overloaded<'a>(standstill_us: u64, only_hangs: bool, exchanges: impl Iterator<Item = &'a Exchange>) -> bool {
+pub(crate) fn is_overloaded<'a>(standstill_us: u64, only_hangs: bool, exchanges: impl Iterator<Item = &'a Exchange>) -> bool {
     let simple = exchanges.filter(|exchange| exchange.has_response && SIMPLE_APIS.contains(&exchange.api.as_str()));
     let (slow, fast): (Vec<_>, Vec<_>) = simple.partition(|exchange| exchange.took_us > SIMPLE_RESPONSE_US);
     standstill_us > STANDSTILL_US || (only_hangs && slow.len() + fast.len() >= SIMPLE_REQUESTS_MIN && slow.len() > fast.len())

@@ -18,7 +18,7 @@ impl Tracker {
 
     /// Whether it still works on records, or has yet to commit their transaction: on any, or on those that are this old. One that hangs
     /// or has ended does not.
-    pub fn is_busy(&self, now: Moment, age: Option<Duration>) -> bool {
+    pub(crate) fn is_busy(&self, now: Moment, age: Option<Duration>) -> bool {
         // The end of the load has marked all instances as stopping, so only their state shows which still run.
         let running = || self.instances.values().filter(|instance| instance.state == Some(ProcessState::Running));
         let mut transactions = running().flat_map(|instance| instance.pace.transactions.values());
@@ -30,20 +30,20 @@ impl Tracker {
     }
 
     /// The topics in which records wait that were readable this long ago.
-    pub fn behind(&self, now: Moment, age: Duration) -> BTreeSet<TopicName> {
+    pub(crate) fn behind(&self, now: Moment, age: Duration) -> BTreeSet<TopicName> {
         self.inputs().filter(|(_, read)| read.backlog.is_behind(now, age)).map(|(name, _)| name.topic.clone()).collect_tree()
     }
 
-    pub fn outputs(&self) -> BTreeSet<TopicName> {
+    pub(crate) fn outputs(&self) -> BTreeSet<TopicName> {
         self.metrics.outputs.clone()
     }
 
-    pub fn ends(&self, now: Moment) -> BTreeMap<TopicPartition, i64> {
+    pub(crate) fn ends(&self, now: Moment) -> BTreeMap<TopicPartition, i64> {
         self.inputs().filter_map(|(name, read)| Some((name.clone(), read.backlog.end(now)?))).collect_tree()
     }
 
     /// For a partition that existed when the application started, only records from its first fetch offset on are expected.
-    pub fn positions(&self) -> BTreeMap<TopicPartition, ReadPosition> {
+    pub(crate) fn positions(&self) -> BTreeMap<TopicPartition, ReadPosition> {
         let position = |PartitionRead { backlog, .. }: &PartitionRead| ReadPosition {
             start: if backlog.is_new { 0 } else { backlog.origin() },
             committed: if backlog.is_decided_by_commits() { Some(backlog.progress()) } else { backlog.committed },

@@ -9,51 +9,51 @@ use crate::record::apps::{AppEvent, ProcessState, Resources};
 const BASELINE_SAMPLES: usize = 3;
 
 #[derive(Clone, Copy, Debug)]
-pub struct Sample {
-    pub at_us: i64,
-    pub used: Resources,
+pub(crate) struct Sample {
+    pub(crate) at_us: i64,
+    pub(crate) used: Resources,
     /// Of one core, since the previous sample of the process.
-    pub cpu_percent: Option<u64>,
+    pub(crate) cpu_percent: Option<u64>,
     /// The same, with the time in which it waited for a CPU.
     pub(super) runnable_percent: Option<u64>,
     /// Written and fetched in the last whole second.
     pub(super) records: u64,
     /// To brokers. `None` before the instance's first whole second.
-    pub connections: Option<u64>,
+    pub(crate) connections: Option<u64>,
     /// It has written, fetched or committed in the last whole second.
-    pub has_worked: bool,
+    pub(crate) has_worked: bool,
 }
 
 /// SIGKILL at the end of a grace period.
 #[derive(Clone, Copy, Debug)]
-pub struct Kill {
-    pub at_us: i64,
-    pub instance: u32,
-    pub grace_us: i64,
-    pub is_at_end: bool,
+pub(crate) struct Kill {
+    pub(crate) at_us: i64,
+    pub(crate) instance: u32,
+    pub(crate) grace_us: i64,
+    pub(crate) is_at_end: bool,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct ProcessFacts {
+pub(crate) struct ProcessFacts {
     /// By instance, until the end of the load. The first sample of each process has no CPU share.
-    pub samples: BTreeMap<u32, Vec<Sample>>,
+    pub(crate) samples: BTreeMap<u32, Vec<Sample>>,
     /// By instance: its connections and records in the last whole second, and whether it worked in it.
     last_seconds: BTreeMap<u32, (u64, u64, bool)>,
     /// The last sample of each process that is running.
     previous: BTreeMap<u32, Sample>,
-    pub kills: Vec<Kill>,
+    pub(crate) kills: Vec<Kill>,
     /// When a process started, was signalled or ended, or a rule fired.
-    pub changes_us: Vec<i64>,
+    pub(crate) changes_us: Vec<i64>,
     /// When a step or a rule stopped an instance.
     pub(super) stops: Vec<(i64, u32)>,
     /// When a member got its assignment, also without a new generation.
-    pub rebalances_us: Vec<i64>,
+    pub(crate) rebalances_us: Vec<i64>,
     /// The end of the load.
-    pub end_us: Option<i64>,
+    pub(crate) end_us: Option<i64>,
 }
 
 impl ProcessFacts {
-    pub fn fold(&mut self, at_us: i64, event: &AppEvent, end_us: Option<i64>) {
+    pub(crate) fn fold(&mut self, at_us: i64, event: &AppEvent, end_us: Option<i64>) {
         self.end_us = end_us;
         match *event {
             AppEvent::GraceExpired { instance, grace_us, is_at_end } => self.kills.push(Kill { at_us, instance, grace_us, is_at_end }),
@@ -97,7 +97,7 @@ impl ProcessFacts {
 
     /// The samples of the process that ran when the faults began: from its first work until then, and from then on. `None` if it had
     /// hardly begun to work.
-    pub fn around_faults(&self, instance: u32, faults: &Range<i64>) -> Option<(&[Sample], &[Sample])> {
+    pub(crate) fn around_faults(&self, instance: u32, faults: &Range<i64>) -> Option<(&[Sample], &[Sample])> {
         let samples = self.samples.get(&instance)?;
         let (before, after) = samples.split_at(samples.partition_point(|sample| sample.at_us < faults.start));
         let is_first = |one: &Sample| one.cpu_percent.is_none();

@@ -123,7 +123,7 @@ impl Tracker {
         }
     }
 
-    pub fn phase(&self, now: Moment, index: u32) -> ClientPhase {
+    pub(crate) fn phase(&self, now: Moment, index: u32) -> ClientPhase {
         let Some(instance) = self.instances.get(&index) else { return ClientPhase::StartUp };
         let start_up = if instance.process == 0 { START_UP_TIME } else { RESTART_TIME };
         if !instance.is_up() || self.liveness.is_concluded {
@@ -277,21 +277,21 @@ impl Tracker {
     }
 
     /// The group member of an instance's last process, unless it has left.
-    pub fn member(&self, index: u32) -> Option<Membership> {
+    pub(crate) fn member(&self, index: u32) -> Option<Membership> {
         let member = self.instances.get(&index)?.lifetime.member.clone();
         member.filter(|member| matches!(member.protocol, GroupProtocol::Classic | GroupProtocol::Consumer))
     }
 
     /// The last time at which a member was giving up or receiving partitions.
-    pub fn rebalanced_at(&self, now: Moment) -> Moment {
+    pub(crate) fn rebalanced_at(&self, now: Moment) -> Moment {
         self.running().map(|one| if one.is_rebalancing(now) { now } else { one.rebalancing_until }).max().unwrap_or_default()
     }
 
-    pub fn has_progressed(&self, index: u32) -> bool {
+    pub(crate) fn has_progressed(&self, index: u32) -> bool {
         self.instances.get(&index).is_some_and(|instance| instance.lifetime.first_progress.is_some())
     }
 
-    pub fn is_closed(&self) -> bool {
+    pub(crate) fn is_closed(&self) -> bool {
         self.closed_at.is_some()
     }
 }

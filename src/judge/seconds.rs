@@ -116,7 +116,7 @@ impl Tracker {
     }
 
     /// The value is a payload, so only the audit gets it, and the history does not.
-    pub fn report(&mut self, at: Moment, index: u32, (topic, value): (TopicName, Option<&str>), is_acknowledged: bool) {
+    pub(crate) fn report(&mut self, at: Moment, index: u32, (topic, value): (TopicName, Option<&str>), is_acknowledged: bool) {
         self.apply(at, super::Input::Reported(index, is_acknowledged));
         let generation = self.instance(index).generation;
         if let Some((claims, value)) = self.claims.as_mut().zip(value) {
@@ -124,19 +124,15 @@ impl Tracker {
         }
     }
 
-    pub fn state(&self, index: u32) -> ProcessState {
+    pub(crate) fn state(&self, index: u32) -> ProcessState {
         self.instances.get(&index).and_then(|instance| instance.state).unwrap_or(ProcessState::Exited)
     }
 
-    pub fn acknowledged_in_second(&self, index: u32) -> u64 {
-        self.instances.get(&index).map_or(0, |instance| instance.counts.acknowledged)
-    }
-
-    pub fn has_ever_connected(&self) -> bool {
+    pub(crate) fn has_ever_connected(&self) -> bool {
         self.metrics.has_requests
     }
 
-    pub fn has_connected(&self, index: u32) -> bool {
+    pub(crate) fn has_connected(&self, index: u32) -> bool {
         self.instances.get(&index).is_some_and(|instance| instance.has_connected)
     }
 

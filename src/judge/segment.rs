@@ -7,7 +7,7 @@ use crate::record::evidence::Stage;
 use crate::record::layer_events::Layer;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Why {
+pub(crate) enum Why {
     /// The broker was fenced afterwards.
     Fenced,
     /// The broker was down, and came back or the run ended before it was fenced.
@@ -121,12 +121,12 @@ pub enum Why {
 
 impl Reason {
     /// Whether there is nothing to say of it, apart from the client's requests.
-    pub fn is_blank(self) -> bool {
+    pub(crate) fn is_blank(self) -> bool {
         matches!(self.why, Why::Idle | Why::Unobserved | Why::Failing)
     }
 
     /// Whether it says only what the client or its leader was doing meanwhile. Only another reason may follow "because".
-    pub fn is_wait_state(self) -> bool {
+    pub(crate) fn is_wait_state(self) -> bool {
         matches!(self.cause, Cause::Unknown | Cause::ApplicationStalled | Cause::FetchStalled | Cause::NoReadableRecords)
             || matches!(
                 self.why,
@@ -146,7 +146,7 @@ impl Reason {
 
 /// A cause that the client itself observed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Observed {
+pub(crate) enum Observed {
     /// With the API, if it is known.
     Throttled(Option<i16>),
     Error(i16),
@@ -156,54 +156,54 @@ pub enum Observed {
 
 /// The event that a segment goes back to. It decides which incident the segment belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Origin {
-    pub node: Option<BrokerId>,
-    pub time_us: i64,
+pub(crate) struct Origin {
+    pub(crate) node: Option<BrokerId>,
+    pub(crate) time_us: i64,
     /// The node or its disk failed outright, which no step on another node can bring about.
-    pub is_local: bool,
+    pub(crate) is_local: bool,
 }
 
 impl Origin {
-    pub fn at(node: Option<BrokerId>, time_us: i64) -> Self {
+    pub(crate) fn at(node: Option<BrokerId>, time_us: i64) -> Self {
         Self { node, time_us, is_local: false }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Reason {
-    pub cause: Cause,
-    pub layer: Layer,
-    pub node: Option<BrokerId>,
-    pub why: Why,
+pub(crate) struct Reason {
+    pub(crate) cause: Cause,
+    pub(crate) layer: Layer,
+    pub(crate) node: Option<BrokerId>,
+    pub(crate) why: Why,
 }
 
-pub const fn reason(cause: Cause, layer: Layer, node: Option<BrokerId>, why: Why) -> Reason {
+pub(crate) const fn reason(cause: Cause, layer: Layer, node: Option<BrokerId>, why: Why) -> Reason {
     Reason { cause, layer, node, why }
 }
 
 /// Whether the time from an assignment to the end of a stall was only that of reading the committed offset, and of the first fetch. If the
 /// stall lasted longer, something else delayed the new owner, and the assignment explains none of that time.
-pub fn is_first_fetch(assigned_us: i64, stall_end_us: i64) -> bool {
+pub(crate) fn is_first_fetch(assigned_us: i64, stall_end_us: i64) -> bool {
     const FIRST_FETCH_US: i64 = 2_000_000;
     stall_end_us - assigned_us <= FIRST_FETCH_US
 }
 
 /// An interval with one reason.
 #[derive(Clone, Copy, Debug)]
-pub struct OutageSegment {
-    pub reason: Reason,
-    pub origin: Origin,
-    pub from_us: i64,
-    pub until_us: i64,
+pub(crate) struct OutageSegment {
+    pub(crate) reason: Reason,
+    pub(crate) origin: Origin,
+    pub(crate) from_us: i64,
+    pub(crate) until_us: i64,
 }
 
 impl OutageSegment {
-    pub fn for_us(&self) -> i64 {
+    pub(crate) fn for_us(&self) -> i64 {
         self.until_us - self.from_us
     }
 
     /// Extends the last segment instead, if this one continues it.
-    pub fn append_to(self, all: &mut Vec<Self>) {
+    pub(crate) fn append_to(self, all: &mut Vec<Self>) {
         match all.last_mut() {
             Some(last) if (last.reason, last.origin.node, last.until_us) == (self.reason, self.origin.node, self.from_us) => {
                 last.until_us = self.until_us;
@@ -213,7 +213,7 @@ impl OutageSegment {
     }
 
     /// The part of it between two times.
-    pub fn clipped(self, from_us: i64, until_us: i64) -> Option<Self> {
+    pub(crate) fn clipped(self, from_us: i64, until_us: i64) -> Option<Self> {
         Some(Self { from_us: self.from_us.max(from_us), until_us: self.until_us.min(until_us), ..self })
             .filter(|clipped| clipped.for_us() > 0)
     }

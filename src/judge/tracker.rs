@@ -38,10 +38,10 @@ use crate::record::apps::{AppEvent, Capped, ConnectionProblem};
 use crate::record::event::{Event, UNKNOWN_REASON};
 
 #[derive(Debug, Default)]
-pub struct Tracker {
-    pub outbox: Outbox,
+pub(crate) struct Tracker {
+    pub(crate) outbox: Outbox,
     /// `None` for a group, whose engine has its own audit.
-    pub claims: Option<AppClaims>,
+    pub(crate) claims: Option<AppClaims>,
     pub(super) instances: BTreeMap<u32, Instance>,
     pub(super) connections: FxHashMap<u64, Connection>,
     pub(super) access: Access,
@@ -71,8 +71,8 @@ pub struct Tracker {
     pub(super) closed_at: Option<Moment>,
     /// Offset that converts a `Moment` to microseconds since the Unix epoch.
     epoch_us: i64,
-    pub history: History,
-    pub service: GroupService,
+    pub(crate) history: History,
+    pub(crate) service: GroupService,
 }
 
 pub(super) fn instance_of(instances: &mut BTreeMap<u32, Instance>, index: u32) -> &mut Instance {
@@ -84,7 +84,7 @@ fn partitions_of(reply: &Reply) -> &[PartitionReply] {
 }
 
 impl Tracker {
-    pub fn new(settings: Settings, role: Role, now: Moment, is_recorded: bool) -> Self {
+    pub(crate) fn new(settings: Settings, role: Role, now: Moment, is_recorded: bool) -> Self {
         let mut this = Self {
             outbox: Outbox::new(&settings.name, role, now),
             claims: (role == Role::App).then(AppClaims::default),
@@ -108,12 +108,12 @@ impl Tracker {
         self.running().next().is_some()
     }
 
-    pub fn awaited_until(&self) -> Option<Moment> {
+    pub(crate) fn awaited_until(&self) -> Option<Moment> {
         self.liveness.awaited_until
     }
 
     /// The only way to change the tracker, so that its history is complete.
-    pub fn apply(&mut self, at: Moment, input: Input) {
+    pub(crate) fn apply(&mut self, at: Moment, input: Input) {
         match &input {
             Input::Created(settings) => {
                 self.settings = Settings::clone(settings);

@@ -120,7 +120,7 @@ impl Tracker {
         }
     }
 
-    pub fn transactional_id(&self, index: u32) -> Option<String> {
+    pub(crate) fn transactional_id(&self, index: u32) -> Option<String> {
         self.instances.get(&index)?.transactional_id.clone()
     }
 }

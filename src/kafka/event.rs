@@ -66,7 +66,7 @@ pub struct Failure {
     /// The Java client's exception class, such as `TimeoutException`.
     pub kind: String,
     /// The error code from the broker or the client, if any.
-    pub code: Option<ErrorCode>,
+    pub(crate) code: Option<ErrorCode>,
     /// The message.
     pub text: String,
 }

@@ -16,7 +16,7 @@ use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, Topic
 use crate::kafka::wire::error::ErrorCode;
 
 pub use cell::SnapshotCell;
-pub use pool::ViewPool;
+pub(crate) use pool::ViewPool;
 
 /// The cell's synchronization primitives. The loom test in `loom_tests` substitutes its own.
 mod parts {
@@ -35,8 +35,7 @@ pub struct Snapshot {
     pub cluster_id: Option<Arc<str>>,
     /// The controller id from the Metadata response.
     pub controller: Option<BrokerId>,
-    /// Whether it was built from the bootstrap list, with no topics and negative node ids.
-    pub is_bootstrap: bool,
+
     /// Read for every record. The names come from the plan or the cluster's administrator, so the hash need not resist attacks.
     topics: TopicMap,
     /// One entry of `topics`. Most producers have one topic and pass the same name for every record, which then needs no lookup.
@@ -80,21 +79,18 @@ pub struct PartitionView {
 
 impl TopicView {
     /// Whether the leader of a partition is known to be up.
-    #[must_use]
-    pub fn is_available(&self, index: PartitionIndex) -> bool {
+    pub(crate) fn is_available(&self, index: PartitionIndex) -> bool {
         self.available.binary_search(&index).is_ok()
     }
 
     /// The number of partitions, including those without a leader.
-    #[must_use]
     #[inline]
-    pub fn partition_count(&self) -> u32 {
+    pub(crate) fn partition_count(&self) -> u32 {
         u32::try_from(self.partitions.len()).unwrap_or(u32::MAX)
     }
 
     /// A partition by index.
-    #[must_use]
-    pub fn partition(&self, index: PartitionIndex) -> Option<&PartitionView> {
+    pub(crate) fn partition(&self, index: PartitionIndex) -> Option<&PartitionView> {
         let position = usize::try_from(index.0).ok()?;
         // Indexes are dense, unless a stale response was dropped for a partition that was not cached.
         match self.partitions.get(position) {
@@ -105,11 +101,16 @@ impl TopicView {
 }
 
 impl Snapshot {
+    /// Whether it was built from the bootstrap list, whose nodes have negative IDs.
+    #[cfg(test)]
+    pub(crate) fn is_bootstrap(&self) -> bool {
+        self.nodes.iter().any(|(id, _)| id.0 < 0)
+    }
+
     /// The snapshot before the first response: the bootstrap list with ids -1, -2, ... in configured order.
-    #[must_use]
-    pub fn bootstrap(addresses: &[HostPort], update_version: UpdateVersion) -> Self {
+    pub(crate) fn bootstrap(addresses: &[HostPort], update_version: UpdateVersion) -> Self {
         let nodes = (1..).zip(addresses).map(|(number, address)| (BrokerId(-number), address.clone())).collect();
-        Self { update_version, nodes, is_bootstrap: true, ..Self::default() }
+        Self { update_version, nodes, ..Self::default() }
     }
 
     /// A snapshot from its parts; partitions whose leader is not among `nodes` have no known leader.
@@ -127,7 +128,7 @@ impl Snapshot {
                 Arc::make_mut(topic).available = available;
             }
         }
-        Self { update_version, nodes, cluster_id, controller, is_bootstrap: false, topics, first: None }.with_first()
+        Self { update_version, nodes, cluster_id, controller, topics, first: None }.with_first()
     }
 
     /// Call this after every change to `topics`.
@@ -137,8 +138,7 @@ impl Snapshot {
     }
 
     /// A copy with these leaders and nodes. It keeps the version, because this is not an update. Unknown partitions are ignored.
-    #[must_use]
-    pub fn with_leaders(&self, leaders: &[(TopicPartition, BrokerId, LeaderEpoch)], nodes: Vec<(BrokerId, HostPort)>) -> Self {
+    pub(crate) fn with_leaders(&self, leaders: &[(TopicPartition, BrokerId, LeaderEpoch)], nodes: Vec<(BrokerId, HostPort)>) -> Self {
         let mut topics = self.topics.clone();
         for (at, leader, epoch) in leaders {
             let Some(topic) = topics.get_mut(&at.topic) else { continue };
@@ -151,9 +151,8 @@ impl Snapshot {
     }
 
     /// A topic, if it is known.
-    #[must_use]
     #[inline]
-    pub fn topic(&self, name: &TopicName) -> Option<&Arc<TopicView>> {
+    pub(crate) fn topic(&self, name: &TopicName) -> Option<&Arc<TopicView>> {
         match &self.first {
             Some((first, view)) if Arc::ptr_eq(&first.0, &name.0) => Some(view),
             _ => self.topics.get(name),
@@ -167,20 +166,17 @@ impl Snapshot {
     }
 
     /// How many partitions a topic has; `None` if it is unknown.
-    #[must_use]
-    pub fn partition_count(&self, name: &TopicName) -> Option<u32> {
+    pub(crate) fn partition_count(&self, name: &TopicName) -> Option<u32> {
         self.topic(name).map(|topic| topic.partition_count())
     }
 
     /// A node's address.
-    #[must_use]
-    pub fn address_of(&self, node: BrokerId) -> Option<&HostPort> {
+    pub(crate) fn address_of(&self, node: BrokerId) -> Option<&HostPort> {
         self.nodes.iter().find(|(id, _)| *id == node).map(|(_, address)| address)
     }
 
     /// The leader of a partition and its epoch, if the leader is known to be up.
-    #[must_use]
-    pub fn leader(&self, name: &TopicName, index: PartitionIndex) -> Option<(BrokerId, Option<LeaderEpoch>)> {
+    pub(crate) fn leader(&self, name: &TopicName, index: PartitionIndex) -> Option<(BrokerId, Option<LeaderEpoch>)> {
         let partition = self.topic(name)?.partition(index)?;
         let leader = partition.named_leader?;
         self.address_of(leader).map(|_| (leader, partition.epoch))
@@ -194,45 +190,44 @@ fn available_partitions(partitions: &[PartitionView], nodes: &[(BrokerId, HostPo
 
 /// The differences between two snapshots, for observers.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct SnapshotChanges {
+pub(crate) struct SnapshotChanges {
     /// Topics whose partition count or id changed.
-    pub partition_counts: Vec<CountChange>,
+    pub(crate) partition_counts: Vec<CountChange>,
     /// Partitions whose leader or epoch changed.
-    pub leaders: Vec<LeaderChange>,
+    pub(crate) leaders: Vec<LeaderChange>,
 }
 
 /// A change of a topic's partition count or id.
 #[derive(Clone, Debug, PartialEq)]
-pub struct CountChange {
+pub(crate) struct CountChange {
     /// The topic's name.
-    pub topic: TopicName,
+    pub(crate) topic: TopicName,
     /// Its current id.
-    pub topic_id: Option<TopicId>,
+    pub(crate) topic_id: Option<TopicId>,
     /// The previous count; 0 if unknown.
-    pub from: u32,
+    pub(crate) from: u32,
     /// The new count; 0 if unknown.
-    pub to: u32,
+    pub(crate) to: u32,
 }
 
 /// A change of a partition's leader, leader epoch or topic id.
 #[derive(Clone, Debug, PartialEq)]
-pub struct LeaderChange {
+pub(crate) struct LeaderChange {
     /// The affected partition.
-    pub partition: TopicPartition,
+    pub(crate) partition: TopicPartition,
     /// The topic's id.
-    pub topic_id: Option<TopicId>,
+    pub(crate) topic_id: Option<TopicId>,
     /// The previous leader, if known.
-    pub from: Option<BrokerId>,
+    pub(crate) from: Option<BrokerId>,
     /// The new leader, if known.
-    pub to: Option<BrokerId>,
+    pub(crate) to: Option<BrokerId>,
     /// The new leader epoch.
-    pub epoch: Option<LeaderEpoch>,
+    pub(crate) epoch: Option<LeaderEpoch>,
 }
 
 impl SnapshotChanges {
     /// Compares two snapshots topic by topic. A topic view that both share costs only a pointer comparison.
-    #[must_use]
-    pub fn between(old: &Snapshot, new: &Snapshot) -> Self {
+    pub(crate) fn between(old: &Snapshot, new: &Snapshot) -> Self {
         let mut changes = Self::default();
         for (name, topic) in &new.topics {
             match old.topic(name) {

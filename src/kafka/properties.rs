@@ -1,17 +1,17 @@
 //! Parses and writes Java properties files, such as `client.properties`. Pure, and independent of the rest of `kafka`.
 
 /// One property. It has no `Debug`, because the value may be a password.
-pub struct PropertyEntry {
+pub(crate) struct PropertyEntry {
     /// The line on which the property starts, from 1.
-    pub line: usize,
-    pub name: String,
+    pub(crate) line: usize,
+    pub(crate) name: String,
     /// Includes trailing white space, as in Java. Kafka trims it when it reads a configuration.
-    pub value: String,
+    pub(crate) value: String,
 }
 
 /// The properties in file order, as Java's `Properties.load` reads them: comments, escapes, continuation lines, and LF, CRLF or CR line
 /// ends. White space after a final ` \` is skipped. If a name repeats, the last entry applies.
-pub fn parse(text: &str) -> Vec<PropertyEntry> {
+pub(crate) fn parse(text: &str) -> Vec<PropertyEntry> {
     let mut entries = Vec::new();
     let mut lines = text.lines().flat_map(|line| line.split('\r')).map(trimmed).zip(1..);
     while let Some((mut part, line)) = lines.next() {
@@ -75,7 +75,7 @@ fn unescaped(text: &str) -> String {
 
 /// One line of a properties file, in ASCII. The `java-properties` crate is not used: it writes malformed `\u` escapes, and cannot read
 /// surrogate pairs.
-pub fn property_line(name: &str, value: &str) -> String {
+pub(crate) fn property_line(name: &str, value: &str) -> String {
     let escaped = |text: &str, reserved: &[u8]| -> String {
         let escape = |(index, unit): (usize, u16)| match u8::try_from(unit) {
             Ok(b'\\') => "\\\\".to_owned(),

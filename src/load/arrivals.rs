@@ -12,7 +12,7 @@ use crate::model::{RatePeriod, seconds_at_full_rate};
 
 /// Due times of one producer, in microseconds since its group became active; never decreasing.
 #[derive(Clone, Debug)]
-pub struct DueTimes {
+pub(crate) struct DueTimes {
     kind: Kind,
     /// The schedule's start, offset from the group's by the producer's position in a ramp.
     start_us: u64,
@@ -42,8 +42,7 @@ struct Poisson {
 impl DueTimes {
     /// Evenly spaced. The `count` producers of a group are spread evenly over one interval: producer `k` begins at `k / count` of it.
     /// Invariant: `rate_per_second` is above zero.
-    #[must_use]
-    pub fn constant(rate_per_second: f64, producer: ProducerIndex, count: u32) -> Self {
+    pub(crate) fn constant(rate_per_second: f64, producer: ProducerIndex, count: u32) -> Self {
         debug_assert!(rate_per_second > 0.0);
         let phase = f64::from(producer.0) / f64::from(count.max(1));
         let next_us = constant_us(rate_per_second, phase, 0);
@@ -52,8 +51,7 @@ impl DueTimes {
 
     /// Exponential gaps from a generator with this seed; the first record is due after the first gap.
     /// Invariant: `rate_per_second` is above zero.
-    #[must_use]
-    pub fn poisson(rate_per_second: f64, seed: [u8; 32]) -> Self {
+    pub(crate) fn poisson(rate_per_second: f64, seed: [u8; 32]) -> Self {
         debug_assert!(rate_per_second > 0.0);
         let mut state = Box::new(Poisson { rate_per_second, at_seconds: 0.0, random: ChaCha12Rng::from_seed(seed) });
         let next_us = state.next_us();
@@ -61,13 +59,12 @@ impl DueTimes {
     }
 
     /// The same schedule, delayed by `start_us`.
-    #[must_use]
-    pub fn starting_at(self, start_us: u64) -> Self {
+    pub(crate) fn starting_at(self, start_us: u64) -> Self {
         Self { start_us, ..self }
     }
 
     /// The same records at a rate that follows `schedule`, and at most `records` of them. Call it before the first [`Self::advance`].
-    pub fn limited(self, schedule: &[RatePeriod], records: u64) -> Self {
+    pub(crate) fn limited(self, schedule: &[RatePeriod], records: u64) -> Self {
         let mut times = Self { schedule: (!schedule.is_empty()).then(|| schedule.into()), remaining: records, ..self };
         times.set_next(times.next_us);
         times
@@ -83,14 +80,13 @@ impl DueTimes {
     }
 
     /// When the next record is due.
-    #[must_use]
     #[inline]
-    pub fn next_us(&self) -> u64 {
+    pub(crate) fn next_us(&self) -> u64 {
         self.start_us.saturating_add(self.next_us)
     }
 
     /// Advances to the next record.
-    pub fn advance(&mut self) {
+    pub(crate) fn advance(&mut self) {
         let at_full_rate_us = match &mut self.kind {
             Kind::Constant { rate_per_second, phase, index } => {
                 *index += 1;
@@ -103,7 +99,7 @@ impl DueTimes {
     }
 
     /// Skips all records that are due at or before `at_us`, and returns their number.
-    pub fn advance_past(&mut self, at_us: u64) -> u64 {
+    pub(crate) fn advance_past(&mut self, at_us: u64) -> u64 {
         let Some(at_us) = at_us.checked_sub(self.start_us) else { return 0 };
         let mut passed = 0;
         if let Kind::Constant { rate_per_second, phase, index } = &mut self.kind {

@@ -7,9 +7,9 @@
 use super::payload::Identity;
 use crate::ids::ProducerIndex;
 
-pub const ID_HEADER: &str = "chaos-id";
+pub(crate) const ID_HEADER: &str = "chaos-id";
 
-pub const ID_BYTES: usize = 36;
+pub(crate) const ID_BYTES: usize = 36;
 const DUE_END: usize = ID_BYTES + 13;
 const HEADER_BYTES: usize = DUE_END + 9;
 
@@ -19,32 +19,32 @@ const SEED_MASK: u64 = 0xfff;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 #[display("{}", String::from_utf8_lossy(&self.text()))]
-pub struct RecordId {
-    pub author: ProducerKey,
-    pub sequence: u64,
+pub(crate) struct RecordId {
+    pub(crate) author: ProducerKey,
+    pub(crate) sequence: u64,
 }
 
 /// Identifies a producer by its group, plan seed and index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ProducerKey {
-    pub group_hash: u32,
+pub(crate) struct ProducerKey {
+    pub(crate) group_hash: u32,
     seed: u16,
     producer: u32,
 }
 
 impl ProducerKey {
-    pub fn new(group_hash: u32, seed: u64, producer: ProducerIndex) -> Self {
+    pub(crate) fn new(group_hash: u32, seed: u64, producer: ProducerIndex) -> Self {
         Self { group_hash, seed: (seed & SEED_MASK) as u16, producer: producer.0 }
     }
 
-    pub fn has_seed(self, seed: u64) -> bool {
+    pub(crate) fn has_seed(self, seed: u64) -> bool {
         u64::from(self.seed) == seed & SEED_MASK
     }
 }
 
 impl RecordId {
     #[inline]
-    pub fn text(self) -> [u8; ID_BYTES] {
+    pub(crate) fn text(self) -> [u8; ID_BYTES] {
         let ProducerKey { group_hash, seed, producer } = self.author;
         let high = 0x9092 << 48 | u64::from(group_hash) << 16 | 0x4000 | u64::from(seed);
         uuid_text(high, 8 << 60 | u64::from(producer & 0xf_ffff) << 40 | self.sequence & 0xff_ffff_ffff)
@@ -60,14 +60,14 @@ impl RecordId {
     }
 
     /// Every ID in these bytes.
-    pub fn all_in(bytes: &[u8]) -> impl Iterator<Item = Self> {
+    pub(crate) fn all_in(bytes: &[u8]) -> impl Iterator<Item = Self> {
         // The first hyphen is rarer than the first digit.
         let starts = memchr::memchr_iter(b'-', bytes).filter_map(|hyphen| hyphen.checked_sub(8));
         starts.filter_map(|start| Self::at(&bytes[start..]))
     }
 
     /// The ID of a default binary value, which does not hold the seed.
-    pub fn of(identity: Identity, seed: u64) -> Option<Self> {
+    pub(crate) fn of(identity: Identity, seed: u64) -> Option<Self> {
         Some(Self { author: ProducerKey::new(identity.group_hash?, seed, identity.producer), sequence: identity.sequence? })
     }
 }

@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 /// Cycles through the keys `key-0` to `key-<count - 1>`, so each occurs once in any `count` consecutive records that a producer sends to a
 /// topic. With enough keys, all partitions are used evenly. The producers of a group start at different keys.
 #[derive(Clone, Debug)]
-pub struct Keys {
+pub(crate) struct Keys {
     count: NonZeroU32,
     first: u32,
     hot_ratio: f64,
@@ -18,20 +18,19 @@ const PREFIX: [u8; 4] = *b"key-";
 
 impl Keys {
     /// Keys for one producer. `producer_seed` selects the first.
-    #[must_use]
-    pub fn new(count: NonZeroU32, producer_seed: u64) -> Self {
+    pub(crate) fn new(count: NonZeroU32, producer_seed: u64) -> Self {
         let first = u32::try_from(producer_seed % u64::from(count.get())).unwrap_or(0);
         Self { count, first, hot_ratio: 0.0, next: (0, first), text: [0; 16] }
     }
 
     /// This share of the records gets `key-0`, evenly spaced. The others go on cycling.
-    pub fn with_hot_key(self, hot_ratio: f64) -> Self {
+    pub(crate) fn with_hot_key(self, hot_ratio: f64) -> Self {
         Self { hot_ratio, ..self }
     }
 
     /// The key of the `round`-th record that the producer sends to a topic.
     #[inline]
-    pub fn key(&mut self, round: u64) -> &[u8] {
+    pub(crate) fn key(&mut self, round: u64) -> &[u8] {
         let mut number = if self.hot_ratio == 0.0 { self.number_at(round) } else { self.number_with_hot_key(round) };
         // The text is built in registers. Reading bytes that were just stored one by one would stall the CPU.
         let mut digits = 0_u128;

@@ -2,12 +2,12 @@
 //!
 //! They depend only on the plan, its seed and the files that it names, so they are the same on any worker or machine.
 
-pub mod arrivals;
-pub mod content;
+pub(crate) mod arrivals;
+pub(crate) mod content;
 #[cfg(test)]
 mod golden;
-pub mod id;
-pub mod keys;
+pub(crate) mod id;
+pub(crate) mod keys;
 pub mod payload;
 pub mod seed;
 

@@ -23,10 +23,10 @@ use crate::load::id;
 use crate::load::seed::group_hash;
 
 /// Shortest value that holds the whole header.
-pub const FULL_HEADER: usize = 32;
+pub(crate) const FULL_HEADER: usize = 32;
 
 /// Shortest value that identifies the group, the producer and the record.
-pub const IDENTITY: usize = GROUP_END;
+pub(crate) const IDENTITY: usize = GROUP_END;
 
 const MAGIC: [u8; 4] = *b"KCv2";
 const PRODUCER_END: usize = 8;
@@ -59,14 +59,14 @@ impl Payload {
     }
 
     /// Values of any size up to `max_size_bytes`, of whose filler only a share is random.
-    pub fn varied(self, max_size_bytes: Option<usize>, random_share: f64) -> Self {
+    pub(crate) fn varied(self, max_size_bytes: Option<usize>, random_share: f64) -> Self {
         match max_size_bytes.filter(|max| *max > self.size_bytes) {
             Some(size_bytes_max) => Self { random_share, size_bytes_max, buffer: buffer_for(size_bytes_max), ..self },
             None => Self { random_share, ..self },
         }
     }
 
-    pub fn size_bytes_max(&self) -> usize {
+    pub(crate) fn size_bytes_max(&self) -> usize {
         self.size_bytes_max
     }
 
@@ -158,7 +158,7 @@ pub struct Identity {
     /// Hash of the group's name, as in [`group_hash`].
     pub group_hash: Option<u32>,
     /// Due time in microseconds since the start of `steady`.
-    pub due_us: Option<i64>,
+    pub(crate) due_us: Option<i64>,
     /// Whether the checksum matches.
     pub is_intact: Option<bool>,
 }
@@ -185,7 +185,7 @@ pub fn parse(value: &[u8]) -> Option<Identity> {
 }
 
 /// The identity in a record's ID header or else in its value. A record that a step has written has none.
-pub fn identity(entry: &RecordEntry<'_>) -> Option<Identity> {
+pub(crate) fn identity(entry: &RecordEntry<'_>) -> Option<Identity> {
     if StepMarker::of(entry.headers).is_some() {
         return None;
     }
@@ -194,11 +194,11 @@ pub fn identity(entry: &RecordEntry<'_>) -> Option<Identity> {
 
 /// The scheduled send time alone. The checksum of the record's batch has shown that the record is intact.
 #[inline]
-pub fn due_us_of(entry: &RecordEntry<'_>) -> Option<i64> {
+pub(crate) fn due_us_of(entry: &RecordEntry<'_>) -> Option<i64> {
     if entry.headers.is_empty() { due_us_in(entry.value()) } else { due_us(entry.value(), entry.headers.iter()) }
 }
 
-pub fn due_us<'a>(value: &[u8], headers: impl Iterator<Item = (impl AsRef<[u8]>, Option<&'a [u8]>)>) -> Option<i64> {
+pub(crate) fn due_us<'a>(value: &[u8], headers: impl Iterator<Item = (impl AsRef<[u8]>, Option<&'a [u8]>)>) -> Option<i64> {
     let mut id = None;
     for (name, value) in headers {
         if name.as_ref() == id::ID_HEADER.as_bytes() {
@@ -217,15 +217,15 @@ fn due_us_in(value: &[u8]) -> Option<i64> {
 }
 
 /// Distinguishes records that had the same offset at different times.
-pub fn fingerprint(value: &[u8]) -> u32 {
+pub(crate) fn fingerprint(value: &[u8]) -> u32 {
     crc32c::crc32c(if value.starts_with(&MAGIC) { &value[..value.len().min(DUE_END)] } else { value })
 }
 
 /// A consumer group's copy of a record keeps the value. Its key is this prefix followed by `GROUP/TOPIC/PARTITION/OFFSET`.
-pub const COPY_KEY_PREFIX: &str = "chaos-copy/";
+pub(crate) const COPY_KEY_PREFIX: &str = "chaos-copy/";
 
 /// `GROUP/TOPIC/PARTITION` and the offset, if the key is that of a copy.
-pub fn source_of_copy(key: &[u8]) -> Option<(&str, u64)> {
+pub(crate) fn source_of_copy(key: &[u8]) -> Option<(&str, u64)> {
     let (source, offset) = str::from_utf8(key.strip_prefix(COPY_KEY_PREFIX.as_bytes())?).ok()?.rsplit_once('/')?;
     Some((source, offset.parse().ok()?))
 }

@@ -6,7 +6,7 @@ use crate::ids::ProducerIndex;
 
 /// The purpose of a random generator. Each has its own seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
+pub(crate) enum Purpose {
     /// Gaps between records.
     Arrivals,
     /// Bytes of payloads.
@@ -16,8 +16,7 @@ pub enum Purpose {
 }
 
 /// Seed of one producer's generator. Invariant: depends on its arguments alone, not on the worker that runs the producer.
-#[must_use]
-pub fn producer_seed(plan_seed: u64, group: &str, producer: ProducerIndex, purpose: Purpose) -> [u8; 32] {
+pub(crate) fn producer_seed(plan_seed: u64, group: &str, producer: ProducerIndex, purpose: Purpose) -> [u8; 32] {
     let mut hash = Sha256::new();
     hash.update(plan_seed.to_le_bytes());
     hash.update([match purpose {
@@ -31,8 +30,7 @@ pub fn producer_seed(plan_seed: u64, group: &str, producer: ProducerIndex, purpo
 }
 
 /// The seed truncated to 64 bits.
-#[must_use]
-pub fn producer_seed_u64(plan_seed: u64, group: &str, producer: ProducerIndex, purpose: Purpose) -> u64 {
+pub(crate) fn producer_seed_u64(plan_seed: u64, group: &str, producer: ProducerIndex, purpose: Purpose) -> u64 {
     let [a, b, c, d, e, f, g, h, ..] = producer_seed(plan_seed, group, producer, purpose);
     u64::from_le_bytes([a, b, c, d, e, f, g, h])
 }

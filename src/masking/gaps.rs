@@ -18,7 +18,7 @@ const PEM_DASHES: &[u8] = b"-----";
 /// What a masker must know about consecutive lines that it has not seen.
 #[derive(Default, derive_more::Debug)]
 #[debug("Skipped({lines})")]
-pub struct Skipped {
+pub(crate) struct Skipped {
     lines: u64,
     pub(super) last_line: Vec<u8>,
     /// Whether they end within a PEM section. `None`: they neither begin nor end one.
@@ -27,7 +27,7 @@ pub struct Skipped {
 
 impl Skipped {
     /// Takes whole lines, each with its line break.
-    pub fn add(&mut self, text: &[u8]) {
+    pub(crate) fn add(&mut self, text: &[u8]) {
         let Some(text) = text.strip_suffix(b"\n") else { return };
         self.lines += memchr::memchr_iter(b'\n', text).count() as u64 + 1;
         let last_start = memchr::memrchr(b'\n', text).map_or(0, |end| end + 1);
@@ -44,7 +44,7 @@ impl Skipped {
         }
     }
 
-    pub fn append(&mut self, later: Self) {
+    pub(crate) fn append(&mut self, later: Self) {
         if later.lines > 0 {
             self.lines += later.lines;
             self.last_line = later.last_line;
@@ -52,7 +52,7 @@ impl Skipped {
         }
     }
 
-    pub fn lines(&self) -> u64 {
+    pub(crate) fn lines(&self) -> u64 {
         self.lines
     }
 }

@@ -10,7 +10,7 @@ mod fields;
 mod forms;
 mod gaps;
 mod keys;
-pub mod names;
+pub(crate) mod names;
 mod options;
 mod pattern;
 mod prose;
@@ -29,15 +29,15 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use self::escapes::Unescaped;
 use self::forms::Scanner;
-pub use self::gaps::Skipped;
+pub(crate) use self::gaps::Skipped;
 use self::options::Options;
 use crate::ordering::Order;
 
 /// Replaces a value whose length need not be preserved.
-pub const MASK: &str = "********";
+pub(crate) const MASK: &str = "********";
 
 /// Only its owner can read a saved log, because it can hold a secret in a form that is not recognised.
-pub const LOG_MODE: u32 = 0o600;
+pub(crate) const LOG_MODE: u32 = 0o600;
 
 /// A shorter value is masked only where it is a whole word.
 const VALUE_BYTES_MIN: usize = 4;
@@ -51,22 +51,22 @@ const BASE64_CHARS_MIN: usize = 7;
 
 /// Text without secrets and colour codes. Deserializing masks it too, because runs before 1.2.0 stored some secrets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, derive_more::Display)]
-pub struct Masked(String);
+pub(crate) struct Masked(String);
 
 impl Masked {
     /// For a source to which chaos has given no secret. Otherwise use a [`Masker`].
-    pub fn new(text: &str) -> Self {
+    pub(crate) fn new(text: &str) -> Self {
         Masker::default().mask(text)
     }
 
     /// At most this many characters from a byte offset on, with spaces for control characters.
-    pub fn excerpt(&self, start: usize, chars_max: usize) -> Self {
+    pub(crate) fn excerpt(&self, start: usize, chars_max: usize) -> Self {
         // Masking it again makes it equal to what is read back later, wherever the cut was.
         Self::new(&String::from_iter(self.0[start..].chars().take(chars_max).map(|char| if char.is_control() { ' ' } else { char })))
     }
 
     /// An excerpt of the last line that is not blank.
-    pub fn last_line(&self, chars_max: usize) -> Option<Self> {
+    pub(crate) fn last_line(&self, chars_max: usize) -> Option<Self> {
         let text = self.0.trim_end();
         let line = text.rsplit('\n').next()?.trim_start();
         (!line.is_empty()).then(|| Self(line.to_owned()).excerpt(0, chars_max))
@@ -100,21 +100,21 @@ impl<'de> Deserialize<'de> for Masked {
 }
 
 /// Deserializes a `String` field that can quote such text.
-pub fn read_masked<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+pub(crate) fn read_masked<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
     Masked::deserialize(from).map(String::from)
 }
 
 /// Masks the output of one source. It remembers a secret that continues on the next line.
 #[derive(Clone, Default, derive_more::Debug)]
 #[debug("Masker")]
-pub struct Masker {
+pub(crate) struct Masker {
     /// The secrets that the source was given, and their encodings.
     values: Vec<Finder<'static>>,
     scanner: Scanner,
 }
 
 impl Masker {
-    pub fn new(secrets: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+    pub(crate) fn new(secrets: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         let mut values = Vec::new();
         for secret in secrets {
             for line in secret.as_ref().lines().map(str::trim).filter(|line| !line.is_empty() && !DEFAULT_PASSWORDS.contains(line)) {
@@ -128,7 +128,7 @@ impl Masker {
     }
 
     /// Takes whole lines.
-    pub fn mask(&mut self, text: &str) -> Masked {
+    pub(crate) fn mask(&mut self, text: &str) -> Masked {
         let text = if text.contains('\x1b') { console::strip_ansi_codes(text) } else { Cow::Borrowed(text) };
         let mut ranges = in_escapes(&text, |plain| [self.scanner.clone().secrets_in(plain), self.values_in(plain)].concat());
         ranges.extend(self.scanner.secrets_in(&text));
@@ -137,7 +137,7 @@ impl Masker {
     }
 
     /// Continues after lines that are neither masked nor kept.
-    pub fn skip(&mut self, skipped: &Skipped) {
+    pub(crate) fn skip(&mut self, skipped: &Skipped) {
         let last_line = String::from_utf8_lossy(&skipped.last_line);
         self.scanner.resume(console::strip_ansi_codes(&last_line).trim_end(), skipped.ends_in_pem);
     }
@@ -159,11 +159,11 @@ impl Masker {
 
 /// Reads the arguments of a command in order. Whether one is a secret can depend on the program, and on the option before it.
 #[derive(Clone, Debug, Default)]
-pub struct Arguments(Options);
+pub(crate) struct Arguments(Options);
 
 impl Arguments {
     /// Where the next argument has secrets, in order.
-    pub fn secrets_in(&mut self, argument: &str) -> Vec<Range<usize>> {
+    pub(crate) fn secrets_in(&mut self, argument: &str) -> Vec<Range<usize>> {
         let mut ranges = secrets_in(argument);
         self.0.scan_argument(argument, &mut ranges);
         merged(ranges)
@@ -177,7 +177,7 @@ fn secrets_in(text: &str) -> Vec<Range<usize>> {
 }
 
 /// The secrets in variables or properties.
-pub fn secrets_of<'a>(variables: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<String> {
+pub(crate) fn secrets_of<'a>(variables: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<String> {
     let mut all = Vec::new();
     for (name, value) in variables {
         if value.len() >= VALUE_BYTES_MIN && names::kind_of(name).is_some_and(|kind| !prose::is_harmless(name, kind, value)) {

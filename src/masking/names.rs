@@ -94,7 +94,7 @@ pub(super) fn letters(name: &str) -> String {
 }
 
 /// Whether the name ends like that of a secret. Long endings may have a typo, because a misspelt key is what a diagnostic quotes.
-pub fn has_secret_ending(name: &str) -> bool {
+pub(crate) fn has_secret_ending(name: &str) -> bool {
     let name = letters(name);
     let is_near = |ending: &str, length: usize| {
         let tail = &name[name.len().saturating_sub(length)..];

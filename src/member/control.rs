@@ -13,7 +13,7 @@ use crate::cluster::proxy::KafkaProxy;
 use crate::model::{Feature, Usage};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Act {
+pub(crate) enum Act {
     Kill,
     /// SIGTERM, then SIGKILL after this time.
     Stop(Duration),
@@ -23,7 +23,7 @@ pub enum Act {
 }
 
 impl Act {
-    pub fn signal(self) -> Signal {
+    pub(crate) fn signal(self) -> Signal {
         match self {
             Self::Pause => Signal::STOP,
             Self::Unpause | Self::Start => Signal::CONT,
@@ -34,15 +34,15 @@ impl Act {
 }
 
 #[derive(Debug)]
-pub enum ActError {
+pub(crate) enum ActError {
     NoOp(String),
     Failed(String),
 }
 
 /// Resolves to the evidence that an action took effect.
-pub type Confirmation = BoxFuture<'static, Result<String, ActError>>;
+pub(crate) type Confirmation = BoxFuture<'static, Result<String, ActError>>;
 
-pub trait Members: Debug + Send + Sync {
+pub(crate) trait Members: Debug + Send + Sync {
     /// Its `group.id`, or `None` if an application has not used one.
     fn id(&self) -> Option<String>;
 
@@ -65,19 +65,19 @@ pub trait Members: Debug + Send + Sync {
 
 /// The run's groups and proxies, by group or application name.
 #[derive(Clone, Debug, Default)]
-pub struct Control {
-    pub groups: BTreeMap<String, Arc<dyn Members>>,
-    pub proxies: BTreeMap<String, Arc<KafkaProxy>>,
+pub(crate) struct Control {
+    pub(crate) groups: BTreeMap<String, Arc<dyn Members>>,
+    pub(crate) proxies: BTreeMap<String, Arc<KafkaProxy>>,
     /// The prefix of the run's transactional IDs.
-    pub prefix: String,
+    pub(crate) prefix: String,
 }
 
 impl Control {
-    pub fn is_used(&self, usage: &Usage) -> bool {
+    pub(crate) fn is_used(&self, usage: &Usage) -> bool {
         usage.apps.iter().filter_map(|name| self.groups.get(name)).any(|app| app.uses(usage.feature))
     }
 
-    pub fn stable_since(&self, since: Moment) -> Result<(), String> {
+    pub(crate) fn stable_since(&self, since: Moment) -> Result<(), String> {
         for (name, group) in &self.groups {
             group.stable_since(since).map_err(|reason| format!("group `{name}`: {reason}"))?;
         }

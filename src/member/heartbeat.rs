@@ -7,18 +7,18 @@ use std::time::Duration;
 use crate::clock::Clock;
 
 /// The longest time between two heartbeats.
-pub const INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const INTERVAL: Duration = Duration::from_secs(1);
 
 /// A writer exits after this much silence.
-pub const SILENCE_MAX: Duration = Duration::from_secs(4);
+pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(4);
 
 /// By then it has exited. It equals the longest interval of the disk watch.
-pub const STOP_TIME: Duration = Duration::from_secs(5);
+pub(crate) const STOP_TIME: Duration = Duration::from_secs(5);
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Returns when this task has not run for so long that a writer may have exited, with that time.
-pub async fn until_lapse(clock: Clock) -> Duration {
+pub(crate) async fn until_lapse(clock: Clock) -> Duration {
     loop {
         let before = clock.now();
         tokio::time::sleep(CHECK_INTERVAL).await;

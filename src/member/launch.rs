@@ -27,7 +27,7 @@ use crate::cluster::GuestHost;
 use crate::cluster::guest::{Guest, GuestEnd, GuestOutput, GuestRequest};
 
 /// The shell in a container writes this to standard error once /proc shows that SIGSTOP or SIGCONT took effect.
-pub const SIGNAL_CONFIRMED: &[u8] = b"chaos: signal confirmed";
+pub(crate) const SIGNAL_CONFIRMED: &[u8] = b"chaos: signal confirmed";
 
 /// Many JVMs start at once, and none of them needs peak speed.
 const JAVA_OPTIONS: &str = "CHAOS_JAVA_OPTIONS=-Xmx384m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData";
@@ -35,13 +35,13 @@ const JAVA_OPTIONS: &str = "CHAOS_JAVA_OPTIONS=-Xmx384m -XX:+UseSerialGC -XX:Tie
 const READ_BYTES: usize = 32 << 10;
 
 #[derive(Clone, Debug)]
-pub enum Launcher {
+pub(crate) enum Launcher {
     Local(PathBuf),
     Container { host: Box<GuestHost>, image: String },
     Remote(Arc<dyn Remote>),
 }
 
-pub trait Remote: Debug + Send + Sync {
+pub(crate) trait Remote: Debug + Send + Sync {
     fn runs(&self, group: &str) -> bool;
     fn launch(&self, settings: &Settings, member: u32) -> io::Result<Process>;
 }
@@ -49,20 +49,20 @@ pub trait Remote: Debug + Send + Sync {
 /// Signals are sent by name, because their numbers differ between systems. Any other name means SIGKILL.
 const SIGNALS: [(Signal, &str); 3] = [(Signal::TERM, "TERM"), (Signal::STOP, "STOP"), (Signal::CONT, "CONT")];
 
-pub fn signal_named(name: &str) -> Signal {
+pub(crate) fn signal_named(name: &str) -> Signal {
     SIGNALS.iter().find(|(_, known)| *known == name).map_or(Signal::KILL, |(signal, _)| *signal)
 }
 
 /// The program that has the internal `member` and `worker` commands.
-pub fn own_program() -> PathBuf {
+pub(crate) fn own_program() -> PathBuf {
     let named = std::env::var_os("CHAOS_MEMBER_PROGRAM").map(PathBuf::from);
     named.or_else(|| OWN_PROGRAM.get().cloned()).unwrap_or_else(|| "chaos".into())
 }
 
 type SendSignal = Box<dyn Fn(&str) + Send + Sync>;
 
-pub struct Process {
-    pub output: BoxStream<'static, io::Result<GuestOutput>>,
+pub(crate) struct Process {
+    pub(crate) output: BoxStream<'static, io::Result<GuestOutput>>,
     input: Pin<Box<dyn AsyncWrite + Send>>,
     handle: MemberHandle,
     needs_heartbeats: bool,
@@ -75,12 +75,12 @@ enum MemberHandle {
 }
 
 impl Launcher {
-    pub fn local() -> Self {
+    pub(crate) fn local() -> Self {
         Self::Local(own_program())
     }
 
     /// `process` is unique in the group, so that a new container need not wait for the removal of its predecessor.
-    pub async fn launch(&self, settings: &Settings, member: u32, process: usize) -> io::Result<Process> {
+    pub(crate) async fn launch(&self, settings: &Settings, member: u32, process: usize) -> io::Result<Process> {
         let needs_heartbeats = settings.output.is_some();
         let (mut launched, line) = match self {
             Self::Remote(workers) => return workers.launch(settings, member),
@@ -117,24 +117,28 @@ impl Launcher {
 }
 
 /// Waits for the process to end. As in a shell, a signal gives 128 plus its number.
-pub async fn exit_code_of(child: &mut Child) -> Option<i64> {
+pub(crate) async fn exit_code_of(child: &mut Child) -> Option<i64> {
     let status = child.wait().await.ok()?;
     status.code().or(status.signal().map(|signal| 128 + signal)).map(i64::from)
 }
 
-pub fn pid_of(child: &Child) -> Option<Pid> {
+pub(crate) fn pid_of(child: &Child) -> Option<Pid> {
     Pid::from_raw(child.id()?.try_into().ok()?)
 }
 
 /// Whether the kernel reports that a child has stopped or continued since the last call.
-pub fn has_changed_state(child: &Child) -> bool {
+pub(crate) fn has_changed_state(child: &Child) -> bool {
     let options = WaitIdOptions::STOPPED | WaitIdOptions::CONTINUED | WaitIdOptions::NOHANG;
     pid_of(child).is_some_and(|pid| matches!(waitid(WaitId::Pid(pid), options), Ok(Some(_))))
 }
 
 impl Process {
     /// A process on a worker, which confirms signals as a container does.
-    pub fn remote(output: BoxStream<'static, io::Result<GuestOutput>>, signal: SendSignal, exit: oneshot::Receiver<Option<i64>>) -> Self {
+    pub(crate) fn remote(
+        output: BoxStream<'static, io::Result<GuestOutput>>,
+        signal: SendSignal,
+        exit: oneshot::Receiver<Option<i64>>,
+    ) -> Self {
         Self { output, input: Box::pin(tokio::io::sink()), handle: MemberHandle::Remote(signal, exit), needs_heartbeats: false }
     }
 
@@ -144,7 +148,7 @@ impl Process {
     }
 
     /// Must be called at least once in each [`heartbeat::INTERVAL`].
-    pub async fn heartbeat(&mut self) {
+    pub(crate) async fn heartbeat(&mut self) {
         if self.needs_heartbeats {
             // The input of a paused member can be full, and one that has exited has none.
             let _ = tokio::time::timeout(heartbeat::INTERVAL, self.write("")).await;
@@ -152,7 +156,7 @@ impl Process {
     }
 
     /// Signalling fails only if the process has exited, which its output shows.
-    pub async fn signal(&mut self, signal: Signal) {
+    pub(crate) async fn signal(&mut self, signal: Signal) {
         let name = SIGNALS.iter().find(|(known, _)| *known == signal).map_or("KILL", |(_, name)| name);
         match &self.handle {
             MemberHandle::Local(child) => _ = pid_of(child).map(|pid| kill_process(pid, signal)),
@@ -162,12 +166,12 @@ impl Process {
     }
 
     /// See [`has_changed_state`]. Containers use [`SIGNAL_CONFIRMED`].
-    pub fn has_changed_state(&self) -> bool {
+    pub(crate) fn has_changed_state(&self) -> bool {
         matches!(&self.handle, MemberHandle::Local(child) if has_changed_state(child))
     }
 
     /// Waits for the exit code. For a process killed by a signal, it is 128 plus the signal number.
-    pub async fn exit_code(&mut self) -> Option<i64> {
+    pub(crate) async fn exit_code(&mut self) -> Option<i64> {
         match &mut self.handle {
             MemberHandle::Local(child) => exit_code_of(child).await,
             MemberHandle::Container(end) => end.exit_code().await,

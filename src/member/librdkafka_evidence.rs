@@ -16,28 +16,28 @@ use crate::record::evidence::{Observation, Observations, Signal, Stage, WAITING_
 /// The parts of a broker's statistics that chaos reads.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub struct BrokerStatistics<'a> {
-    pub nodeid: Option<i32>,
-    pub nodename: &'a str,
-    pub state: &'a str,
+pub(crate) struct BrokerStatistics<'a> {
+    pub(crate) nodeid: Option<i32>,
+    pub(crate) nodename: &'a str,
+    pub(crate) state: &'a str,
     /// Connection attempts so far, including failed lookups.
-    pub connects: i64,
-    pub waitresp_cnt: u64,
+    pub(crate) connects: i64,
+    pub(crate) waitresp_cnt: u64,
     /// In microseconds.
-    pub rtt: Window,
+    pub(crate) rtt: Window,
     /// In milliseconds. Only throttled responses count.
-    pub throttle: Window,
+    pub(crate) throttle: Window,
     /// Requests sent, by API name. Absent for logical brokers.
     #[serde(borrow)]
-    pub req: BTreeMap<&'a str, u64>,
+    pub(crate) req: BTreeMap<&'a str, u64>,
 }
 
 /// The values since the previous statistics.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(default)]
-pub struct Window {
-    pub cnt: u64,
-    pub max: u64,
+pub(crate) struct Window {
+    pub(crate) cnt: u64,
+    pub(crate) max: u64,
 }
 
 #[derive(Debug, Default)]
@@ -53,19 +53,19 @@ struct Connection {
 }
 
 #[derive(Debug, Default)]
-pub struct ClientEvidence {
+pub(crate) struct ClientEvidence {
     /// By librdkafka's name of the broker.
     connections: BTreeMap<String, Connection>,
     observed: Observations,
 }
 
 impl ClientEvidence {
-    pub fn take(&mut self) -> Vec<Observation> {
+    pub(crate) fn take(&mut self) -> Vec<Observation> {
         self.observed.take_all()
     }
 
     /// `now_us` is the time of the statistics, on librdkafka's clock.
-    pub fn statistics(&mut self, now_us: i64, brokers: &BTreeMap<&str, BrokerStatistics<'_>>) {
+    pub(crate) fn statistics(&mut self, now_us: i64, brokers: &BTreeMap<&str, BrokerStatistics<'_>>) {
         self.connections.retain(|name, _| brokers.contains_key(name.as_str()));
         for (name, broker) in brokers {
             // The connection to a coordinator has no ID of its own.
@@ -98,7 +98,7 @@ impl ClientEvidence {
         }
     }
 
-    pub fn log(&mut self, level: RDKafkaLogLevel, facility: &str, line: &str) {
+    pub(crate) fn log(&mut self, level: RDKafkaLogLevel, facility: &str, line: &str) {
         let line = line.strip_prefix("[thrd:").and_then(|rest| rest.split_once("]: ")).map_or(line, |(_, message)| message);
         if let Some((name, message)) = line.split_once(": ")
             && facility == "FAIL"
@@ -115,7 +115,7 @@ impl ClientEvidence {
         }
     }
 
-    pub fn error(&mut self, error: &KafkaError, reason: &str) {
+    pub(crate) fn error(&mut self, error: &KafkaError, reason: &str) {
         if let Some(signal) = broker_error(None, error) {
             self.observed.add(signal, None, 1, Duration::ZERO, || reason.to_owned());
         }
@@ -123,7 +123,7 @@ impl ClientEvidence {
 }
 
 /// `None` for the client's own errors, which have codes below -1.
-pub fn broker_error(api: Option<i16>, error: &KafkaError) -> Option<Signal> {
+pub(crate) fn broker_error(api: Option<i16>, error: &KafkaError) -> Option<Signal> {
     let code = i16::try_from(error.rdkafka_error_code()? as i32).ok()?;
     (code == -1 || code > 0).then_some(Signal::Error { api, code })
 }

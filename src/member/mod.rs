@@ -2,13 +2,13 @@
 //!
 //! `engine::members` interprets its events. The Java program is in `clients/java`.
 
-pub mod control;
-pub mod heartbeat;
-pub mod launch;
+pub(crate) mod control;
+pub(crate) mod heartbeat;
+pub(crate) mod launch;
 #[cfg(feature = "librdkafka")]
-pub mod librdkafka_evidence;
+pub(crate) mod librdkafka_evidence;
 #[cfg(feature = "librdkafka")]
-pub mod program;
-pub mod protocol;
+pub(crate) mod program;
+pub(crate) mod protocol;
 #[cfg(feature = "librdkafka")]
-pub mod transaction;
+pub(crate) mod transaction;

@@ -13,17 +13,17 @@ use crate::record::groups::TransactionOutcome;
 
 /// The first line of a member's standard input. It holds credentials, so it has no `Debug`.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Settings {
-    pub group: String,
-    pub topics: Vec<TopicName>,
-    pub process: Duration,
-    pub on_assign: Duration,
-    pub commit: Commit,
-    pub output: Option<TopicName>,
-    pub transaction: Option<TransactionSpec>,
-    pub consumer: BTreeMap<String, String>,
+pub(crate) struct Settings {
+    pub(crate) group: String,
+    pub(crate) topics: Vec<TopicName>,
+    pub(crate) process: Duration,
+    pub(crate) on_assign: Duration,
+    pub(crate) commit: Commit,
+    pub(crate) output: Option<TopicName>,
+    pub(crate) transaction: Option<TransactionSpec>,
+    pub(crate) consumer: BTreeMap<String, String>,
     /// The properties of the producer that writes to `output`.
-    pub producer: BTreeMap<String, String>,
+    pub(crate) producer: BTreeMap<String, String>,
 }
 
 impl Settings {
@@ -46,7 +46,7 @@ impl Settings {
 }
 
 /// The settings that the Java class `Transactions` reads.
-pub fn java_transaction(spec: &TransactionSpec) -> [(&'static str, String); 3] {
+pub(crate) fn java_transaction(spec: &TransactionSpec) -> [(&'static str, String); 3] {
     [
         ("transaction.duration", spec.duration.as_nanos().to_string()),
         ("transaction.abort-ratio", format!("{:?}", spec.abort_ratio)),
@@ -56,16 +56,16 @@ pub fn java_transaction(spec: &TransactionSpec) -> [(&'static str, String); 3] {
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Line {
+pub(crate) struct Line {
     #[serde(flatten)]
-    pub event: MemberEvent,
+    pub(crate) event: MemberEvent,
     /// A monotonic clock with any origin.
-    pub clock_us: Option<i64>,
+    pub(crate) clock_us: Option<i64>,
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "name", rename_all = "snake_case", rename_all_fields = "camelCase")]
-pub enum MemberEvent {
+pub(crate) enum MemberEvent {
     StartupComplete {
         version: Option<String>,
     },
@@ -125,31 +125,31 @@ pub enum MemberEvent {
 /// Consecutive offsets of one partition that a member has finished processing.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Consumed {
-    pub topic: TopicName,
-    pub partition: PartitionIndex,
-    pub min_offset: i64,
-    pub max_offset: i64,
+pub(crate) struct Consumed {
+    pub(crate) topic: TopicName,
+    pub(crate) partition: PartitionIndex,
+    pub(crate) min_offset: i64,
+    pub(crate) max_offset: i64,
     #[serde(default)]
-    pub bytes: u64,
+    pub(crate) bytes: u64,
     /// The fingerprints of the first and last record. See `payload::fingerprint`.
-    pub fingerprints: Option<[u32; 2]>,
+    pub(crate) fingerprints: Option<[u32; 2]>,
     /// Scheduled send times, each with the number of consecutive records that share it.
     #[serde(default)]
-    pub due_us: Vec<(i64, u32)>,
+    pub(crate) due_us: Vec<(i64, u32)>,
 }
 
 impl Consumed {
-    pub fn name(&self) -> TopicPartition {
+    pub(crate) fn name(&self) -> TopicPartition {
         TopicPartition { topic: self.topic.clone(), partition: self.partition }
     }
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-pub struct Position {
+pub(crate) struct Position {
     #[serde(flatten)]
-    pub partition: TopicPartition,
-    pub offset: i64,
+    pub(crate) partition: TopicPartition,
+    pub(crate) offset: i64,
 }
 
 /// No real offset or time is this large, and sums of smaller ones cannot overflow.
@@ -158,7 +158,7 @@ const NUMBER_MAX: i64 = 1 << 56;
 const RANGE_MAX: i64 = i32::MAX as i64;
 
 impl Line {
-    pub fn parse(text: &[u8]) -> Result<Self, String> {
+    pub(crate) fn parse(text: &[u8]) -> Result<Self, String> {
         let line: Self = serde_json::from_slice(text).map_err(|error| error.to_string())?;
         let is_time = |us: i64| (-NUMBER_MAX..NUMBER_MAX).contains(&us);
         let is_range = |range: &Consumed| {

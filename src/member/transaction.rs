@@ -10,11 +10,11 @@ use rdkafka::producer::{Producer, ProducerContext};
 use crate::record::groups::TransactionOutcome;
 
 /// A call that times out continues in the background, and the next one resumes it.
-pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
+pub(crate) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 const BACKOFF: Duration = Duration::from_millis(1);
 
-pub fn retry(gives_up: &dyn Fn() -> bool, call: impl Fn() -> KafkaResult<()>) -> KafkaResult<()> {
+pub(crate) fn retry(gives_up: &dyn Fn() -> bool, call: impl Fn() -> KafkaResult<()>) -> KafkaResult<()> {
     loop {
         match call() {
             Err(KafkaError::Flush(_)) if !gives_up() => {}
@@ -26,7 +26,11 @@ pub fn retry(gives_up: &dyn Fn() -> bool, call: impl Fn() -> KafkaResult<()>) ->
 }
 
 /// Commits or aborts. It flushes first, so that aborted records reach the log. After an error the producer is unusable.
-pub fn end<C: ProducerContext>(producer: &impl Producer<C>, commits: bool, gives_up: &dyn Fn() -> bool) -> KafkaResult<TransactionOutcome> {
+pub(crate) fn end<C: ProducerContext>(
+    producer: &impl Producer<C>,
+    commits: bool,
+    gives_up: &dyn Fn() -> bool,
+) -> KafkaResult<TransactionOutcome> {
     // With a timeout, `flush` would wait in steps of 100 ms.
     retry(gives_up, || producer.flush(Duration::ZERO))?;
     if commits {

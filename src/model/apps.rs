@@ -6,105 +6,105 @@ use std::time::Duration;
 use crate::ids::TopicName;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Program {
+pub(crate) struct Program {
     /// The program and its arguments. If empty, the image's default command runs.
-    pub command: Vec<String>,
-    pub env: BTreeMap<String, String>,
+    pub(crate) command: Vec<String>,
+    pub(crate) env: BTreeMap<String, String>,
     /// Relative to the plan. `None` means the current directory.
-    pub directory: Option<String>,
+    pub(crate) directory: Option<String>,
     /// The parts of `command` and `env` that must appear in no output.
-    pub secrets: Vec<String>,
+    pub(crate) secrets: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ComposeService {
+pub(crate) struct ComposeService {
     /// Relative to the plan.
-    pub file: String,
+    pub(crate) file: String,
     /// Files that are merged into it. `None`: the one that Compose would find by itself.
-    pub overrides: Option<Vec<String>>,
-    pub service: String,
+    pub(crate) overrides: Option<Vec<String>>,
+    pub(crate) service: String,
     /// The other services to start.
-    pub with: Vec<String>,
+    pub(crate) with: Vec<String>,
     /// The host name that leads to `listen` in the container.
-    pub kafka_host: String,
+    pub(crate) kafka_host: String,
     /// Bind mounts that are replaced with new volumes, each by its path on the host or in the container.
-    pub private_mounts: Vec<String>,
+    pub(crate) private_mounts: Vec<String>,
     /// Bind mounts that the run may write to while another container uses them.
-    pub shared_mounts: Vec<String>,
+    pub(crate) shared_mounts: Vec<String>,
 }
 
 /// What the proxy offers an application. It then authenticates to the cluster itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct AppSecurity {
-    pub has_tls: bool,
-    pub has_sasl: bool,
+pub(crate) struct AppSecurity {
+    pub(crate) has_tls: bool,
+    pub(crate) has_sasl: bool,
     /// PEM files with the proxy's certificate chain and key, relative to the plan. If empty, they are generated.
-    pub certificate: Vec<String>,
+    pub(crate) certificate: Vec<String>,
     /// The lifetime of SASL sessions.
-    pub session: Option<Duration>,
+    pub(crate) session: Option<Duration>,
 }
 
 /// Which faults of names and credentials can apply to an application or an observed group, and which of them the plan has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ClientAccess {
+pub(crate) struct ClientAccess {
     /// It can be given a name server of its own.
-    pub can_resolve: bool,
-    pub has_sasl: bool,
-    pub may_use_tokens: bool,
-    pub has_generated_certificate: bool,
+    pub(crate) can_resolve: bool,
+    pub(crate) has_sasl: bool,
+    pub(crate) may_use_tokens: bool,
+    pub(crate) has_generated_certificate: bool,
     /// Its proxy advertises the brokers by name.
-    pub uses_names: bool,
-    pub changes_credentials: bool,
-    pub changes_password: bool,
+    pub(crate) uses_names: bool,
+    pub(crate) changes_credentials: bool,
+    pub(crate) changes_password: bool,
 }
 
 impl AppSecurity {
-    pub fn protocol(&self) -> &'static str {
+    pub(crate) fn protocol(&self) -> &'static str {
         crate::ids::security_protocol(self.has_tls, self.has_sasl)
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct AppSpec {
-    pub name: String,
-    pub count: u32,
-    pub program: Program,
-    pub image: Option<String>,
-    pub compose: Option<ComposeService>,
+pub(crate) struct AppSpec {
+    pub(crate) name: String,
+    pub(crate) count: u32,
+    pub(crate) program: Program,
+    pub(crate) image: Option<String>,
+    pub(crate) compose: Option<ComposeService>,
     /// The port of its first bootstrap server.
-    pub listen: Option<u16>,
+    pub(crate) listen: Option<u16>,
     /// `None`: plaintext, with the SASL of the cluster.
-    pub security: Option<AppSecurity>,
-    pub start_within: Duration,
+    pub(crate) security: Option<AppSecurity>,
+    pub(crate) start_within: Duration,
     /// It exits by itself when its work is done.
-    pub is_job: bool,
+    pub(crate) is_job: bool,
     /// A process that exits by itself is started again.
-    pub is_supervised: bool,
+    pub(crate) is_supervised: bool,
     /// Periods without writes do not count as stalls.
-    pub writes_irregularly: bool,
+    pub(crate) writes_irregularly: bool,
     /// Topics on which no work is expected of it.
-    pub ignored_topics: Vec<String>,
+    pub(crate) ignored_topics: Vec<String>,
     /// Topics of an existing cluster that it reaches by their own names.
-    pub existing_topics: Vec<TopicName>,
+    pub(crate) existing_topics: Vec<TopicName>,
     /// The longest extension of the run while it has not recovered.
-    pub grace: Duration,
+    pub(crate) grace: Duration,
 }
 
 impl AppSpec {
-    pub fn is_container(&self) -> bool {
+    pub(crate) fn is_container(&self) -> bool {
         self.image.is_some() || self.compose.is_some()
     }
 }
 
 /// The `if` condition of a step: a feature that one of these applications must have used.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Usage {
-    pub apps: Vec<String>,
-    pub feature: Feature,
+pub(crate) struct Usage {
+    pub(crate) apps: Vec<String>,
+    pub(crate) feature: Feature,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Feature {
+pub(crate) enum Feature {
     /// It has joined a group or committed offsets.
     Group,
     /// It has joined a group, so several instances share its partitions.
@@ -122,11 +122,11 @@ impl Usage {
         ("writes", Feature::Writes),
     ];
 
-    pub fn forms() -> [String; 4] {
+    pub(crate) fn forms() -> [String; 4] {
         Self::NAMES.map(|(name, _)| format!("{name}(APP)"))
     }
 
-    pub fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let (name, apps) = text.strip_suffix(')')?.split_once('(')?;
         let (_, feature) = Self::NAMES.into_iter().find(|(known, _)| *known == name)?;
         Some(Self { apps: apps.split(',').map(|app| app.trim().to_owned()).collect(), feature })

@@ -11,7 +11,7 @@ use crate::ids::BrokerId;
 
 /// The active faults on the links between clients and brokers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ClientLinks(BTreeMap<BrokerId, BrokerFaults>);
+pub(crate) struct ClientLinks(BTreeMap<BrokerId, BrokerFaults>);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct BrokerFaults {
@@ -22,27 +22,24 @@ struct BrokerFaults {
 
 impl ClientLinks {
     /// The fault between a broker and a client of this group, or a client without a group for `None`.
-    #[must_use]
-    pub fn fault(&self, broker: BrokerId, group: Option<&str>) -> ClientFault {
+    pub(crate) fn fault(&self, broker: BrokerId, group: Option<&str>) -> ClientFault {
         let Some(faults) = self.0.get(&broker) else { return ClientFault::None };
         group.and_then(|group| faults.groups.get(group)).copied().unwrap_or(faults.common)
     }
 
     /// Whether the group overrides the fault that applies to the broker's other clients.
-    #[must_use]
-    pub fn has_own(&self, broker: BrokerId, group: &str) -> bool {
+    pub(crate) fn has_own(&self, broker: BrokerId, group: &str) -> bool {
         self.0.get(&broker).is_some_and(|faults| faults.groups.contains_key(group))
     }
 
     /// Whether `fault` is already in effect for the group (or all clients), so that setting it would change nothing.
-    #[must_use]
-    pub fn is_so(&self, broker: BrokerId, group: Option<&str>, fault: ClientFault) -> bool {
+    pub(crate) fn is_so(&self, broker: BrokerId, group: Option<&str>, fault: ClientFault) -> bool {
         let no_groups = self.0.get(&broker).is_none_or(|faults| faults.groups.is_empty());
         self.fault(broker, group) == fault && (group.is_some() || no_groups)
     }
 
     /// Sets or clears the fault for one group or for all clients.
-    pub fn set(&mut self, broker: BrokerId, group: Option<&str>, fault: ClientFault) {
+    pub(crate) fn set(&mut self, broker: BrokerId, group: Option<&str>, fault: ClientFault) {
         let faults = self.0.entry(broker).or_default();
         match group {
             None => *faults = BrokerFaults { common: fault, groups: BTreeMap::new() },
@@ -56,8 +53,7 @@ impl ClientLinks {
     }
 
     /// Whether no fault is active.
-    #[must_use]
-    pub fn is_whole(&self) -> bool {
+    pub(crate) fn is_whole(&self) -> bool {
         let is_none = |fault: &ClientFault| *fault == ClientFault::None;
         self.0.values().all(|faults| is_none(&faults.common) && faults.groups.values().all(is_none))
     }

@@ -1,6 +1,6 @@
 //! The `[cluster]` section, and what the plan's steps require of the cluster.
 
-pub mod stored;
+pub(crate) mod stored;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,28 +12,28 @@ use crate::ids::BrokerId;
 pub struct ClusterConfig {
     pub kafka: String,
     /// `None` selects the version's default image.
-    pub image: Option<String>,
+    pub(crate) image: Option<String>,
     pub layout: Layout,
     /// If so, the layout is `Dedicated`, and its controllers are the ZooKeeper servers.
-    pub uses_zookeeper: bool,
+    pub(crate) uses_zookeeper: bool,
     /// Assigned to the brokers round-robin.
-    pub racks: Vec<String>,
+    pub(crate) racks: Vec<String>,
     /// Properties for every node's `server.properties`.
     pub config: BTreeMap<String, String>,
     pub memory_bytes: u64,
     pub heap_bytes: u64,
     pub network: NetworkMode,
-    pub disk: Option<SmallDisk>,
+    pub(crate) disk: Option<SmallDisk>,
     pub security: Option<SecuritySpec>,
     /// The number of brokers that steps add. They are created with the others, and have the next IDs.
-    pub joining: u16,
+    pub(crate) joining: u16,
     pub links: LinkNeeds,
     /// The releases that steps install.
-    pub upgrades: Vec<Release>,
+    pub(crate) upgrades: Vec<Release>,
     /// Whether steps change the cluster irreversibly.
-    pub is_single_use: bool,
+    pub(crate) is_single_use: bool,
     /// The brokers reach each other through a proxy, which can slow their replication.
-    pub proxies_replication: bool,
+    pub(crate) proxies_replication: bool,
 }
 
 /// Three combined nodes. The version and the memory have their defaults in the grammar.
@@ -66,26 +66,26 @@ impl ClusterConfig {
         (self.layout.first_free().0..).take(self.joining.into()).map(BrokerId).collect()
     }
 
-    pub fn release(&self) -> Release {
+    pub(crate) fn release(&self) -> Release {
         Release { kafka: self.kafka.clone(), image: self.image.clone() }
     }
 
     /// Whether it can be reset to its initial state for another run.
-    pub fn is_reusable(&self) -> bool {
+    pub(crate) fn is_reusable(&self) -> bool {
         self.joining == 0 && !self.is_single_use
     }
 
     /// The first image that the plan itself names. Running it needs the user's permission.
-    pub fn own_image(&self) -> Option<&String> {
+    pub(crate) fn own_image(&self) -> Option<&String> {
         self.image.as_ref().or_else(|| self.upgrades.iter().find_map(|release| release.image.as_ref()))
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Release {
-    pub kafka: String,
+pub(crate) struct Release {
+    pub(crate) kafka: String,
     /// `None` selects the version's default image.
-    pub image: Option<String>,
+    pub(crate) image: Option<String>,
 }
 
 impl fmt::Display for Release {
@@ -99,22 +99,22 @@ impl fmt::Display for Release {
 }
 
 /// Whether this Kafka version can run with ZooKeeper. Kafka 4.0 removed the mode.
-pub fn supports_zookeeper(kafka: &str) -> bool {
+pub(crate) fn supports_zookeeper(kafka: &str) -> bool {
     kafka.starts_with("3.")
 }
 
 /// A second log directory for one broker, on a separate disk that is small enough to fill. It is in memory and is emptied when the
 /// container starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SmallDisk {
+pub(crate) struct SmallDisk {
     /// The broker that has the disk.
-    pub broker: BrokerId,
+    pub(crate) broker: BrokerId,
     /// The disk's capacity.
-    pub size_bytes: u64,
+    pub(crate) size_bytes: u64,
 }
 
 /// The maximum number of nodes in a cluster, including those that join later.
-pub const NODES_MAX: usize = 100;
+pub(crate) const NODES_MAX: usize = 100;
 
 /// A cluster's initial nodes. Brokers have IDs 1 to n, and dedicated controllers follow from n + 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -135,8 +135,7 @@ pub enum Layout {
 
 impl Layout {
     /// Ids of the nodes that are brokers.
-    #[must_use]
-    pub fn brokers(self) -> Vec<BrokerId> {
+    pub(crate) fn brokers(self) -> Vec<BrokerId> {
         let count = match self {
             Self::Combined { nodes } => nodes,
             Self::Dedicated { brokers, .. } => brokers,
@@ -145,8 +144,7 @@ impl Layout {
     }
 
     /// Ids of the nodes that vote in the metadata quorum.
-    #[must_use]
-    pub fn controllers(self) -> Vec<BrokerId> {
+    pub(crate) fn controllers(self) -> Vec<BrokerId> {
         match self {
             Self::Combined { .. } => self.brokers(),
             Self::Dedicated { brokers, controllers } => {
@@ -156,8 +154,7 @@ impl Layout {
     }
 
     /// Ids of all nodes, in order.
-    #[must_use]
-    pub fn nodes(self) -> Vec<BrokerId> {
+    pub(crate) fn nodes(self) -> Vec<BrokerId> {
         match self {
             Self::Combined { .. } => self.brokers(),
             Self::Dedicated { .. } => self.brokers().into_iter().chain(self.controllers()).collect(),
@@ -165,8 +162,7 @@ impl Layout {
     }
 
     /// The first unused node ID.
-    #[must_use]
-    pub fn first_free(self) -> BrokerId {
+    pub(crate) fn first_free(self) -> BrokerId {
         BrokerId(1 + self.nodes().last().map_or(0, |last| last.0))
     }
 }

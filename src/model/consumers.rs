@@ -8,17 +8,17 @@ use crate::ids::TopicName;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerSpec {
     /// Also its client ID.
-    pub name: String,
-    pub topics: Vec<TopicName>,
+    pub(crate) name: String,
+    pub(crate) topics: Vec<TopicName>,
     /// The number of clients among which the partitions are divided.
-    pub count: u32,
+    pub(crate) count: u32,
     /// The number of independent sets of these clients. Each set reads every record.
-    pub fan_out: u32,
-    pub engine: ConsumerEngine,
+    pub(crate) fan_out: u32,
+    pub(crate) engine: ConsumerEngine,
     /// Reading begins once the topics hold this many records.
-    pub backlog_records: Option<u64>,
+    pub(crate) backlog_records: Option<u64>,
     /// Under the Java consumer's names.
-    pub config: BTreeMap<String, String>,
+    pub(crate) config: BTreeMap<String, String>,
 }
 
 impl ConsumerSpec {
@@ -27,13 +27,13 @@ impl ConsumerSpec {
         Self { name, topics, count: 1, fan_out: 1, engine: ConsumerEngine::Native, backlog_records: None, config: BTreeMap::new() }
     }
 
-    pub fn clients(&self) -> u32 {
+    pub(crate) fn clients(&self) -> u32 {
         self.count.saturating_mul(self.fan_out)
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ConsumerEngine {
+pub(crate) enum ConsumerEngine {
     Native,
     /// `KafkaConsumer` with assigned partitions.
     Java,
@@ -42,10 +42,10 @@ pub enum ConsumerEngine {
 }
 
 impl ConsumerEngine {
-    pub const ALL: [Self; 3] = [Self::Native, Self::Java, Self::JavaShare];
+    pub(crate) const ALL: [Self; 3] = [Self::Native, Self::Java, Self::JavaShare];
 
     /// As in a plan.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         ["native", "java", "java-share"][self as usize]
     }
 }

@@ -3,18 +3,18 @@
 use super::template::Template;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ContentSpec {
-    pub value: ValueSpec,
-    pub key: Option<Template>,
-    pub headers: Vec<(String, Template)>,
-    pub schema: Option<SchemaSpec>,
+pub(crate) struct ContentSpec {
+    pub(crate) value: ValueSpec,
+    pub(crate) key: Option<Template>,
+    pub(crate) headers: Vec<(String, Template)>,
+    pub(crate) schema: Option<SchemaSpec>,
     /// Each record gets the header that the audit and end-to-end latency need.
-    pub has_id_header: bool,
+    pub(crate) has_id_header: bool,
 }
 
 /// Paths are as the plan gives them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ValueSpec {
+pub(crate) enum ValueSpec {
     Template(String),
     TemplateFile(String),
     /// `None`: the format is detected.
@@ -22,7 +22,7 @@ pub enum ValueSpec {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FileFormat {
+pub(crate) enum FileFormat {
     Lines,
     /// JSON values one after the other, or in one array.
     Json,
@@ -36,10 +36,10 @@ pub enum FileFormat {
 }
 
 impl FileFormat {
-    pub const ALL: [Self; 6] = [Self::Lines, Self::Json, Self::Kcat, Self::Base64, Self::Console, Self::Csv];
+    pub(crate) const ALL: [Self; 6] = [Self::Lines, Self::Json, Self::Kcat, Self::Base64, Self::Console, Self::Csv];
 
     /// As in a plan.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Lines => "lines",
             Self::Json => "json",
@@ -52,7 +52,7 @@ impl FileFormat {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SchemaFormat {
+pub(crate) enum SchemaFormat {
     Avro,
     /// With the name of the message. `None`: the first of the file.
     Protobuf(Option<String>),
@@ -60,7 +60,7 @@ pub enum SchemaFormat {
 }
 
 impl SchemaFormat {
-    pub fn name(&self) -> &'static str {
+    pub(crate) fn name(&self) -> &'static str {
         match self {
             Self::Avro => "Avro",
             Self::Protobuf(_) => "Protobuf",
@@ -71,30 +71,30 @@ impl SchemaFormat {
 
 /// JSON values are encoded with this schema, in Confluent's framing.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SchemaSpec {
-    pub format: SchemaFormat,
-    pub schema_file: String,
+pub(crate) struct SchemaSpec {
+    pub(crate) format: SchemaFormat,
+    pub(crate) schema_file: String,
     /// The files that define the types which the schema only uses.
-    pub imports: Vec<String>,
-    pub id: SchemaId,
+    pub(crate) imports: Vec<String>,
+    pub(crate) id: SchemaId,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SchemaId {
+pub(crate) enum SchemaId {
     Fixed(u32),
     Registry(RegistrySpec),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RegistrySpec {
-    pub url: String,
-    pub subject: String,
+pub(crate) struct RegistrySpec {
+    pub(crate) url: String,
+    pub(crate) subject: String,
     /// The schema is added to the subject if it is missing there.
-    pub may_register: bool,
+    pub(crate) may_register: bool,
 }
 
 impl ContentSpec {
-    pub fn paths(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
         let value = if let ValueSpec::TemplateFile(path) | ValueSpec::File(path, _) = &self.value { Some(path) } else { None };
         value
             .into_iter()
@@ -102,7 +102,7 @@ impl ContentSpec {
             .map(String::as_str)
     }
 
-    pub fn registry(&self) -> Option<&RegistrySpec> {
+    pub(crate) fn registry(&self) -> Option<&RegistrySpec> {
         if let SchemaId::Registry(registry) = &self.schema.as_ref()?.id { Some(registry) } else { None }
     }
 }

@@ -39,7 +39,7 @@ impl fmt::Display for LimitChange {
 
 impl Layout {
     /// Describes the nodes. In ZooKeeper mode, the layout's controllers are ZooKeeper servers.
-    pub fn describe(self, uses_zookeeper: bool) -> String {
+    pub(crate) fn describe(self, uses_zookeeper: bool) -> String {
         match self {
             Self::Dedicated { brokers, controllers } if uses_zookeeper => {
                 format!("{} and {}", range("broker", 1, brokers), range("ZooKeeper server", brokers + 1, brokers + controllers))
@@ -122,6 +122,6 @@ fn bracketed(rows: &[Vec<BrokerId>]) -> String {
     joined(rows.iter().map(|row| format!("[{}]", join(row))), ", ")
 }
 
-pub fn join<T: fmt::Display>(items: &[T]) -> String {
+pub(crate) fn join<T: fmt::Display>(items: &[T]) -> String {
     joined(items, ", ")
 }

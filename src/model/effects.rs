@@ -6,21 +6,21 @@ use super::{InputCondition, Program};
 use crate::ids::TopicName;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FlowsAndCommands {
-    pub flows: Vec<FlowSpec>,
-    pub checks: Vec<CheckSpec>,
-    pub helpers: Vec<HelperSpec>,
+pub(crate) struct FlowsAndCommands {
+    pub(crate) flows: Vec<FlowSpec>,
+    pub(crate) checks: Vec<CheckSpec>,
+    pub(crate) helpers: Vec<HelperSpec>,
     /// How long the applications may keep working after the load ends. Zero if nothing verifies their results.
-    pub settle: Duration,
+    pub(crate) settle: Duration,
 }
 
 impl FlowsAndCommands {
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.flows.is_empty() && self.checks.is_empty() && self.helpers.is_empty()
     }
 
     /// Every program, with the name of its table.
-    pub fn programs(&self) -> impl Iterator<Item = (&str, &Program)> {
+    pub(crate) fn programs(&self) -> impl Iterator<Item = (&str, &Program)> {
         let of_flows = self.flows.iter().flat_map(|flow| {
             flow.before.iter().chain(flow.from.command()).chain(flow.to.command()).map(|program| (flow.name.as_str(), program))
         });
@@ -30,56 +30,56 @@ impl FlowsAndCommands {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FlowSpec {
-    pub name: String,
-    pub from: FlowEnd,
-    pub to: FlowEnd,
-    pub dead_letter: Option<TopicName>,
-    pub guarantee: Guarantee,
+pub(crate) struct FlowSpec {
+    pub(crate) name: String,
+    pub(crate) from: FlowEnd,
+    pub(crate) to: FlowEnd,
+    pub(crate) dead_letter: Option<TopicName>,
+    pub(crate) guarantee: Guarantee,
     /// Outputs that are out of order for their key break the guarantee.
-    pub keeps_order: bool,
+    pub(crate) keeps_order: bool,
     /// Inputs that meet it must have an output, and the others must not.
-    pub condition: Option<InputCondition>,
-    pub input_id: IdSource,
-    pub output_id: IdSource,
+    pub(crate) condition: Option<InputCondition>,
+    pub(crate) input_id: IdSource,
+    pub(crate) output_id: IdSource,
     /// `None` means every application that reads `from`.
-    pub app: Option<String>,
+    pub(crate) app: Option<String>,
     /// Runs before the applications start.
-    pub before: Option<Program>,
+    pub(crate) before: Option<Program>,
     /// The time limit of each command, and of a read that does not advance.
-    pub within: Duration,
+    pub(crate) within: Duration,
 }
 
 /// Where the inputs or the outputs of a flow are.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum FlowEnd {
+pub(crate) enum FlowEnd {
     Topic(TopicName),
     /// It prints one line for each.
     Command(Program),
 }
 
 impl FlowEnd {
-    pub fn command(&self) -> Option<&Program> {
+    pub(crate) fn command(&self) -> Option<&Program> {
         if let Self::Command(program) = self { Some(program) } else { None }
     }
 
-    pub fn topic(&self) -> Option<&TopicName> {
+    pub(crate) fn topic(&self) -> Option<&TopicName> {
         if let Self::Topic(topic) = self { Some(topic) } else { None }
     }
 
-    pub fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         self.topic().map_or("a command", TopicName::as_str)
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Guarantee {
+pub(crate) enum Guarantee {
     AtLeastOnce,
     ExactlyOnce,
 }
 
 impl Guarantee {
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::AtLeastOnce => "at-least-once",
             Self::ExactlyOnce => "exactly-once",
@@ -88,7 +88,7 @@ impl Guarantee {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum IdSource {
+pub(crate) enum IdSource {
     /// An ID of `chaos`, anywhere in the record.
     Generated,
     Key,
@@ -101,7 +101,7 @@ pub enum IdSource {
 }
 
 impl IdSource {
-    pub fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         Some(match text {
             "generated" => Self::Generated,
             "key" => Self::Key,
@@ -114,25 +114,25 @@ impl IdSource {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CheckSpec {
-    pub name: String,
-    pub program: Program,
+pub(crate) struct CheckSpec {
+    pub(crate) name: String,
+    pub(crate) program: Program,
     /// The topics whose records it gets in a file.
-    pub topics: Vec<TopicName>,
-    pub within: Duration,
+    pub(crate) topics: Vec<TopicName>,
+    pub(crate) within: Duration,
 }
 
 /// A process that is not measured.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HelperSpec {
-    pub name: String,
-    pub program: Program,
-    pub role: HelperRole,
-    pub within: Duration,
+pub(crate) struct HelperSpec {
+    pub(crate) name: String,
+    pub(crate) program: Program,
+    pub(crate) role: HelperRole,
+    pub(crate) within: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum HelperRole {
+pub(crate) enum HelperRole {
     /// It starts before the applications, which wait until it is ready, and it stops after the checks.
     Service(Readiness),
     /// It runs for the time of the load, which waits until this local port accepts connections.
@@ -140,7 +140,7 @@ pub enum HelperRole {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Readiness {
+pub(crate) enum Readiness {
     Port(u16),
     /// It has printed a line with this text.
     Output(String),

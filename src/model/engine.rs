@@ -13,7 +13,7 @@ pub enum EngineKind {
 
 impl EngineKind {
     /// All kinds with their names in plans and results.
-    pub const ALL: [(Self, &'static str); 3] = [(Self::Native, "native"), (Self::Librdkafka, "librdkafka"), (Self::Java, "java")];
+    pub(crate) const ALL: [(Self, &'static str); 3] = [(Self::Native, "native"), (Self::Librdkafka, "librdkafka"), (Self::Java, "java")];
 
     /// The kind's name in plans and results.
     #[must_use]

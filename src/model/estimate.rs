@@ -14,32 +14,30 @@ const TOPIC_CHANGE_MAX: Duration = Duration::from_secs(30);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Estimate {
     /// The lower bound.
-    pub least: Duration,
+    pub(crate) least: Duration,
     /// The typical duration.
     pub expected: Duration,
     /// The upper bound, after which the step fails.
-    pub most: Duration,
+    pub(crate) most: Duration,
 }
 
 impl Estimate {
     /// An exactly known duration.
-    #[must_use]
-    pub fn exactly(length: Duration) -> Self {
+    pub(crate) fn exactly(length: Duration) -> Self {
         Self { least: length, expected: length, most: length }
     }
 
-    pub fn between(expected: Duration, most: Duration) -> Self {
+    pub(crate) fn between(expected: Duration, most: Duration) -> Self {
         Self { least: Duration::ZERO, expected: expected.min(most), most }
     }
 
-    pub fn times(self, count: u32) -> Self {
+    pub(crate) fn times(self, count: u32) -> Self {
         let times = |length: Duration| length.saturating_mul(count);
         Self { least: times(self.least), expected: times(self.expected), most: times(self.most) }
     }
 
     /// The field-wise maximum of two estimates.
-    #[must_use]
-    pub fn max(self, other: Self) -> Self {
+    pub(crate) fn max(self, other: Self) -> Self {
         Self { least: self.least.max(other.least), expected: self.expected.max(other.expected), most: self.most.max(other.most) }
     }
 }
@@ -57,26 +55,26 @@ impl Add for Estimate {
 
 /// How long an action takes until it is acknowledged, when the next step may fire, and until its effect is observed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct StepDuration {
-    pub acknowledged: Estimate,
-    pub observed: Estimate,
+pub(crate) struct StepDuration {
+    pub(crate) acknowledged: Estimate,
+    pub(crate) observed: Estimate,
 }
 
 impl StepDuration {
     /// Acknowledged at once, and confirmed later.
-    pub fn background(expected: Duration, most: Duration) -> Self {
+    pub(crate) fn background(expected: Duration, most: Duration) -> Self {
         Self { acknowledged: Estimate::default(), observed: Estimate::between(expected, most) }
     }
 
-    pub fn start() -> Self {
+    pub(crate) fn start() -> Self {
         Self::background(START, START_MAX)
     }
 
-    pub fn admin_change() -> Self {
+    pub(crate) fn admin_change() -> Self {
         Self::background(TOPIC_CHANGE, TOPIC_CHANGE_MAX)
     }
 
-    pub fn both(length: Estimate) -> Self {
+    pub(crate) fn both(length: Estimate) -> Self {
         Self { acknowledged: length, observed: length }
     }
 }

@@ -7,16 +7,16 @@ use super::{MetricId, Window};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Expectation {
-    pub metric: MetricId,
-    pub group: Option<String>,
+    pub(crate) metric: MetricId,
+    pub(crate) group: Option<String>,
     /// `None` if the plan names none.
     pub window: Option<Window>,
-    pub except: Vec<Window>,
-    pub comparison: Comparison,
+    pub(crate) except: Vec<Window>,
+    pub(crate) comparison: Comparison,
     /// The threshold, in the metric's unit.
     pub value: f64,
     /// Line in the plan, from 1.
-    pub line: usize,
+    pub(crate) line: usize,
 }
 
 /// Formats an expectation, before or after a run: `outage.max <= 12000 ms (steady) in baseline except the plan's step 1`.
@@ -24,17 +24,17 @@ pub struct Expectation {
 /// A run numbers steps and their parts in one sequence, while the plan numbers only its own steps. The text says "the plan's" to avoid
 /// confusion.
 #[derive(Clone, Copy, Debug)]
-pub struct ExpectationText<'a> {
+pub(crate) struct ExpectationText<'a> {
     /// The metric's name, even if this build does not know the metric.
-    pub name: &'a str,
-    pub comparison: &'a str,
-    pub value: f64,
-    pub metric: Option<MetricId>,
+    pub(crate) name: &'a str,
+    pub(crate) comparison: &'a str,
+    pub(crate) value: f64,
+    pub(crate) metric: Option<MetricId>,
     /// `None` means all groups.
-    pub group: Option<&'a str>,
+    pub(crate) group: Option<&'a str>,
     /// `None` means the metric's default window, which is not shown.
-    pub window: Option<&'a Window>,
-    pub except: &'a [Window],
+    pub(crate) window: Option<&'a Window>,
+    pub(crate) except: &'a [Window],
 }
 
 impl fmt::Display for ExpectationText<'_> {
@@ -74,7 +74,7 @@ fn of_plan(window: &Window) -> String {
 }
 
 /// Formats with at most three decimals and no trailing zeros. A nonzero value that would round to zero is shown in full.
-pub fn plain(value: f64) -> String {
+pub(crate) fn plain(value: f64) -> String {
     let text = format!("{value:.3}");
     match text.trim_end_matches('0').trim_end_matches('.') {
         "0" | "-0" if value != 0.0 => value.to_string(),
@@ -84,7 +84,7 @@ pub fn plain(value: f64) -> String {
 
 /// An operator that compares a metric with a threshold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Comparison {
+pub(crate) enum Comparison {
     /// `==`
     Equal,
     /// `!=`
@@ -101,7 +101,7 @@ pub enum Comparison {
 
 impl Comparison {
     /// All comparisons with their signs in plans, longest first, so that a prefix search finds `<=` before `<`.
-    pub const ALL: [(Self, &'static str); 6] = [
+    pub(crate) const ALL: [(Self, &'static str); 6] = [
         (Self::Equal, "=="),
         (Self::NotEqual, "!="),
         (Self::LessOrEqual, "<="),
@@ -111,14 +111,12 @@ impl Comparison {
     ];
 
     /// The comparison's sign.
-    #[must_use]
-    pub fn sign(self) -> &'static str {
+    pub(crate) fn sign(self) -> &'static str {
         Self::ALL.iter().find(|(comparison, _)| *comparison == self).map_or("", |(_, sign)| sign)
     }
 
     /// Evaluates the comparison of `left` with `right`.
-    #[must_use]
-    pub fn holds(self, left: f64, right: f64) -> bool {
+    pub(crate) fn holds(self, left: f64, right: f64) -> bool {
         self.accepts(left.partial_cmp(&right))
     }
 

@@ -13,9 +13,9 @@ enum Constant {
 
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 #[display("{text}")]
-pub struct InputCondition {
+pub(crate) struct InputCondition {
     text: String,
-    pub place: IdSource,
+    pub(crate) place: IdSource,
     operator: Comparison,
     constant: Constant,
 }
@@ -33,9 +33,9 @@ fn compare_numbers(one: &str, other: &str) -> Option<Ordering> {
 }
 
 impl InputCondition {
-    pub const HINT: &str = "write one comparison, such as `/amount > 100` or `header:type == \"order\"`; it begins with key, value, header:NAME or a JSON pointer";
+    pub(crate) const HINT: &str = "write one comparison, such as `/amount > 100` or `header:type == \"order\"`; it begins with key, value, header:NAME or a JSON pointer";
 
-    pub fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let (place, rest) = text.split_at(text.find(['=', '!', '<', '>'])?);
         let place = IdSource::parse(place.trim()).filter(|place| ![IdSource::Generated, IdSource::Offset].contains(place))?;
         let (operator, constant) =
@@ -55,12 +55,12 @@ impl InputCondition {
     }
 
     /// Whether it is meaningful if no input has a value at its place.
-    pub fn tests_absence(&self) -> bool {
+    pub(crate) fn tests_absence(&self) -> bool {
         self.constant == Constant::Null
     }
 
     /// `None` is a value that is absent or null. What cannot be compared with the constant meets only `!=`.
-    pub fn holds(&self, value: Option<&[u8]>) -> bool {
+    pub(crate) fn holds(&self, value: Option<&[u8]>) -> bool {
         let ordering = match (&self.constant, value) {
             (Constant::Null, None) => Some(Ordering::Equal),
             (Constant::Null, _) | (_, None) => None,

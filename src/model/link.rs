@@ -14,7 +14,7 @@ pub struct LinkNeeds {
 
 /// An action on the link between two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LinkAct {
+pub(crate) enum LinkAct {
     /// All packets are dropped.
     Cut,
     /// The link is restored.
@@ -23,8 +23,7 @@ pub enum LinkAct {
 
 impl LinkAct {
     /// The fault's name in plans.
-    #[must_use]
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Cut => "black-hole",
             Self::Restore => "none",
@@ -54,13 +53,13 @@ pub struct Pace {
     /// The added latency.
     pub delay: Duration,
     /// The maximum deviation from `delay`, up or down. It never exceeds `delay`.
-    pub jitter: Duration,
+    pub(crate) jitter: Duration,
     /// The bandwidth that all connections share, or `None` if unlimited.
-    pub bytes_per_second: Option<NonZeroU64>,
+    pub(crate) bytes_per_second: Option<NonZeroU64>,
 }
 
 impl ClientFault {
     /// The faults that plans select by name.
-    pub const NAMED: [(Self, &'static str); 4] =
+    pub(crate) const NAMED: [(Self, &'static str); 4] =
         [(Self::BlackHole, "black-hole"), (Self::Reset, "reset"), (Self::HalfOpen, "half-open"), (Self::None, "none")];
 }

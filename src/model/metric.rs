@@ -5,7 +5,7 @@
 mod groups;
 mod table;
 
-pub use groups::GroupMetric;
+pub(crate) use groups::GroupMetric;
 
 use std::sync::LazyLock;
 
@@ -15,7 +15,7 @@ use super::Window;
 
 /// A metric of a run. `table` describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MetricId {
+pub(crate) enum MetricId {
     Records(Fate),
     Audited(Audited),
     RecordsFailedPercent,
@@ -54,7 +54,7 @@ pub enum MetricId {
 
 /// A measure of the time from the first read of a backlog until its consumer has caught up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BacklogMetric {
+pub(crate) enum BacklogMetric {
     Drain,
     RecordsPerSecond,
     BytesPerSecond,
@@ -62,7 +62,7 @@ pub enum BacklogMetric {
 
 /// A count of inputs, over all flows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FlowMetric {
+pub(crate) enum FlowMetric {
     Missing,
     Duplicated,
     OutOfOrder,
@@ -70,7 +70,7 @@ pub enum FlowMetric {
 
 /// The state or outcome of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Fate {
+pub(crate) enum Fate {
     /// Its scheduled send time was reached.
     Due,
     /// It was passed to the client.
@@ -85,7 +85,7 @@ pub enum Fate {
 
 /// The audit's classification of records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Audited {
+pub(crate) enum Audited {
     /// Present in the log.
     Found,
     /// Acknowledged, but missing from the log.
@@ -106,7 +106,7 @@ pub enum Audited {
 
 /// A summary statistic of a small sample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Point {
+pub(crate) enum Point {
     /// The median.
     Median,
     /// The 99th percentile.
@@ -117,7 +117,7 @@ pub enum Point {
 
 /// A quantile of a large sample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Quantile {
+pub(crate) enum Quantile {
     /// The median.
     P50,
     /// The 90th percentile.
@@ -134,7 +134,7 @@ pub enum Quantile {
 
 /// The starting point of a latency measurement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Since {
+pub(crate) enum Since {
     /// The scheduled send time, which gives response time.
     Due,
     /// The actual send time, which gives service time.
@@ -143,7 +143,7 @@ pub enum Since {
 
 /// The kind of client that sends Metadata requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum RequestSource {
+pub(crate) enum RequestSource {
     /// The plan's producers.
     Producers,
     /// Clients that send only Metadata requests.
@@ -152,7 +152,7 @@ pub enum RequestSource {
 
 /// A measure of Metadata requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum RequestMeasure {
+pub(crate) enum RequestMeasure {
     /// The number sent.
     Total,
     /// The rate per second.
@@ -173,7 +173,7 @@ pub enum RequestMeasure {
 
 /// A stage between a producer's creation and its first acknowledged record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Stage {
+pub(crate) enum Stage {
     /// The first connection is up.
     Connected,
     /// The first ApiVersions response has arrived.
@@ -188,7 +188,7 @@ pub enum Stage {
 
 /// The unit of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Unit {
+pub(crate) enum Unit {
     /// A plain number.
     #[serde(rename = "count")]
     Count,
@@ -211,7 +211,7 @@ pub enum Unit {
 
 /// The windows that a metric supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Windows {
+pub(crate) enum Windows {
     /// All windows.
     Any,
     /// Only step windows.
@@ -224,7 +224,7 @@ pub enum Windows {
 
 /// The groups for which a metric can be computed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Groups {
+pub(crate) enum Groups {
     /// All producer groups, or one.
     Producers,
     /// All requester groups, or one.
@@ -237,7 +237,7 @@ pub enum Groups {
 
 /// Which values of a metric are better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Direction {
+pub(crate) enum Direction {
     Lower,
     Higher,
     /// An amount that the plan decides. Less is a regression, but a variant that has more is not better.
@@ -246,7 +246,7 @@ pub enum Direction {
 
 impl Direction {
     /// How much worse a change makes the results of the same plan. Negative for an improvement.
-    pub fn worse_by(self, change: f64) -> f64 {
+    pub(crate) fn worse_by(self, change: f64) -> f64 {
         match self {
             Self::Lower => change,
             Self::Higher | Self::AsPlanned => -change,
@@ -255,43 +255,42 @@ impl Direction {
 }
 
 #[derive(Clone, Debug)]
-pub struct MetricRow {
-    pub metric: MetricId,
+pub(crate) struct MetricRow {
+    pub(crate) metric: MetricId,
     /// Its name in plans and files.
-    pub name: &'static str,
-    pub unit: Unit,
-    pub direction: Direction,
-    pub windows: Windows,
-    pub window: Window,
-    pub groups: Groups,
-    pub about: &'static str,
+    pub(crate) name: &'static str,
+    pub(crate) unit: Unit,
+    pub(crate) direction: Direction,
+    pub(crate) windows: Windows,
+    pub(crate) window: Window,
+    pub(crate) groups: Groups,
+    pub(crate) about: &'static str,
 }
 
 impl MetricId {
     /// In the order of the documentation.
-    pub fn all() -> &'static [MetricRow] {
+    pub(crate) fn all() -> &'static [MetricRow] {
         static ALL: LazyLock<Vec<MetricRow>> = LazyLock::new(|| [table::metrics().as_slice(), groups::METRICS].concat());
         &ALL
     }
 
-    pub fn find(name: &str) -> Option<Self> {
+    pub(crate) fn find(name: &str) -> Option<Self> {
         Self::all().iter().find(|info| info.name == name).map(|info| info.metric)
     }
 
     #[allow(clippy::expect_used, reason = "metrics are made from the table")]
-    pub fn info(self) -> &'static MetricRow {
+    pub(crate) fn info(self) -> &'static MetricRow {
         Self::all().iter().find(|info| info.metric == self).expect("every metric is in the table")
     }
 
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         self.info().name
     }
 }
 
 impl Windows {
     /// Whether `window` is supported.
-    #[must_use]
-    pub fn know(self, window: &Window) -> bool {
+    pub(crate) fn know(self, window: &Window) -> bool {
         match self {
             Self::Any => true,
             Self::OfSteps => window.is_of_steps(),
@@ -301,16 +300,14 @@ impl Windows {
     }
 
     /// Whether `window` can be excluded from another window.
-    #[must_use]
-    pub fn can_leave_out(self, window: &Window) -> bool {
+    pub(crate) fn can_leave_out(self, window: &Window) -> bool {
         matches!(self, Self::Any | Self::OfSteps) && self.know(window) && *window != Window::Run
     }
 }
 
 impl Unit {
     /// Its name in files.
-    #[must_use]
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Count => "count",
             Self::Ms => "ms",
@@ -322,8 +319,7 @@ impl Unit {
     }
 
     /// The unit as it follows a number, with the space before it; empty for a plain number.
-    #[must_use]
-    pub fn suffix(self) -> &'static str {
+    pub(crate) fn suffix(self) -> &'static str {
         match self {
             Self::Count => "",
             Self::Ms => " ms",
@@ -337,8 +333,7 @@ impl Unit {
 
 impl Quantile {
     /// The quantile as a fraction from 0 to 1.
-    #[must_use]
-    pub fn share(self) -> f64 {
+    pub(crate) fn share(self) -> f64 {
         match self {
             Self::P50 => 0.5,
             Self::P90 => 0.9,

@@ -3,10 +3,10 @@
 mod apps;
 mod bootstrap;
 mod client_links;
-pub mod cluster;
+pub(crate) mod cluster;
 mod consumers;
 mod content;
-pub mod describe;
+pub(crate) mod describe;
 mod effects;
 mod engine;
 mod estimate;
@@ -20,48 +20,52 @@ mod metric;
 mod requesters;
 mod reserved;
 mod rules;
-pub mod secret;
+pub(crate) mod secret;
 mod security;
 mod step;
-pub mod suite;
+pub(crate) mod suite;
 mod target;
-pub mod template;
+pub(crate) mod template;
 mod topic_change;
 pub mod units;
 mod window;
 
-pub use apps::{AppSecurity, AppSpec, ClientAccess, ComposeService, Feature, Program, Usage};
-pub use bootstrap::BootstrapServer;
-pub use client_links::ClientLinks;
-pub use cluster::{ClusterConfig, Release, supports_zookeeper};
-pub use cluster::{Layout, NODES_MAX, NetworkMode, SmallDisk};
-pub use consumers::ConsumerEngine;
+pub(crate) use apps::{AppSecurity, AppSpec, ClientAccess, ComposeService, Feature, Program, Usage};
+pub(crate) use bootstrap::BootstrapServer;
+pub(crate) use client_links::ClientLinks;
+pub use cluster::ClusterConfig;
+pub use cluster::{Layout, NetworkMode};
+pub(crate) use cluster::{NODES_MAX, SmallDisk};
+pub(crate) use cluster::{Release, supports_zookeeper};
+pub(crate) use consumers::ConsumerEngine;
 pub use consumers::ConsumerSpec;
-pub use content::{ContentSpec, FileFormat, RegistrySpec, SchemaFormat, SchemaId, SchemaSpec, ValueSpec};
-pub use effects::{CheckSpec, FlowEnd, FlowSpec, FlowsAndCommands, Guarantee, HelperRole, HelperSpec, IdSource, Readiness};
+pub(crate) use content::{ContentSpec, FileFormat, RegistrySpec, SchemaFormat, SchemaId, SchemaSpec, ValueSpec};
+pub(crate) use effects::{CheckSpec, FlowEnd, FlowSpec, FlowsAndCommands, Guarantee, HelperRole, HelperSpec, IdSource, Readiness};
 pub use engine::EngineKind;
-pub use estimate::Estimate;
-pub use estimate::StepDuration;
-pub use existing::{ExistingSpec, NodeAction, NodeControl, NodeMap, PodSelector, WatchSpec, check_kubernetes_name};
-pub use expectation::Comparison;
-pub use expectation::{Expectation, ExpectationText, plain};
-pub use groups::{Commit, GroupSpec, MEMBERS_MAX, TransactionSpec};
-pub use input_condition::InputCondition;
-pub use link::{ClientFault, LinkAct, LinkNeeds, Pace};
-pub use load_profile::{LoadProfile, RatePeriod, seconds_at_full_rate};
-pub use metric::{Audited, Fate, Groups, Point, Quantile, RequestMeasure, RequestSource, Since, Stage, Unit, Windows};
-pub use metric::{BacklogMetric, Direction, FlowMetric, GroupMetric, MetricId, MetricRow};
+pub(crate) use estimate::Estimate;
+pub(crate) use estimate::StepDuration;
+pub(crate) use existing::{ExistingSpec, NodeAction, NodeControl, NodeMap, PodSelector, WatchSpec, check_kubernetes_name};
+pub(crate) use expectation::Comparison;
+pub(crate) use expectation::{Expectation, ExpectationText, plain};
+pub(crate) use groups::{Commit, GroupSpec, MEMBERS_MAX, TransactionSpec};
+pub(crate) use input_condition::InputCondition;
+pub(crate) use link::LinkAct;
+pub use link::{ClientFault, LinkNeeds, Pace};
+pub(crate) use load_profile::{LoadProfile, RatePeriod, seconds_at_full_rate};
+pub(crate) use metric::{Audited, Fate, Groups, Point, Quantile, RequestMeasure, RequestSource, Since, Stage, Unit, Windows};
+pub(crate) use metric::{BacklogMetric, Direction, FlowMetric, GroupMetric, MetricId};
 pub use requesters::{RequesterGroup, TopicList};
-pub use reserved::RESERVED_PROPERTIES;
-pub use reserved::is_script_setting;
-pub use rules::{ANY_API, RequestFault, RuleAction, RuleSpec, STOP_GRACE};
-pub use security::CLIENT_NAME;
-pub use security::{Login, NODE_USER, PasswordSource, SecuritySpec};
-pub use step::Condition;
-pub use step::{Ceiling, Down, LimitChange};
-pub use target::{Coordinator, Rack, Target};
-pub use topic_change::{Election, PropertyChange, Reassignment, Reshape};
-pub use window::Window;
+pub(crate) use reserved::RESERVED_PROPERTIES;
+pub(crate) use reserved::is_script_setting;
+pub(crate) use rules::{ANY_API, RequestFault, RuleAction, RuleSpec, STOP_GRACE};
+pub(crate) use security::CLIENT_NAME;
+pub use security::PasswordSource;
+pub(crate) use security::{Login, NODE_USER, SecuritySpec};
+pub(crate) use step::Condition;
+pub(crate) use step::{Ceiling, Down, LimitChange};
+pub(crate) use target::{Coordinator, Rack, Target};
+pub(crate) use topic_change::{Election, PropertyChange, Reassignment, Reshape};
+pub(crate) use window::Window;
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
@@ -73,7 +77,7 @@ use crate::ids::{BrokerId, TopicName};
 #[derive(Clone, Debug)]
 pub struct PlanSource {
     /// File name as given by the user.
-    pub path: String,
+    pub(crate) path: String,
     /// The file's text.
     pub text: String,
     /// SHA-256 of the text, in hexadecimal.
@@ -88,14 +92,14 @@ pub struct TopicSpec {
     /// The partition count.
     pub partitions: u32,
     /// The replica placement.
-    pub replication: Replication,
+    pub(crate) replication: Replication,
     /// Topic properties.
-    pub config: BTreeMap<String, String>,
+    pub(crate) config: BTreeMap<String, String>,
 }
 
 /// Placement of replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Replication {
+pub(crate) enum Replication {
     /// Kafka places this number of replicas.
     Factor(u16),
     /// Brokers per partition, preferred leader first.
@@ -104,8 +108,7 @@ pub enum Replication {
 
 impl Replication {
     /// How many replicas each partition has.
-    #[must_use]
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         match self {
             Self::Factor(factor) => usize::from(*factor),
             Self::Assignment(rows) => rows.iter().map(Vec::len).min().unwrap_or_default(),
@@ -123,9 +126,9 @@ pub struct ProducerSpec {
     /// The Kafka client that generates the load.
     pub engine: EngineKind,
     /// The number of producers that share one client. With `None`, each has its own.
-    pub share: Option<NonZeroU32>,
+    pub(crate) share: Option<NonZeroU32>,
     /// Each producer writes to these topics round-robin.
-    pub topics: Vec<TopicName>,
+    pub(crate) topics: Vec<TopicName>,
     /// When records are due.
     pub load: Load,
     /// The size and keys of the records.
@@ -133,24 +136,24 @@ pub struct ProducerSpec {
     /// When the group sends.
     pub active: Active,
     /// The producers' starts are spread evenly over this time. With zero, all start at once.
-    pub ramp: Duration,
+    pub(crate) ramp: Duration,
     /// Producer properties, under the Java producer's names.
     pub config: BTreeMap<String, String>,
     /// Replaces the cluster's bootstrap servers.
-    pub bootstrap: Option<Vec<BootstrapServer>>,
-    pub profile: LoadProfile,
+    pub(crate) bootstrap: Option<Vec<BootstrapServer>>,
+    pub(crate) profile: LoadProfile,
     /// A template or a file. `None` for binary values.
-    pub content: Option<ContentSpec>,
-    pub transaction: Option<TransactionSpec>,
+    pub(crate) content: Option<ContentSpec>,
+    pub(crate) transaction: Option<TransactionSpec>,
 }
 
 impl ProducerSpec {
     /// Java enables idempotence unless `acks` or `retries` rule it out. librdkafka enables it only on request.
-    pub fn is_idempotent(&self) -> bool {
+    pub(crate) fn is_idempotent(&self) -> bool {
         self.is_set_to("enable.idempotence", "true") || (self.engine != EngineKind::Librdkafka && !self.rules_out_idempotence())
     }
 
-    pub fn rules_out_idempotence(&self) -> bool {
+    pub(crate) fn rules_out_idempotence(&self) -> bool {
         self.is_set_to("enable.idempotence", "false") || !self.waits_for_followers() || self.is_set_to("retries", "0")
     }
 
@@ -158,11 +161,11 @@ impl ProducerSpec {
         self.config.get(name).is_some_and(|set| set.trim().eq_ignore_ascii_case(value))
     }
 
-    pub fn waits_for_followers(&self) -> bool {
+    pub(crate) fn waits_for_followers(&self) -> bool {
         !matches!(self.config.get("acks").map(|acks| acks.trim()), Some("0" | "1"))
     }
 
-    pub fn compresses(&self) -> bool {
+    pub(crate) fn compresses(&self) -> bool {
         ["compression.type", "compression.codec"].iter().any(|name| self.config.get(*name).is_some_and(|codec| codec != "none"))
     }
 }
@@ -203,7 +206,7 @@ pub struct RecordSpec {
     /// Bytes of the value.
     pub size_bytes: usize,
     /// The number of distinct keys. With `None`, records have no key and use the sticky partitioner.
-    pub keys: Option<NonZeroU32>,
+    pub(crate) keys: Option<NonZeroU32>,
 }
 
 /// When a group sends, counted from the start of the load (warm-up included).
@@ -217,20 +220,20 @@ pub struct Active {
 
 /// Settings of the audit, which reads the topics back after the load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AuditSpec {
+pub(crate) struct AuditSpec {
     /// Whether the audit runs.
-    pub is_on: bool,
+    pub(crate) is_on: bool,
     /// The audit's time limit.
-    pub within: Duration,
+    pub(crate) within: Duration,
 }
 
 /// Lengths of the phases. Steps happen between `steady` and `recovery`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Phases {
     /// Load before the baseline. Its seconds have negative numbers.
-    pub warmup: Duration,
+    pub(crate) warmup: Duration,
     /// The baseline.
-    pub steady: Duration,
+    pub(crate) steady: Duration,
     /// After the last step.
-    pub recovery: Duration,
+    pub(crate) recovery: Duration,
 }

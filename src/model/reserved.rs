@@ -1,7 +1,7 @@
 //! Node properties that `chaos` sets itself. Plan validation drops them with a note, and the cluster rejects them.
 
 /// Properties derived from the run's layout and ports. Overriding one would break the cluster.
-pub const RESERVED_PROPERTIES: [&str; 15] = [
+pub(crate) const RESERVED_PROPERTIES: [&str; 15] = [
     "node.id",
     "broker.id",
     "cluster.id",
@@ -20,7 +20,7 @@ pub const RESERVED_PROPERTIES: [&str; 15] = [
 ];
 
 /// Whether the image's start scripts read this setting from the environment, as `opts` from `KAFKA_OPTS`.
-pub fn is_script_setting(name: &str) -> bool {
+pub(crate) fn is_script_setting(name: &str) -> bool {
     let name = name.to_lowercase();
     name == "opts" || name.ends_with(".opts") || ["log4j.", "tools.log4j.", "jmx."].iter().any(|prefix| name.starts_with(prefix))
 }

@@ -10,14 +10,14 @@ use crate::clock::as_micros;
 use crate::ids::ClientPhase;
 
 /// From SIGTERM to SIGKILL, when a rule stops a process.
-pub const STOP_GRACE: Duration = Duration::from_secs(10);
+pub(crate) const STOP_GRACE: Duration = Duration::from_secs(10);
 
 /// The `api` of a rule that matches every request.
-pub const ANY_API: &str = "any";
+pub(crate) const ANY_API: &str = "any";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum RuleAction {
+pub(crate) enum RuleAction {
     Error,
     ErrorAfter,
     Reset,
@@ -34,7 +34,7 @@ pub enum RuleAction {
 }
 
 impl RuleAction {
-    pub const NAMES: [&str; 13] = [
+    pub(crate) const NAMES: [&str; 13] = [
         "error",
         "error-after",
         "reset",
@@ -50,70 +50,70 @@ impl RuleAction {
         "evict",
     ];
 
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         Self::NAMES[self as usize]
     }
 
-    pub fn named(name: &str) -> Option<Self> {
+    pub(crate) fn named(name: &str) -> Option<Self> {
         Self::deserialize(serde::de::value::StrDeserializer::<serde::de::value::Error>::new(name)).ok()
     }
 
     /// It acts on a process or on the cluster, and not on the connection.
-    pub fn is_outside_proxy(self) -> bool {
+    pub(crate) fn is_outside_proxy(self) -> bool {
         self >= Self::Kill
     }
 }
 
 /// Which request gets which fault. The field names are an interface: `hunt.json` holds them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RequestFault {
-    pub api: String,
-    pub phase: Option<ClientPhase>,
-    pub nth: u64,
-    pub times: u64,
-    pub action: RuleAction,
-    pub error: Option<String>,
-    pub delay_ms: Option<u64>,
+pub(crate) struct RequestFault {
+    pub(crate) api: String,
+    pub(crate) phase: Option<ClientPhase>,
+    pub(crate) nth: u64,
+    pub(crate) times: u64,
+    pub(crate) action: RuleAction,
+    pub(crate) error: Option<String>,
+    pub(crate) delay_ms: Option<u64>,
     /// How long an error lasts, or how long a broker keeps resetting its connections.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub for_ms: Option<u64>,
+    pub(crate) for_ms: Option<u64>,
     /// From the firing of the earlier rule until requests match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub wait_ms: Option<u64>,
+    pub(crate) wait_ms: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RuleSpec {
-    pub name: String,
-    pub app: String,
+pub(crate) struct RuleSpec {
+    pub(crate) name: String,
+    pub(crate) app: String,
     /// An earlier rule of the same application.
-    pub after: Option<String>,
+    pub(crate) after: Option<String>,
     /// How long the run waits for it to fire.
     #[serde(with = "as_micros")]
-    pub within: Duration,
-    pub fault: RequestFault,
+    pub(crate) within: Duration,
+    pub(crate) fault: RequestFault,
 }
 
 impl RequestFault {
-    pub fn delay(&self) -> Option<Duration> {
+    pub(crate) fn delay(&self) -> Option<Duration> {
         self.delay_ms.map(Duration::from_millis)
     }
 
-    pub fn duration(&self) -> Duration {
+    pub(crate) fn duration(&self) -> Duration {
         Duration::from_millis(self.for_ms.unwrap_or(0))
     }
 
-    pub fn wait(&self) -> Duration {
+    pub(crate) fn wait(&self) -> Duration {
         Duration::from_millis(self.wait_ms.unwrap_or(0))
     }
 
     /// The time before an injected error.
-    pub fn error_delay(&self) -> Duration {
+    pub(crate) fn error_delay(&self) -> Duration {
         self.delay().filter(|_| self.error.is_some()).unwrap_or_default()
     }
 
     /// The fault without its request: `ILLEGAL_GENERATION`, `delay 2s`.
-    pub fn label(&self) -> String {
+    pub(crate) fn label(&self) -> String {
         match (&self.error, self.action, self.delay_ms) {
             (Some(error), RuleAction::ErrorAfter, _) => format!("{error} after forwarding"),
             (Some(error), ..) => error.clone(),

@@ -21,13 +21,13 @@ const SECRETS: [&str; 6] = ["jaas.config", "password", "passphrase", "keystore.k
 const PATH_BYTES_MAX: usize = 1_000;
 
 /// Whether a property of this name holds a secret, which must never appear in a plan.
-pub fn holds_secret(property: &str) -> bool {
+pub(crate) fn holds_secret(property: &str) -> bool {
     let name = property.to_ascii_lowercase();
     SECRETS.iter().any(|part| name.contains(part))
 }
 
 /// Whether the value of this property or dotted key is a secret. `password.env` and `password.file` only locate one.
-pub fn is_secret(name: &str) -> bool {
+pub(crate) fn is_secret(name: &str) -> bool {
     let dotted = if name.contains("KAFKA_") { &name.replace('_', ".") } else { name };
     let is_pass =
         name.rsplit_once(['_', '-', '.']).is_some_and(|(_, last)| ["pass", "pwd"].iter().any(|word| last.eq_ignore_ascii_case(word)));
@@ -43,13 +43,13 @@ fn is_node_command(path: &str) -> bool {
 }
 
 /// A node command as it may be printed: its program, and the number of its arguments.
-pub fn describe_node_command(words: &[String]) -> String {
+pub(crate) fn describe_node_command(words: &[String]) -> String {
     let is_program = |word: &&String| !word.contains(['=', ':', ' ']);
     format!("{} with {}", words.first().filter(is_program).map_or(MASK, String::as_str), counted(words.len().saturating_sub(1), "argument"))
 }
 
 /// The output of a node command without the `secrets`, and without any part of an argument that is not a plain word.
-pub fn mask_node_output(output: &str, words: &[String], secrets: &[String]) -> Masked {
+pub(crate) fn mask_node_output(output: &str, words: &[String], secrets: &[String]) -> Masked {
     const SHORTEST: usize = 4;
     let parts = words.iter().skip(1).flat_map(|word| word.split(|c: char| c.is_whitespace() || "=:@;'\"".contains(c)));
     let parts = parts.filter(|part| part.len() >= SHORTEST && !part.bytes().all(|byte| byte.is_ascii_lowercase()));
@@ -57,7 +57,7 @@ pub fn mask_node_output(output: &str, words: &[String], secrets: &[String]) -> M
 }
 
 /// Puts the node commands of `source` back into a masked plan. `None`: `source` has other commands.
-pub fn restore_node_commands(masked: &str, source: &str) -> Option<String> {
+pub(crate) fn restore_node_commands(masked: &str, source: &str) -> Option<String> {
     let spans =
         |text| Some(Vec::from_iter(scalars(text, is_node_command)?.into_iter().filter_map(|word| word.is_selected.then_some(word.span))));
     let targets = spans(masked)?;
@@ -94,7 +94,7 @@ fn with_previous(command: &[String]) -> impl Iterator<Item = (&str, &str)> {
 }
 
 /// A command as it may be printed.
-pub fn mask_command(command: &[String]) -> Vec<String> {
+pub(crate) fn mask_command(command: &[String]) -> Vec<String> {
     let mut arguments = Arguments::default();
     let mut words = Vec::new();
     for (previous, word) in with_previous(command) {
@@ -105,7 +105,7 @@ pub fn mask_command(command: &[String]) -> Vec<String> {
 }
 
 /// The secrets in a command and its environment.
-pub fn of_invocation(command: &[String], env: &BTreeMap<String, String>) -> Vec<String> {
+pub(crate) fn of_invocation(command: &[String], env: &BTreeMap<String, String>) -> Vec<String> {
     let mut all = Vec::new();
     let mut arguments = Arguments::default();
     for (previous, word) in with_previous(command) {
@@ -124,7 +124,7 @@ pub fn of_invocation(command: &[String], env: &BTreeMap<String, String>) -> Vec<
 }
 
 /// Properties as they may be printed.
-pub fn mask_properties(config: &BTreeMap<String, String>) -> BTreeMap<&str, String> {
+pub(crate) fn mask_properties(config: &BTreeMap<String, String>) -> BTreeMap<&str, String> {
     config
         .iter()
         .map(|(name, value)| {
@@ -134,12 +134,12 @@ pub fn mask_properties(config: &BTreeMap<String, String>) -> BTreeMap<&str, Stri
 }
 
 /// Plan text as it may be printed or stored. Byte offsets and line breaks are preserved, and valid TOML stays valid.
-pub fn mask_plan(text: &str) -> String {
+pub(crate) fn mask_plan(text: &str) -> String {
     mask_toml(text, true).unwrap_or_else(|| mask_text(text))
 }
 
 /// Masks only comments, so the plan keeps its meaning.
-pub fn mask_comments(text: &str) -> String {
+pub(crate) fn mask_comments(text: &str) -> String {
     mask_toml(text, false).unwrap_or_else(|| text.to_owned())
 }
 
@@ -224,7 +224,7 @@ fn mask_between_values(text: &str) -> String {
 }
 
 /// Masks text without reliable structure, such as invalid TOML. The end of a secret is uncertain there, so its whole last line is masked.
-pub fn mask_text(text: &str) -> String {
+pub(crate) fn mask_text(text: &str) -> String {
     let is_name = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     let mut masked = String::new();
     let mut rest = text;

@@ -4,15 +4,15 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The user that nodes authenticate to each other as. Clients cannot use it.
-pub const NODE_USER: &str = "chaos-node";
+pub(crate) const NODE_USER: &str = "chaos-node";
 
-pub const CLIENT_NAME: &str = "chaos";
+pub(crate) const CLIENT_NAME: &str = "chaos";
 
 /// The security of the client and controller listeners, and the identity of the run's clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SecuritySpec {
     /// Whether connections use TLS. Without SASL, clients authenticate with certificates.
-    pub tls: bool,
+    pub(crate) tls: bool,
     /// The SASL user of all clients, or `None` without SASL.
     pub login: Option<Login>,
     /// How long the brokers' certificates are valid after the cluster is created. `None` means longer than any run.
@@ -23,9 +23,9 @@ pub struct SecuritySpec {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Login {
     /// Kafka's name of the mechanism.
-    pub mechanism: &'static str,
+    pub(crate) mechanism: &'static str,
     /// The user name.
-    pub user: String,
+    pub(crate) user: String,
     /// Where its password is found.
     pub password: PasswordSource,
 }
@@ -42,7 +42,7 @@ pub enum PasswordSource {
 }
 
 impl SecuritySpec {
-    pub fn client_principal(&self) -> String {
+    pub(crate) fn client_principal(&self) -> String {
         self.login.as_ref().map_or_else(|| format!("User:CN={CLIENT_NAME}"), |login| format!("User:{}", login.user))
     }
 

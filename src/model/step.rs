@@ -6,7 +6,7 @@ use crate::ids::{BrokerId, TopicPartition};
 
 /// How a node goes down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
-pub enum Down {
+pub(crate) enum Down {
     /// SIGKILL.
     #[display("kill")]
     Kill,
@@ -20,16 +20,16 @@ pub enum Down {
 
 /// A change to a node's resource limits. At least one field is set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LimitChange {
+pub(crate) struct LimitChange {
     /// The CPU limit in thousandths of a core, or `None` if unchanged.
-    pub cpu_thousandths: Option<Ceiling>,
+    pub(crate) cpu_thousandths: Option<Ceiling>,
     /// The memory limit, or `None` if unchanged.
-    pub memory_bytes: Option<Ceiling>,
+    pub(crate) memory_bytes: Option<Ceiling>,
 }
 
 /// A limit on one resource of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ceiling {
+pub(crate) enum Ceiling {
     /// An explicit limit.
     AtMost(u64),
     /// The initial limit: all cores, or the memory of `[cluster]`.
@@ -37,7 +37,7 @@ pub enum Ceiling {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Condition {
+pub(crate) enum Condition {
     /// Every replica of every partition is in its ISR.
     IsrFull,
     /// The partition has a leader, which must be `is` if that is set.
@@ -56,7 +56,7 @@ pub enum Condition {
 }
 
 impl Condition {
-    pub fn time(&self) -> Option<Duration> {
+    pub(crate) fn time(&self) -> Option<Duration> {
         if let Self::Elapsed(time) = self { Some(*time) } else { None }
     }
 }

@@ -3,16 +3,16 @@
 use serde::Serialize;
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
-pub struct SuiteFault {
-    pub name: &'static str,
+pub(crate) struct SuiteFault {
+    pub(crate) name: &'static str,
     #[serde(skip)]
-    pub set: Option<FaultSet>,
-    pub description: &'static str,
+    pub(crate) set: Option<FaultSet>,
+    pub(crate) description: &'static str,
 }
 
 /// The faults that `--faults` selects with one word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FaultSet {
+pub(crate) enum FaultSet {
     Cluster,
     /// Each of these stops one process of every application that it applies to.
     App,
@@ -30,7 +30,7 @@ const fn fault(name: &'static str, set: Option<FaultSet>, description: &'static 
 ///
 /// The application's own faults come first, so that no restart ends a later hang. `isolation` moves leaders, so it follows the faults that
 /// expect each broker to lead partitions. `addresses` is last, because a client that does not find the brokers cannot be tested further.
-pub static FAULTS: [SuiteFault; 26] = [
+pub(crate) static FAULTS: [SuiteFault; 26] = [
     fault("app-restart", Some(FaultSet::App), "One instance gets SIGTERM and starts again."),
     fault("app-kill", Some(FaultSet::App), "One instance is killed and starts again."),
     fault(
@@ -99,12 +99,12 @@ impl SuiteFault {
 }
 
 /// Every word that `--faults` accepts.
-pub fn words() -> impl Iterator<Item = &'static str> {
+pub(crate) fn words() -> impl Iterator<Item = &'static str> {
     SETS.iter().map(|(name, _)| *name).chain(FAULTS.iter().map(|fault| fault.name))
 }
 
 /// The faults that these names select, or the standard ones if no name is given. They are in the order of [`FAULTS`].
-pub fn selected(words: &[String]) -> Vec<&'static SuiteFault> {
+pub(crate) fn selected(words: &[String]) -> Vec<&'static SuiteFault> {
     if words.is_empty() {
         return FAULTS.iter().filter(|fault| fault.is_in(STANDARD)).collect();
     }

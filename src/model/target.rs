@@ -6,7 +6,7 @@ use crate::ids::{BrokerId, TopicPartition};
 
 /// A node by its ID, or a role that is resolved when the step runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Target {
+pub(crate) enum Target {
     Node(BrokerId),
     LeaderOf(TopicPartition),
     /// The first replica in the partition's ISR that is not its leader.
@@ -20,15 +20,15 @@ pub enum Target {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rack {
-    pub name: String,
+pub(crate) struct Rack {
+    pub(crate) name: String,
     /// `[cluster] racks`, which are assigned to the brokers round-robin.
-    pub all: Vec<String>,
+    pub(crate) all: Vec<String>,
 }
 
 /// A broker role that FindCoordinator resolves.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Coordinator {
+pub(crate) enum Coordinator {
     Group(String),
     /// The transaction coordinator of one client, by group and index.
     Transaction(String, u32),
@@ -36,11 +36,11 @@ pub enum Coordinator {
 
 impl Target {
     /// Whether it selects the same nodes whenever it is resolved, including those that are down. A repair needs such a target.
-    pub fn is_fixed(&self) -> bool {
+    pub(crate) fn is_fixed(&self) -> bool {
         matches!(self, Self::Node(_) | Self::All | Self::Rack(_))
     }
 
-    pub fn needs_metadata(&self) -> bool {
+    pub(crate) fn needs_metadata(&self) -> bool {
         matches!(self, Self::LeaderOf(_) | Self::FollowerOf(_) | Self::Coordinator(_))
     }
 }
@@ -63,18 +63,18 @@ impl fmt::Display for Target {
 
 impl Rack {
     /// The name in `rack(NAME)`.
-    pub fn parse(text: &str) -> Option<&str> {
+    pub(crate) fn parse(text: &str) -> Option<&str> {
         text.strip_prefix("rack(")?.strip_suffix(')')
     }
 
     /// Its members among all `brokers`, which are in ID order. They follow from the plan, because Metadata omits brokers that are down.
-    pub fn select(&self, brokers: &[BrokerId]) -> Vec<BrokerId> {
+    pub(crate) fn select(&self, brokers: &[BrokerId]) -> Vec<BrokerId> {
         brokers.iter().zip(self.all.iter().cycle()).filter(|(_, rack)| **rack == self.name).map(|(broker, _)| *broker).collect()
     }
 }
 
 impl Coordinator {
-    pub fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         match text.strip_suffix(')')?.split_once('(')? {
             ("coordinator-of", group) => Some(Self::Group(group.to_owned())),
             ("transaction-coordinator-of", client) => {

@@ -11,7 +11,7 @@ const KNOWN: &str = "use {id}, {counter}, {key}, {uuid}, {timestamp}, {timestamp
 const DECIMALS_MAX: usize = 9;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Piece {
+pub(crate) enum Piece {
     Text(String),
     Id,
     Counter,
@@ -29,17 +29,17 @@ pub enum Piece {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Template(pub Vec<Piece>);
+pub(crate) struct Template(pub(crate) Vec<Piece>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TemplateError {
-    pub span: Range<usize>,
-    pub message: String,
-    pub hint: &'static str,
+pub(crate) struct TemplateError {
+    pub(crate) span: Range<usize>,
+    pub(crate) message: String,
+    pub(crate) hint: &'static str,
 }
 
 impl Template {
-    pub fn parse(text: &str) -> Result<Self, TemplateError> {
+    pub(crate) fn parse(text: &str) -> Result<Self, TemplateError> {
         let mut pieces = Vec::new();
         let mut literal = String::new();
         let mut next = 0;
@@ -70,11 +70,11 @@ impl Template {
     }
 
     /// Whether the text was meant as a template, even if it has mistakes.
-    pub fn is_in(text: &str) -> bool {
+    pub(crate) fn is_in(text: &str) -> bool {
         NAMES.iter().any(|name| text.contains(&format!("{{{name}}}")) || text.contains(&format!("{{{name}:")))
     }
 
-    pub fn has(&self, piece: &Piece) -> bool {
+    pub(crate) fn has(&self, piece: &Piece) -> bool {
         self.0.contains(piece)
     }
 }

@@ -7,18 +7,18 @@ use crate::ids::{BrokerId, PartitionIndex};
 
 /// How a recreated topic differs from the original.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Reshape {
+pub(crate) struct Reshape {
     /// The partition count, or `None` if unchanged.
-    pub partitions: Option<u32>,
+    pub(crate) partitions: Option<u32>,
     /// The replica placement. `None` keeps the replication factor, and also the assignment if the partition count is unchanged.
-    pub replication: Option<Replication>,
+    pub(crate) replication: Option<Replication>,
     /// The complete set of properties, or `None` if unchanged.
-    pub config: Option<BTreeMap<String, String>>,
+    pub(crate) config: Option<BTreeMap<String, String>>,
 }
 
 /// How a leader is elected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Election {
+pub(crate) enum Election {
     /// The first replica, if it is in sync.
     Preferred,
     /// Any live replica of a partition that has no leader.
@@ -27,8 +27,7 @@ pub enum Election {
 
 impl Election {
     /// Its name in plans.
-    #[must_use]
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Preferred => "preferred",
             Self::Unclean => "unclean",
@@ -38,7 +37,7 @@ impl Election {
 
 /// The target replicas of a partition reassignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reassignment {
+pub(crate) enum Reassignment {
     /// One partition to these brokers, preferred leader first.
     One(PartitionIndex, Vec<BrokerId>),
     /// Each partition to its brokers, by index.
@@ -49,9 +48,9 @@ pub enum Reassignment {
 
 /// A non-empty change of properties. No property is both set and unset.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PropertyChange {
+pub(crate) struct PropertyChange {
     /// Properties to set.
-    pub set: BTreeMap<String, String>,
+    pub(crate) set: BTreeMap<String, String>,
     /// Properties to remove.
-    pub unset: BTreeSet<String>,
+    pub(crate) unset: BTreeSet<String>,
 }

@@ -6,10 +6,10 @@ use std::time::Duration;
 use jiff::fmt::friendly::{Designator, Spacing, SpanParser, SpanPrinter};
 
 /// The longest duration in a plan. Longer ones are likely typos, and the limit keeps sums from overflowing.
-pub const DURATION_MAX: Duration = Duration::from_secs(24 * 3600);
+pub(crate) const DURATION_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// Highest rate of one producer, in records per second.
-pub const RATE_MAX: f64 = 1_000_000.0;
+pub(crate) const RATE_MAX: f64 = 1_000_000.0;
 
 /// Size units with their values in bytes. The first spelling of a magnitude is used for output.
 const SIZE_UNITS: [(&str, u64); 8] = [
@@ -53,8 +53,7 @@ pub enum UnitError {
 
 impl UnitError {
     /// Advice on how to fix the value.
-    #[must_use]
-    pub fn hint(&self) -> &'static str {
+    pub(crate) fn hint(&self) -> &'static str {
         match self {
             Self::NotADuration => "write a number with its unit, such as \"500ms\", \"30s\" or \"1m30s\"",
             Self::TooLong => "the maximum duration is \"24h\"",
@@ -79,7 +78,7 @@ pub enum Rate {
 ///
 /// # Errors
 /// The text is not a duration or is too long. A bare number is rejected, because its unit would be a guess.
-pub fn duration(text: &str) -> Result<Duration, UnitError> {
+pub(crate) fn duration(text: &str) -> Result<Duration, UnitError> {
     let duration = SpanParser::new().parse_unsigned_duration(text).map_err(|_| UnitError::NotADuration)?;
     if duration > DURATION_MAX { Err(UnitError::TooLong) } else { Ok(duration) }
 }
@@ -103,13 +102,13 @@ pub fn rate(text: &str) -> Result<Rate, UnitError> {
 }
 
 /// Splits `"50k"` into `"50"` and 1,000.
-pub fn split_factor(text: &str) -> (&str, u32) {
+pub(crate) fn split_factor(text: &str) -> (&str, u32) {
     let split = |suffixes: &[char], factor| Some((text.strip_suffix(suffixes)?, factor));
     split(&['k', 'K'], 1_000).or_else(|| split(&['M'], 1_000_000)).unwrap_or((text, 1))
 }
 
 /// Reads `"500"`, `"50k"`, `"1.5M"`. `None` unless it is a whole number.
-pub fn count(text: &str) -> Option<u64> {
+pub(crate) fn count(text: &str) -> Option<u64> {
     let (number, factor) = split_factor(text);
     let zeros = factor.ilog10() as usize;
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
@@ -123,7 +122,7 @@ pub fn count(text: &str) -> Option<u64> {
 ///
 /// # Errors
 /// The text is not a size with a unit, or is too large.
-pub fn size(text: &str) -> Result<u64, UnitError> {
+pub(crate) fn size(text: &str) -> Result<u64, UnitError> {
     let text = text.trim();
     let digits = text.find(|c: char| !c.is_ascii_digit()).ok_or(UnitError::NotASize)?;
     let (count, unit) = text.split_at(digits);
@@ -138,7 +137,7 @@ pub fn size(text: &str) -> Result<u64, UnitError> {
 ///
 /// # Errors
 /// The text is not a byte rate, or is zero or too large.
-pub fn byte_rate(text: &str) -> Result<NonZeroU64, UnitError> {
+pub(crate) fn byte_rate(text: &str) -> Result<NonZeroU64, UnitError> {
     let (bytes, second) = text.split_once('/').ok_or(UnitError::NotAByteRate)?;
     if second.trim() != "s" {
         return Err(UnitError::NotAByteRate);
@@ -154,8 +153,7 @@ pub fn show_duration(duration: Duration) -> String {
 }
 
 /// A size as a plan would write it, in the largest binary unit that divides it: `16 KiB`.
-#[must_use]
-pub fn show_size(bytes: u64) -> String {
+pub(crate) fn show_size(bytes: u64) -> String {
     let (unit, factor) = SIZE_UNITS
         .iter()
         .find(|(name, factor)| (name.contains('i') && bytes > 0 && bytes.is_multiple_of(*factor)) || *factor == 1)

@@ -27,19 +27,17 @@ const NAMED: [(Window, &str); 5] =
 
 impl Window {
     /// Names of the windows that do not depend on the plan.
-    pub const NAMES: [&'static str; 5] = ["warm-up", "baseline", "after", "run", "steps"];
+    pub(crate) const NAMES: [&'static str; 5] = ["warm-up", "baseline", "after", "run", "steps"];
 
     /// Parses the [`Display`](fmt::Display) form. Any text that names no other window is an action.
-    #[must_use]
-    pub fn read(text: &str) -> Self {
+    pub(crate) fn read(text: &str) -> Self {
         let named = NAMED.iter().find(|(_, name)| *name == text).map(|(window, _)| window.clone());
         let number = || text.strip_prefix("step ")?.trim().parse().ok().filter(|number| *number > 0).map(Self::Step);
         named.or_else(number).unwrap_or_else(|| Self::Action(text.to_owned()))
     }
 
     /// Whether it is a step window: all steps, one step, or the steps of one action.
-    #[must_use]
-    pub fn is_of_steps(&self) -> bool {
+    pub(crate) fn is_of_steps(&self) -> bool {
         matches!(self, Self::Steps | Self::Step(_) | Self::Action(_))
     }
 }

@@ -31,7 +31,7 @@ const DURATION_AT_FIXED_RATE: Duration = Duration::from_secs(20);
 const UNLIMITED: Duration = Duration::from_secs(12 * 3_600);
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum TotalRate {
+pub(crate) enum TotalRate {
     Max,
     PerSecond(f64),
 }
@@ -44,30 +44,30 @@ enum Owner {
 }
 
 #[derive(Clone, Debug)]
-pub struct Workload {
-    pub name: String,
-    pub topics: u32,
+pub(crate) struct Workload {
+    pub(crate) name: String,
+    pub(crate) topics: u32,
     /// Replaces the topics that the run would create.
-    pub existing_topic: Option<String>,
-    pub partitions: Option<u32>,
-    pub replicas: Option<usize>,
+    pub(crate) existing_topic: Option<String>,
+    pub(crate) partitions: Option<u32>,
+    pub(crate) replicas: Option<usize>,
     /// For each topic.
-    pub producers: u32,
+    pub(crate) producers: u32,
     /// For each topic and group.
-    pub consumers: u32,
-    pub groups: u32,
-    pub engine: EngineKind,
-    pub size_bytes: u64,
-    pub keys: Option<u32>,
-    pub compression_ratio: Option<f64>,
+    pub(crate) consumers: u32,
+    pub(crate) groups: u32,
+    pub(crate) engine: EngineKind,
+    pub(crate) size_bytes: u64,
+    pub(crate) keys: Option<u32>,
+    pub(crate) compression_ratio: Option<f64>,
     /// `None`: the benchmark searches for it, and begins at the maximum.
-    pub rate: Option<TotalRate>,
-    pub records: Option<u64>,
-    pub backlog_bytes: Option<u64>,
-    pub warmup: Option<Duration>,
-    pub duration: Option<Duration>,
+    pub(crate) rate: Option<TotalRate>,
+    pub(crate) records: Option<u64>,
+    pub(crate) backlog_bytes: Option<u64>,
+    pub(crate) warmup: Option<Duration>,
+    pub(crate) duration: Option<Duration>,
     /// Whether the user has chosen the number of producers, and that of consumers.
-    pub has_given_counts: [bool; 2],
+    pub(crate) has_given_counts: [bool; 2],
     properties: BTreeMap<(Owner, String), String>,
 }
 
@@ -102,7 +102,7 @@ impl Workload {
     ///
     /// # Errors
     /// Why the property cannot be set here. The text does not contain the value.
-    pub fn set_property(&mut self, name: &str, value: &str) -> Result<(), String> {
+    pub(crate) fn set_property(&mut self, name: &str, value: &str) -> Result<(), String> {
         let prefixes = [("producer.", Owner::Producer), ("consumer.", Owner::Consumer), ("topic.", Owner::Topic)];
         let is_librdkafka = self.engine == EngineKind::Librdkafka && name.starts_with("topic.metadata.");
         let prefixed =
@@ -121,17 +121,17 @@ impl Workload {
     }
 
     /// Whether the run ends when its records are sent or read, and not after a time.
-    pub fn ends_with_its_work(&self) -> bool {
+    pub(crate) fn ends_with_its_work(&self) -> bool {
         self.records.is_some() || self.backlog_bytes.is_some() || self.producers == 0
     }
 
     /// Whether it leaves nothing to search for.
-    pub fn is_one_run(&self) -> bool {
+    pub(crate) fn is_one_run(&self) -> bool {
         self.ends_with_its_work() || matches!(self.rate, Some(TotalRate::PerSecond(_)))
     }
 
     /// The warm-up and the measured time of the plan.
-    pub fn phases(&self) -> [Duration; 2] {
+    pub(crate) fn phases(&self) -> [Duration; 2] {
         match self.rate {
             _ if self.ends_with_its_work() && self.backlog_bytes.is_none() => [Duration::ZERO, self.duration.unwrap_or(UNLIMITED)],
             _ if self.ends_with_its_work() => [self.warmup.unwrap_or(Duration::ZERO), self.duration.unwrap_or(UNLIMITED)],
@@ -141,7 +141,7 @@ impl Workload {
     }
 
     /// The plan of one run. With steps, which set limits, the time is measured after them.
-    pub fn text(&self, brokers: usize, rate: TotalRate, [warmup, duration]: [Duration; 2], has_steps: bool) -> String {
+    pub(crate) fn text(&self, brokers: usize, rate: TotalRate, [warmup, duration]: [Duration; 2], has_steps: bool) -> String {
         let mut text = format!("name = {}\n\n[cluster]\n", Value::from(&self.name));
         text += "# The brokers free the disk space of one run before the next.\nconfig = { \"log.segment.delete.delay.ms\" = 1000 }\n";
         let topics = match &self.existing_topic {
@@ -211,7 +211,7 @@ impl Workload {
     }
 
     /// Rising batch sizes, fetch sizes, and numbers of clients and partitions, as assignments of `--set`. Given numbers stay.
-    pub fn tunings(&self, brokers: usize) -> [Vec<Vec<String>>; 4] {
+    pub(crate) fn tunings(&self, brokers: usize) -> [Vec<Vec<String>>; 4] {
         // librdkafka's default is the largest size already.
         let has_size = self.engine == EngineKind::Librdkafka;
         let batches = TRIED_BATCH_BYTES
@@ -229,7 +229,7 @@ impl Workload {
     }
 
     /// The properties of clients or topics that the plan does not have.
-    pub fn unused_properties(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn unused_properties(&self) -> impl Iterator<Item = &str> {
         let is_unused = |owner: Owner| match owner {
             Owner::Producer => self.producers == 0,
             Owner::Consumer => self.consumers == 0 || self.groups == 0,
@@ -250,7 +250,7 @@ fn joined<const N: usize>(lines: [Option<String>; N]) -> String {
 }
 
 /// The assignments that divide a total rate among the clients of a plan's producers, whatever has set their number.
-pub fn total_rate(plan: &Scenario, rate: u64) -> Vec<String> {
+pub(crate) fn total_rate(plan: &Scenario, rate: u64) -> Vec<String> {
     let Some(group) = plan.producers.first() else { return Vec::new() };
     let (factor, rate) = divide(rate as f64 / f64::from(group.count));
     let mut assignments = vec![format!("rate={rate}")];
@@ -262,7 +262,7 @@ pub fn total_rate(plan: &Scenario, rate: u64) -> Vec<String> {
 }
 
 /// The assignments that stop a broker for a while, and then wait for it to catch up.
-pub fn broker_down(broker: BrokerId, down: Duration, catch_up: Option<Duration>) -> [String; 2] {
+pub(crate) fn broker_down(broker: BrokerId, down: Duration, catch_up: Option<Duration>) -> [String; 2] {
     let down = show_duration(down);
     let restart = format!("{{ at = '0s', restart = {{ broker = {broker}, how = 'stop', down = '{down}' }} }}");
     let wait = catch_up.map(|within| format!(", {{ at = '{down}', wait = {{ for = 'isr-full', within = '{}' }} }}", show_duration(within)));
@@ -270,7 +270,7 @@ pub fn broker_down(broker: BrokerId, down: Duration, catch_up: Option<Duration>)
 }
 
 /// The assignment of `--set` that stops the producers after this many records.
-pub fn record_limit(records: u64) -> String {
+pub(crate) fn record_limit(records: u64) -> String {
     format!("producers.{PRODUCERS}.records={records}")
 }
 

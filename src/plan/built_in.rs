@@ -4,16 +4,16 @@ use crate::grammar::problem::nearest;
 
 const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/plans.rs"));
 
-pub fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
+pub(crate) fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
     FILES.iter().filter_map(|(path, text)| Some((path.strip_prefix("plans/")?.strip_suffix(".toml")?, *text)))
 }
 
-pub fn text(name: &str) -> Option<&'static str> {
+pub(crate) fn text(name: &str) -> Option<&'static str> {
     all().find(|(known, _)| *known == name).map(|(_, text)| text)
 }
 
 /// The built-in plan that a missing file's name, without directory and extension, resembles.
-pub fn nearest_to(stem: &str) -> Option<&'static str> {
+pub(crate) fn nearest_to(stem: &str) -> Option<&'static str> {
     let names: Vec<_> = all().map(|(name, _)| name).collect();
     names.iter().copied().find(|name| *name == stem).or_else(|| nearest(stem, &names))
 }

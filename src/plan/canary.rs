@@ -5,17 +5,17 @@ use std::time::Duration;
 use super::Scenario;
 
 /// It stands where other plans have the path of their file.
-pub const PATH: &str = "chaos watch";
+pub(crate) const PATH: &str = "chaos watch";
 
 const RECORDS_PER_PARTITION_SECOND: usize = 10;
 const REPLICAS: usize = 3;
 
-pub fn is_its_plan(plan: &Scenario) -> bool {
+pub(crate) fn is_its_plan(plan: &Scenario) -> bool {
     plan.source.path == PATH && plan.watch.is_some()
 }
 
 /// The run of a watch spreads the leaders over the brokers. `duration` is `None` for a watch that ends with a signal.
-pub fn text(brokers: usize, duration: Option<Duration>) -> String {
+pub(crate) fn text(brokers: usize, duration: Option<Duration>) -> String {
     let replication = REPLICAS.min(brokers);
     let duration = duration.map(|duration| format!("for = \"{}\"\n", super::units::show_duration(duration))).unwrap_or_default();
     let rate = RECORDS_PER_PARTITION_SECOND * brokers;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::ordering::CollectTree;
 
 /// The plan, ready for more `[[key]]` tables. TOML cannot add them to an inline list, so such a list moves to the end as tables.
-pub fn extendable(text: &str, key: &str) -> String {
+pub(crate) fn extendable(text: &str, key: &str) -> String {
     let moved = || {
         let entries = text.parse::<toml::Table>().ok()?.remove(key)?;
         let syntax = super::syntax::parse(text);
@@ -23,20 +23,20 @@ pub fn extendable(text: &str, key: &str) -> String {
 }
 
 /// Marks the table, so that suggested commands can repeat the application.
-pub const COMMAND_MARK: &str = "# The command after `--`.";
+pub(crate) const COMMAND_MARK: &str = "# The command after `--`.";
 
 /// An `[[apps]]` table named `app`, to be appended to a plan.
-pub fn command_app(command: &[String]) -> String {
+pub(crate) fn command_app(command: &[String]) -> String {
     format!("\n\n{COMMAND_MARK}\n[[apps]]\nname = \"app\"\ncommand = {}\n", toml::Value::from(command.to_vec()))
 }
 
 /// Starts the comment that records one `--set`.
-pub const SET_MARK: &str = "# From --set: ";
+pub(crate) const SET_MARK: &str = "# From --set: ";
 
 /// Marks the tables of `--create-topic`.
-pub const TOPIC_MARK: &str = "# From --topic.";
+pub(crate) const TOPIC_MARK: &str = "# From --topic.";
 
-pub fn command_topic(name: &str, brokers: usize) -> String {
+pub(crate) fn command_topic(name: &str, brokers: usize) -> String {
     format!("\n\n{TOPIC_MARK}\n{}", topic_table(name, brokers, ""))
 }
 
@@ -48,7 +48,7 @@ pub(super) fn topic_table(name: &str, brokers: usize, more: &str) -> String {
     format!("[[topic]]\nname = {name}\npartitions = 6\nreplication = {replicas}\n{config}\n")
 }
 
-pub fn declared_topics(written: &toml::Table) -> BTreeSet<&str> {
+pub(crate) fn declared_topics(written: &toml::Table) -> BTreeSet<&str> {
     let topics = written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
     topics.filter_map(|topic| topic.get("name")?.as_str()).collect_tree()
 }

@@ -26,12 +26,12 @@ const NAME_BYTES_MAX: usize = 200;
 const WORD_BYTES_MAX: usize = 24;
 
 /// The text of the plan at `plan`, followed by a copy of each file that it names and has not embedded yet.
-pub fn embed(plan: &Path, text: &str) -> Result<String, Problems> {
+pub(crate) fn embed(plan: &Path, text: &str) -> Result<String, Problems> {
     embed_for(plan, text, &[text])
 }
 
 /// Like `embed`, for the files that any variant of the text names.
-pub fn embed_for(plan: &Path, text: &str, variants: &[impl AsRef<str>]) -> Result<String, Problems> {
+pub(crate) fn embed_for(plan: &Path, text: &str, variants: &[impl AsRef<str>]) -> Result<String, Problems> {
     let mut copies = BTreeMap::new();
     let mut bytes = text.len();
     for variant in variants.iter().map(AsRef::as_ref) {

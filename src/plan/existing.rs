@@ -16,21 +16,21 @@ const HEADER: &str = "\n[existing]\n";
 
 /// What the command line and the cluster add to a plan.
 #[derive(Clone, Debug, Default)]
-pub struct Additions {
-    pub cluster: ExistingSpec,
+pub(crate) struct Additions {
+    pub(crate) cluster: ExistingSpec,
     /// The broker properties, racks and mode that the cluster reported.
-    pub config: ClusterConfig,
+    pub(crate) config: ClusterConfig,
     /// Replaces the plan's `[compose]`.
-    pub compose: Option<String>,
+    pub(crate) compose: Option<String>,
     /// Replaces every mapping of the plan.
-    pub pods: Option<PodSelector>,
+    pub(crate) pods: Option<PodSelector>,
     /// `[[node]]` tables, which replace the plan's.
-    pub nodes: Option<String>,
+    pub(crate) nodes: Option<String>,
 }
 
 impl Additions {
     /// For a cluster that also has these brokers, whose racks are unknown.
-    pub fn with_brokers(&self, more: &[BrokerId]) -> Self {
+    pub(crate) fn with_brokers(&self, more: &[BrokerId]) -> Self {
         let mut this = self.clone();
         this.cluster.brokers.extend(more);
         this.cluster.brokers.sort();
@@ -39,7 +39,7 @@ impl Additions {
     }
 
     /// The text with the additions. An `[existing]` table that it already has is dropped, since a plan must not choose its prefix.
-    pub fn apply(&self, text: &str) -> String {
+    pub(crate) fn apply(&self, text: &str) -> String {
         let [compose, pods, nodes] = [self.compose.is_some(), self.pods.is_some(), self.nodes.is_some()];
         let replaced = [("existing", true), ("compose", compose || pods), ("node", nodes || pods), ("pods", compose || pods || nodes)];
         // Syntax errors are reported when the result is parsed.
@@ -66,7 +66,7 @@ impl Additions {
 }
 
 /// The text of a `--node-map` file, ready to be appended to a plan. It is checked alone, so that problems refer to its own lines.
-pub fn node_tables(path: &str, text: &str) -> Result<String, Problems> {
+pub(crate) fn node_tables(path: &str, text: &str) -> Result<String, Problems> {
     let text = super::suite::only_tables(path, text, "--node-map", &["node"])?;
     let problems = super::check::of_node_tables(super::syntax::parse(&text).tree.get_ref());
     if problems.is_empty() { Ok(text) } else { Err(Problems::new(path, &text, problems)) }
@@ -76,7 +76,7 @@ pub fn node_tables(path: &str, text: &str) -> Result<String, Problems> {
 ///
 /// # Errors
 /// If a name becomes too long.
-pub fn with_prefix(plan: &Scenario, prefix: &str) -> Result<Scenario, Problems> {
+pub(crate) fn with_prefix(plan: &Scenario, prefix: &str) -> Result<Scenario, Problems> {
     let mut text = plan.source.text.clone();
     if let Some(at) = text.rfind(HEADER) {
         text.insert_str(at + HEADER.len(), &format!("prefix = \"{prefix}\"\n"));

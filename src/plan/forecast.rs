@@ -13,65 +13,65 @@ const METADATA_MAX_AGE_MS: u64 = 300_000;
 
 /// Estimates for a plan, before it runs.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Forecast {
+pub(crate) struct Forecast {
     /// Number of nodes to start, including those that join later.
-    pub nodes: usize,
+    pub(crate) nodes: usize,
     /// Sum of the nodes' memory limits, in bytes.
-    pub memory_bytes: u64,
+    pub(crate) memory_bytes: u64,
     /// Producer groups, in plan order.
-    pub groups: Vec<GroupForecast>,
+    pub(crate) groups: Vec<GroupForecast>,
     /// Requester groups, in plan order.
-    pub requesters: Vec<RequesterForecast>,
+    pub(crate) requesters: Vec<RequesterForecast>,
     /// Number of consumers, including the members of consumer groups.
-    pub consumers: u64,
+    pub(crate) consumers: u64,
     /// Maximum number of consumer connections, for fetching and for metadata.
-    pub consumer_connections_max: u64,
+    pub(crate) consumer_connections_max: u64,
 }
 
 /// Estimates for a producer group.
 #[derive(Clone, Debug, PartialEq)]
-pub struct GroupForecast {
+pub(crate) struct GroupForecast {
     /// The group's name.
-    pub name: String,
+    pub(crate) name: String,
     /// Number of producers.
-    pub producers: u32,
+    pub(crate) producers: u32,
     /// Number of clients that the producers send through.
-    pub clients: u32,
+    pub(crate) clients: u32,
     /// Records per second while the group sends; an upper bound in a closed loop. `None` if the rate is unlimited.
-    pub records_per_second: Option<f64>,
+    pub(crate) records_per_second: Option<f64>,
     /// Value bytes per second. `None` if the rate is unlimited or the value size is unknown.
-    pub bytes_per_second: Option<f64>,
+    pub(crate) bytes_per_second: Option<f64>,
     /// Expected duration of sending.
-    pub sends_for: Duration,
+    pub(crate) sends_for: Duration,
     /// Records scheduled in that time. `None` if the number depends on throughput.
-    pub records: Option<f64>,
+    pub(crate) records: Option<f64>,
     /// Maximum number of connections: each client may have one per broker, plus a bootstrap connection.
-    pub connections_max: u64,
+    pub(crate) connections_max: u64,
     /// Metadata requests in steady state, from each client's start to the end of the run: one per topic, plus the refreshes for
     /// `metadata.max.age.ms`. `None` if the client follows other rules.
-    pub metadata_requests: Option<u64>,
+    pub(crate) metadata_requests: Option<u64>,
 }
 
 /// Estimates for a requester group.
 #[derive(Clone, Debug, PartialEq)]
-pub struct RequesterForecast {
+pub(crate) struct RequesterForecast {
     /// The group's name.
-    pub name: String,
+    pub(crate) name: String,
     /// Number of requesters, each with one connection.
-    pub requesters: u32,
+    pub(crate) requesters: u32,
     /// Metadata requests per second while the group is active.
-    pub requests_per_second: f64,
+    pub(crate) requests_per_second: f64,
     /// Metadata requests scheduled during the run.
-    pub metadata_requests: f64,
+    pub(crate) metadata_requests: f64,
 }
 
 impl Forecast {
-    pub fn of_scenario(plan: &Scenario) -> Self {
+    pub(crate) fn of_scenario(plan: &Scenario) -> Self {
         Self::until(plan, plan.timeline().end_at.expected)
     }
 
     /// For a load that ends after this time.
-    pub fn until(plan: &Scenario, end: Duration) -> Self {
+    pub(crate) fn until(plan: &Scenario, end: Duration) -> Self {
         let nodes = plan.cluster.layout.nodes().len() + usize::from(plan.cluster.joining);
         let brokers = (plan.cluster.layout.brokers().len() + usize::from(plan.cluster.joining)) as u64;
         // A member with `output` has a second client.
@@ -88,15 +88,13 @@ impl Forecast {
     }
 
     /// Total number of clients of all kinds.
-    #[must_use]
-    pub fn clients(&self) -> u64 {
+    pub(crate) fn clients(&self) -> u64 {
         let producers: u64 = self.groups.iter().map(|group| u64::from(group.clients)).sum();
         producers + self.consumers + self.requesters.iter().map(|group| u64::from(group.requesters)).sum::<u64>()
     }
 
     /// Maximum number of connections of all clients.
-    #[must_use]
-    pub fn connections_max(&self) -> u64 {
+    pub(crate) fn connections_max(&self) -> u64 {
         let producers: u64 = self.groups.iter().map(|group| group.connections_max).sum();
         producers + self.consumer_connections_max + self.requesters.iter().map(|group| u64::from(group.requesters)).sum::<u64>()
     }

@@ -7,29 +7,29 @@
 //!
 //! `step` parses the arguments of steps.
 
-pub mod bench;
-pub mod built_in;
-pub mod canary;
-pub mod check;
-pub mod command;
-pub mod config_files;
-pub mod existing;
-pub mod forecast;
-pub mod omb;
+pub(crate) mod bench;
+pub(crate) mod built_in;
+pub(crate) mod canary;
+pub(crate) mod check;
+pub(crate) mod command;
+pub(crate) mod config_files;
+pub(crate) mod existing;
+pub(crate) mod forecast;
+pub(crate) mod omb;
 pub mod reference;
-pub mod scaling;
+pub(crate) mod scaling;
 mod scenario;
 pub mod schema;
 mod sections;
 pub mod show;
-pub mod show_effects;
-pub mod show_groups;
+pub(crate) mod show_effects;
+pub(crate) mod show_groups;
 mod show_load;
-pub mod suite;
+pub(crate) mod suite;
 mod suite_steps;
 mod syntax;
 pub mod template;
-pub mod timeline;
+pub(crate) mod timeline;
 pub mod vary;
 
 use std::io;
@@ -48,7 +48,7 @@ use crate::ordering::Order;
 use crate::step::scene::release;
 
 pub use crate::grammar::diagnostic::Problems;
-pub use crate::grammar::problem::{Problem, Severity};
+pub use crate::grammar::problem::Severity;
 pub use crate::model::units;
 pub use crate::properties::producer_config;
 pub use scenario::Scenario;
@@ -96,12 +96,12 @@ pub fn read_file(path: &Path) -> Result<Parsed, PlanError> {
 }
 
 /// The complete text of a plan: its file, followed by the files that it names.
-pub fn text_of(path: &Path) -> Result<String, PlanError> {
+pub(crate) fn text_of(path: &Path) -> Result<String, PlanError> {
     Ok(config_files::embed(path, &own_text_of(path)?)?)
 }
 
 /// The text of a plan file, without the secrets in its comments; or, if there is no such file, of the built-in plan of that name.
-pub fn own_text_of(path: &Path) -> Result<String, PlanError> {
+pub(crate) fn own_text_of(path: &Path) -> Result<String, PlanError> {
     if let Some(text) = path.to_str().and_then(built_in::text)
         && !path.is_file()
     {
@@ -120,7 +120,7 @@ pub fn own_text_of(path: &Path) -> Result<String, PlanError> {
 }
 
 /// A file that becomes part of a plan, without its byte order mark.
-pub fn read_text(path: &Path) -> io::Result<String> {
+pub(crate) fn read_text(path: &Path) -> io::Result<String> {
     files::decode(&read_bytes(path)?)
 }
 
@@ -166,7 +166,7 @@ fn sha256(text: &str) -> String {
 ///
 /// # Errors
 /// The reason that the version is rejected, with a hint.
-pub fn check_kafka_version(text: &str) -> Result<(), String> {
+pub(crate) fn check_kafka_version(text: &str) -> Result<(), String> {
     release::kafka_version(text).map_err(|(wrong, hint)| format!("{wrong}; {hint}"))
 }
 
@@ -174,6 +174,6 @@ pub fn check_kafka_version(text: &str) -> Result<(), String> {
 ///
 /// # Errors
 /// A description of the expected format.
-pub fn check_host_port(text: &str) -> Result<HostPort, String> {
+pub(crate) fn check_host_port(text: &str) -> Result<HostPort, String> {
     words::host_port(text).ok_or_else(|| "write HOST:PORT, such as 127.0.0.1:9092 or [::1]:9092".to_owned())
 }

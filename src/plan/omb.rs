@@ -91,7 +91,7 @@ fn unknown_keys(others: &BTreeMap<String, IgnoredAny>) -> impl Iterator<Item = S
     others.keys().map(|key| format!("`{key}` is not known, and has no effect"))
 }
 
-pub fn read_workload(text: &str, workload: &mut Workload) -> Result<Vec<String>, String> {
+pub(crate) fn read_workload(text: &str, workload: &mut Workload) -> Result<Vec<String>, String> {
     let file: WorkloadFile = parse(text)?;
     let consumers = u64::from(file.topics) * u64::from(file.consumer_per_subscription);
     for (what, count) in [("topics", u64::from(file.topics)), ("consumers in a subscription", consumers)] {
@@ -141,7 +141,7 @@ pub fn read_workload(text: &str, workload: &mut Workload) -> Result<Vec<String>,
     Ok(remarks.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).chain(unknown_keys(&file.others)).collect())
 }
 
-pub fn read_driver(text: &str, workload: &mut Workload) -> Result<Vec<String>, String> {
+pub(crate) fn read_driver(text: &str, workload: &mut Workload) -> Result<Vec<String>, String> {
     let file: DriverFile = parse(text)?;
     if file.driver_class != KAFKA_DRIVER {
         return Err(format!("driverClass: only {KAFKA_DRIVER} is supported"));

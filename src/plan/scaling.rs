@@ -8,7 +8,7 @@ pub(super) const PRODUCERS_MAX: u64 = 100_000;
 
 /// The groups whose rate or count is scaled. They keep their proportions.
 #[derive(Debug)]
-pub struct Scaling {
+pub(crate) struct Scaling {
     scales_rate: bool,
     /// Name, producer count and rate per producer of each group.
     groups: Vec<(String, u32, f64)>,
@@ -16,7 +16,7 @@ pub struct Scaling {
 
 impl Scaling {
     /// Selects the named producer groups, or all of them if `names` is empty.
-    pub fn of(plan: &Scenario, scales_rate: bool, names: &[String]) -> Result<Self, String> {
+    pub(crate) fn of(plan: &Scenario, scales_rate: bool, names: &[String]) -> Result<Self, String> {
         let all: Vec<&str> = plan.producers.iter().map(|group| group.name.as_str()).collect();
         if all.is_empty() {
             return Err("the plan has no [[producers]] whose load could be raised".to_owned());
@@ -39,19 +39,19 @@ impl Scaling {
     }
 
     /// The plan's own load: records per second, or producers.
-    pub fn planned(&self) -> f64 {
+    pub(crate) fn planned(&self) -> f64 {
         self.groups.iter().map(|(_, count, rate)| f64::from(*count) * if self.scales_rate { *rate } else { 1.0 }).sum()
     }
 
     /// The highest load that a plan can express.
-    pub fn highest(&self) -> u64 {
+    pub(crate) fn highest(&self) -> u64 {
         let factor =
             |(_, count, rate): &(_, u32, f64)| if self.scales_rate { RATE_MAX / rate } else { PRODUCERS_MAX as f64 / f64::from(*count) };
         (self.planned() * self.groups.iter().map(factor).fold(f64::MAX, f64::min) + 1e-6) as u64
     }
 
     /// The `--set` arguments for a load. Every group keeps at least one producer.
-    pub fn assignments(&self, load: u64) -> Vec<String> {
+    pub(crate) fn assignments(&self, load: u64) -> Vec<String> {
         let factor = load as f64 / self.planned();
         let mut exact = 0.0_f64;
         let assignment = |(name, count, rate): &(String, u32, f64)| {

@@ -16,121 +16,121 @@ use crate::model::{
 pub struct Scenario {
     pub name: String,
     pub about: String,
-    pub seed: u64,
+    pub(crate) seed: u64,
     pub cluster: ClusterConfig,
     /// Created before the load begins, with `count` expanded.
     pub topics: Vec<TopicSpec>,
     /// Topics of an existing cluster that clients use. The run neither creates, prefixes nor deletes them.
-    pub existing_topics: BTreeSet<TopicName>,
+    pub(crate) existing_topics: BTreeSet<TopicName>,
     pub producers: Vec<ProducerSpec>,
     pub requesters: Vec<RequesterGroup>,
-    pub consumers: Vec<ConsumerSpec>,
-    pub groups: Vec<GroupSpec>,
-    pub apps: Vec<AppSpec>,
-    pub rules: Vec<RuleSpec>,
+    pub(crate) consumers: Vec<ConsumerSpec>,
+    pub(crate) groups: Vec<GroupSpec>,
+    pub(crate) apps: Vec<AppSpec>,
+    pub(crate) rules: Vec<RuleSpec>,
     /// The plan's `namespace`. On an existing cluster, programs are confined without it too.
-    pub namespace: Option<String>,
-    pub effects: FlowsAndCommands,
+    pub(crate) namespace: Option<String>,
+    pub(crate) effects: FlowsAndCommands,
     /// The producer and consumer groups with `observe = "wire"`.
-    pub observed: Vec<String>,
+    pub(crate) observed: Vec<String>,
     /// By the name of the application or the observed group.
-    pub access: BTreeMap<String, ClientAccess>,
+    pub(crate) access: BTreeMap<String, ClientAccess>,
     pub phases: Phases,
     /// In order of `at`.
     pub steps: Vec<Timed>,
     pub expectations: Vec<Expectation>,
     /// Conditions that abort the run when they hold.
-    pub abort_if: Vec<Expectation>,
-    pub audit: AuditSpec,
-    pub outage_threshold: Option<Duration>,
+    pub(crate) abort_if: Vec<Expectation>,
+    pub(crate) audit: AuditSpec,
+    pub(crate) outage_threshold: Option<Duration>,
     /// Lost or skipped records and client bugs fail the run without an expectation.
-    pub is_strict: bool,
-    pub gzip_events: bool,
-    pub existing: Option<ExistingSpec>,
-    pub node_map: NodeMap,
-    pub watch: Option<WatchSpec>,
+    pub(crate) is_strict: bool,
+    pub(crate) gzip_events: bool,
+    pub(crate) existing: Option<ExistingSpec>,
+    pub(crate) node_map: NodeMap,
+    pub(crate) watch: Option<WatchSpec>,
     pub source: PlanSource,
     /// Replaces the directory of a generated plan as the start of its relative paths.
-    pub own_directory: Option<PathBuf>,
+    pub(crate) own_directory: Option<PathBuf>,
 }
 
 impl Scenario {
     /// The base directory of its relative paths.
-    pub fn directory(&self) -> PathBuf {
+    pub(crate) fn directory(&self) -> PathBuf {
         self.own_directory.clone().unwrap_or_else(|| Path::new(&self.source.path).parent().unwrap_or(Path::new("")).to_owned())
     }
 
     /// The size of a producer group's values. `None` if it varies, or if they come from a template or a file.
-    pub fn value_bytes(&self, group: &str) -> Option<usize> {
+    pub(crate) fn value_bytes(&self, group: &str) -> Option<usize> {
         let spec = self.producer(group)?;
         (spec.profile.max_size_bytes.is_none() && spec.content.is_none()).then_some(spec.record.size_bytes)
     }
 
-    pub fn producer(&self, group: &str) -> Option<&ProducerSpec> {
+    pub(crate) fn producer(&self, group: &str) -> Option<&ProducerSpec> {
         self.producers.iter().find(|spec| spec.name == group)
     }
 
-    pub fn content_of(&self, group: &str) -> Option<&ContentSpec> {
+    pub(crate) fn content_of(&self, group: &str) -> Option<&ContentSpec> {
         self.producer(group)?.content.as_ref()
     }
 
     /// The producer groups that send a template or a file.
-    pub fn contents(&self) -> impl Iterator<Item = (&ProducerSpec, &ContentSpec)> {
+    pub(crate) fn contents(&self) -> impl Iterator<Item = (&ProducerSpec, &ContentSpec)> {
         self.producers.iter().filter_map(|group| Some((group, group.content.as_ref()?)))
     }
 
     /// The producer groups with transactions.
-    pub fn transactions(&self) -> impl Iterator<Item = (&ProducerSpec, TransactionSpec)> {
+    pub(crate) fn transactions(&self) -> impl Iterator<Item = (&ProducerSpec, TransactionSpec)> {
         self.producers.iter().filter_map(|group| Some((group, group.transaction?)))
     }
 
-    pub fn has_transactional_producers(&self) -> bool {
+    pub(crate) fn has_transactional_producers(&self) -> bool {
         self.transactions().next().is_some()
     }
 
-    pub fn access_of(&self, client: &str) -> ClientAccess {
+    pub(crate) fn access_of(&self, client: &str) -> ClientAccess {
         self.access.get(client).copied().unwrap_or_default()
     }
 
-    pub fn has_writers(&self) -> bool {
+    pub(crate) fn has_writers(&self) -> bool {
         !self.producers.is_empty() || !self.apps.is_empty()
     }
 
     /// Whether it measures a cluster in one state: it has no application, and its steps only set limits that stay in force.
-    pub fn is_load_test(&self) -> bool {
+    pub(crate) fn is_load_test(&self) -> bool {
         self.apps.is_empty() && self.watch.is_none() && self.steps.iter().all(|step| step.operation.sets_limit())
     }
 
     /// The first existing topic that a producer writes to.
-    pub fn written_existing_topic(&self) -> Option<&TopicName> {
+    pub(crate) fn written_existing_topic(&self) -> Option<&TopicName> {
         self.producers.iter().flat_map(|group| &group.topics).find(|topic| self.existing_topics.contains(*topic))
     }
 
     /// The existing topics that programs reach by their own names. A topic of the run with the same name comes first.
-    pub fn existing_topics_of_programs(&self) -> BTreeSet<TopicName> {
+    pub(crate) fn existing_topics_of_programs(&self) -> BTreeSet<TopicName> {
         self.existing_topics.iter().filter(|topic| !self.has_own_topic(topic.as_str())).cloned().collect()
     }
 
     /// Whether a `[[topic]]` or a flow has this name, before the prefix is added.
-    pub fn has_own_topic(&self, name: &str) -> bool {
+    pub(crate) fn has_own_topic(&self, name: &str) -> bool {
         let qualified = TopicName::from(format!("{}{name}", self.prefix()).as_str());
         let is_end = |flow: &FlowSpec| [flow.from.topic(), flow.to.topic(), flow.dead_letter.as_ref()].contains(&Some(&qualified));
         self.topics.iter().any(|topic| topic.name == qualified) || self.effects.flows.iter().any(is_end)
     }
 
     /// The first table that runs a program or changes a schema registry, other than the applications.
-    pub fn other_program(&self) -> Option<&str> {
+    pub(crate) fn other_program(&self) -> Option<&str> {
         let registering = self.contents().find(|(_, spec)| spec.registry().is_some_and(|registry| registry.may_register));
         self.effects.programs().map(|(name, _)| name).next().or(registering.map(|(group, _)| group.name.as_str()))
     }
 
     /// The prefix of the run's topics, groups and transactional IDs. It is empty if the run has the cluster to itself.
-    pub fn prefix(&self) -> String {
+    pub(crate) fn prefix(&self) -> String {
         self.existing.as_ref().map(|existing| existing.prefix.clone()).or_else(|| self.namespace.clone()).unwrap_or_default()
     }
 
     /// Whether the plan can run only with `--bootstrap`.
-    pub fn needs_existing_cluster(&self) -> bool {
+    pub(crate) fn needs_existing_cluster(&self) -> bool {
         self.existing.is_some() || self.watch.is_some() || !self.node_map.is_empty() || !self.existing_topics.is_empty()
     }
 }

@@ -28,8 +28,7 @@ pub fn schema() -> Value {
 }
 
 /// The schema as text, with a trailing newline.
-#[must_use]
-pub fn text() -> String {
+pub(crate) fn text() -> String {
     format!("{:#}\n", schema())
 }
 

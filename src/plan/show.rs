@@ -208,7 +208,7 @@ fn event(at: &str, what: &str) -> String {
 }
 
 /// Formats a time. An estimate is truncated to seconds and marked with `~`.
-pub fn time_text(at: Estimate) -> String {
+pub(crate) fn time_text(at: Estimate) -> String {
     if at.least == at.most { show_duration(at.expected) } else { format!("~{}", show_duration(Duration::from_secs(at.expected.as_secs()))) }
 }
 

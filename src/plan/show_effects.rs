@@ -12,7 +12,7 @@ pub(super) fn program(label: &str, program: &Program) -> Vec<String> {
     lines
 }
 
-pub fn text(effects: &FlowsAndCommands) -> Vec<String> {
+pub(crate) fn text(effects: &FlowsAndCommands) -> Vec<String> {
     let mut lines = Vec::new();
     for flow in &effects.flows {
         let to = flow.to.name();

@@ -9,7 +9,7 @@ use crate::model::secret::{describe_node_command, mask_command, mask_properties}
 use crate::model::units::show_duration;
 use crate::model::{AppSecurity, AppSpec, BootstrapServer, ComposeService, GroupSpec, NodeControl, NodeMap, TransactionSpec};
 
-pub fn text(group: &GroupSpec) -> Vec<String> {
+pub(crate) fn text(group: &GroupSpec) -> Vec<String> {
     let GroupSpec { name, count, engine, commit, .. } = group;
     let topics = if group.topics.len() > 4 { format!("{} topics", group.topics.len()) } else { join(&group.topics) };
     let output = group.output.as_ref().map_or_else(String::new, |topic| format!(", writes to {topic}"));
@@ -54,7 +54,7 @@ pub(super) fn transaction_json(spec: &TransactionSpec) -> Value {
 }
 
 /// Arguments are quoted and escaped, since this is what a user reviews before `--allow-exec`.
-pub fn app_text(app: &AppSpec) -> Vec<String> {
+pub(crate) fn app_text(app: &AppSpec) -> Vec<String> {
     let mut lines = vec![format!("{}: {} instance{}", app.name, app.count, if app.count == 1 { "" } else { "s" })];
     lines.extend(app.image.as_ref().map(|image| format!("  image {image}")));
     lines.extend(app.compose.as_ref().map(|of| format!("  service {} of {:?}, with {:?}", of.service, of.file, of.with)));
@@ -76,7 +76,7 @@ fn compose_paths(of: &ComposeService) -> impl Iterator<Item = (&'static str, &Ve
     of.overrides.iter().map(|paths| ("overrides", paths)).chain(mounts.into_iter().filter(|(_, paths)| !paths.is_empty()))
 }
 
-pub fn rule_text(rule: &crate::model::RuleSpec) -> String {
+pub(crate) fn rule_text(rule: &crate::model::RuleSpec) -> String {
     let after = rule.after.as_ref().map(|earlier| format!(" after {earlier},")).unwrap_or_default();
     format!("{} ({}):{after} {}", rule.name, rule.app, rule.fault)
 }
@@ -114,7 +114,7 @@ pub(super) fn app_json(app: &AppSpec) -> Value {
 }
 
 /// How faults reach the nodes of an existing cluster: a line for each container or command.
-pub fn node_text(map: &NodeMap) -> Vec<String> {
+pub(crate) fn node_text(map: &NodeMap) -> Vec<String> {
     let mut lines = Vec::from_iter(map.compose.iter().map(|project| format!("the containers of the Compose project {project}")));
     lines.extend(map.pods.iter().map(|pods| format!("the pods that match {}", pods.selector)));
     for (node, control) in &map.nodes {

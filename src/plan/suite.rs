@@ -48,62 +48,62 @@ const AUTO_CREATION: &str = r#""auto.create.topics.enable" = true
 "#;
 
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Options<'a> {
-    pub topics: &'a [String],
+pub(crate) struct Options<'a> {
+    pub(crate) topics: &'a [String],
     /// Topics to create and write to.
-    pub feeds: &'a [Feed],
+    pub(crate) feeds: &'a [Feed],
     /// The topics of the flows in `tables`, each with whether it is a final output.
-    pub flow_topics: &'a [(String, bool)],
+    pub(crate) flow_topics: &'a [(String, bool)],
     /// `[[flow]]` and `[[check]]` tables.
-    pub tables: &'a str,
+    pub(crate) tables: &'a str,
     /// Enables automatic topic creation on the brokers.
-    pub creates_topics: bool,
+    pub(crate) creates_topics: bool,
     /// The `--apps` file.
-    pub apps: Option<AppsFile<'a>>,
+    pub(crate) apps: Option<AppsFile<'a>>,
     /// The command of the application `app`; may be empty.
-    pub command: &'a [String],
+    pub(crate) command: &'a [String],
     /// More keys for that application, one on each line.
-    pub app_keys: &'a str,
+    pub(crate) app_keys: &'a str,
     /// The values of `--faults`.
-    pub faults: &'a [String],
-    pub kafka: Option<&'a str>,
-    pub seed: Option<u64>,
+    pub(crate) faults: &'a [String],
+    pub(crate) kafka: Option<&'a str>,
+    pub(crate) seed: Option<u64>,
     /// An existing cluster. The suite needs three brokers there.
-    pub existing: Option<&'a Additions>,
+    pub(crate) existing: Option<&'a Additions>,
     /// The plan is for `chaos hunt`, and has this in place of the suite's faults.
-    pub trial: Option<TrialPlan<'a>>,
+    pub(crate) trial: Option<TrialPlan<'a>>,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct TrialPlan<'a> {
-    pub about: &'a str,
-    pub namespace: Option<&'a str>,
+pub(crate) struct TrialPlan<'a> {
+    pub(crate) about: &'a str,
+    pub(crate) namespace: Option<&'a str>,
     /// The `[phases]` table.
-    pub phases: &'a str,
+    pub(crate) phases: &'a str,
     /// `[[rule]]` and `[[step]]` tables.
-    pub faults: &'a str,
+    pub(crate) faults: &'a str,
 }
 
 #[derive(Clone, Debug)]
-pub struct Feed {
-    pub topic: String,
+pub(crate) struct Feed {
+    pub(crate) topic: String,
     /// The key of `record` that names a file, and its path. `None`: binary values.
-    pub record: Option<(&'static str, String)>,
+    pub(crate) record: Option<(&'static str, String)>,
 }
 
 const APPS_FILE_TABLES: [&str; 6] = ["apps", "topic", "producers", "flow", "check", "helper"];
 
 #[derive(Clone, Copy, Debug)]
-pub struct AppsFile<'a> {
-    pub path: &'a str,
-    pub text: &'a str,
+pub(crate) struct AppsFile<'a> {
+    pub(crate) path: &'a str,
+    pub(crate) text: &'a str,
 }
 
 /// Builds and checks the plan. Its text is in `plan.source`, under the name `path`.
 ///
 /// # Errors
 /// If the options or the file are invalid. Problems in the file refer to its own lines.
-pub fn build(path: &str, options: Options<'_>) -> Result<Parsed, Problems> {
+pub(crate) fn build(path: &str, options: Options<'_>) -> Result<Parsed, Problems> {
     let tables = options.apps.map(|file| only_tables(file.path, file.text, "--apps", &APPS_FILE_TABLES)).transpose()?.unwrap_or_default();
     let head = head(options, &declared_topics(&tables.parse().unwrap_or_default()));
     let app = if options.command.is_empty() { String::new() } else { command_app(options.command) + options.app_keys };
@@ -131,7 +131,7 @@ pub fn build(path: &str, options: Options<'_>) -> Result<Parsed, Problems> {
 }
 
 /// Why the suite leaves out `isolation`, although a set selects it. If the user names that fault, it stays, and the plan is rejected.
-pub fn why_without_isolation(options: Options<'_>) -> Option<&'static str> {
+pub(crate) fn why_without_isolation(options: Options<'_>) -> Option<&'static str> {
     let faults = selected(options.faults);
     if options.faults.iter().any(|word| word == ISOLATION) || !faults.iter().any(|fault| fault.name == ISOLATION) {
         return None;

@@ -11,7 +11,7 @@ pub struct Template {
     /// The name of the template and of its plan.
     pub name: &'static str,
     /// The plan's text, with a comment for every line.
-    pub text: &'static str,
+    pub(crate) text: &'static str,
 }
 
 /// All templates, simplest first.
@@ -26,14 +26,12 @@ pub const ALL: [Template; 4] = [
 pub const SCHEMA_LINE: &str = "#:schema ./plan.schema.json\n";
 
 /// The template with this name.
-#[must_use]
-pub fn find(name: &str) -> Option<Template> {
+pub(crate) fn find(name: &str) -> Option<Template> {
     ALL.into_iter().find(|template| template.name == name)
 }
 
 /// The template name closest to a misspelt one, if any is close.
-#[must_use]
-pub fn nearest_to(name: &str) -> Option<&'static str> {
+pub(crate) fn nearest_to(name: &str) -> Option<&'static str> {
     nearest(name, &ALL.map(|template| template.name))
 }
 
@@ -41,7 +39,7 @@ pub fn nearest_to(name: &str) -> Option<&'static str> {
 ///
 /// # Errors
 /// The reason that the name is invalid, with a suggestion if possible.
-pub fn check_name(name: &str) -> Result<(), String> {
+pub(crate) fn check_name(name: &str) -> Result<(), String> {
     let is_invalid = |character: char| !(character.is_ascii_alphanumeric() || "._-".contains(character));
     if name.is_empty() {
         return Err("the plan name must not be empty; use a name such as `broker-kill`".to_owned());
@@ -62,8 +60,7 @@ pub fn check_name(name: &str) -> Result<(), String> {
 /// The text of a plan with a new name, and with the schema line if `beside_schema`.
 ///
 /// If the text is invalid TOML or has no name, only the schema line changes.
-#[must_use]
-pub fn renamed(text: &str, name: &str, beside_schema: bool) -> String {
+pub(crate) fn renamed(text: &str, name: &str, beside_schema: bool) -> String {
     let body = text.strip_prefix(SCHEMA_LINE).unwrap_or(text);
     let span = DeTable::parse(body).ok().and_then(|tree| tree.get_ref().get("name").map(toml::Spanned::span));
     let body = match span {

@@ -7,15 +7,16 @@ use crate::fault::operation::Timed;
 use crate::model::Phases;
 use crate::step::sequence::{StepTimes, lay_out};
 
-pub use crate::model::Estimate;
+pub(crate) use crate::model::Estimate;
 
+#[derive(Debug)]
 pub struct Times<'p> {
-    pub steady_at: Duration,
+    pub(crate) steady_at: Duration,
     /// The end of the baseline.
-    pub steps_at: Duration,
-    pub steps: Vec<(Estimate, &'p Timed)>,
+    pub(crate) steps_at: Duration,
+    pub(crate) steps: Vec<(Estimate, &'p Timed)>,
     /// When the last step has been confirmed.
-    pub recovery_at: Estimate,
+    pub(crate) recovery_at: Estimate,
     pub end_at: Estimate,
 }
 

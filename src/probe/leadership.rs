@@ -16,16 +16,16 @@ use crate::record::load_test::FOLLOWER_DELAY;
 
 /// A topic whose partitions' leaders are watched.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WatchedTopic {
+pub(crate) struct WatchedTopic {
     /// The topic's name.
-    pub name: TopicName,
+    pub(crate) name: TopicName,
     /// The number of partitions, from 0, whose offsets are queried.
-    pub probed: u32,
+    pub(crate) probed: u32,
 }
 
 /// Queries brokers for the partitions that they lead.
 #[derive(Debug)]
-pub struct BrokerProbe {
+pub(crate) struct BrokerProbe {
     admin: Admin,
     topics: Vec<WatchedTopic>,
     names: Vec<TopicName>,
@@ -33,8 +33,7 @@ pub struct BrokerProbe {
 
 impl BrokerProbe {
     /// Creates a probe of these topics, which need not exist. `timeout` is the timeout of each request, and `traffic` counts the requests.
-    #[must_use]
-    pub fn new(topics: Vec<WatchedTopic>, timeout: Duration, security: &Security, clock: Clock, traffic: Traffic) -> Self {
+    pub(crate) fn new(topics: Vec<WatchedTopic>, timeout: Duration, security: &Security, clock: Clock, traffic: Traffic) -> Self {
         // Brokers are always addressed directly, so there is no bootstrap list.
         let admin = Admin::new(Vec::new(), security.named(CLIENT_ID), clock).with_call_timeout(timeout).with_traffic(traffic);
         let names = topics.iter().map(|topic| topic.name.clone()).collect();
@@ -44,7 +43,7 @@ impl BrokerProbe {
     /// The partitions that a broker reports leading. `None` if it does not respond.
     ///
     /// Requests metadata, high watermarks and log end offsets in that order, so that a log never appears to end before its high watermark.
-    pub async fn led_by(&self, broker: BrokerId, listener: &HostPort) -> Option<LedPartitions> {
+    pub(crate) async fn led_by(&self, broker: BrokerId, listener: &HostPort) -> Option<LedPartitions> {
         let view = self.admin.metadata_of(listener, Some(&self.names)).await.ok()?;
         let mut led = self.led_in(&view, broker);
         let requested: Vec<_> = led.probed.iter().map(|end| (partition_of(end), end.leader_epoch)).collect();
@@ -59,7 +58,7 @@ impl BrokerProbe {
 
     /// Which of these brokers still lack the uncommitted records of a leader's sample after [`FOLLOWER_DELAY`]. It sends no request if
     /// there are none.
-    pub async fn followers(&self, sample: &[BrokerSecond], brokers: &[(BrokerId, &HostPort)]) -> Vec<FollowerSample> {
+    pub(crate) async fn followers(&self, sample: &[BrokerSecond], brokers: &[(BrokerId, &HostPort)]) -> Vec<FollowerSample> {
         let led = sample.iter().flat_map(|one| one.led.iter().flat_map(|led| &led.probed).map(|end| (one.node, end)));
         let waiting = Vec::from_iter(led.filter(|(_, end)| end.high_watermark.is_some() && end.log_end_offset > end.high_watermark));
         if !waiting.is_empty() {

@@ -30,11 +30,11 @@ mod snapshot;
 mod state;
 #[cfg(test)]
 mod tests;
-pub mod trace;
+pub(crate) mod trace;
 mod zookeeper;
 
-pub use leadership::{BrokerProbe, WatchedTopic};
-pub use prober::{ProbeConfig, ProbedNode, Prober, StepNudge};
+pub(crate) use leadership::{BrokerProbe, WatchedTopic};
+pub(crate) use prober::{ProbeConfig, ProbedNode, Prober, StepNudge};
 
 /// The client ID of all probes. It distinguishes them from producers and admin clients in the brokers' request logs.
-pub const CLIENT_ID: &str = "chaos-probe";
+pub(crate) const CLIENT_ID: &str = "chaos-probe";

@@ -29,37 +29,37 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A node to probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ProbedNode {
+pub(crate) struct ProbedNode {
     /// The node's ID.
-    pub id: BrokerId,
+    pub(crate) id: BrokerId,
     /// Its client listener. `None` if it is not a broker.
-    pub client_listener: Option<HostPort>,
+    pub(crate) client_listener: Option<HostPort>,
     /// Its controller listener. `None` if it is not a controller, or is unreachable from here.
-    pub controller_listener: Option<HostPort>,
+    pub(crate) controller_listener: Option<HostPort>,
 }
 
 /// The targets of the probes. Without a reachable controller, the metadata log and the nodes' fetch progress are not reported.
 #[derive(Clone, Debug)]
-pub struct ProbeConfig {
+pub(crate) struct ProbeConfig {
     /// The nodes to probe.
-    pub nodes: Vec<ProbedNode>,
+    pub(crate) nodes: Vec<ProbedNode>,
     /// The topics to watch, which need not exist.
-    pub topics: Vec<TopicName>,
+    pub(crate) topics: Vec<TopicName>,
     /// The security settings of the brokers' listeners.
-    pub clients: Security,
+    pub(crate) clients: Security,
     /// The security settings of the controllers' listeners.
-    pub controllers: Security,
+    pub(crate) controllers: Security,
     /// Receives the probes' events.
-    pub events: EventSink,
+    pub(crate) events: EventSink,
     /// If there are servers, the controller's layers are read from them, and controller listeners are ignored.
-    pub zookeeper: Vec<HostPort>,
+    pub(crate) zookeeper: Vec<HostPort>,
     /// Topics in the metadata log whose names begin with this are probed too.
-    pub adopted_prefix: Option<String>,
+    pub(crate) adopted_prefix: Option<String>,
 }
 
 /// A handle to the running probes, which stop when it is dropped.
 #[derive(Debug)]
-pub struct Prober {
+pub(crate) struct Prober {
     shared: Arc<ProbeState>,
     traffic: Traffic,
     stop: DropGuard,
@@ -68,17 +68,17 @@ pub struct Prober {
 
 /// Notifies the probes of steps, from any thread. Has no effect once they have stopped.
 #[derive(Clone, Debug)]
-pub struct StepNudge(Arc<ProbeState>);
+pub(crate) struct StepNudge(Arc<ProbeState>);
 
 impl StepNudge {
     /// Signals that a step has started, so the layers may change.
-    pub fn step_fired(&self) {
+    pub(crate) fn step_fired(&self) {
         self.0.state().cadence.step_fired(self.0.clock.now());
         self.0.changed.notify_waiters();
     }
 
     /// Signals that a step has completed. Overdue requests are retried, because the step may have healed a link and TCP is slow to notice.
-    pub fn step_done(&self) {
+    pub(crate) fn step_done(&self) {
         self.0.step_completed.notify_waiters();
     }
 }
@@ -88,7 +88,7 @@ impl Prober {
     ///
     /// # Errors
     /// If the thread or its runtime cannot be created.
-    pub fn start(config: ProbeConfig, clock: &Clock) -> io::Result<Self> {
+    pub(crate) fn start(config: ProbeConfig, clock: &Clock) -> io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (prober, work) = Self::split(config, clock);
         thread::Builder::new().name("chaos-probes".to_owned()).spawn(move || runtime.block_on(work))?;
@@ -113,19 +113,17 @@ impl Prober {
     }
 
     /// A handle through which steps notify the probes.
-    #[must_use]
-    pub fn nudge(&self) -> StepNudge {
+    pub(crate) fn nudge(&self) -> StepNudge {
         StepNudge(Arc::clone(&self.shared))
     }
 
     /// The probes' request counters, to be shared with other users of their client ID.
-    #[must_use]
-    pub fn traffic(&self) -> Traffic {
+    pub(crate) fn traffic(&self) -> Traffic {
         self.traffic.clone()
     }
 
     /// Stops the thread after it has reported the last, partial second. No events follow.
-    pub async fn finish(self) {
+    pub(crate) async fn finish(self) {
         drop(self.stop);
         let _ = timeout(SHUTDOWN_TIMEOUT, self.ended).await;
     }

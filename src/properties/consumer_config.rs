@@ -85,10 +85,10 @@ const ASSIGNOR_PACKAGE: &str = "org.apache.kafka.clients.consumer.";
 
 #[derive(Debug, thiserror::Error)]
 #[error("{message}; {hint}")]
-pub struct Rejection {
-    pub key: String,
-    pub message: String,
-    pub hint: String,
+pub(crate) struct Rejection {
+    pub(crate) key: String,
+    pub(crate) message: String,
+    pub(crate) hint: String,
 }
 
 fn rejection(key: &str, message: impl Into<String>, hint: impl Into<String>) -> Rejection {
@@ -96,7 +96,7 @@ fn rejection(key: &str, message: impl Into<String>, hint: impl Into<String>) -> 
 }
 
 /// A member's properties in its engine's names. An empty value leaves a property unset, so that a comparison can switch it off.
-pub fn of_member(group: &GroupSpec, member: u32) -> BTreeMap<String, String> {
+pub(crate) fn of_member(group: &GroupSpec, member: u32) -> BTreeMap<String, String> {
     let set = group.config.keys().filter_map(|key| translate(key, group.property(key)?, group.engine).ok());
     let mut config: BTreeMap<String, String> = set.map(|(key, value)| (key.to_owned(), value)).collect_tree();
     config.entry("group.instance.id".to_owned()).and_modify(|prefix| *prefix += &format!("-{member}"));
@@ -106,7 +106,7 @@ pub fn of_member(group: &GroupSpec, member: u32) -> BTreeMap<String, String> {
 }
 
 /// Everything that the engine, or brokers of this version and configuration, would reject.
-pub fn validate(group: &GroupSpec, kafka: &str, brokers: &BTreeMap<String, String>) -> Vec<Rejection> {
+pub(crate) fn validate(group: &GroupSpec, kafka: &str, brokers: &BTreeMap<String, String>) -> Vec<Rejection> {
     let mut found: Vec<_> = group.config.iter().filter_map(|(key, value)| translate(key, value.trim(), group.engine).err()).collect();
     let is_auto = group.commit == Commit::Auto;
     if group.property("enable.auto.commit").is_some_and(|value| value.eq_ignore_ascii_case("true") != is_auto) {
@@ -170,7 +170,7 @@ fn of_classic(group: &GroupSpec, brokers: &BTreeMap<String, String>) -> Vec<Reje
 }
 
 /// A property under Java's name and with Java's value, where librdkafka has another.
-pub fn to_java<'n, 'v>(name: &'n str, value: &'v str) -> (&'n str, &'v str) {
+pub(crate) fn to_java<'n, 'v>(name: &'n str, value: &'v str) -> (&'n str, &'v str) {
     let name = match name {
         "fetch.message.max.bytes" => "max.partition.fetch.bytes",
         "auto.commit.enable" => "enable.auto.commit",
@@ -186,17 +186,17 @@ pub fn to_java<'n, 'v>(name: &'n str, value: &'v str) -> (&'n str, &'v str) {
     (name, value)
 }
 
-pub fn exists(key: &str) -> bool {
+pub(crate) fn exists(key: &str) -> bool {
     row(key).is_some()
 }
 
 /// Why the Java consumer would reject a property.
-pub fn invalid(key: &str, value: &str) -> Option<Rejection> {
+pub(crate) fn invalid(key: &str, value: &str) -> Option<Rejection> {
     translate(key, value, EngineKind::Java).err()
 }
 
 /// Why a property changes nothing for `[[consumers]]` with this engine.
-pub fn without_effect(key: &str, engine: ConsumerEngine) -> Option<&'static str> {
+pub(crate) fn without_effect(key: &str, engine: ConsumerEngine) -> Option<&'static str> {
     let is_of_groups =
         key.starts_with("group.") || key.contains("commit") || [SESSION_TIMEOUT, HEARTBEAT_INTERVAL, STRATEGY].contains(&key);
     match engine {
@@ -207,7 +207,7 @@ pub fn without_effect(key: &str, engine: ConsumerEngine) -> Option<&'static str>
     }
 }
 
-pub fn unavailable(key: &str, engine: EngineKind) -> Option<Rejection> {
+pub(crate) fn unavailable(key: &str, engine: EngineKind) -> Option<Rejection> {
     translate(key, "", engine).err()
 }
 

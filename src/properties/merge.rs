@@ -12,10 +12,10 @@ use crate::ordering::CollectTree;
 
 /// The plan's `[[config-files]]` by path. Each property is as written in its file: `name=value`, or `name` if the value was left out.
 #[derive(Debug)]
-pub struct Files(BTreeMap<String, Vec<Property>>);
+pub(crate) struct Files(BTreeMap<String, Vec<Property>>);
 
 impl Files {
-    pub fn read(root: &Fields<'_>) -> Self {
+    pub(crate) fn read(root: &Fields<'_>) -> Self {
         let file = |fields: &Fields<'_>| {
             let path = fields.text("path")?.value;
             let lines = fields.config("lines");
@@ -57,14 +57,14 @@ impl Files {
 }
 
 #[derive(Clone, Copy)]
-pub struct Context<'a> {
-    pub files: &'a Files,
-    pub kafka: &'a str,
-    pub security: Option<&'a SecuritySpec>,
+pub(crate) struct Context<'a> {
+    pub(crate) files: &'a Files,
+    pub(crate) kafka: &'a str,
+    pub(crate) security: Option<&'a SecuritySpec>,
 }
 
 /// The properties of a section that take effect. `config` overrides `config-file`, and in a file the last line wins.
-pub fn merged(fields: &Fields<'_>, scope: Scope, context: Context<'_>) -> Vec<Property> {
+pub(crate) fn merged(fields: &Fields<'_>, scope: Scope, context: Context<'_>) -> Vec<Property> {
     let mut by_name: BTreeMap<String, (Property, Source)> = BTreeMap::new();
     let of_file = context.files.of(fields, scope).into_iter().map(|(property, has_value)| (property, Source::File { has_value }));
     let of_plan = with_spellings(fields, "config", scope).into_iter().filter(|(property, written)| {
@@ -95,7 +95,7 @@ enum Source {
 }
 
 /// A table of properties in the plan, under their Java names.
-pub fn inline(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<Property> {
+pub(crate) fn inline(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<Property> {
     with_spellings(fields, key, scope).into_iter().map(|(property, _)| property).collect()
 }
 
@@ -190,7 +190,7 @@ const PROPERTIES_MAX: usize = 1_000;
 
 /// Reports the broker or topic properties that this Kafka version lacks or rejects, with at most the given severity. Returns those
 /// without an error.
-pub fn validated(fields: &Fields<'_>, mut properties: Vec<Property>, scope: Scope, kafka: &str, worst: Severity) -> Vec<Property> {
+pub(crate) fn validated(fields: &Fields<'_>, mut properties: Vec<Property>, scope: Scope, kafka: &str, worst: Severity) -> Vec<Property> {
     // An invalid version is empty, and has been reported.
     if kafka.is_empty() {
         return properties;
@@ -210,6 +210,6 @@ pub fn validated(fields: &Fields<'_>, mut properties: Vec<Property>, scope: Scop
     properties
 }
 
-pub fn values(properties: &[Property]) -> BTreeMap<String, String> {
+pub(crate) fn values(properties: &[Property]) -> BTreeMap<String, String> {
     properties.iter().map(|property| (property.key.clone(), property.value.clone())).collect_tree()
 }

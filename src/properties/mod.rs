@@ -2,18 +2,18 @@
 //!
 //! A plan stores each property under its Java name.
 
-pub mod consumer_config;
+pub(crate) mod consumer_config;
 mod merge;
 pub mod producer_config;
-pub mod server_config;
+pub(crate) mod server_config;
 
-pub use merge::{Context, Files, inline, merged, validated, values};
+pub(crate) use merge::{Context, Files, inline, merged, validated, values};
 
 use self::producer_config::librdkafka_names;
 use crate::model::{EngineKind, RESERVED_PROPERTIES};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scope {
+pub(crate) enum Scope {
     Broker,
     Topic,
     Producer(EngineKind),
@@ -21,7 +21,7 @@ pub enum Scope {
 }
 
 /// Client properties that a run sets itself, with the reason.
-pub const SET_FOR_CLIENTS: [(&[&str], &str); 7] = [
+pub(crate) const SET_FOR_CLIENTS: [(&[&str], &str); 7] = [
     (&["bootstrap.servers", "metadata.broker.list"], "clients connect to the run's cluster"),
     (&["client.id", "group.id"], "it is derived from the group's `name`"),
     (&["key.serializer", "value.serializer"], "chaos generates the records; configure them with `record`"),
@@ -32,12 +32,12 @@ pub const SET_FOR_CLIENTS: [(&[&str], &str); 7] = [
 ];
 
 /// Whether a name is written as an environment variable, such as `KAFKA_NUM_IO_THREADS`.
-pub fn is_variable(name: &str) -> bool {
+pub(crate) fn is_variable(name: &str) -> bool {
     !name.contains(|c: char| c == '.' || c.is_lowercase())
 }
 
 /// The name in lower case with dots. An environment variable is translated as Kafka's container images do.
-pub fn dotted(name: &str) -> String {
+pub(crate) fn dotted(name: &str) -> String {
     let name = name.trim();
     if !is_variable(name) {
         return name.to_lowercase();
@@ -46,7 +46,7 @@ pub fn dotted(name: &str) -> String {
     name.to_lowercase().replace('_', ".").replace("...", "-").replace("..", "_")
 }
 
-pub fn is_security(name: &str) -> bool {
+pub(crate) fn is_security(name: &str) -> bool {
     const PREFIXES: [&str; 9] =
         ["security.", "ssl.", "sasl.", "enable.ssl.", "enable.sasl.", "https.ca.", "listener.name.", "authorizer.", "principal.builder."];
     PREFIXES.iter().any(|prefix| name.starts_with(prefix)) || server_config::AUTHORIZER_PROPERTIES.contains(&name)
@@ -54,7 +54,7 @@ pub fn is_security(name: &str) -> bool {
 
 impl Scope {
     /// The property under its Java name, with its value trimmed, in that name's unit and in Kafka's letter case.
-    pub fn canonical(self, name: &str, value: &str) -> (String, String) {
+    pub(crate) fn canonical(self, name: &str, value: &str) -> (String, String) {
         let name = dotted(name);
         let value = value.trim();
         match self {
@@ -74,7 +74,7 @@ impl Scope {
     }
 
     /// Why the run ignores the plan's value, if it sets this property itself.
-    pub fn set_by_run(self, name: &str) -> Option<&'static str> {
+    pub(crate) fn set_by_run(self, name: &str) -> Option<&'static str> {
         match (self, name) {
             (Self::Topic, _) => None,
             (Self::Broker, "heap.opts") => Some("`heap` in [cluster] sets the heap"),
@@ -86,7 +86,7 @@ impl Scope {
     }
 
     /// A message and a hint if the engine or Kafka version has no such property.
-    pub fn unavailable(self, name: &str, kafka: &str) -> Option<(String, String)> {
+    pub(crate) fn unavailable(self, name: &str, kafka: &str) -> Option<(String, String)> {
         match self {
             Self::Broker | Self::Topic => server_config::unavailable(self, name, kafka),
             Self::Producer(engine) => producer_config::unavailable(name, engine).map(|finding| (finding.message, finding.hint)),
@@ -96,7 +96,7 @@ impl Scope {
 }
 
 /// Whether any broker or client could use the value of this property from a file. No other value is read or stored.
-pub fn is_read_from_files(name: &str) -> bool {
+pub(crate) fn is_read_from_files(name: &str) -> bool {
     let engines = [EngineKind::Java, EngineKind::Librdkafka];
     let mut scopes = engines.map(Scope::Producer).into_iter().chain(engines.map(Scope::Consumer)).chain([Scope::Broker]);
     scopes.any(|scope| {

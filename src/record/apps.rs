@@ -7,43 +7,43 @@ mod progress;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::counts::{AppAudit, AppSecond, WireCounts};
-pub use self::progress::{Failure, LastFailure, Progress, Response, Stall, StallKind};
+pub(crate) use self::counts::{AppAudit, AppSecond, WireCounts};
+pub(crate) use self::progress::{Failure, LastFailure, Progress, Response, Stall, StallKind};
 use super::event::Event;
 use crate::ids::{AccessEvent, BrokerId, ClientPhase, GroupProtocol, Precondition, TopicName, TopicPartition};
 use crate::masking::Masked;
 
-pub const APP_ENGINE: &str = "app";
+pub(crate) const APP_ENGINE: &str = "app";
 
 /// No name in a plan can contain a slash.
 const READER_SUFFIX: &str = "/fetch";
 
 /// The group under which the outages of an application's Fetch requests are recorded.
-pub fn reader_of(app: &str) -> String {
+pub(crate) fn reader_of(app: &str) -> String {
     format!("{app}{READER_SUFFIX}")
 }
 
 /// The inverse of [`reader_of`].
-pub fn app_of_reader(group: &str) -> Option<&str> {
+pub(crate) fn app_of_reader(group: &str) -> Option<&str> {
     group.strip_suffix(READER_SUFFIX)
 }
 
 /// The application or group that a recorded group belongs to.
-pub fn owner_of(group: &str) -> &str {
+pub(crate) fn owner_of(group: &str) -> &str {
     app_of_reader(group).unwrap_or(group)
 }
 
 /// An observation of one application.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AppEnvelope {
-    pub app: String,
+    pub(crate) app: String,
     #[serde(flatten)]
-    pub event: AppEvent,
+    pub(crate) event: AppEvent,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
-pub enum AppEvent {
+pub(crate) enum AppEvent {
     /// Always the first event.
     Started {
         kind: AppKind,
@@ -320,7 +320,7 @@ pub enum AppEvent {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum ConnectionProblem {
+pub(crate) enum ConnectionProblem {
     /// The broker supports the versions from `lowest` to `highest`.
     UnsupportedVersion { api: i16, version: i16, lowest: i16, highest: i16 },
     /// Between the proxy and the broker.
@@ -337,7 +337,7 @@ pub enum ConnectionProblem {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum SkipReason {
+pub(crate) enum SkipReason {
     /// Retention or DeleteRecords had removed them.
     Deleted,
     Jump,
@@ -347,59 +347,59 @@ pub enum SkipReason {
 
 /// What the processes of one instance use together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Resources {
+pub(crate) struct Resources {
     /// Since their start.
-    pub cpu_us: u64,
+    pub(crate) cpu_us: u64,
     /// The time in which their current threads were runnable, and waited for a CPU.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cpu_wait_us: Option<u64>,
-    pub rss_bytes: u64,
-    pub threads: u64,
+    pub(crate) cpu_wait_us: Option<u64>,
+    pub(crate) rss_bytes: u64,
+    pub(crate) threads: u64,
     /// `None`: they belong to another user.
-    pub open_files: Option<u64>,
+    pub(crate) open_files: Option<u64>,
     /// They have a file open for writing, or a TCP socket that does not lead to the proxy. Only the first run of a hunt looks for that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub has_outside_state: Option<bool>,
+    pub(crate) has_outside_state: Option<bool>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Firing {
-    pub rule: String,
-    pub instance: u32,
-    pub node: BrokerId,
+pub(crate) struct Firing {
+    pub(crate) rule: String,
+    pub(crate) instance: u32,
+    pub(crate) node: BrokerId,
     /// No event is dated before the start of the load. This one happened this much earlier.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub earlier_us: i64,
+    pub(crate) earlier_us: i64,
 }
 
 /// A request at which a rule could fire.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Point {
-    pub api: String,
-    pub phase: ClientPhase,
-    pub nth: u64,
+pub(crate) struct Point {
+    pub(crate) api: String,
+    pub(crate) phase: ClientPhase,
+    pub(crate) nth: u64,
     /// The rule from which the application was recovering.
-    pub after: Option<String>,
+    pub(crate) after: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub preconditions: Vec<Precondition>,
+    pub(crate) preconditions: Vec<Precondition>,
     /// How long a Produce or JoinGroup request allows the broker to wait.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub timeout_ms: Option<u64>,
+    pub(crate) timeout_ms: Option<u64>,
 }
 
 /// A request near a firing. It has had its response now, or lost its connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Exchange {
-    pub instance: u32,
-    pub node: BrokerId,
-    pub api: String,
-    pub took_us: i64,
+pub(crate) struct Exchange {
+    pub(crate) instance: u32,
+    pub(crate) node: BrokerId,
+    pub(crate) api: String,
+    pub(crate) took_us: i64,
     #[serde(rename = "is_answered")]
-    pub has_response: bool,
-    pub error: Option<String>,
+    pub(crate) has_response: bool,
+    pub(crate) error: Option<String>,
     /// See [`Firing::earlier_us`].
     #[serde(default, skip_serializing_if = "is_default")]
-    pub earlier_us: i64,
+    pub(crate) earlier_us: i64,
 }
 
 pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -407,14 +407,14 @@ pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 impl AppEvent {
-    pub fn of(self, app: &str) -> Event {
+    pub(crate) fn of(self, app: &str) -> Event {
         Event::App(Box::new(AppEnvelope { app: app.to_owned(), event: self }))
     }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum AppKind {
+pub(crate) enum AppKind {
     #[default]
     Process,
     /// A producer or consumer group with `observe = "wire"`.
@@ -423,7 +423,7 @@ pub enum AppKind {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum ProcessState {
+pub(crate) enum ProcessState {
     Running,
     Paused,
     /// A step or the end of the run has sent SIGTERM or SIGKILL.
@@ -432,66 +432,66 @@ pub enum ProcessState {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Exit {
-    pub instance: u32,
+pub(crate) struct Exit {
+    pub(crate) instance: u32,
     /// 128 plus the signal number if a signal ended the process. `None`: it did not start, or the code is unknown.
-    pub code: Option<i64>,
-    pub is_planned: bool,
+    pub(crate) code: Option<i64>,
+    pub(crate) is_planned: bool,
     /// The plan's `restart` has started the next process.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub is_restarted: bool,
-    pub last_output: Vec<Masked>,
+    pub(crate) is_restarted: bool,
+    pub(crate) last_output: Vec<Masked>,
     /// The first of the errors that it logged just before, unless its last lines show one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub logged_error: Option<Masked>,
+    pub(crate) logged_error: Option<Masked>,
 }
 
 /// A verdict quotes this many of an exit's last lines.
-pub const QUOTED_LINES: usize = 3;
+pub(crate) const QUOTED_LINES: usize = 3;
 
 impl Exit {
-    pub fn is_crash(&self) -> bool {
+    pub(crate) fn is_crash(&self) -> bool {
         !self.is_planned && !self.is_restarted && self.code != Some(0)
     }
 
     /// It has ended for good, by itself and without an error.
-    pub fn is_done(&self) -> bool {
+    pub(crate) fn is_done(&self) -> bool {
         !self.is_planned && !self.is_restarted && self.code == Some(0)
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Client {
+pub(crate) struct Client {
     /// From ApiVersions; older clients do not send it.
-    pub software: Option<String>,
-    pub version: Option<String>,
-    pub client_id: String,
+    pub(crate) software: Option<String>,
+    pub(crate) version: Option<String>,
+    pub(crate) client_id: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Capped {
-    pub api: String,
-    pub broker_version: i16,
-    pub offered_version: i16,
+pub(crate) struct Capped {
+    pub(crate) api: String,
+    pub(crate) broker_version: i16,
+    pub(crate) offered_version: i16,
 }
 
 /// The first Fetch request of a new process for a partition that an earlier one had read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Resumed {
-    pub instance: u32,
-    pub partition: TopicPartition,
-    pub offset: i64,
-    pub previous_position: i64,
-    pub committed: Option<i64>,
+pub(crate) struct Resumed {
+    pub(crate) instance: u32,
+    pub(crate) partition: TopicPartition,
+    pub(crate) offset: i64,
+    pub(crate) previous_position: i64,
+    pub(crate) committed: Option<i64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GroupUse {
+pub(crate) struct GroupUse {
     /// `None`: it assigns partitions to itself and commits nothing.
-    pub id: Option<String>,
+    pub(crate) id: Option<String>,
     /// `None`: it has not joined the group.
-    pub protocol: Option<GroupProtocol>,
-    pub is_static: bool,
-    pub reads_committed: bool,
-    pub session_timeout_ms: Option<u64>,
+    pub(crate) protocol: Option<GroupProtocol>,
+    pub(crate) is_static: bool,
+    pub(crate) reads_committed: bool,
+    pub(crate) session_timeout_ms: Option<u64>,
 }

@@ -8,36 +8,35 @@ use crate::ids::{LeaderEpoch, PartitionIndex, ProducerIndex, TopicName, TopicPar
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AuditPartition {
     /// The topic.
-    pub topic: TopicName,
+    pub(crate) topic: TopicName,
     /// The partition.
-    pub partition: PartitionIndex,
+    pub(crate) partition: PartitionIndex,
     /// The log start offset.
-    pub log_start_offset: i64,
+    pub(crate) log_start_offset: i64,
     /// The offset after the last record that was read.
-    pub end_offset: i64,
+    pub(crate) end_offset: i64,
     /// The number of data records in that range.
-    pub records: u64,
+    pub(crate) records: u64,
     /// The number of control records.
-    pub control_records: u64,
+    pub(crate) control_records: u64,
     /// Offsets in that range without a record, because of compaction or a gap.
-    pub missing_offsets: u64,
+    pub(crate) missing_offsets: u64,
     /// Records that do not identify a producer of this run.
-    pub foreign: u64,
+    pub(crate) foreign: u64,
     /// Records with a wrong checksum.
-    pub corrupt: u64,
+    pub(crate) corrupt: u64,
     /// Records that are too short to have a checksum.
-    pub unchecked: u64,
+    pub(crate) unchecked: u64,
     /// The leader epochs in the log, with their first offsets. The list is bounded.
-    pub epochs: Vec<EpochStart>,
+    pub(crate) epochs: Vec<EpochStart>,
     /// Why the partition could not be read to its end. If set, the counts and offsets are unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unread: Option<String>,
+    pub(crate) unread: Option<String>,
 }
 
 impl AuditPartition {
     /// An empty log that begins at this offset.
-    #[must_use]
-    pub fn empty(partition: TopicPartition, log_start_offset: i64) -> Self {
+    pub(crate) fn empty(partition: TopicPartition, log_start_offset: i64) -> Self {
         Self {
             topic: partition.topic,
             partition: partition.partition,
@@ -57,59 +56,58 @@ impl AuditPartition {
 
 /// The start of a leader epoch in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EpochStart {
+pub(crate) struct EpochStart {
     /// The epoch.
-    pub epoch: LeaderEpoch,
+    pub(crate) epoch: LeaderEpoch,
     /// First offset written in it.
-    pub start_offset: i64,
+    pub(crate) start_offset: i64,
 }
 
 /// A producer's records on one partition: the outcomes that its client reported, compared with the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditPair {
     /// The group.
-    pub group: String,
+    pub(crate) group: String,
     /// The producer.
-    pub producer: ProducerIndex,
+    pub(crate) producer: ProducerIndex,
     /// The topic.
-    pub topic: TopicName,
+    pub(crate) topic: TopicName,
     /// The partition. -1, with `found` 0, is for records that failed before they were assigned one.
-    pub partition: PartitionIndex,
+    pub(crate) partition: PartitionIndex,
     /// The record counts.
     #[serde(flatten)]
-    pub counts: AuditCounts,
+    pub(crate) counts: AuditCounts,
 }
 
 /// Record counts by reported outcome and presence in the log. Except in `duplicated`, a record counts once, even if it has copies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AuditCounts {
+pub(crate) struct AuditCounts {
     /// Records that the client reported as written.
-    pub acknowledged: u64,
+    pub(crate) acknowledged: u64,
     /// Records in the log, whatever the client reported.
-    pub found: u64,
+    pub(crate) found: u64,
     /// Acknowledged records that are not in the log.
-    pub lost: u64,
+    pub(crate) lost: u64,
     /// Copies beyond the first.
-    pub duplicated: u64,
+    pub(crate) duplicated: u64,
     /// Records that follow one that was sent later.
-    pub out_of_order: u64,
+    pub(crate) out_of_order: u64,
     /// Records that the client reported as definitely not written.
-    pub failed: u64,
+    pub(crate) failed: u64,
     /// Failed records that are in the log anyway.
-    pub failed_found: u64,
+    pub(crate) failed_found: u64,
     /// Records whose outcome the client could not determine.
-    pub indeterminate: u64,
+    pub(crate) indeterminate: u64,
     /// Indeterminate records that are in the log.
-    pub indeterminate_found: u64,
+    pub(crate) indeterminate_found: u64,
     /// Records in the log for which the client reported no outcome on this partition.
     #[serde(rename = "untold_found")]
-    pub unreported_found: u64,
+    pub(crate) unreported_found: u64,
 }
 
 impl AuditCounts {
     /// All counts, in the order of the CSV columns.
-    #[must_use]
-    pub fn in_order(&self) -> [u64; 10] {
+    pub(crate) fn in_order(&self) -> [u64; 10] {
         [
             self.acknowledged,
             self.found,
@@ -125,7 +123,7 @@ impl AuditCounts {
     }
 
     /// Adds another set of counts.
-    pub fn add(&mut self, other: &Self) {
+    pub(crate) fn add(&mut self, other: &Self) {
         self.acknowledged += other.acknowledged;
         self.found += other.found;
         self.lost += other.lost;
@@ -143,31 +141,31 @@ impl AuditCounts {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LostRecords {
     /// The group.
-    pub group: String,
+    pub(crate) group: String,
     /// The producer.
-    pub producer: ProducerIndex,
+    pub(crate) producer: ProducerIndex,
     /// The topic.
-    pub topic: TopicName,
+    pub(crate) topic: TopicName,
     /// The partition.
-    pub partition: PartitionIndex,
+    pub(crate) partition: PartitionIndex,
     /// The sequence number of the first.
-    pub first_sequence: u32,
+    pub(crate) first_sequence: u32,
     /// The sequence number of the last. Records in between that went to other partitions, or were not acknowledged, are not lost.
-    pub last_sequence: u32,
+    pub(crate) last_sequence: u32,
     /// The number of lost records.
-    pub records: u64,
+    pub(crate) records: u64,
     /// The scheduled send time of the producer's preceding record in the log, if there is one.
-    pub due_after_us: Option<i64>,
+    pub(crate) due_after_us: Option<i64>,
     /// The scheduled send time of its next record in the log, if there is one.
-    pub due_before_us: Option<i64>,
+    pub(crate) due_before_us: Option<i64>,
     /// Where in the log they should have been.
-    pub place: LostPlace,
+    pub(crate) place: LostPlace,
 }
 
 /// Where lost records belong in a partition's log, inferred from the records around them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "at", rename_all = "snake_case")]
-pub enum LostPlace {
+pub(crate) enum LostPlace {
     /// At the start of a leader epoch: the new leader did not have them, and the other replicas truncated to this offset.
     LeaderChange {
         /// The epoch of the producer's preceding record, if there is one.
@@ -209,21 +207,21 @@ pub enum LostPlace {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditEnded {
     /// The audit's duration, in microseconds.
-    pub took_us: u64,
+    pub(crate) took_us: u64,
     /// Records read.
-    pub records: u64,
+    pub(crate) records: u64,
     /// Bytes read.
-    pub bytes: u64,
+    pub(crate) bytes: u64,
     /// Records that producers passed to their clients.
-    pub sent: u64,
+    pub(crate) sent: u64,
     /// Outcomes that the clients reported for them.
-    pub outcomes: u64,
+    pub(crate) outcomes: u64,
     /// Records whose outcomes were dropped because of the audit's tracking limit.
-    pub refused: u64,
+    pub(crate) refused: u64,
     /// Lost records that are counted but not listed, because there were too many ranges.
     #[serde(rename = "lost_untold")]
-    pub lost_unlisted: u64,
+    pub(crate) lost_unlisted: u64,
     /// Groups whose records are too short to identify their producer, and so were not audited.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unidentified: Vec<String>,
+    pub(crate) unidentified: Vec<String>,
 }

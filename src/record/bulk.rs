@@ -14,7 +14,7 @@ const EVENTS_PER_BURST: usize = 512;
 const WRITER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Emits all of them. If the future is dropped while it waits, the rest are emitted at once, and the sink counts those that do not fit.
-pub async fn emit_all(sink: &EventSink, at: Moment, events: impl IntoIterator<Item = Event, IntoIter: Send>) {
+pub(crate) async fn emit_all(sink: &EventSink, at: Moment, events: impl IntoIterator<Item = Event, IntoIter: Send>) {
     let mut rest = Remaining { sink, at, events: events.into_iter().fuse() };
     while rest.emit(EVENTS_PER_BURST) == EVENTS_PER_BURST {
         // Always pauses, so that other groups' records are sent on time.

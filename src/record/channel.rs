@@ -80,19 +80,19 @@ impl Queue {
 
 impl EventSink {
     /// A second reader, which gets the events of this sink and of its later clones, even those that the writer has no room for.
-    pub fn add_reader(&mut self, capacity: usize) -> EventSource {
+    pub(crate) fn add_reader(&mut self, capacity: usize) -> EventSource {
         let (queue, source) = Queue::new(self.worker, capacity);
         self.copy = Some(queue);
         source
     }
 
     /// Emits an event that was observed at `at`.
-    pub fn emit(&self, at: Moment, event: Event) {
+    pub(crate) fn emit(&self, at: Moment, event: Event) {
         self.emit_us(self.time_us(at), event);
     }
 
     /// Emits an event whose time is already relative to the start of `steady`.
-    pub fn emit_us(&self, time_us: i64, event: Event) {
+    pub(crate) fn emit_us(&self, time_us: i64, event: Event) {
         self.push(TimedEvent { time_us, worker: self.worker, event });
     }
 
@@ -108,12 +108,12 @@ impl EventSink {
     }
 
     /// The same stream, for events about a worker.
-    pub fn of_worker(&self, worker: u32) -> Self {
+    pub(crate) fn of_worker(&self, worker: u32) -> Self {
         Self { worker, ..self.clone() }
     }
 
     /// Passes on a worker's event. It waits while the stream is half full, which leaves room for the writers that never wait.
-    pub async fn forward(&self, event: TimedEvent) {
+    pub(crate) async fn forward(&self, event: TimedEvent) {
         self.until_backlog_within(2).await;
         self.push(event);
     }
@@ -126,14 +126,12 @@ impl EventSink {
     }
 
     /// Converts a moment to event time: microseconds since the start of `steady`, negative before it.
-    #[must_use]
-    pub fn time_us(&self, at: Moment) -> i64 {
+    pub(crate) fn time_us(&self, at: Moment) -> i64 {
         at.micros_from(self.origin)
     }
 
     /// The start of `steady`.
-    #[must_use]
-    pub fn origin(&self) -> Moment {
+    pub(crate) fn origin(&self) -> Moment {
         self.origin
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-pub fn add_all<Key: Ord + Clone>(sum: &mut BTreeMap<Key, u64>, more: &BTreeMap<Key, u64>) {
+pub(crate) fn add_all<Key: Ord + Clone>(sum: &mut BTreeMap<Key, u64>, more: &BTreeMap<Key, u64>) {
     for (key, count) in more {
         *sum.entry(key.clone()).or_default() += count;
     }

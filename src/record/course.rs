@@ -15,12 +15,12 @@ use crate::masking::Masked;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunEnvelope {
     #[serde(flatten)]
-    pub event: RunEvent,
+    pub(crate) event: RunEvent,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
-pub enum RunEvent {
+pub(crate) enum RunEvent {
     /// Follows `RunStarted`.
     Criteria(Criteria),
     /// Precedes `StepRequested`.
@@ -86,40 +86,40 @@ pub enum RunEvent {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Watched {
-    pub duration_ms: u64,
+pub(crate) struct Watched {
+    pub(crate) duration_ms: u64,
     /// `None`: until the first signal.
-    pub planned_ms: Option<u64>,
+    pub(crate) planned_ms: Option<u64>,
     /// The name of a signal.
-    pub ended_by: Option<String>,
+    pub(crate) ended_by: Option<String>,
 }
 
 impl Watched {
     /// A closed terminal is no request to end the watch.
-    pub fn is_early(&self) -> bool {
+    pub(crate) fn is_early(&self) -> bool {
         self.ended_by.as_ref().is_some_and(|signal| self.planned_ms.is_some() || signal == "SIGHUP")
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum InternalTopic {
+pub(crate) enum InternalTopic {
     Offsets,
     Transactions,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FollowerSample {
-    pub partition: TopicPartition,
-    pub leader: BrokerId,
+pub(crate) struct FollowerSample {
+    pub(crate) partition: TopicPartition,
+    pub(crate) leader: BrokerId,
     /// Their logs ended before the leader's, which had been read earlier.
-    pub behind: Vec<BrokerId>,
+    pub(crate) behind: Vec<BrokerId>,
 }
 
 impl InternalTopic {
-    pub const ALL: [Self; 2] = [Self::Offsets, Self::Transactions];
+    pub(crate) const ALL: [Self; 2] = [Self::Offsets, Self::Transactions];
 
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Offsets => "__consumer_offsets",
             Self::Transactions => "__transaction_state",
@@ -128,11 +128,11 @@ impl InternalTopic {
 }
 
 impl RunEvent {
-    pub fn into_event(self) -> Event {
+    pub(crate) fn into_event(self) -> Event {
         Event::Run(Box::new(RunEnvelope { event: self }))
     }
 
-    pub fn of(event: &Event) -> Option<&Self> {
+    pub(crate) fn of(event: &Event) -> Option<&Self> {
         if let Event::Run(event) = event { Some(&event.event) } else { None }
     }
 }
@@ -140,12 +140,12 @@ impl RunEvent {
 /// What the verdict needs from the plan, besides its expectations. They hold even for a version that cannot read the plan's text.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Criteria {
-    pub is_strict: bool,
+pub(crate) struct Criteria {
+    pub(crate) is_strict: bool,
     /// The applications that may exit.
-    pub jobs: Vec<String>,
+    pub(crate) jobs: Vec<String>,
     /// A program built the plan through the library of a release before 2.0.0, so its text need not be readable.
-    pub is_built_in_code: bool,
+    pub(crate) is_built_in_code: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -185,7 +185,7 @@ pub enum NodeEffect {
 }
 
 impl Effect {
-    pub fn on_nodes(self) -> NodeEffect {
+    pub(crate) fn on_nodes(self) -> NodeEffect {
         match self {
             Self::Fault(effect) | Self::Repair(effect) => effect,
             Self::AdminChange | Self::Wait | Self::Group => NodeEffect::Unchanged,
@@ -244,33 +244,33 @@ pub enum TopicChange {
 }
 
 impl Subject {
-    pub fn of_topic(name: &TopicName, change: TopicChange) -> Self {
+    pub(crate) fn of_topic(name: &TopicName, change: TopicChange) -> Self {
         Self::Topic { name: name.clone(), change }
     }
 
     /// Whether a repair of this subject ends a fault of the other.
-    pub fn covers(&self, other: &Self) -> bool {
+    pub(crate) fn covers(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::ClientLinks { group: None }, Self::ClientLinks { .. }) | (Self::Protocol { group: None }, Self::Protocol { .. }) => true,
             _ => self == other,
         }
     }
 
-    pub fn is_link(&self) -> bool {
+    pub(crate) fn is_link(&self) -> bool {
         matches!(self, Self::NodeLinks | Self::ClientLinks { .. })
     }
 
     /// For client links and the protocol: the one group that is affected, if any. `None`: another subject.
-    pub fn linked_clients(&self) -> Option<Option<&str>> {
+    pub(crate) fn linked_clients(&self) -> Option<Option<&str>> {
         if let Self::ClientLinks { group } | Self::Protocol { group } = self { Some(group.as_deref()) } else { None }
     }
 
-    pub fn members(&self) -> Option<(&str, Option<u32>)> {
+    pub(crate) fn members(&self) -> Option<(&str, Option<u32>)> {
         if let Self::Members { group, member } = self { Some((group, *member)) } else { None }
     }
 
     /// The group whose members, links or permission the step acts on.
-    pub fn group(&self) -> Option<&str> {
+    pub(crate) fn group(&self) -> Option<&str> {
         match self {
             Self::Members { group, .. } | Self::ClientLinks { group: Some(group) } => Some(group),
             Self::Permission { resource, name, .. } if resource == "group" => Some(name),
@@ -279,7 +279,7 @@ impl Subject {
     }
 
     /// The topic whose partitions or records change.
-    pub fn topic(&self) -> Option<&TopicName> {
+    pub(crate) fn topic(&self) -> Option<&TopicName> {
         match self {
             Self::Topic { name, change } if *change != TopicChange::Config => Some(name),
             _ => None,
@@ -287,14 +287,14 @@ impl Subject {
     }
 
     /// The topic whose ACLs change.
-    pub fn guarded_topic(&self) -> Option<&str> {
+    pub(crate) fn guarded_topic(&self) -> Option<&str> {
         match self {
             Self::Permission { resource, name, .. } if resource == "topic" => Some(name),
             _ => None,
         }
     }
 
-    pub fn deleted_topic(&self) -> Option<&TopicName> {
+    pub(crate) fn deleted_topic(&self) -> Option<&TopicName> {
         if let Self::Topic { name, change: TopicChange::Delete | TopicChange::Recreate } = self { Some(name) } else { None }
     }
 }

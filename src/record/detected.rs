@@ -3,7 +3,7 @@
 use super::course::{Effect, NodeEffect};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Detected {
+pub(crate) enum Detected {
     /// A broker refuses or closes connections.
     Down,
     /// Requests to a broker time out.
@@ -15,15 +15,15 @@ pub enum Detected {
 }
 
 impl Detected {
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         ["down", "unresponsive", "up", "leader-move"][self as usize]
     }
 
-    pub fn named(action: &str) -> Option<Self> {
+    pub(crate) fn named(action: &str) -> Option<Self> {
         [Self::Down, Self::Unresponsive, Self::Up, Self::LeaderMove].into_iter().find(|kind| kind.name() == action)
     }
 
-    pub fn effect(self) -> Effect {
+    pub(crate) fn effect(self) -> Effect {
         match self {
             Self::Down => Effect::Fault(NodeEffect::Exited),
             Self::Unresponsive => Effect::Fault(NodeEffect::Paused),
@@ -33,7 +33,7 @@ impl Detected {
     }
 
     /// `broker 2 is down`.
-    pub fn describe(self, target: &str) -> String {
+    pub(crate) fn describe(self, target: &str) -> String {
         match self {
             Self::Down => format!("broker {target} is down"),
             Self::Unresponsive => format!("broker {target} is unresponsive"),

@@ -7,7 +7,7 @@ use crate::record::format::FORMAT;
 use crate::record::histogram::HistogramError;
 
 /// A `Result` with `RecordError`.
-pub type Result<T> = std::result::Result<T, RecordError>;
+pub(crate) type Result<T> = std::result::Result<T, RecordError>;
 
 /// Why results could not be written or read.
 #[derive(Debug, thiserror::Error)]
@@ -88,7 +88,7 @@ pub enum RecordError {
 
 impl RecordError {
     /// For `map_err` on input and output.
-    pub fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+    pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_path_buf();
         move |source| Self::Io { action, path, source }
     }

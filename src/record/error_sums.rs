@@ -9,57 +9,57 @@ const RETRIED: &str = "BatchRetried";
 
 /// The key by which errors are totalled.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ErrorKey {
+pub(crate) struct ErrorKey {
     /// The group.
-    pub group: String,
+    pub(crate) group: String,
     /// As in [`Event::RecordErrors`]. Empty for retried batches.
-    pub outcome: String,
+    pub(crate) outcome: String,
     /// The Java client's exception class, or `BatchRetried`.
-    pub kind: String,
+    pub(crate) kind: String,
     /// The Kafka error code, if there is one.
-    pub code: Option<i16>,
+    pub(crate) code: Option<i16>,
 }
 
 /// The total for one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ErrorSum {
+pub(crate) struct ErrorSum {
     /// The number of records, or of retried batches.
-    pub count: u64,
+    pub(crate) count: u64,
     /// The time of the first error.
-    pub first_us: i64,
+    pub(crate) first_us: i64,
     /// The time of the last error.
-    pub last_us: i64,
+    pub(crate) last_us: i64,
     /// The first error's message.
-    pub text: String,
+    pub(crate) text: String,
 }
 
 impl ErrorKey {
     /// Whether its records failed or are indeterminate.
-    pub fn is_failure(&self) -> bool {
+    pub(crate) fn is_failure(&self) -> bool {
         ["failed", "indeterminate"].contains(&self.outcome.as_str())
     }
 
-    pub fn is_retry(&self) -> bool {
+    pub(crate) fn is_retry(&self) -> bool {
         self.outcome.is_empty()
     }
 }
 
 impl ErrorSum {
     /// The first message, without the outcome that `text` begins with.
-    pub fn message(&self, key: &ErrorKey) -> &str {
+    pub(crate) fn message(&self, key: &ErrorKey) -> &str {
         self.text.get(key.outcome.len() + ": ".len()..).unwrap_or_default()
     }
 }
 
 /// The error totals of a run.
 #[derive(Clone, Debug, Default)]
-pub struct ErrorLedger {
+pub(crate) struct ErrorLedger {
     sums: BTreeMap<ErrorKey, ErrorSum>,
 }
 
 impl ErrorLedger {
     /// Adds an event. Returns whether it was an error.
-    pub fn fold(&mut self, timed: &TimedEvent) -> bool {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) -> bool {
         match &timed.event {
             Event::RecordErrors { group, outcome, kind, code, text, count, first_us, last_us } => {
                 let key = ErrorKey { group: group.clone(), outcome: outcome.clone(), kind: kind.clone(), code: *code };
@@ -77,7 +77,7 @@ impl ErrorLedger {
     }
 
     /// All totals, sorted by key.
-    pub fn sums(&self) -> impl ExactSizeIterator<Item = (&ErrorKey, &ErrorSum)> {
+    pub(crate) fn sums(&self) -> impl ExactSizeIterator<Item = (&ErrorKey, &ErrorSum)> {
         self.sums.iter()
     }
 

@@ -8,29 +8,31 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, StepNumber, TopicId, TopicName, UpdateVersion};
-pub use crate::record::apps::AppEnvelope;
-pub use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartition, EpochStart, LostPlace, LostRecords};
+pub(crate) use crate::record::apps::AppEnvelope;
+pub(crate) use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartition, LostRecords};
 use crate::record::broker_second::BrokerSecond;
-pub use crate::record::consumers::{ConsumerInfo, ConsumerSecond};
-pub use crate::record::course::RunEnvelope;
+pub(crate) use crate::record::consumers::{ConsumerInfo, ConsumerSecond};
+pub(crate) use crate::record::course::RunEnvelope;
 use crate::record::course::{Effect, EndCause, Subject};
-pub use crate::record::groups::GroupEnvelope;
+pub(crate) use crate::record::groups::GroupEnvelope;
 use crate::record::layer_events::{BrokerReport, ControllerImage, ControllerRecord, ProbeSecond};
-pub use crate::record::phase::Phase;
-pub use crate::record::process::{ClientProcess, GeneratorSecond};
-pub use crate::record::requesters::{RequesterInfo, RequesterSecond};
-pub use crate::record::run::{GroupInfo, RunStarted};
-pub use crate::record::second::{GroupSecond, Totals};
-pub use crate::record::step::StepOutcome;
-pub use crate::record::workers::WorkerEnvelope;
+pub(crate) use crate::record::phase::Phase;
+pub(crate) use crate::record::process::{ClientProcess, GeneratorSecond};
+pub(crate) use crate::record::requesters::{RequesterInfo, RequesterSecond};
+pub(crate) use crate::record::run::GroupInfo;
+pub use crate::record::run::RunStarted;
+pub(crate) use crate::record::second::GroupSecond;
+pub use crate::record::second::Totals;
+pub(crate) use crate::record::step::StepOutcome;
+pub(crate) use crate::record::workers::WorkerEnvelope;
 
 /// An event with its time and the process that observed it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TimedEvent {
     /// Microseconds since the start of `steady`; negative before it.
-    pub time_us: i64,
+    pub(crate) time_us: i64,
     /// The process: 0 for the coordinator, and workers from 1.
-    pub worker: u32,
+    pub(crate) worker: u32,
     /// The event itself.
     #[serde(flatten)]
     pub event: Event,
@@ -496,8 +498,8 @@ pub enum Event {
 }
 
 /// The reason of a Metadata request whose client does not report one.
-pub const UNKNOWN_REASON: &str = "unknown";
+pub(crate) const UNKNOWN_REASON: &str = "unknown";
 
 /// The shortest interval without acknowledgements that is recorded as a [`Event::Gap`].
 pub const GAP_MIN_US: i64 = 100_000;
-pub const GAP_MIN: std::time::Duration = std::time::Duration::from_micros(GAP_MIN_US.unsigned_abs());
+pub(crate) const GAP_MIN: std::time::Duration = std::time::Duration::from_micros(GAP_MIN_US.unsigned_abs());

@@ -57,8 +57,7 @@ impl EventReader {
     }
 
     /// Whether the last line was incomplete. Valid once all events have been read.
-    #[must_use]
-    pub fn was_cut(&self) -> bool {
+    pub(crate) fn was_cut(&self) -> bool {
         self.cut
     }
 
@@ -122,7 +121,7 @@ mod tests {
     fn compressed_events_are_readable_after_every_flush_and_when_truncated() {
         use crate::record::{files::Files, folder::RunFolder};
         let folder = tempfile::tempdir().unwrap();
-        let mut files = Files::with_compression(&RunFolder::exactly(folder.path()).unwrap(), true).unwrap();
+        let mut files = Files::create(&RunFolder::exactly(folder.path()).unwrap(), true).unwrap();
         let read = || {
             let mut reader = EventReader::open(folder.path()).unwrap();
             (reader.by_ref().map(Result::unwrap).count(), reader.was_cut())

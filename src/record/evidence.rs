@@ -4,7 +4,7 @@
 
 #[cfg(any(fuzzing, test))]
 pub(super) mod fuzz;
-pub mod log;
+pub(crate) mod log;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::masking::Masked;
 
 /// A request counts as waiting after this time.
-pub const WAITING_AFTER: Duration = Duration::from_secs(1);
+pub(crate) const WAITING_AFTER: Duration = Duration::from_secs(1);
 
 /// The most observations of one source in one second, and the most of those that are kinds of log lines.
 const OBSERVATIONS_MAX: usize = 1_024;
@@ -28,15 +28,15 @@ const TEXT_CHARS_MAX: usize = 1_000;
 
 /// What a source showed in one second. Several events can describe the same second, such as those of workers; they add up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Evidence {
-    pub source: Source,
-    pub second: i64,
-    pub observations: Vec<Observation>,
+pub(crate) struct Evidence {
+    pub(crate) source: Source,
+    pub(crate) second: i64,
+    pub(crate) observations: Vec<Observation>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Source {
+pub(crate) enum Source {
     /// The clients or processes of a producer group, consumer, consumer group or application, by its name.
     Client(String),
     /// The proxy's view of them.
@@ -46,25 +46,25 @@ pub enum Source {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Observation {
+pub(crate) struct Observation {
     #[serde(flatten)]
-    pub signal: Signal,
+    pub(crate) signal: Signal,
     /// The broker at the other end. `None`: a bootstrap address, or the client does not report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub node: Option<BrokerId>,
-    pub count: u64,
+    pub(crate) node: Option<BrokerId>,
+    pub(crate) count: u64,
     /// The longest of the durations that the signal describes.
     #[serde(default, skip_serializing_if = "super::apps::is_default")]
-    pub max_us: u64,
+    pub(crate) max_us: u64,
     /// The first message, on one line.
     #[serde(default, skip_serializing_if = "str::is_empty")]
-    pub text: Masked,
+    pub(crate) text: Masked,
 }
 
 /// An `api` is Kafka's API key, or `None` if the client does not report it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(tag = "signal", rename_all = "snake_case")]
-pub enum Signal {
+pub(crate) enum Signal {
     /// Responses of any kind, with the longest round trip. That is 0 if the client reports only the count.
     Responses { api: Option<i16> },
     /// Requests that have had no response for [`WAITING_AFTER`] at the end of the second, with the longest wait.
@@ -95,7 +95,7 @@ pub enum Signal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, derive_more::Display)]
 #[serde(rename_all = "snake_case")]
 #[display(rename_all = "snake_case")]
-pub enum Stage {
+pub(crate) enum Stage {
     Lookup,
     Tls,
     Login,
@@ -108,21 +108,21 @@ pub enum Stage {
 }
 
 impl Evidence {
-    pub fn into_event(self) -> Event {
+    pub(crate) fn into_event(self) -> Event {
         RunEvent::Evidence(Box::new(self)).into_event()
     }
 }
 
 /// Adds up the observations of one source until the second ends.
 #[derive(Clone, Debug, Default)]
-pub struct Observations {
+pub(crate) struct Observations {
     /// The count, the longest duration and the first message.
     all: BTreeMap<(Signal, Option<BrokerId>), (u64, u64, Masked)>,
 }
 
 impl Observations {
     /// Adds `count` occurrences. A negative node is a bootstrap address. `text` is called only until there is a message.
-    pub fn add(&mut self, signal: Signal, node: Option<BrokerId>, count: u64, longest: Duration, text: impl FnOnce() -> String) {
+    pub(crate) fn add(&mut self, signal: Signal, node: Option<BrokerId>, count: u64, longest: Duration, text: impl FnOnce() -> String) {
         let is_protocol_step = matches!(signal, Signal::Error { api, code } if ErrorCode(code).is_protocol_step(api));
         let key = (signal, node.filter(|node| node.0 >= 0));
         if count == 0 || is_protocol_step || !self.has_room(&key) {
@@ -137,31 +137,31 @@ impl Observations {
     }
 
     /// Adds a line of a log, if it is a warning or an error.
-    pub fn add_line(&mut self, line: &Masked) {
+    pub(crate) fn add_line(&mut self, line: &Masked) {
         if let Some(warning) = log::warning(line) {
             self.add_warning(warning);
         }
     }
 
     /// Adds what [`log::warning`] has found in a masked line.
-    pub fn add_warning(&mut self, warning: String) {
+    pub(crate) fn add_warning(&mut self, warning: String) {
         self.add(Signal::Logged { kind: log::kind(&warning) }, None, 1, Duration::ZERO, || warning);
     }
 
-    pub fn add_all(&mut self, all: impl IntoIterator<Item = Observation>) {
+    pub(crate) fn add_all(&mut self, all: impl IntoIterator<Item = Observation>) {
         for Observation { signal, node, count, max_us, text } in all {
             self.add(signal, node, count, Duration::from_micros(max_us), || text.into());
         }
     }
 
     /// Returns and forgets the observations so far.
-    pub fn take_all(&mut self) -> Vec<Observation> {
+    pub(crate) fn take_all(&mut self) -> Vec<Observation> {
         let observation = |((signal, node), (count, max_us, text))| Observation { signal, node, count, max_us, text };
         std::mem::take(&mut self.all).into_iter().map(observation).collect()
     }
 
     /// The same as an event's content. `None` if there are no observations.
-    pub fn take(&mut self, source: Source, second: i64) -> Option<Evidence> {
+    pub(crate) fn take(&mut self, source: Source, second: i64) -> Option<Evidence> {
         let observations = self.take_all();
         (!observations.is_empty()).then_some(Evidence { source, second, observations })
     }
@@ -174,7 +174,7 @@ impl Observations {
 }
 
 /// Text from outside as it is stored and shown: bounded, and without control characters.
-pub fn one_line(text: &str) -> Masked {
+pub(crate) fn one_line(text: &str) -> Masked {
     if text.is_empty() {
         return Masked::default();
     }

@@ -23,7 +23,7 @@ impl RunFolder {
     ///
     /// # Errors
     /// If the directory cannot be created.
-    pub fn create(root: &Path, started_at: SystemTime, plan: &str) -> Result<Self> {
+    pub(crate) fn create(root: &Path, started_at: SystemTime, plan: &str) -> Result<Self> {
         fs::create_dir_all(root).map_err(RecordError::io("create", root))?;
         let name = folder_name(started_at, plan);
         let mut path = root.join(&name);
@@ -58,14 +58,12 @@ impl RunFolder {
     }
 
     /// The directory's path.
-    #[must_use]
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
     /// The path of one of its files.
-    #[must_use]
-    pub fn file(&self, name: &str) -> PathBuf {
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }
 }

@@ -9,22 +9,22 @@ use crate::record::event_reader::open_events;
 use crate::record::files::RUN;
 
 /// The format that this version writes, and the newest that it reads.
-pub const FORMAT: u32 = 1;
+pub(crate) const FORMAT: u32 = 1;
 
 /// The one field that all formats share.
 #[derive(serde::Deserialize)]
-pub struct Versioned {
+pub(crate) struct Versioned {
     #[serde(default = "unversioned")]
-    pub format: u32,
+    pub(crate) format: u32,
 }
 
 /// The format of a file that names none.
-pub fn unversioned() -> u32 {
+pub(crate) fn unversioned() -> u32 {
     1
 }
 
 /// Rejects a run of a newer format. Missing and damaged files pass: their readers report them.
-pub fn check_run(folder: &Path) -> Result<()> {
+pub(crate) fn check_run(folder: &Path) -> Result<()> {
     let first_event = open_events(folder).ok().and_then(|(path, events)| Some((path, events.lines().next()?.ok()?)));
     let run = fs::read_to_string(folder.join(RUN)).ok().map(|json| (folder.join(RUN), json));
     for (path, json) in first_event.into_iter().chain(run) {

@@ -12,15 +12,15 @@ use crate::masking::Masked;
 /// An observation of a consumer group or of transactional producers. Read it through its serialised form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct GroupEnvelope {
-    pub group: String,
+    pub(crate) group: String,
     #[serde(flatten)]
-    pub event: GroupEvent,
+    pub(crate) event: GroupEvent,
 }
 
 /// A field named `for_us` is the length of a period that ends at the event's time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
-pub enum GroupEvent {
+pub(crate) enum GroupEvent {
     /// The group is stable for the first time. Rebalances are measured from here until `Closing`.
     Formed {
         group_id: String,
@@ -94,14 +94,14 @@ pub enum GroupEvent {
 }
 
 impl GroupEvent {
-    pub fn of(self, group: &str) -> Event {
+    pub(crate) fn of(self, group: &str) -> Event {
         Event::ConsumerGroup(Box::new(GroupEnvelope { group: group.to_owned(), event: self }))
     }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum ProcessState {
+pub(crate) enum ProcessState {
     #[default]
     Starting,
     Running,
@@ -114,24 +114,24 @@ pub enum ProcessState {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MemberFailure {
-    pub member: u32,
-    pub kind: FailureKind,
-    pub detail: String,
-    pub last_output: Vec<Masked>,
+pub(crate) struct MemberFailure {
+    pub(crate) member: u32,
+    pub(crate) kind: FailureKind,
+    pub(crate) detail: String,
+    pub(crate) last_output: Vec<Masked>,
 }
 
 /// Each kind needs an entry in `analyze::verdict::checks`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum FailureKind {
+pub(crate) enum FailureKind {
     Crashed,
     Unresponsive,
     InvalidOutput,
 }
 
 impl MemberFailure {
-    pub fn describe(&self, group: &str) -> String {
+    pub(crate) fn describe(&self, group: &str) -> String {
         // Its other lines are the events of the protocol.
         let logged = Vec::from_iter(self.last_output.iter().filter(|line| !line.starts_with('{')).map(|line| log::message(line)));
         let output = match &logged[logged.len().saturating_sub(3)..] {
@@ -143,69 +143,69 @@ impl MemberFailure {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CoordinatorView {
-    pub node: BrokerId,
-    pub state: String,
-    pub epoch: Option<i32>,
+pub(crate) struct CoordinatorView {
+    pub(crate) node: BrokerId,
+    pub(crate) state: String,
+    pub(crate) epoch: Option<i32>,
     /// Sorted.
-    pub processes: Vec<usize>,
+    pub(crate) processes: Vec<usize>,
 }
 
 impl CoordinatorView {
-    pub fn is_rebalancing(&self) -> bool {
+    pub(crate) fn is_rebalancing(&self) -> bool {
         !matches!(self.state.as_str(), "Stable" | "Empty" | "Dead")
     }
 }
 
 /// Current lags, and counts since the previous sample.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sample {
-    pub lag: Option<u64>,
-    pub committed_lag: Option<u64>,
-    pub from_followers: Option<u64>,
-    pub processed: u64,
+pub(crate) struct Sample {
+    pub(crate) lag: Option<u64>,
+    pub(crate) committed_lag: Option<u64>,
+    pub(crate) from_followers: Option<u64>,
+    pub(crate) processed: u64,
     /// Records below the highest offset processed before them.
-    pub reread: u64,
-    pub two_owners: u64,
-    pub commits: u64,
-    pub commit_failures: u64,
+    pub(crate) reread: u64,
+    pub(crate) two_owners: u64,
+    pub(crate) commits: u64,
+    pub(crate) commit_failures: u64,
     /// The time that members were blocked in commits. Applications and runs before 1.1.0 do not report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub commit_us: Option<u64>,
+    pub(crate) commit_us: Option<u64>,
     /// Lines cut short by the end of their process.
-    pub cut_reports: u64,
+    pub(crate) cut_reports: u64,
     /// The longest wait behind an open transaction that was too short for `Blocked`.
-    pub blocked_us: i64,
+    pub(crate) blocked_us: i64,
 }
 
 /// A period in which a partition had a record due and none was processed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Pause {
-    pub partition: TopicPartition,
-    pub for_us: i64,
+pub(crate) struct Pause {
+    pub(crate) partition: TopicPartition,
+    pub(crate) for_us: i64,
     /// From its start: until the leader last was unreachable or had nothing to read.
-    pub unavailable_us: i64,
+    pub(crate) unavailable_us: i64,
     /// From its start: until an open transaction last hid all unread records.
-    pub blocked_us: i64,
+    pub(crate) blocked_us: i64,
     /// The time that its last owner spent on other partitions.
-    pub busy_us: i64,
+    pub(crate) busy_us: i64,
     /// Whether its last owner's poll loop was running at the end.
-    pub was_polling: bool,
-    pub resumed: bool,
+    pub(crate) was_polling: bool,
+    pub(crate) resumed: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FinalOffsets {
+pub(crate) struct FinalOffsets {
     #[serde(flatten)]
-    pub partition: TopicPartition,
-    pub high_watermark: Option<i64>,
-    pub position: i64,
-    pub committed: Option<i64>,
+    pub(crate) partition: TopicPartition,
+    pub(crate) high_watermark: Option<i64>,
+    pub(crate) position: i64,
+    pub(crate) committed: Option<i64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum AnomalyKind {
+pub(crate) enum AnomalyKind {
     Skipped,
     Reprocessed,
     OutOfOrder,
@@ -215,45 +215,45 @@ pub enum AnomalyKind {
 
 /// Records that the audit flagged. Offsets between the first and the last may be transaction markers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Anomaly {
-    pub kind: AnomalyKind,
-    pub partition: TopicPartition,
-    pub first_offset: u64,
-    pub last_offset: u64,
-    pub records: u64,
+pub(crate) struct Anomaly {
+    pub(crate) kind: AnomalyKind,
+    pub(crate) partition: TopicPartition,
+    pub(crate) first_offset: u64,
+    pub(crate) last_offset: u64,
+    pub(crate) records: u64,
     /// When the group read them, or moved past them.
-    pub at_us: i64,
+    pub(crate) at_us: i64,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GroupAudit {
+pub(crate) struct GroupAudit {
     /// Why the counts are unknown.
-    pub incomplete: Option<String>,
-    pub unread: u64,
-    pub output_duplicated: Option<u64>,
-    pub output_lost: Option<u64>,
+    pub(crate) incomplete: Option<String>,
+    pub(crate) unread: u64,
+    pub(crate) output_duplicated: Option<u64>,
+    pub(crate) output_lost: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum TransactionOutcome {
+pub(crate) enum TransactionOutcome {
     Committed,
     Aborted,
     Indeterminate,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TransactionCounts {
-    pub committed: u64,
-    pub aborted: u64,
-    pub indeterminate: u64,
-    pub longest_ms: u64,
+pub(crate) struct TransactionCounts {
+    pub(crate) committed: u64,
+    pub(crate) aborted: u64,
+    pub(crate) indeterminate: u64,
+    pub(crate) longest_ms: u64,
     /// Known only for producers, after a complete audit.
-    pub not_atomic: Option<u64>,
+    pub(crate) not_atomic: Option<u64>,
 }
 
 impl TransactionCounts {
-    pub fn add(&mut self, outcome: TransactionOutcome, duration_us: u64) {
+    pub(crate) fn add(&mut self, outcome: TransactionOutcome, duration_us: u64) {
         *match outcome {
             TransactionOutcome::Committed => &mut self.committed,
             TransactionOutcome::Aborted => &mut self.aborted,

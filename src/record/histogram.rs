@@ -11,7 +11,7 @@ use hdrhistogram::serialization::{DeserializeError, Deserializer, Serializer, V2
 use crate::record::event::{GeneratorSecond, GroupSecond};
 
 /// The largest value that is recorded without clamping.
-pub const BOUND_US: u64 = 600_000_000;
+pub(crate) const BOUND_US: u64 = 600_000_000;
 
 const SIGNIFICANT_DIGITS: u8 = 3;
 
@@ -65,7 +65,7 @@ impl LatencyHistogram {
     }
 
     /// Counts a value several times.
-    pub fn record_n(&mut self, value_us: u64, times: u32) {
+    pub(crate) fn record_n(&mut self, value_us: u64, times: u32) {
         if times == 0 {
             return;
         }
@@ -83,8 +83,7 @@ impl LatencyHistogram {
     }
 
     /// Whether no value has been recorded.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.counts.is_empty()
     }
 
@@ -95,8 +94,7 @@ impl LatencyHistogram {
     }
 
     /// How many values were above the bound since the last [`Self::reset`]; not part of the encoded form.
-    #[must_use]
-    pub fn out_of_range(&self) -> u64 {
+    pub(crate) fn out_of_range(&self) -> u64 {
         self.out_of_range
     }
 
@@ -108,7 +106,7 @@ impl LatencyHistogram {
     }
 
     /// The recorded values with their counts, in ascending order, rounded down to three digits.
-    pub fn values(&self) -> impl Iterator<Item = (u64, u64)> {
+    pub(crate) fn values(&self) -> impl Iterator<Item = (u64, u64)> {
         self.counts.iter_recorded().map(|step| (self.counts.lowest_equivalent(step.value_iterated_to()), step.count_since_last_iteration()))
     }
 
@@ -116,7 +114,7 @@ impl LatencyHistogram {
     ///
     /// # Errors
     /// If the other histogram has values above the bound.
-    pub fn merge(&mut self, other: &Self) -> Result<(), HistogramError> {
+    pub(crate) fn merge(&mut self, other: &Self) -> Result<(), HistogramError> {
         if other.counts.max() > self.counts.highest_equivalent(BOUND_US) {
             return Err(HistogramError::Bound);
         }
@@ -130,7 +128,7 @@ impl LatencyHistogram {
     }
 
     /// Removes all values and keeps the allocation.
-    pub fn reset(&mut self) {
+    pub(crate) fn reset(&mut self) {
         self.counts.reset();
         self.max_us = 0;
         self.out_of_range = 0;
@@ -150,7 +148,7 @@ impl LatencyHistogram {
     ///
     /// # Errors
     /// If the text is not such a histogram.
-    pub fn decode(text: &str, exact_max_us: Option<u64>) -> Result<Self, HistogramError> {
+    pub(crate) fn decode(text: &str, exact_max_us: Option<u64>) -> Result<Self, HistogramError> {
         let bytes = STANDARD.decode(text)?;
         let counts: Histogram<u32> = Deserializer::new().deserialize(&mut bytes.as_slice())?;
         if counts.high() != BOUND_US {
@@ -166,7 +164,7 @@ impl GroupSecond {
     ///
     /// # Errors
     /// As [`LatencyHistogram::encode`].
-    pub fn put_histogram(&mut self, name: &str, histogram: &LatencyHistogram) -> Result<(), HistogramError> {
+    pub(crate) fn put_histogram(&mut self, name: &str, histogram: &LatencyHistogram) -> Result<(), HistogramError> {
         if !histogram.is_empty() {
             self.histograms.insert(name.to_owned(), histogram.encode()?);
             self.histogram_max_us.insert(name.to_owned(), histogram.max_us());
@@ -190,7 +188,7 @@ impl GeneratorSecond {
     ///
     /// # Errors
     /// As [`LatencyHistogram::encode`].
-    pub fn put_lateness(&mut self, histogram: &LatencyHistogram) -> Result<(), HistogramError> {
+    pub(crate) fn put_lateness(&mut self, histogram: &LatencyHistogram) -> Result<(), HistogramError> {
         if !histogram.is_empty() {
             self.lateness = Some(histogram.encode()?);
             self.lateness_max_us = histogram.max_us();

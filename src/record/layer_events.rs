@@ -36,8 +36,7 @@ pub enum Layer {
 
 impl Layer {
     /// The name in files.
-    #[must_use]
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Detected => "detected",
             Self::Committed => "committed",
@@ -55,21 +54,21 @@ impl Layer {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ControllerRecord {
     /// Its offset.
-    pub offset: i64,
+    pub(crate) offset: i64,
     /// Epoch of the active controller that wrote it.
-    pub controller_epoch: LeaderEpoch,
+    pub(crate) controller_epoch: LeaderEpoch,
     /// When the active controller created its batch, by the controller's clock and to the millisecond. This precedes the wait for
     /// `controller.quorum.append.linger.ms`.
-    pub controller_time_us: i64,
+    pub(crate) controller_time_us: i64,
     /// The change that it makes.
     #[serde(flatten)]
-    pub change: ControllerChange,
+    pub(crate) change: ControllerChange,
 }
 
 /// The change that a metadata log record makes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "change", rename_all = "snake_case")]
-pub enum ControllerChange {
+pub(crate) enum ControllerChange {
     /// A broker has registered, for the first time or again: it is fenced until it has caught up.
     BrokerRegistered(BrokerState),
     /// A broker was fenced or unfenced, or entered controlled shutdown.
@@ -131,53 +130,53 @@ pub enum ControllerChange {
 
 /// A broker's state in the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BrokerState {
+pub(crate) struct BrokerState {
     /// The broker's ID.
-    pub broker: BrokerId,
+    pub(crate) broker: BrokerId,
     /// Increases with each registration.
-    pub broker_epoch: i64,
+    pub(crate) broker_epoch: i64,
     /// A fenced broker leads no partitions and is not listed to clients.
-    pub is_fenced: bool,
+    pub(crate) is_fenced: bool,
     /// It has requested a controlled shutdown, and its leaderships are being moved away.
-    pub in_controlled_shutdown: bool,
+    pub(crate) in_controlled_shutdown: bool,
 }
 
 /// A partition's state in the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionState {
+pub(crate) struct PartitionState {
     /// The topic.
-    pub topic: TopicName,
+    pub(crate) topic: TopicName,
     /// Its id.
-    pub topic_id: TopicId,
+    pub(crate) topic_id: TopicId,
     /// The partition.
-    pub partition: PartitionIndex,
+    pub(crate) partition: PartitionIndex,
     /// Its leader; `None`: it has none.
-    pub leader: Option<BrokerId>,
+    pub(crate) leader: Option<BrokerId>,
     /// Incremented by each election.
-    pub leader_epoch: LeaderEpoch,
+    pub(crate) leader_epoch: LeaderEpoch,
     /// Incremented by each change.
-    pub partition_epoch: i32,
+    pub(crate) partition_epoch: i32,
     /// Its replicas, preferred leader first.
-    pub replicas: Vec<BrokerId>,
+    pub(crate) replicas: Vec<BrokerId>,
     /// In-sync replicas.
-    pub isr: Vec<BrokerId>,
+    pub(crate) isr: Vec<BrokerId>,
     /// Eligible leader replicas (KIP-966): not in the ISR, but known to have all committed records.
-    pub elr: Vec<BrokerId>,
+    pub(crate) elr: Vec<BrokerId>,
     /// Its leader was elected although it may lack committed records, and has not recovered from that yet.
-    pub is_unclean: bool,
+    pub(crate) is_unclean: bool,
 }
 
 /// The state of the metadata log at one offset, limited to the watched topics. Later changes follow as records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ControllerImage {
     /// The offset of the last record in the image.
-    pub offset: i64,
+    pub(crate) offset: i64,
     /// The active controller that it was read from.
-    pub controller: Option<BrokerId>,
+    pub(crate) controller: Option<BrokerId>,
     /// Registered brokers, by id.
-    pub brokers: Vec<BrokerState>,
+    pub(crate) brokers: Vec<BrokerState>,
     /// Partitions of watched topics, by topic and index.
-    pub partitions: Vec<PartitionState>,
+    pub(crate) partitions: Vec<PartitionState>,
 }
 
 /// A part of a broker's Metadata response that differs from its previous one. All parts are emitted for its first response, and for the
@@ -234,17 +233,17 @@ pub enum BrokerReport {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeSecond {
     /// The second, numbered as in [`GroupSecond`](super::event::GroupSecond).
-    pub second: i64,
+    pub(crate) second: i64,
     /// Request counts by API name, such as `Metadata`.
-    pub requests: BTreeMap<String, u64>,
+    pub(crate) requests: BTreeMap<String, u64>,
     /// Bytes sent.
-    pub request_bytes: u64,
+    pub(crate) request_bytes: u64,
     /// Bytes received.
-    pub response_bytes: u64,
+    pub(crate) response_bytes: u64,
     /// CPU time of the probe thread. `None` if the system does not report it.
-    pub cpu_us: Option<u64>,
+    pub(crate) cpu_us: Option<u64>,
     /// The time spent in fast polling, which a change triggers.
-    pub fast_ms: u64,
+    pub(crate) fast_ms: u64,
     /// The difference that remained between layers, if fast polling timed out in this second.
-    pub unsettled: Option<String>,
+    pub(crate) unsettled: Option<String>,
 }

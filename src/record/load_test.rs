@@ -12,7 +12,7 @@ use crate::ids::BrokerId;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
-pub enum LoadEvent {
+pub(crate) enum LoadEvent {
     /// The run is a load test. Other runs have only the `Produce` and `Fetch` events of throttled seconds.
     Started,
     /// The Produce requests of a group in one second. Only the native engine counts `requests`.
@@ -42,30 +42,30 @@ pub enum LoadEvent {
 }
 
 /// A healthy follower in the same region needs far less to fetch a batch.
-pub const FOLLOWER_DELAY: Duration = Duration::from_millis(30);
+pub(crate) const FOLLOWER_DELAY: Duration = Duration::from_millis(30);
 
 /// What the user may not describe is missing.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Configuration {
+pub(crate) struct Configuration {
     /// Properties of the first topic as each broker applies them, and of that broker.
-    pub properties: Vec<(BrokerId, BTreeMap<String, String>)>,
+    pub(crate) properties: Vec<(BrokerId, BTreeMap<String, String>)>,
     /// The quotas that can apply to the run's client IDs and user. Before 1.2.0, also those of other users.
-    pub quotas: Vec<(String, f64)>,
+    pub(crate) quotas: Vec<(String, f64)>,
     /// The CPU limits of the brokers' containers.
-    pub broker_cpus: Vec<(BrokerId, f64)>,
+    pub(crate) broker_cpus: Vec<(BrokerId, f64)>,
     /// The CPU limit of the coordinator's cgroup.
-    pub own_cpus: Option<f64>,
+    pub(crate) own_cpus: Option<f64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LinkProbe {
-    pub idle_round_trip_us: u64,
+pub(crate) struct LinkProbe {
+    pub(crate) idle_round_trip_us: u64,
     /// What many connections carried in small padded requests, and in large ones. `None`: no padding was sent, or it failed.
-    pub bytes_per_second: Option<[u64; 2]>,
+    pub(crate) bytes_per_second: Option<[u64; 2]>,
 }
 
 /// The parts of a request's time in a broker: a label and Kafka's metric.
-pub const REQUEST_PARTS: [(&str, &str); 5] = [
+pub(crate) const REQUEST_PARTS: [(&str, &str); 5] = [
     ("request queue", "RequestQueueTimeMs"),
     ("local", "LocalTimeMs"),
     ("remote", "RemoteTimeMs"),
@@ -75,40 +75,40 @@ pub const REQUEST_PARTS: [(&str, &str); 5] = [
 
 /// `None`: the endpoint does not export it. Times in seconds are totals since the broker started.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct BrokerMetrics {
-    pub cpu_seconds: Option<f64>,
-    pub gc_seconds: Option<f64>,
+pub(crate) struct BrokerMetrics {
+    pub(crate) cpu_seconds: Option<f64>,
+    pub(crate) gc_seconds: Option<f64>,
     /// Of the average request handler.
-    pub handler_idle_seconds: Option<f64>,
+    pub(crate) handler_idle_seconds: Option<f64>,
     /// The mean of all listeners.
-    pub network_idle_share: Option<f64>,
+    pub(crate) network_idle_share: Option<f64>,
     /// Of each network thread, by listener.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub network_idle_seconds: BTreeMap<String, Vec<f64>>,
-    pub produce_requests: Option<f64>,
+    pub(crate) network_idle_seconds: BTreeMap<String, Vec<f64>>,
+    pub(crate) produce_requests: Option<f64>,
     /// The [`REQUEST_PARTS`] of Produce requests since the broker started.
-    pub mean_ms: [Option<f64>; 5],
+    pub(crate) mean_ms: [Option<f64>; 5],
     /// The same for about the last five minutes.
-    pub median_ms: [Option<f64>; 5],
+    pub(crate) median_ms: [Option<f64>; 5],
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProduceCounts {
-    pub requests: u64,
-    pub batches: u64,
-    pub bytes: u64,
+pub(crate) struct ProduceCounts {
+    pub(crate) requests: u64,
+    pub(crate) batches: u64,
+    pub(crate) bytes: u64,
     /// Each broker's ID, with the sum of the round trips that ended. Divided by the time, it is the mean number of requests in flight.
     #[serde(with = "pairs")]
-    pub round_trips_us: BTreeMap<i32, u64>,
+    pub(crate) round_trips_us: BTreeMap<i32, u64>,
     #[serde(default, with = "pairs")]
-    pub bytes_by_broker: BTreeMap<i32, u64>,
+    pub(crate) bytes_by_broker: BTreeMap<i32, u64>,
     /// The sum of the time in which the clients built requests and handled responses. Only the native producer reports it.
     #[serde(default)]
-    pub busy_us: Option<u64>,
+    pub(crate) busy_us: Option<u64>,
 }
 
 impl ProduceCounts {
-    pub fn add(&mut self, other: &Self) {
+    pub(crate) fn add(&mut self, other: &Self) {
         self.requests += other.requests;
         self.batches += other.batches;
         self.bytes += other.bytes;
@@ -132,11 +132,11 @@ mod pairs {
 }
 
 impl LoadEvent {
-    pub fn into_event(self) -> Event {
+    pub(crate) fn into_event(self) -> Event {
         RunEvent::Load(self).into_event()
     }
 
-    pub fn of(event: &Event) -> Option<&Self> {
+    pub(crate) fn of(event: &Event) -> Option<&Self> {
         if let RunEvent::Load(event) = RunEvent::of(event)? { Some(event) } else { None }
     }
 }

@@ -4,7 +4,7 @@ use crate::record::course::NodeEffect::*;
 use crate::record::course::{Effect, EndCause, Subject, TopicChange};
 
 /// The cause in `RunEnded::interrupted`.
-pub fn end_cause(interrupted: &str) -> EndCause {
+pub(crate) fn end_cause(interrupted: &str) -> EndCause {
     match interrupted {
         text if text.starts_with("aborted by abort-if ") => EndCause::AbortIf,
         text if text.starts_with("interrupted by ") => EndCause::Signal,
@@ -13,7 +13,7 @@ pub fn end_cause(interrupted: &str) -> EndCause {
 }
 
 /// The effect and subject in the `action` and `target` of `StepRequested`.
-pub fn step(action: &str, target: &str) -> (Effect, Subject) {
+pub(crate) fn step(action: &str, target: &str) -> (Effect, Subject) {
     (effect(action, target), subject(action, target).unwrap_or(Subject::Cluster))
 }
 

@@ -7,41 +7,41 @@
 //!
 //! `analyze` interprets the events, and `report` writes the files that depend on that analysis.
 
-pub mod apps;
-pub mod audit;
-pub mod broker_second;
-pub mod bulk;
+pub(crate) mod apps;
+pub(crate) mod audit;
+pub(crate) mod broker_second;
+pub(crate) mod bulk;
 pub mod channel;
-pub mod consumers;
-pub mod counts;
+pub(crate) mod consumers;
+pub(crate) mod counts;
 pub mod course;
-pub mod detected;
-pub mod effects;
-pub mod error;
-pub mod error_sums;
+pub(crate) mod detected;
+pub(crate) mod effects;
+pub(crate) mod error;
+pub(crate) mod error_sums;
 pub mod event;
 pub mod event_reader;
-pub mod evidence;
+pub(crate) mod evidence;
 pub mod files;
 pub mod folder;
-pub mod format;
-pub mod groups;
+pub(crate) mod format;
+pub(crate) mod groups;
 pub mod histogram;
 mod join;
 pub mod layer_events;
-pub mod load_test;
-pub mod migrate;
+pub(crate) mod load_test;
+pub(crate) mod migrate;
 mod phase;
-pub mod process;
-pub mod requesters;
-pub mod run;
-pub mod second;
-pub mod step;
-pub mod unapplied;
-pub mod workers;
+pub(crate) mod process;
+pub(crate) mod requesters;
+pub(crate) mod run;
+pub(crate) mod second;
+pub(crate) mod step;
+pub(crate) mod unapplied;
+pub(crate) mod workers;
 
 #[cfg(test)]
-pub mod sample;
+pub(crate) mod sample;
 
 #[cfg(fuzzing)]
 pub use evidence::fuzz::fuzz as fuzz_log;

@@ -26,44 +26,44 @@ pub enum StepOutcome {
 
 /// The state of a step, accumulated from its events.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StepRecord {
+pub(crate) struct StepRecord {
     /// The step's number.
-    pub step: StepNumber,
+    pub(crate) step: StepNumber,
     /// The step that contains this one.
-    pub parent: Option<StepNumber>,
+    pub(crate) parent: Option<StepNumber>,
     /// Round of a `repeat` or position in a `rolling`, from 1.
-    pub round: Option<u32>,
+    pub(crate) round: Option<u32>,
     /// Such as `kill`.
-    pub action: String,
+    pub(crate) action: String,
     /// The target as written in the plan.
-    pub target: String,
-    pub effect: Effect,
-    pub subject: Subject,
+    pub(crate) target: String,
+    pub(crate) effect: Effect,
+    pub(crate) subject: Subject,
     /// The nodes that the target resolved to.
-    pub nodes: Vec<BrokerId>,
+    pub(crate) nodes: Vec<BrokerId>,
     /// Whether the node was the active controller, if that could be queried.
-    pub was_controller: Option<bool>,
+    pub(crate) was_controller: Option<bool>,
     /// The time just before the call.
-    pub requested_us: i64,
+    pub(crate) requested_us: i64,
     /// When the call returned.
-    pub acknowledged_us: Option<i64>,
+    pub(crate) acknowledged_us: Option<i64>,
     /// When the effect was confirmed from outside.
-    pub observed_us: Option<i64>,
+    pub(crate) observed_us: Option<i64>,
     /// `None` until the step ends.
-    pub outcome: Option<StepOutcome>,
+    pub(crate) outcome: Option<StepOutcome>,
     /// A description of the observation and the outcome.
-    pub detail: String,
+    pub(crate) detail: String,
 }
 
 /// All steps of a run, by number.
 #[derive(Clone, Debug, Default)]
-pub struct StepLedger {
+pub(crate) struct StepLedger {
     steps: BTreeMap<StepNumber, StepRecord>,
 }
 
 impl StepLedger {
     /// Applies an event and returns whether it concerned a step.
-    pub fn fold(&mut self, timed: &TimedEvent) -> bool {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) -> bool {
         if let Event::StepRequested { step, parent, round, action, target, nodes, was_controller, effect, subject } = &timed.event {
             let record = StepRecord {
                 step: *step,
@@ -100,19 +100,17 @@ impl StepLedger {
     }
 
     /// All steps in the order in which they started.
-    pub fn steps(&self) -> impl Iterator<Item = &StepRecord> + Clone {
+    pub(crate) fn steps(&self) -> impl Iterator<Item = &StepRecord> + Clone {
         self.steps.values()
     }
 
     /// The step with this number.
-    #[must_use]
-    pub fn get(&self, step: StepNumber) -> Option<&StepRecord> {
+    pub(crate) fn get(&self, step: StepNumber) -> Option<&StepRecord> {
         self.steps.get(&step)
     }
 
     /// Whether there was no step at all.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.steps.is_empty()
     }
 
@@ -138,8 +136,7 @@ impl StepRecord {
 
 impl StepOutcome {
     /// The outcome's name in result files.
-    #[must_use]
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Done => "done",
             Self::NoOp => "no_op",

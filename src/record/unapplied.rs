@@ -11,16 +11,16 @@ use crate::ids::{BrokerId, TopicName};
 const PARTITIONS_SHOWN: usize = 6;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Unapplied {
+pub(crate) struct Unapplied {
     /// Not empty.
-    pub topics: Vec<TopicName>,
-    pub planned: TopicSetting,
-    pub found: Found,
+    pub(crate) topics: Vec<TopicName>,
+    pub(crate) planned: TopicSetting,
+    pub(crate) found: Found,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum TopicSetting {
+pub(crate) enum TopicSetting {
     Property { name: String, value: String },
     Partitions(u32),
     Replication(u16),
@@ -29,7 +29,7 @@ pub enum TopicSetting {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Found {
+pub(crate) enum Found {
     /// The same setting with another value.
     Other(TopicSetting),
     /// The topics have no such property.
@@ -39,12 +39,12 @@ pub enum Found {
 }
 
 impl Unapplied {
-    pub fn is_certain(&self) -> bool {
+    pub(crate) fn is_certain(&self) -> bool {
         !matches!(self.found, Found::Unknown(_))
     }
 
     /// What happened to the setting, without the topics.
-    pub fn summary(&self) -> String {
+    pub(crate) fn summary(&self) -> String {
         let planned = &self.planned;
         match &self.found {
             Found::Other(actual) => format!("the cluster did not apply {planned}, and uses {actual}"),

@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct WorkerEnvelope {
     #[serde(flatten)]
-    pub event: WorkerEvent,
+    pub(crate) event: WorkerEvent,
     /// The bound on the error of the worker's times so far.
-    pub clock_error_us: u64,
+    pub(crate) clock_error_us: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
-pub enum WorkerEvent {
+pub(crate) enum WorkerEvent {
     Started {
         /// Its process or pod.
         name: String,

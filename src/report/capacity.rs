@@ -27,7 +27,7 @@ const SIZE: [f64; 2] = [640.0, 250.0];
 const X: [f64; 2] = [80.0, 610.0];
 const Y: [f64; 2] = [205.0, 15.0];
 
-pub fn label(outcome: Outcome) -> &'static str {
+pub(crate) fn label(outcome: Outcome) -> &'static str {
     match outcome {
         Outcome::Passed => "passed",
         Outcome::Failed => "failed",
@@ -53,7 +53,7 @@ fn runs(search: &Search) -> Titled {
     Titled::new("Runs by load", table)
 }
 
-pub fn text(search: &Search, folder: &Path, style: Style) -> String {
+pub(crate) fn text(search: &Search, folder: &Path, style: Style) -> String {
     let [conclusion_text, detail] = search.conclusion();
     let mut lines = vec![style.heading(&format!("{}  capacity: {conclusion_text}", search.plan))];
     lines.extend(wrapped(&detail, 100).into_iter().chain([String::new()]).chain(runs(search).table.lines(style)));
@@ -65,7 +65,7 @@ pub fn text(search: &Search, folder: &Path, style: Style) -> String {
     lines.join("\n") + "\n"
 }
 
-pub fn json(search: &Search) -> String {
+pub(crate) fn json(search: &Search) -> String {
     let mut document = json!(search);
     let (passed, limit) = search.bounds();
     document["format"] = 1.into();
@@ -76,7 +76,7 @@ pub fn json(search: &Search) -> String {
 }
 
 /// Replaces all three files.
-pub fn write(search: &Search, folder: &Path) -> Result<()> {
+pub(crate) fn write(search: &Search, folder: &Path) -> Result<()> {
     let row = |point: &SearchRun| {
         let rate = cell(point.records_per_second);
         let latency = cell(point.latency_p99_us);

@@ -4,7 +4,7 @@
 //! them, and a test checks that list.
 
 mod families;
-pub mod groups;
+pub(crate) mod groups;
 #[cfg(test)]
 mod tests;
 
@@ -15,11 +15,10 @@ use crate::analyze::live::LiveGroup;
 use crate::analyze::meters::{Classes, Meters};
 
 /// The text's media type.
-pub const MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+pub(crate) const MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Renders all metrics. Every line ends with a newline.
-#[must_use]
-pub fn text(meters: &Meters, live: &[LiveGroup]) -> String {
+pub(crate) fn text(meters: &Meters, live: &[LiveGroup]) -> String {
     let mut page = MetricsPage::default();
     families::run(&mut page, meters);
     families::records(&mut page, live);
@@ -31,8 +30,7 @@ pub fn text(meters: &Meters, live: &[LiveGroup]) -> String {
 }
 
 /// Renders one extra counter, for a value that only the metrics server knows.
-#[must_use]
-pub fn counter(name: &str, help: &str, value: u64) -> String {
+pub(crate) fn counter(name: &str, help: &str, value: u64) -> String {
     let mut page = MetricsPage::default();
     page.single(name, MetricType::COUNTER, help, Some(value as f64));
     page.0

@@ -24,7 +24,7 @@ fn upper_bound(value: Option<f64>, show: fn(f64) -> String) -> [String; 2] {
     [value.map_or_else(|| "unknown".to_owned(), |value| format!("at most {}", show(value))), String::new()]
 }
 
-pub fn text(Projection { clients, max_age_ms, steady, peak_at_most, warnings, runs, .. }: &Projection, style: Style) -> String {
+pub(crate) fn text(Projection { clients, max_age_ms, steady, peak_at_most, warnings, runs, .. }: &Projection, style: Style) -> String {
     let heading = format!("Projection for {} clients with a metadata.max.age.ms of {}", grouped((*clients).into()), span_ms(*max_age_ms));
     let mut projected = Table::new(&["<Metadata", "requests/s", "<range", "response bytes/s", "<range"]);
     let steady = [cells(steady.requests_per_second, requests), cells(steady.response_bytes_per_second, volume)];
@@ -61,7 +61,7 @@ pub fn text(Projection { clients, max_age_ms, steady, peak_at_most, warnings, ru
     paragraphs.map(|lines| lines.join("\n")).join("\n\n") + "\n"
 }
 
-pub fn json(projection: &Projection) -> String {
+pub(crate) fn json(projection: &Projection) -> String {
     let mut document = serde_json::json!(projection);
     document["kind"] = "projection".into();
     format!("{document:#}\n")

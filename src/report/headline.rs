@@ -21,28 +21,28 @@ use crate::report::text::{apps, flows, workers};
 const RULES_MAX: usize = 3;
 
 #[derive(Debug)]
-pub struct Headline {
+pub(crate) struct Headline {
     /// What a run without problems has passed, such as `3 of 3 expectations`.
-    pub qualifier: String,
-    pub flows: Vec<HeadlineRow>,
+    pub(crate) qualifier: String,
+    pub(crate) flows: Vec<HeadlineRow>,
     /// The rows of each application.
-    pub apps: Vec<Vec<HeadlineRow>>,
+    pub(crate) apps: Vec<Vec<HeadlineRow>>,
     /// The checks and helpers that succeeded.
-    pub commands: Vec<HeadlineRow>,
+    pub(crate) commands: Vec<HeadlineRow>,
     /// The rows of producers that only feed an application.
-    pub feeder: Vec<HeadlineRow>,
-    pub rows: Vec<HeadlineRow>,
+    pub(crate) feeder: Vec<HeadlineRow>,
+    pub(crate) rows: Vec<HeadlineRow>,
 }
 
 #[derive(Debug)]
-pub struct HeadlineRow {
-    pub label: &'static str,
-    pub text: String,
-    pub is_alarming: bool,
+pub(crate) struct HeadlineRow {
+    pub(crate) label: &'static str,
+    pub(crate) text: String,
+    pub(crate) is_alarming: bool,
 }
 
 impl Headline {
-    pub fn of(findings: &Findings) -> Self {
+    pub(crate) fn of(findings: &Findings) -> Self {
         let met = findings.expectations.iter().filter(|expectation| expectation.met == Some(true)).count();
         let mut parts = match findings.expectations.len() {
             0 => Vec::new(),

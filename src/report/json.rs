@@ -33,11 +33,11 @@ struct RunFile<'a> {
 
 /// Rows omitted from the CSV files because too many arrived in one second.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
-pub struct LeftOut {
+pub(crate) struct LeftOut {
     /// Metadata requests without a row in `metadata.csv`.
-    pub metadata_rows_left_out: u64,
+    pub(crate) metadata_rows_left_out: u64,
     /// Observations without a row in `layers.csv`.
-    pub layer_rows_left_out: u64,
+    pub(crate) layer_rows_left_out: u64,
 }
 
 /// The content of `run.json`, ending with a new line.

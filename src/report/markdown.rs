@@ -4,7 +4,7 @@ use super::text::table::Table;
 use crate::digits::joined;
 
 /// Escapes `text` so that it renders literally, on one line, in a paragraph, heading, list item or table cell.
-pub fn escape(text: &str) -> String {
+pub(crate) fn escape(text: &str) -> String {
     let line = text.replace(char::is_control, " ");
     let line = line.trim();
     let marker = block_marker(line);
@@ -29,12 +29,12 @@ fn block_marker(line: &str) -> Option<usize> {
 }
 
 /// Renders a table and escapes its cells. Every line ends with a newline. `None` if it has no rows.
-pub fn table(table: &Table) -> Option<String> {
+pub(crate) fn table(table: &Table) -> Option<String> {
     (!table.rows().is_empty()).then(|| columns(table, &Vec::from_iter(0..table.columns().len())))
 }
 
 /// The same for the columns at these positions.
-pub fn columns(table: &Table, shown: &[usize]) -> String {
+pub(crate) fn columns(table: &Table, shown: &[usize]) -> String {
     let header = joined(shown.iter().map(|at| escape(&table.columns()[*at].0)), " | ");
     let mut text = format!("| {header} |\n{}|\n", "|---".repeat(shown.len()));
     text.extend(table.rows().iter().map(|row| format!("| {} |\n", joined(shown.iter().map(|at| escape(&row[*at])), " | "))));

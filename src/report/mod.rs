@@ -9,23 +9,23 @@
 //! - [`compare`]: reports of comparisons
 
 mod app_files;
-pub mod bench;
-pub mod capacity;
-pub mod compare;
-pub mod exposition;
-pub mod forecast;
+pub(crate) mod bench;
+pub(crate) mod capacity;
+pub(crate) mod compare;
+pub(crate) mod exposition;
+pub(crate) mod forecast;
 mod group_files;
-pub mod headline;
+pub(crate) mod headline;
 pub mod html;
-pub mod hunt;
+pub(crate) mod hunt;
 mod incidents;
-pub mod json;
+pub(crate) mod json;
 pub mod junit;
-pub mod markdown;
-pub mod problem;
+pub(crate) mod markdown;
+pub(crate) mod problem;
 pub mod replay;
 pub mod results;
-pub mod scorecard;
+pub(crate) mod scorecard;
 mod sections;
-pub mod summary;
-pub mod text;
+pub(crate) mod summary;
+pub(crate) mod text;

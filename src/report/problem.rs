@@ -32,7 +32,7 @@ impl Detail {
 }
 
 /// What follows the verdict in the first line, and whether that is the effect of the first problem.
-pub fn worst(findings: &Findings) -> Option<(String, bool)> {
+pub(crate) fn worst(findings: &Findings) -> Option<(String, bool)> {
     let first = findings.problems.first()?;
     let apps = Vec::from_iter(findings.apps.iter().filter(|app| app.is_process()).map(|app| &app.name));
     let mut affected = BTreeSet::new();
@@ -59,7 +59,7 @@ pub(in crate::report) fn connective(verdict: Verdict) -> &'static str {
 }
 
 /// What a PASS does not cover, because the plan has ruled out the audit. It ends the first line.
-pub fn unchecked_losses(findings: &Findings) -> Option<String> {
+pub(crate) fn unchecked_losses(findings: &Findings) -> Option<String> {
     match &findings.unaudited[..] {
         _ if findings.verdict != Verdict::Pass => None,
         [] => None,

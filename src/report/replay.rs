@@ -133,23 +133,21 @@ impl Replay {
     }
 
     /// The run's first event; `None` if it is missing.
-    #[must_use]
-    pub fn run(&self) -> Option<&RunStarted> {
+    pub(crate) fn run(&self) -> Option<&RunStarted> {
         self.analysis.run()
     }
 
     /// The results of the analysis.
-    #[must_use]
-    pub fn findings(&self) -> &Findings {
+    pub(crate) fn findings(&self) -> &Findings {
         &self.findings
     }
 
-    pub fn analysis(&self) -> &Analysis {
+    pub(crate) fn analysis(&self) -> &Analysis {
         &self.analysis
     }
 
     /// The verdict that the run got when it ended. `None` without a readable `run.json`, which no report needs.
-    pub fn stored_verdict(&self) -> Option<Verdict> {
+    pub(crate) fn stored_verdict(&self) -> Option<Verdict> {
         #[derive(serde::Deserialize)]
         struct Stored {
             verdict: Verdict,
@@ -176,7 +174,7 @@ impl Replay {
         self.view(View::Markdown, false, false)
     }
 
-    pub fn view(&self, view: View, has_page: bool, colour: bool) -> String {
+    pub(crate) fn view(&self, view: View, has_page: bool, colour: bool) -> String {
         let location = Place { folder: &self.folder, has_page };
         Summary { run: self.run(), findings: &self.findings, location, view }.render(colour)
     }
@@ -211,7 +209,7 @@ impl Replay {
 
 /// Writes a sample run's directory. Unless `is_complete`, the run is killed before its end.
 #[cfg(test)]
-pub fn sample_run(folder: &Path, is_complete: bool) {
+pub(crate) fn sample_run(folder: &Path, is_complete: bool) {
     use crate::record::sample::{Pair, Sample};
     let stream = Sample::new(&[("steady", 1)]).pairs("steady", 1, 2).load("steady", -2, 20).step(1, "kill", "2", 10_000).gap(
         Pair("steady", 0, 0),

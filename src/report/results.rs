@@ -37,8 +37,8 @@ impl Results {
         Self::with_compression(folder, false)
     }
 
-    pub fn with_compression(folder: RunFolder, gzip_events: bool) -> Result<Self> {
-        let files = Files::with_compression(&folder, gzip_events)?;
+    pub(crate) fn with_compression(folder: RunFolder, gzip_events: bool) -> Result<Self> {
+        let files = Files::create(&folder, gzip_events)?;
         write_recovery(&folder.file(RECOVERY), &[])?;
         Ok(Self { folder, files, analysis: Analysis::new(), outage_count: 0 })
     }
@@ -61,11 +61,11 @@ impl Results {
     ///
     /// # Errors
     /// If a file cannot be written.
-    pub fn tick(&mut self) -> Result<()> {
+    pub(crate) fn tick(&mut self) -> Result<()> {
         let outage_count = self.analysis.stretches();
         if outage_count != self.outage_count && outage_count <= LIVE_ROWS_MAX {
             self.outage_count = outage_count;
-            write_recovery_rows(&self.folder.file(RECOVERY), self.analysis.iter_recovery_rows(false))?;
+            write_recovery_rows(&self.folder.file(RECOVERY), self.analysis.recovery_rows(false))?;
         }
         self.files.tick()
     }
@@ -75,8 +75,8 @@ impl Results {
     /// # Errors
     /// If a file cannot be written.
     pub fn finish(mut self) -> Result<(RunFolder, Analysis, Findings)> {
-        write_recovery_rows(&self.folder.file(RECOVERY), self.analysis.iter_recovery_rows(true))?;
-        for (tag, series) in outage_series(self.analysis.iter_recovery_rows(false)) {
+        write_recovery_rows(&self.folder.file(RECOVERY), self.analysis.recovery_rows(true))?;
+        for (tag, series) in outage_series(self.analysis.recovery_rows(false)) {
             let start_s = seconds(series.from_us);
             let length_s = seconds(series.until_us - series.from_us);
             self.files.write_interval(&Interval { tag: &tag, start_s, length_s, histogram: &series.outages })?;
@@ -88,13 +88,7 @@ impl Results {
         Ok((self.folder, self.analysis, findings))
     }
 
-    /// The directory being written.
-    #[must_use]
-    pub fn folder(&self) -> &RunFolder {
-        &self.folder
-    }
-
-    pub fn analysis(&self) -> &Analysis {
+    pub(crate) fn analysis(&self) -> &Analysis {
         &self.analysis
     }
 

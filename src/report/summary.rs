@@ -49,22 +49,22 @@ enum Omitted {
 type Paragraphs = Vec<Vec<String>>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum View {
+pub(crate) enum View {
     Screen,
     Details,
     Markdown,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Summary<'a> {
-    pub run: Option<&'a RunStarted>,
-    pub findings: &'a Findings,
-    pub location: Place<'a>,
-    pub view: View,
+pub(crate) struct Summary<'a> {
+    pub(crate) run: Option<&'a RunStarted>,
+    pub(crate) findings: &'a Findings,
+    pub(crate) location: Place<'a>,
+    pub(crate) view: View,
 }
 
 impl Summary<'_> {
-    pub fn render(self, colour: bool) -> String {
+    pub(crate) fn render(self, colour: bool) -> String {
         let problems = &self.findings.problems;
         let this = Summary { findings: &self.findings.in_rows(), ..self };
         let paragraphs = if self.view == View::Markdown { this.markdown(problems) } else { this.text(problems, Style { colour }) };

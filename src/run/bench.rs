@@ -60,21 +60,21 @@ fn can_overlap(bench: &Bench, variation: &Variation) -> bool {
     bench.can_overlap && variation.measurement.is_some() && !matches!(variation.purpose, Purpose::BrokerDown(_))
 }
 
-pub struct BenchRunner<'a> {
+pub(crate) struct BenchRunner<'a> {
     /// Also takes the run's namespace, if it needs one.
-    pub plan: &'a dyn Fn(&Variation, Option<&str>) -> anyhow::Result<Parsed>,
+    pub(crate) plan: &'a dyn Fn(&Variation, Option<&str>) -> anyhow::Result<Parsed>,
     /// Saves the results so far, with the description of the first run.
-    pub save: &'a dyn Fn(&Bench, &RunStarted) -> anyhow::Result<()>,
-    pub site: Site<'a>,
-    pub permissions: Permissions,
-    pub metrics: &'a MetricsEndpoints,
-    pub folder: &'a Path,
-    pub series: &'a Series<'a>,
+    pub(crate) save: &'a dyn Fn(&Bench, &RunStarted) -> anyhow::Result<()>,
+    pub(crate) site: Site<'a>,
+    pub(crate) permissions: Permissions,
+    pub(crate) metrics: &'a MetricsEndpoints,
+    pub(crate) folder: &'a Path,
+    pub(crate) series: &'a Series<'a>,
 }
 
 impl BenchRunner<'_> {
     /// Rejects a plan that could not run, before anything starts.
-    pub fn check(plan: &Scenario, site: Site<'_>, permissions: Permissions) -> Result<(), RunError> {
+    pub(crate) fn check(plan: &Scenario, site: Site<'_>, permissions: Permissions) -> Result<(), RunError> {
         permissions.check_programs(plan)?;
         check_cluster(site.existing, permissions, plan)?;
         if site.existing.is_none() {
@@ -84,7 +84,7 @@ impl BenchRunner<'_> {
     }
 
     /// The number of records that a run may write without filling the brokers' disks, if their free space is known.
-    pub async fn records_that_fit(plan: &Scenario, site: Site<'_>) -> Result<Option<u64>, RunError> {
+    pub(crate) async fn records_that_fit(plan: &Scenario, site: Site<'_>) -> Result<Option<u64>, RunError> {
         if site.existing.is_some_and(|existing| existing.skips_disk_estimate) {
             return Ok(None);
         }
@@ -92,7 +92,7 @@ impl BenchRunner<'_> {
     }
 
     /// Returns when the benchmark is complete, or a signal has come. The cluster is removed in any case.
-    pub async fn run(&self, bench: &mut Bench) -> anyhow::Result<()> {
+    pub(crate) async fn run(&self, bench: &mut Bench) -> anyhow::Result<()> {
         self.series.execute(self.runs(bench)).await
     }
 

@@ -11,7 +11,7 @@ use crate::ui::colour::Tone;
 use crate::worker::Workers;
 
 /// `prepare` gives the plan of a load. The files are rewritten after every run. A signal or an `[[abort-if]]` ends the search.
-pub async fn find_capacity(
+pub(crate) async fn find_capacity(
     series: &Series<'_>,
     prepare: impl AsyncFn(u64) -> anyhow::Result<Prepared>,
     workers: Option<&Workers>,

@@ -58,13 +58,13 @@ const LOAD_LEAD: Duration = Duration::from_millis(300);
 #[derive(Debug)]
 pub struct Ended {
     /// The run's results.
-    pub taken: RunResults,
+    pub(crate) taken: RunResults,
     /// The signal that ended the run early, if any.
-    pub interrupted: Option<&'static str>,
+    pub(crate) interrupted: Option<&'static str>,
     /// The error, if the cluster could not be removed.
-    pub left_behind: Option<ClusterError>,
+    pub(crate) left_behind: Option<ClusterError>,
     /// Whether every fault still active at the end was undone. If not, a lent cluster is not in its original state.
-    pub is_healed: bool,
+    pub(crate) is_healed: bool,
 }
 
 pub(super) enum ClusterSource<'a> {
@@ -75,7 +75,7 @@ pub(super) enum ClusterSource<'a> {
 }
 
 /// The directory of `--out`, which must be empty, or else a new one in `results`.
-pub fn results_folder(out: Option<&std::path::Path>, name: &str, clock: &Clock) -> Result<RunFolder, RunError> {
+pub(crate) fn results_folder(out: Option<&std::path::Path>, name: &str, clock: &Clock) -> Result<RunFolder, RunError> {
     Ok(match out {
         Some(path) => RunFolder::exactly(path)?,
         None => RunFolder::create("results".as_ref(), clock.wall_time_of(clock.now()), name)?,

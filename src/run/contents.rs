@@ -56,7 +56,7 @@ fn try_schemas(plan: &Scenario) -> Result<bool, EngineError> {
 }
 
 /// The work of that child.
-pub fn validate_records(plan: &Scenario, group: &str) -> Result<(), String> {
+pub(crate) fn validate_records(plan: &Scenario, group: &str) -> Result<(), String> {
     let found = plan.contents().find(|(spec, _)| spec.name == group);
     let (producers, content) = found.ok_or("the plan's text has no such group")?;
     Content::load(producers, content, &contents::files(plan)).map(drop).map_err(|error| error.to_string())
@@ -113,32 +113,32 @@ pub(super) fn detected_formats(plan: &Scenario, loaded: &Contents) -> Vec<String
     loaded.iter().filter_map(line).collect()
 }
 
-pub fn is_template_file(path: &str) -> bool {
+pub(crate) fn is_template_file(path: &str) -> bool {
     PlanFiles::default().is_template(path)
 }
 
 /// The first records of a group's first producer, before any encoding with a schema.
 #[derive(Debug, serde::Serialize)]
-pub struct Samples {
-    pub group: String,
-    pub records: Option<u64>,
-    pub format: Option<&'static str>,
+pub(crate) struct Samples {
+    pub(crate) group: String,
+    pub(crate) records: Option<u64>,
+    pub(crate) format: Option<&'static str>,
     /// What was assumed about a file whose format the plan does not state.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub remark: Option<&'static str>,
-    pub samples: Vec<Sample>,
+    pub(crate) remark: Option<&'static str>,
+    pub(crate) samples: Vec<Sample>,
 }
 
 /// Bytes that are not printable text are escaped.
 #[derive(Debug, serde::Serialize)]
-pub struct Sample {
-    pub key: Option<String>,
-    pub headers: Vec<(String, Option<String>)>,
-    pub value: Option<String>,
+pub(crate) struct Sample {
+    pub(crate) key: Option<String>,
+    pub(crate) headers: Vec<(String, Option<String>)>,
+    pub(crate) value: Option<String>,
 }
 
 /// Checks the files without contacting a registry.
-pub fn samples(plan: &Scenario) -> Result<Vec<Samples>, RunError> {
+pub(crate) fn samples(plan: &Scenario) -> Result<Vec<Samples>, RunError> {
     Ok(samples_of(&load(plan)?, plan.seed))
 }
 

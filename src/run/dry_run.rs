@@ -9,15 +9,15 @@ use crate::plan::Scenario;
 use crate::ui::Screen;
 
 #[derive(Debug, Default)]
-pub struct DryRun {
-    pub samples: Vec<Samples>,
+pub(crate) struct DryRun {
+    pub(crate) samples: Vec<Samples>,
     /// What the user should know, though it is no problem.
-    pub notes: Vec<String>,
-    pub warnings: Vec<String>,
-    pub topology: Option<Topology>,
-    pub disk: DiskUse,
+    pub(crate) notes: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+    pub(crate) topology: Option<Topology>,
+    pub(crate) disk: DiskUse,
     /// Why the run would not start. The rest is still worth showing.
-    pub rejection: Option<RunError>,
+    pub(crate) rejection: Option<RunError>,
 }
 
 impl DryRun {
@@ -25,12 +25,12 @@ impl DryRun {
     ///
     /// # Errors
     /// The plan is invalid, wherever it runs.
-    pub async fn of(plan: &Scenario, site: Site<'_>, permissions: Permissions) -> Result<Self, RunError> {
+    pub(crate) async fn of(plan: &Scenario, site: Site<'_>, permissions: Permissions) -> Result<Self, RunError> {
         Self::check(plan, site, permissions, None).await
     }
 
     /// Fails if a run of this plan would not start. Like that run, it waits for replicas to catch up.
-    pub async fn require(plan: &Scenario, site: Site<'_>, permissions: Permissions, screen: &Screen) -> Result<(), RunError> {
+    pub(crate) async fn require(plan: &Scenario, site: Site<'_>, permissions: Permissions, screen: &Screen) -> Result<(), RunError> {
         let found = Self::check(plan, site, permissions, Some(&|why| screen.stage(&format!("waiting: {why}")))).await;
         screen.clear();
         found?.rejection.map_or(Ok(()), Err)

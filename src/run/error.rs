@@ -94,8 +94,7 @@ impl TopicsError {
 
 impl RunError {
     /// Whether the plan or an argument is at fault, as opposed to the environment (exit codes 2 and 3).
-    #[must_use]
-    pub fn is_request_fault(&self) -> bool {
+    pub(crate) fn is_request_fault(&self) -> bool {
         match self {
             Self::Cluster(error) => error.is_request_fault(),
             Self::Engine(error) => error.is_plan_fault(),

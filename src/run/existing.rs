@@ -23,18 +23,18 @@ use crate::ui::Screen;
 
 /// The cluster of `--bootstrap`.
 #[derive(Debug)]
-pub struct Existing {
-    pub endpoint: ClusterEndpoint,
-    pub survey: Survey,
+pub(crate) struct Existing {
+    pub(crate) endpoint: ClusterEndpoint,
+    pub(crate) survey: Survey,
     /// The settings added to every plan for this cluster.
-    pub additions: Additions,
+    pub(crate) additions: Additions,
     /// Where the plan's `[pods]` are.
-    pub kubernetes: kubernetes::KubeTarget,
-    pub disk_budget: DiskBudget,
+    pub(crate) kubernetes: kubernetes::KubeTarget,
+    pub(crate) disk_budget: DiskBudget,
     /// The user knows that the brokers do not keep the records on the disks that they report.
-    pub skips_disk_estimate: bool,
+    pub(crate) skips_disk_estimate: bool,
     /// Only a command that makes one run may leave its topics on a cluster that does not delete any.
-    pub has_one_run: bool,
+    pub(crate) has_one_run: bool,
 }
 
 /// Runs a plan on the existing cluster, or else on one that it starts.
@@ -108,7 +108,7 @@ fn existing_among<'a>(plan: &Scenario, topics: impl Iterator<Item = &'a TopicNam
 }
 
 /// Rejects a plan that cannot run where it is meant to, or not with the permissions that were given.
-pub fn check(existing: Option<&Existing>, permissions: Permissions, plan: &Scenario) -> Result<(), ClusterError> {
+pub(crate) fn check(existing: Option<&Existing>, permissions: Permissions, plan: &Scenario) -> Result<(), ClusterError> {
     match existing {
         Some(existing) => existing.permit(permissions, plan),
         None if plan.needs_existing_cluster() => {
@@ -137,7 +137,7 @@ fn check_steps(plan: &Scenario) -> Result<(), ClusterError> {
 }
 
 impl Existing {
-    pub fn for_one_run(self) -> Self {
+    pub(crate) fn for_one_run(self) -> Self {
         Self { has_one_run: true, ..self }
     }
 
@@ -219,7 +219,7 @@ impl Existing {
     }
 
     /// Rejects a plan that cannot run on this cluster, regardless of permissions.
-    pub fn check(&self, plan: &Scenario) -> Result<(), ClusterError> {
+    pub(crate) fn check(&self, plan: &Scenario) -> Result<(), ClusterError> {
         let planned = plan.existing.as_ref().map(|planned| (&planned.cluster_id, &planned.brokers, planned.reads_log));
         if planned != Some((&self.survey.cluster_id, &self.survey.broker_ids(), !self.endpoint.controllers.is_empty())) {
             let reason = "the stored plan is not for this cluster; repeat the cluster options that it was started with, if any";

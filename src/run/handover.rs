@@ -14,7 +14,7 @@ use crate::clock::Moment;
 pub(super) const DRAIN: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
-pub struct Handover {
+pub(crate) struct Handover {
     /// `None`: the run follows its plan's phases.
     pub(super) measurement: Option<Measurement>,
     pub(super) names_limit: bool,

@@ -34,27 +34,27 @@ const PARALLEL_HINT: &str =
     "it has no file open for writing, and connects only to Kafka; unless it keeps other state, --parallel 4 is faster";
 
 /// What the trials of a hunt share.
-pub struct Hunt<'a> {
+pub(crate) struct Hunt<'a> {
     /// The plan of a trial in a namespace.
-    pub plan: &'a dyn Fn(&Trial, &str) -> anyhow::Result<Parsed>,
+    pub(crate) plan: &'a dyn Fn(&Trial, &str) -> anyhow::Result<Parsed>,
     /// A plan with the `[cluster]` of all trials.
-    pub base: &'a Parsed,
+    pub(crate) base: &'a Parsed,
     /// `None`: the hunt starts a cluster.
-    pub existing: Option<&'a Existing>,
+    pub(crate) existing: Option<&'a Existing>,
     /// Saves the results so far.
-    pub save: &'a dyn Fn(&Search) -> anyhow::Result<()>,
-    pub folder: &'a Path,
+    pub(crate) save: &'a dyn Fn(&Search) -> anyhow::Result<()>,
+    pub(crate) folder: &'a Path,
     /// `None`: until the list is complete.
-    pub time: Option<Duration>,
-    pub parallel: usize,
+    pub(crate) time: Option<Duration>,
+    pub(crate) parallel: usize,
     /// A shell command that precedes each trial.
-    pub reset: Option<&'a str>,
-    pub series: &'a Series<'a>,
+    pub(crate) reset: Option<&'a str>,
+    pub(crate) series: &'a Series<'a>,
 }
 
 impl Hunt<'_> {
     /// Returns when the time is up, nothing is left to try, or a signal has come. The cluster is removed in any case.
-    pub async fn run(&self, search: &mut Search) -> anyhow::Result<()> {
+    pub(crate) async fn run(&self, search: &mut Search) -> anyhow::Result<()> {
         let began = self.series.clock.now();
         let workloads = super::started::workloads(&self.base.plan, &mut Vec::new())?;
         workloads.iter().try_for_each(|workload| workload.check_ports()).map_err(RunError::from)?;

@@ -53,22 +53,16 @@ pub(super) type PendingResults = BoxFuture<'static, Result<RunResults, RunError>
 
 /// The results of a run.
 #[derive(Debug)]
-pub struct RunResults {
+pub(crate) struct RunResults {
     /// The directory of the result files.
-    pub folder: RunFolder,
+    pub(crate) folder: RunFolder,
     /// The results of the analysis.
-    pub findings: Findings,
+    pub(crate) findings: Findings,
     analysis: Analysis,
 }
 
 impl RunResults {
-    /// The terminal summary.
-    #[must_use]
-    pub fn summary(&self, colours: bool) -> String {
-        self.view(View::Screen, colours)
-    }
-
-    pub fn view(&self, view: View, colours: bool) -> String {
+    pub(crate) fn view(&self, view: View, colours: bool) -> String {
         // A run has an HTML report if its first event was recorded.
         let has_report = self.analysis.run().is_some();
         let place = Place { folder: self.folder.path(), has_page: has_report };
@@ -80,8 +74,7 @@ impl RunResults {
     }
 
     /// The run as a JUnit suite.
-    #[must_use]
-    pub fn suite(&self) -> Suite<'_> {
+    pub(crate) fn suite(&self) -> Suite<'_> {
         Suite { run: self.analysis.run(), findings: &self.findings, folder: self.folder.path() }
     }
 
@@ -89,7 +82,7 @@ impl RunResults {
     ///
     /// # Errors
     /// If it cannot be read.
-    pub fn json(&self) -> std::io::Result<String> {
+    pub(crate) fn json(&self) -> std::io::Result<String> {
         std::fs::read_to_string(self.folder.file(RUN))
     }
 

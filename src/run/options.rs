@@ -16,22 +16,22 @@ use crate::worker::Workers;
 #[derive(Clone, Debug)]
 pub struct RunOptions<'a> {
     /// With the command line's overrides.
-    pub plan: Scenario,
+    pub(crate) plan: Scenario,
     /// The plan's problems that do not prevent a run.
-    pub warnings: Vec<String>,
-    pub site: Site<'a>,
-    pub permissions: Permissions,
+    pub(crate) warnings: Vec<String>,
+    pub(crate) site: Site<'a>,
+    pub(crate) permissions: Permissions,
     /// `None`: a new directory in `results/`.
-    pub out: Option<PathBuf>,
-    pub keep: bool,
+    pub(crate) out: Option<PathBuf>,
+    pub(crate) keep: bool,
     /// Use a kept cluster that matches, if there is one.
-    pub reuse: bool,
+    pub(crate) reuse: bool,
     /// A cluster that was started from the plan's `[cluster]`. The run resets it, and its owner removes it.
     pub lent: Option<Arc<dyn Deployment>>,
-    pub request_log: bool,
-    pub metrics: Option<SocketAddr>,
+    pub(crate) request_log: bool,
+    pub(crate) metrics: Option<SocketAddr>,
     /// Set in the runs of a benchmark.
-    pub handover: Option<Arc<Handover>>,
+    pub(crate) handover: Option<Arc<Handover>>,
 }
 
 impl<'a> RunOptions<'a> {
@@ -54,18 +54,18 @@ impl<'a> RunOptions<'a> {
 }
 
 /// A plan, with the cluster and the permissions that the command line gives it.
-pub struct Prepared {
-    pub checked: Parsed,
-    pub existing: Option<Existing>,
-    pub permissions: Permissions,
+pub(crate) struct Prepared {
+    pub(crate) checked: Parsed,
+    pub(crate) existing: Option<Existing>,
+    pub(crate) permissions: Permissions,
 }
 
 impl Prepared {
-    pub fn options<'a>(&'a self, workers: Option<&'a Workers>, out: Option<PathBuf>) -> RunOptions<'a> {
+    pub(crate) fn options<'a>(&'a self, workers: Option<&'a Workers>, out: Option<PathBuf>) -> RunOptions<'a> {
         RunOptions::new(&self.checked, self.site(workers), self.permissions, out)
     }
 
-    pub fn site<'a>(&'a self, workers: Option<&'a Workers>) -> Site<'a> {
+    pub(crate) fn site<'a>(&'a self, workers: Option<&'a Workers>) -> Site<'a> {
         Site { existing: self.existing.as_ref(), workers }
     }
 }
@@ -73,13 +73,13 @@ impl Prepared {
 /// Where a run happens. By default, this process starts a cluster and runs all clients.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Site<'a> {
-    pub existing: Option<&'a Existing>,
-    pub workers: Option<&'a Workers>,
+    pub(crate) existing: Option<&'a Existing>,
+    pub(crate) workers: Option<&'a Workers>,
 }
 
 impl<'a> Site<'a> {
     /// All clients run in this process.
-    pub fn of(existing: Option<&'a Existing>) -> Self {
+    pub(crate) fn of(existing: Option<&'a Existing>) -> Self {
         Self { existing, workers: None }
     }
 
@@ -95,21 +95,21 @@ impl<'a> Site<'a> {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Permissions {
     /// Running the plan's applications and images on this machine.
-    pub programs: bool,
+    pub(crate) programs: bool,
     /// Running the commands of `[[node]]`.
-    pub node_commands: bool,
+    pub(crate) node_commands: bool,
     /// Node faults and changes of broker properties on an existing cluster.
-    pub faults: bool,
+    pub(crate) faults: bool,
     /// Writing to topics that the run has not created.
-    pub writes: bool,
+    pub(crate) writes: bool,
 }
 
 impl Permissions {
-    pub fn check_images(self, cluster: &ClusterConfig) -> Result<(), ClusterError> {
+    pub(crate) fn check_images(self, cluster: &ClusterConfig) -> Result<(), ClusterError> {
         cluster.own_image().filter(|_| !self.programs).map_or(Ok(()), |image| Err(ClusterError::ImageNotAllowed(image.clone())))
     }
 
-    pub fn check_programs(self, plan: &Scenario) -> Result<(), RunError> {
+    pub(crate) fn check_programs(self, plan: &Scenario) -> Result<(), RunError> {
         self.check_images(&plan.cluster)?;
         let first = plan.other_program().or(plan.apps.first().map(|app| app.name.as_str()));
         let Some(name) = first.filter(|_| !self.programs) else { return Ok(()) };

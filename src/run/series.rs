@@ -21,11 +21,11 @@ use crate::plan::Scenario;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 
-pub struct Series<'a> {
+pub(crate) struct Series<'a> {
     runtime: &'a dyn Runtime,
-    pub screen: Screen,
+    pub(crate) screen: Screen,
     pub(super) clock: Clock,
-    pub stop: Stop,
+    pub(crate) stop: Stop,
     resources: Mutex<Resources>,
 }
 
@@ -37,18 +37,18 @@ struct Resources {
 }
 
 impl Series<'_> {
-    pub fn new(screen: Screen, clock: &Clock, stop: Stop) -> Self {
+    pub(crate) fn new(screen: Screen, clock: &Clock, stop: Stop) -> Self {
         Self { runtime: runtime::DEFAULT, screen, clock: clock.clone(), stop, resources: Mutex::default() }
     }
 
     /// A series that SIGINT, SIGTERM and SIGHUP stop.
-    pub fn with_signals(screen: Screen, clock: &Clock) -> std::io::Result<Self> {
+    pub(crate) fn with_signals(screen: Screen, clock: &Clock) -> std::io::Result<Self> {
         let stop = Stop::default();
         stop.listen_to_signals()?;
         Ok(Self::new(screen, clock, stop))
     }
 
-    pub fn is_interrupted(&self) -> bool {
+    pub(crate) fn is_interrupted(&self) -> bool {
         self.stop.cause().is_some_and(|cause| cause.signal().is_some())
     }
 

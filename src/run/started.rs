@@ -27,7 +27,7 @@ pub(super) fn workloads<'a>(plan: &'a Scenario, warnings: &mut Vec<String>) -> R
 }
 
 /// The warnings of a run of this plan: properties without effect in an engine, and topics beyond those that are probed.
-pub fn warnings(plan: &Scenario) -> Result<Vec<String>, RunError> {
+pub(crate) fn warnings(plan: &Scenario) -> Result<Vec<String>, RunError> {
     let mut messages = Vec::new();
     workloads(plan, &mut messages)?;
     Ok(messages)

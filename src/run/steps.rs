@@ -44,10 +44,10 @@ impl StepObserver for StepRecorder {
     fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>, at: Moment) {
         let operation = &step.operation;
         let effect = operation.effect();
-        if effect != Effect::Wait {
-            if let Some(item) = &self.nudge {
-                item.step_fired();
-            }
+        if effect != Effect::Wait
+            && let Some(item) = &self.nudge
+        {
+            item.step_fired();
         }
         let was_controller = nodes.iter().map(|node| node.was_controller).reduce(|any, one| any.zip(one).map(|(a, b)| a || b)).flatten();
         let request = Event::StepRequested {
@@ -121,7 +121,7 @@ mod tests {
 
     fn stop_of(target: &Target, number: u32) -> NumberedStep {
         let operation = take_down(target, Down::Stop { grace: Duration::from_secs(30) });
-        NumberedStep { number: StepNumber(number), scope: Scope::default(), is_group: false, line: 7, operation }
+        NumberedStep { number: StepNumber(number), scope: Scope::default(), operation }
     }
 
     #[test]

@@ -36,8 +36,7 @@ pub enum StopCause {
 
 impl StopCause {
     /// The signal's name, if it was one.
-    #[must_use]
-    pub fn signal(&self) -> Option<&'static str> {
+    pub(crate) fn signal(&self) -> Option<&'static str> {
         match self {
             Self::Signal(name) => Some(name),
             Self::Panic(_) | Self::Results(_) => None,
@@ -83,8 +82,7 @@ impl Stop {
     }
 
     /// The cause of the stop; `None` if none was requested.
-    #[must_use]
-    pub fn cause(&self) -> Option<&StopCause> {
+    pub(crate) fn cause(&self) -> Option<&StopCause> {
         self.0.cause.get().map(|(cause, _)| cause)
     }
 
@@ -94,18 +92,18 @@ impl Stop {
     }
 
     /// Resolves once a stop is requested.
-    pub async fn requested(&self) {
+    pub(crate) async fn requested(&self) {
         self.0.stop.cancelled().await;
     }
 
     /// Resolves once a stop is requested a second time.
-    pub async fn hurried(&self) {
+    pub(crate) async fn hurried(&self) {
         self.0.hurry.cancelled().await;
     }
 
     /// Whether a stop was requested more than once.
-    #[must_use]
-    pub fn is_hurried(&self) -> bool {
+    #[cfg(test)]
+    pub(crate) fn is_hurried(&self) -> bool {
         self.0.hurry.is_cancelled()
     }
 
@@ -127,7 +125,7 @@ impl Stop {
     ///
     /// # Errors
     /// When the handlers cannot be installed.
-    pub fn listen_to_signals(&self) -> io::Result<()> {
+    pub(crate) fn listen_to_signals(&self) -> io::Result<()> {
         let kinds = [(SignalKind::interrupt(), "SIGINT"), (SignalKind::terminate(), "SIGTERM"), (SignalKind::hangup(), "SIGHUP")];
         for (kind, name) in kinds.into_iter().filter(|(kind, _)| *kind != SignalKind::hangup() || !is_ignored(*kind)) {
             let mut signals = signal(kind)?;
@@ -143,7 +141,7 @@ impl Stop {
 
     /// Turns every panic in the process into a stop request, so that a run never continues without one of its tasks. The previous hook is
     /// still called. Idempotent.
-    pub fn catch_panics(&self) {
+    pub(crate) fn catch_panics(&self) {
         if self.0.has_panic_hook.set(()).is_err() {
             return;
         }

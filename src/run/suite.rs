@@ -7,7 +7,13 @@ use crate::report::scorecard::Run;
 use crate::ui::colour::Tone;
 
 /// Adds each run to `runs` as it ends.
-pub async fn run_suite(series: &Series<'_>, first: &RunOptions<'_>, repeat: u32, folder: &Path, runs: &mut Vec<Run>) -> anyhow::Result<()> {
+pub(crate) async fn run_suite(
+    series: &Series<'_>,
+    first: &RunOptions<'_>,
+    repeat: u32,
+    folder: &Path,
+    runs: &mut Vec<Run>,
+) -> anyhow::Result<()> {
     let all = async {
         for number in 1..=repeat {
             if !series.may_continue() {

@@ -31,7 +31,7 @@ pub(super) fn join(count: usize, span: Range<usize>, scene: &mut Scene<'_>) -> O
     Some(())
 }
 
-pub fn operation() -> Operation {
+pub(crate) fn operation() -> Operation {
     let call = |node| Call::new(perform, node);
     Operation::new(KIND.kind(), "", Work::Join(call)).needs(Capability::AddBroker).takes(StepDuration::start())
 }

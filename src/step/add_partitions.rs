@@ -28,7 +28,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(operation(&topic.value.into(), to))
 }
 
-pub fn operation(topic: &TopicName, to: u32) -> Operation {
+pub(crate) fn operation(topic: &TopicName, to: u32) -> Operation {
     let call = Call::new(perform, (topic.clone(), to));
     let operation = Operation::admin(KIND.kind(), topic, format!(" to {to}"), call).details(format!("(to {to})"));
     Operation { partitions: Some(to), ..operation }.about(Subject::of_topic(topic, TopicChange::Grow { from: None, to }))

@@ -45,7 +45,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(operation(&topic))
 }
 
-pub fn operation(topic: &TopicSpec) -> Operation {
+pub(crate) fn operation(topic: &TopicSpec) -> Operation {
     let TopicSpec { name, partitions, replication, .. } = topic;
     let call = Call::new(perform, topic.clone());
     let operation = Operation::admin(KIND.kind(), name, format!(": {partitions} partitions, {replication}"), call)
@@ -61,7 +61,7 @@ async fn perform(step: Attempt, topic: TopicSpec) -> Confirmed {
     step.with_unapplied(confirmed, &new).await
 }
 
-pub fn new_topic(topic: &TopicSpec) -> NewTopic {
+pub(crate) fn new_topic(topic: &TopicSpec) -> NewTopic {
     let placement = match &topic.replication {
         Replication::Factor(factor) => Placement::Counted { partitions: topic.partitions, replication_factor: *factor },
         Replication::Assignment(replicas) => Placement::Assigned(replicas.clone()),

@@ -14,7 +14,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(operation(&topic.value.into()))
 }
 
-pub fn operation(topic: &TopicName) -> Operation {
+pub(crate) fn operation(topic: &TopicName) -> Operation {
     let call = Call::new(perform, topic.clone());
     Operation::admin(KIND.kind(), topic, "", call).about(Subject::of_topic(topic, TopicChange::Delete))
 }

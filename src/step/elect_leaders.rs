@@ -45,7 +45,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(Operation { may_change_nothing, ..operation(&topic, partition, election) })
 }
 
-pub fn operation(topic: &TopicName, partition: Option<PartitionIndex>, election: Election) -> Operation {
+pub(crate) fn operation(topic: &TopicName, partition: Option<PartitionIndex>, election: Election) -> Operation {
     let call = Call::new(perform, (topic.clone(), partition, election));
     let operation = Operation::admin(KIND.kind(), text::partitions(topic, partition), format!(": {}", election.name()), call);
     operation.about(Subject::of_topic(topic, TopicChange::Partitions)).details(format!("({})", election.name()))

@@ -5,11 +5,11 @@ use super::prelude::*;
 /// Checks a step's arguments and applies the step to the scene. `None`: a problem was reported.
 type Read = fn(&Fields<'_>, &mut Scene<'_>) -> Option<Operation>;
 
-pub struct Definition {
+pub(crate) struct Definition {
     arguments: &'static Table,
     effect: Effect,
     footprint: Footprint,
-    pub read: Read,
+    pub(crate) read: Read,
     example: &'static str,
     about: &'static str,
 }
@@ -31,7 +31,7 @@ impl Definition {
         Self { about, ..self }
     }
 
-    pub const fn kind(&self) -> StepKind {
+    pub(crate) const fn kind(&self) -> StepKind {
         StepKind { name: self.arguments.id, effect: self.effect, footprint: self.footprint }
     }
 

@@ -52,7 +52,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     node::read(arguments, NodeChange::Limit(change), scene).map(|target| operation(&target, change))
 }
 
-pub fn operation(target: &Target, change: LimitChange) -> Operation {
+pub(crate) fn operation(target: &Target, change: LimitChange) -> Operation {
     let call = move |node| Call::new(perform, (node, change));
     let operation = node::each(KIND.kind(), target, &format!(": {change}"), call).needs(Capability::Limit);
     let is_lifted = [change.cpu_thousandths, change.memory_bytes].into_iter().flatten().all(|ceiling| ceiling == Ceiling::Usual);

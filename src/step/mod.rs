@@ -4,49 +4,49 @@
 //! Guards know a kind only by its [`Footprint`].
 
 mod acl;
-pub mod add_broker;
-pub mod add_partitions;
-pub mod config;
-pub mod create_topic;
+pub(crate) mod add_broker;
+pub(crate) mod add_partitions;
+pub(crate) mod config;
+pub(crate) mod create_topic;
 mod delete_records;
-pub mod delete_topic;
-pub mod elect_leaders;
+pub(crate) mod delete_topic;
+pub(crate) mod elect_leaders;
 mod feature;
 mod kind;
-pub mod limit;
-pub mod link;
+pub(crate) mod limit;
+pub(crate) mod link;
 mod member;
-pub mod network;
+pub(crate) mod network;
 mod node;
-pub mod pause;
+pub(crate) mod pause;
 mod power_loss;
 mod prelude;
-pub mod process;
+pub(crate) mod process;
 mod produce;
-pub mod protocol;
+pub(crate) mod protocol;
 mod quota;
-pub mod reassign;
-pub mod recreate_topic;
-pub mod repeat;
+pub(crate) mod reassign;
+pub(crate) mod recreate_topic;
+pub(crate) mod repeat;
 mod replace;
-pub mod restart;
-pub mod rolling;
+pub(crate) mod restart;
+pub(crate) mod rolling;
 mod scale;
-pub mod scene;
-pub mod sequence;
+pub(crate) mod scene;
+pub(crate) mod sequence;
 mod slow_disk;
 mod text;
 mod throttle;
 mod unapplied;
 mod upgrade;
-pub mod wait;
+pub(crate) mod wait;
 
 #[cfg(test)]
 mod tests;
 
-pub use create_topic::new_topic;
-pub use unapplied::unapplied;
-pub use upgrade::Releases;
+pub(crate) use create_topic::new_topic;
+pub(crate) use unapplied::unapplied;
+pub(crate) use upgrade::Releases;
 
 use prelude::*;
 

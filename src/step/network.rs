@@ -31,12 +31,12 @@ fn read(arguments: &Fields<'_>, change: NodeChange, scene: &mut Scene<'_>) -> Op
     node::read(arguments, change, scene)
 }
 
-pub fn disconnect(target: &Target) -> Operation {
+pub(crate) fn disconnect(target: &Target) -> Operation {
     let call = |node| Call::new(perform, (node, false));
     node::each(DISCONNECT.kind(), target, "", call).needs(Capability::Disconnect)
 }
 
-pub fn connect(target: &Target) -> Operation {
+pub(crate) fn connect(target: &Target) -> Operation {
     let call = |node| Call::new(perform, (node, true));
     node::each(CONNECT.kind(), target, "", call).needs(Capability::Disconnect)
 }

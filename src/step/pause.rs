@@ -39,12 +39,12 @@ fn read_unpause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operati
     node::read(arguments, NodeChange::Unpause, scene).as_ref().map(unpause)
 }
 
-pub fn pause(target: &Target) -> Operation {
+pub(crate) fn pause(target: &Target) -> Operation {
     let call = |node| Call::new(inject, node);
     node::each(PAUSE.kind(), target, "", call).needs(Capability::Pause)
 }
 
-pub fn unpause(target: &Target) -> Operation {
+pub(crate) fn unpause(target: &Target) -> Operation {
     let call = |node| Call::new(repair, node);
     node::each(UNPAUSE.kind(), target, "", call).needs(Capability::Pause)
 }

@@ -70,7 +70,7 @@ fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation
     node::read(arguments, NodeChange::Start, scene).as_ref().map(start)
 }
 
-pub fn take_down(target: &Target, how: Down) -> Operation {
+pub(crate) fn take_down(target: &Target, how: Down) -> Operation {
     let call = move |node| Call::new(inject, (node, how));
     let Down::Stop { grace } = how else {
         return node::each(KILL.kind(), target, "", call).needs(Capability::Restart);
@@ -81,7 +81,7 @@ pub fn take_down(target: &Target, how: Down) -> Operation {
         .takes(StepDuration::both(Estimate::between(SHUTDOWN, grace)))
 }
 
-pub fn start(target: &Target) -> Operation {
+pub(crate) fn start(target: &Target) -> Operation {
     let call = |node| Call::new(repair, node);
     node::each(START.kind(), target, "", call).needs(Capability::Restart).takes(StepDuration::start())
 }

@@ -88,7 +88,7 @@ fn over_brokers(arguments: &Fields<'_>, topic: &At<&str>, scene: &Scene<'_>) -> 
     Some(Reassignment::Over(brokers))
 }
 
-pub fn operation(topic: &TopicName, to: &Reassignment, within: Duration) -> Operation {
+pub(crate) fn operation(topic: &TopicName, to: &Reassignment, within: Duration) -> Operation {
     let target = text::partitions(topic, if let Reassignment::One(partition, _) = to { Some(*partition) } else { None });
     let call = Call::new(perform, (topic.clone(), to.clone(), within, None));
     let operation = Operation::admin(KIND.kind(), target, format!(": {to} within {}", show_duration(within)), call);

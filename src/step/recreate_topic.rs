@@ -47,7 +47,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(operation(&topic.value.into(), &shape))
 }
 
-pub fn operation(topic: &TopicName, shape: &Reshape) -> Operation {
+pub(crate) fn operation(topic: &TopicName, shape: &Reshape) -> Operation {
     let call = Call::new(perform, (topic.clone(), shape.clone()));
     let mut kind = KIND.kind();
     // With its own `config`, the step does not read the old topic's.

@@ -52,7 +52,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(operation(times?, steps))
 }
 
-pub fn operation(times: u32, steps: Vec<Timed>) -> Operation {
+pub(crate) fn operation(times: u32, steps: Vec<Timed>) -> Operation {
     let operation = Operation::new(KIND.kind(), format!("{} steps {times} times", steps.len()), Work::Repeat(times, steps.clone()))
         .details(format!("{times} times"));
     // Times are relative to the start of each iteration, so all iterations are equally long.

@@ -89,7 +89,7 @@ fn warn_if_all_restart(span: Range<usize>, scene: &Scene<'_>) {
     }
 }
 
-pub fn operation(target: &Target, how: Down, down: Duration) -> Operation {
+pub(crate) fn operation(target: &Target, how: Down, down: Duration) -> Operation {
     by_fault(target, move |target| take_down(target, how), how, down)
 }
 

@@ -73,7 +73,7 @@ pub(super) fn waits(then: Option<&Condition>, within: Duration) -> Vec<Operation
 }
 
 /// Empty `brokers` means all.
-pub fn operation(brokers: &[BrokerId], how: Down, down: Duration, then: Option<&Condition>, within: Duration) -> Operation {
+pub(crate) fn operation(brokers: &[BrokerId], how: Down, down: Duration, then: Option<&Condition>, within: Duration) -> Operation {
     let waits = waits(then, within);
     let listed = brokers.to_vec();
     let longest_wait = within * waits.len() as u32;

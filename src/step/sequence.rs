@@ -12,7 +12,7 @@ use crate::model::{Estimate, StepDuration, Usage};
 use crate::ordering::Order;
 use crate::step::KINDS;
 
-pub fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<Timed> {
+pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<Timed> {
     let mut timed: Vec<(Duration, &Fields<'_>)> = Vec::new();
     for step in steps {
         // A step with an invalid time keeps its position in the file, to avoid follow-on errors from a wrong order.
@@ -60,13 +60,13 @@ fn usage(text: &At<&str>, scene: &Scene<'_>) -> Option<Usage> {
 }
 
 /// The estimated start time of each step, and their total length.
-pub struct StepTimes {
-    pub fired: Vec<Estimate>,
-    pub length: StepDuration,
+pub(crate) struct StepTimes {
+    pub(crate) fired: Vec<Estimate>,
+    pub(crate) length: StepDuration,
 }
 
 /// Schedules steps from `origin`. A step never starts before the previous one is acknowledged.
-pub fn lay_out(steps: &[Timed], origin: Estimate, brokers: usize) -> StepTimes {
+pub(crate) fn lay_out(steps: &[Timed], origin: Estimate, brokers: usize) -> StepTimes {
     let mut length = StepDuration::both(origin);
     let mut fired = Vec::with_capacity(steps.len());
     for step in steps {

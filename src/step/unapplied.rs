@@ -11,7 +11,7 @@ use crate::record::unapplied::{Found, TopicSetting, Unapplied};
 type Difference = (TopicSetting, Found);
 
 /// `view` lists the topics. Of neighbours with the same properties, the first stands for all.
-pub async fn unapplied(admin: &Admin, view: &ClusterView, topics: &[NewTopic]) -> Vec<Unapplied> {
+pub(crate) async fn unapplied(admin: &Admin, view: &ClusterView, topics: &[NewTopic]) -> Vec<Unapplied> {
     let listed = BTreeMap::of(view.topics.iter().map(|topic| (&topic.name, topic)));
     let mut all: Vec<Unapplied> = Vec::new();
     for alike in topics.chunk_by(|topic, next| topic.config == next.config) {

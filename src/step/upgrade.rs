@@ -27,15 +27,15 @@ static KEYS: Table = arguments(
 pub(super) static KIND: Definition = define(&KEYS, Effect::Group, Footprint::OWN, read, "upgrade = { kafka = \"4.3.0\" }");
 
 #[derive(Debug)]
-pub struct Releases {
+pub(crate) struct Releases {
     pub(super) initial: Release,
     upgraded: BTreeMap<BrokerId, Release>,
     /// Every release that a step has installed.
-    pub installed: Vec<Release>,
+    pub(crate) installed: Vec<Release>,
 }
 
 impl Releases {
-    pub fn new(initial: Release) -> Self {
+    pub(crate) fn new(initial: Release) -> Self {
         Self { initial, upgraded: BTreeMap::new(), installed: Vec::new() }
     }
 

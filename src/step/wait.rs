@@ -114,7 +114,7 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
     None
 }
 
-pub fn operation(until: &Condition, within: Duration) -> Operation {
+pub(crate) fn operation(until: &Condition, within: Duration) -> Operation {
     let (word, details) = if let Some(time) = until.time() { ("", text::duration(time)) } else { ("for ", until.to_string()) };
     let call = Call::new(perform, (until.clone(), within));
     Operation::new(KIND.kind(), format!("{word}{}", describe(until, within)), Work::Call(call))

@@ -2,7 +2,7 @@
 
 /// The user's colour setting.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ColourChoice {
+pub(crate) enum ColourChoice {
     /// Colours on a terminal, unless `NO_COLOR` is set.
     #[default]
     Auto,
@@ -14,8 +14,7 @@ pub enum ColourChoice {
 
 impl ColourChoice {
     /// Whether to use colours. `no_color` is the value of `NO_COLOR` (which counts when it is not empty).
-    #[must_use]
-    pub fn decide(self, no_color: Option<&str>, is_terminal: bool) -> bool {
+    pub(crate) fn decide(self, no_color: Option<&str>, is_terminal: bool) -> bool {
         match self {
             Self::Always => true,
             Self::Never => false,
@@ -26,7 +25,7 @@ impl ColourChoice {
 
 /// The kind of a line, which determines its colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tone {
+pub(crate) enum Tone {
     /// An ordinary event.
     Plain,
     /// A success.
@@ -43,15 +42,14 @@ pub enum Tone {
 
 /// Colours text if colours are enabled.
 #[derive(Clone, Copy, Debug)]
-pub struct Painter {
+pub(crate) struct Painter {
     /// Whether to emit ANSI colour codes.
-    pub enabled: bool,
+    pub(crate) enabled: bool,
 }
 
 impl Painter {
     /// The text in its tone's colour.
-    #[must_use]
-    pub fn paint(self, tone: Tone, text: &str) -> String {
+    pub(crate) fn paint(self, tone: Tone, text: &str) -> String {
         let code = match tone {
             Tone::Plain => return text.to_owned(),
             Tone::Good => "32",

@@ -4,10 +4,10 @@
 //! the report and goes to standard output. No call waits for the terminal: see `printer`.
 
 mod bars;
-pub mod colour;
+pub(crate) mod colour;
 mod metrics;
 mod plain;
-pub mod printer;
+pub(crate) mod printer;
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -33,8 +33,7 @@ pub enum Style {
 
 impl Style {
     /// Chooses the style for an output. `can_redraw` is true for a terminal that supports redrawing.
-    #[must_use]
-    pub fn suiting(is_quiet: bool, can_redraw: bool) -> Self {
+    pub(crate) fn suiting(is_quiet: bool, can_redraw: bool) -> Self {
         match (is_quiet, can_redraw) {
             (true, _) => Self::Quiet,
             (false, true) => Self::Bars,
@@ -93,46 +92,45 @@ impl Screen {
 
     /// A handle on the same screen for one part of a larger job. It shows bars and live metrics (if the style has bars), failures and
     /// warnings, but no ordinary lines. Each warning is shown once across all parts.
-    #[must_use]
-    pub fn of_a_part(&self) -> Self {
+    pub(crate) fn of_a_part(&self) -> Self {
         Self { is_part: true, ..self.clone() }
     }
 
     /// Shows the current activity outside the load phases.
-    pub fn stage(&self, text: &str) {
+    pub(crate) fn stage(&self, text: &str) {
         if self.shows_progress() {
             self.draw().stage(text);
         }
     }
 
     /// Starts a load phase. `length` is its planned length, or `None` if an event ends it.
-    pub fn phase(&self, name: &'static str, length: Option<Duration>) {
+    pub(crate) fn phase(&self, name: &'static str, length: Option<Duration>) {
         if self.shows_progress() {
             self.draw().phase(name, length);
         }
     }
 
     /// Prints a permanent line.
-    pub fn note(&self, tone: Tone, text: &str) {
+    pub(crate) fn note(&self, tone: Tone, text: &str) {
         if !self.is_part || self.should_show(tone, text) {
             self.draw().note(tone, text);
         }
     }
 
     /// Prints an error that cannot be returned, also in the quiet style.
-    pub fn error(&self, text: &str) {
+    pub(crate) fn error(&self, text: &str) {
         self.draw().error(text);
     }
 
     /// Updates the groups' live metrics.
-    pub fn groups(&self, groups: &[LiveGroup]) {
+    pub(crate) fn groups(&self, groups: &[LiveGroup]) {
         if self.shows_progress() {
             self.draw().groups(groups);
         }
     }
 
     /// Removes everything except the permanent lines. The screen remains usable.
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         self.draw().clear();
     }
 
@@ -177,7 +175,7 @@ impl Draw for NullDraw {
 }
 
 #[cfg(test)]
-pub mod tests {
+pub(crate) mod tests {
     use super::*;
 
     #[derive(Clone, Debug, Default)]
@@ -202,7 +200,7 @@ pub mod tests {
         fn clear(&mut self) {}
     }
 
-    pub fn recorded(style: Style) -> (Screen, Arc<Mutex<Vec<String>>>) {
+    pub(crate) fn recorded(style: Style) -> (Screen, Arc<Mutex<Vec<String>>>) {
         let recorder = Recorder::default();
         let lines = Arc::clone(&recorder.0);
         (Screen { drawn: Arc::new(Mutex::new(Box::new(recorder))), style, is_part: false, shown_warnings: Arc::default() }, lines)

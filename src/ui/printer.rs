@@ -44,22 +44,22 @@ static STDOUT: LazyLock<Printer> = LazyLock::new(|| {
 static TERMINAL: LazyLock<Option<Printer>> =
     LazyLock::new(|| Some(Printer::start(Descriptor(OpenOptions::new().write(true).open("/dev/tty").ok()?), None)));
 
-pub fn stdout() -> &'static Printer {
+pub(crate) fn stdout() -> &'static Printer {
     &STDOUT
 }
 
-pub fn stderr() -> &'static Printer {
+pub(crate) fn stderr() -> &'static Printer {
     &STDERR
 }
 
 /// The controlling terminal, if the process has one.
-pub fn terminal() -> Option<&'static Printer> {
+pub(crate) fn terminal() -> Option<&'static Printer> {
     TERMINAL.as_ref()
 }
 
 /// What may become of a text whose reader takes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub(crate) enum Kind {
     /// It is dropped when the queue is full, and the program may exit without it.
     Progress,
     /// A warning or an error. It is kept until the reader takes it.
@@ -70,7 +70,7 @@ pub enum Kind {
 
 /// The queue of one destination; cheap to clone. Its thread lasts as long as the process.
 #[derive(Clone, Debug, Default)]
-pub struct Printer(Arc<Shared>);
+pub(crate) struct Printer(Arc<Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
@@ -135,7 +135,7 @@ impl Printer {
         printer
     }
 
-    pub fn print(&self, kind: Kind, bytes: &[u8]) {
+    pub(crate) fn print(&self, kind: Kind, bytes: &[u8]) {
         if bytes.is_empty() {
             return;
         }
@@ -155,23 +155,23 @@ impl Printer {
         queue.written < queue.queued
     }
 
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.queue().is_full()
     }
 
     /// Whether a message or a result has yet to be written.
-    pub fn has_kept_text(&self) -> bool {
+    pub(crate) fn has_kept_text(&self) -> bool {
         let queue = self.queue();
         queue.written < queue.end_of_kept
     }
 
     /// The first failure to write a result.
-    pub fn failure(&self) -> Option<Arc<io::Error>> {
+    pub(crate) fn failure(&self) -> Option<Arc<io::Error>> {
         self.queue().failure.clone()
     }
 
     /// Blocks until everything printed so far is written, or the reader has stalled.
-    pub fn wait_while_it_is_read(&self) {
+    pub(crate) fn wait_while_it_is_read(&self) {
         let mut queue = self.queue();
         let end = queue.queued;
         while queue.written < end && queue.stalled_at != Some(queue.written) {

@@ -32,7 +32,7 @@ use crate::record::workers::WorkerEvent;
 
 /// Dropping it closes the streams, which ends the workers.
 #[derive(Debug)]
-pub struct Fleet {
+pub(crate) struct Fleet {
     links: WorkerLinks,
     coordinator: Share,
     undivided: Vec<String>,
@@ -48,10 +48,10 @@ struct WorkerLinks(Arc<[Arc<WorkerLink>]>);
 
 impl Fleet {
     /// Time for the start command to reach the workers, and for them to create their clients' tasks.
-    pub const LEAD: Duration = Duration::from_secs(1);
+    pub(crate) const LEAD: Duration = Duration::from_secs(1);
 
     /// Does not start the workers.
-    pub fn new(workers: &Workers, plan: &Scenario, contents: &Contents, run: &RunId, clock: &Clock) -> Result<Self, ClusterError> {
+    pub(crate) fn new(workers: &Workers, plan: &Scenario, contents: &Contents, run: &RunId, clock: &Clock) -> Result<Self, ClusterError> {
         let platform: Arc<dyn Platform> = match &workers.job {
             Some(settings) => Arc::new(Job::new(settings.clone(), workers.count, plan, run, clock)),
             None => Arc::new(Processes::new(workers.count)),
@@ -63,26 +63,26 @@ impl Fleet {
         Ok(Self { links: WorkerLinks(links.collect()), coordinator, undivided, platform, contents, loaded, tasks: Mutex::default() })
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.links.0.len()
     }
 
     /// The clients that the coordinator runs itself.
-    pub fn share(&self) -> Share {
+    pub(crate) fn share(&self) -> Share {
         self.coordinator.clone()
     }
 
-    pub fn warning(&self) -> Option<String> {
+    pub(crate) fn warning(&self) -> Option<String> {
         let reason = "workers run no Java clients, applications, [[consumers]] or groups behind the proxy";
         (!self.undivided.is_empty()).then(|| format!("the coordinator runs `{}` itself: {reason}", self.undivided.join("`, `")))
     }
 
-    pub fn members(&self) -> Arc<dyn Remote> {
+    pub(crate) fn members(&self) -> Arc<dyn Remote> {
         Arc::new(self.links.clone())
     }
 
     /// Returns when every worker has reached the brokers and its clock is known. May be cancelled.
-    pub async fn launch(&self, plan: &Scenario, cluster: &dyn Deployment) -> Result<(), ClusterError> {
+    pub(crate) async fn launch(&self, plan: &Scenario, cluster: &dyn Deployment) -> Result<(), ClusterError> {
         let credentials = cluster.access().client_files();
         let brokers = cluster.nodes().iter().filter_map(|node| Some((node.id, node.load_listener()?, node.joins_later)));
         for link in self.links.0.iter() {
@@ -108,12 +108,12 @@ impl Fleet {
     }
 
     /// Waits until every worker has delivered its results or is lost.
-    pub async fn delivered(&self) {
+    pub(crate) async fn delivered(&self) {
         join_all(self.links.0.iter().map(|link| link.reached(WorkerStage::Done))).await;
     }
 
     /// Closes the streams, and marks the producers and groups of lost workers as unknown for the audit.
-    pub async fn close(&self, ledger: &Ledger) {
+    pub(crate) async fn close(&self, ledger: &Ledger) {
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
         tasks.shutdown().await;
         for link in self.links.0.iter() {
@@ -133,7 +133,7 @@ impl Fleet {
         }
     }
 
-    pub async fn remove(&self) -> Result<(), ClusterError> {
+    pub(crate) async fn remove(&self) -> Result<(), ClusterError> {
         self.tasks.lock().abort_all();
         self.platform.remove().await
     }

@@ -36,25 +36,25 @@ pub(super) const RULES: [RbacRule; 5] = [
 ];
 
 #[derive(Clone, Debug, Default)]
-pub struct JobSettings {
-    pub target: KubeTarget,
-    pub image: String,
-    pub pull_secrets: Vec<String>,
-    pub cpu: String,
-    pub memory: String,
-    pub node_selector: BTreeMap<String, String>,
-    pub tolerations: Vec<Toleration>,
-    pub annotations: BTreeMap<String, String>,
+pub(crate) struct JobSettings {
+    pub(crate) target: KubeTarget,
+    pub(crate) image: String,
+    pub(crate) pull_secrets: Vec<String>,
+    pub(crate) cpu: String,
+    pub(crate) memory: String,
+    pub(crate) node_selector: BTreeMap<String, String>,
+    pub(crate) tolerations: Vec<Toleration>,
+    pub(crate) annotations: BTreeMap<String, String>,
     /// How long a pod may be unschedulable.
-    pub schedule_within: Duration,
+    pub(crate) schedule_within: Duration,
 }
 
 /// A taint that the pods tolerate. Without a value or an effect, any matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Toleration {
-    pub key: String,
-    pub value: Option<String>,
-    pub effect: Option<String>,
+pub(crate) struct Toleration {
+    pub(crate) key: String,
+    pub(crate) value: Option<String>,
+    pub(crate) effect: Option<String>,
 }
 
 impl Toleration {
@@ -81,7 +81,7 @@ pub(super) fn selector(run: &str) -> String {
 
 impl JobSettings {
     /// The Role, the Job and its Secret without the credentials.
-    pub fn preview(&self, count: u32, plan: &Scenario) -> [Value; 3] {
+    pub(crate) fn preview(&self, count: u32, plan: &Scenario) -> [Value; 3] {
         let role = kubernetes::role("chaos-workers", self.target.namespace.as_deref(), &RULES);
         [role, self.job(count, plan, "RUN"), self.secret("RUN", "UID", "********")]
     }

@@ -17,7 +17,7 @@ mod manifests;
 mod members;
 mod offset;
 mod pod_status;
-pub mod program;
+pub(crate) mod program;
 mod protocol;
 #[cfg(test)]
 mod tests;
@@ -26,8 +26,8 @@ use std::fmt::Debug;
 
 use futures_util::future::BoxFuture;
 
-pub use self::fleet::Fleet;
-pub use self::manifests::{JobSettings, Toleration};
+pub(crate) use self::fleet::Fleet;
+pub(crate) use self::manifests::{JobSettings, Toleration};
 use self::protocol::Connection;
 use crate::cluster::ClusterError;
 use crate::cluster::runtime::Operation;
@@ -38,14 +38,14 @@ use crate::plan::Scenario;
 
 /// `--workers` and `--on`.
 #[derive(Clone, Debug)]
-pub struct Workers {
-    pub count: u32,
+pub(crate) struct Workers {
+    pub(crate) count: u32,
     /// `None`: local processes.
-    pub job: Option<JobSettings>,
+    pub(crate) job: Option<JobSettings>,
 }
 
 impl Workers {
-    pub fn divide(&self, plan: &Scenario) -> Result<Division, ClusterError> {
+    pub(crate) fn divide(&self, plan: &Scenario) -> Result<Division, ClusterError> {
         Division::of(plan, self.count).map_err(ClusterError::misuse)
     }
 }

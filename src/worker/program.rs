@@ -45,7 +45,7 @@ const REPORTS_MAX: usize = 1_024;
 const BROKER_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// `placement` is the argument from the coordinator: the worker's number, or `IN_POD`.
-pub async fn run(placement: &str) -> io::Result<()> {
+pub(crate) async fn run(placement: &str) -> io::Result<()> {
     // Exit on any panic. Otherwise the producers of a panicked task would stop unnoticed.
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {

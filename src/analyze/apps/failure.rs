@@ -39,7 +39,7 @@ pub(super) fn gave_up(last: &LastFailure, now_us: i64) -> Option<String> {
 
 impl App {
     /// Each instance that never read or wrote a record while others did, with its most frequent error. One without errors is only idle.
-    pub fn never_served(&self) -> Vec<(u32, &str)> {
+    pub(crate) fn never_served(&self) -> Vec<(u32, &str)> {
         let instances = by_instance(&self.seconds);
         let is_unserved = |seconds: &[&AppSecond]| seconds.iter().all(|second| second.counts.served + second.counts.sent_without_acks == 0);
         let has_served = self.is_process() && !instances.values().all(|seconds| is_unserved(seconds));

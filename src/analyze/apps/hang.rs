@@ -11,24 +11,24 @@ const PARTITIONS_NAMED_MAX: usize = 4;
 
 /// A stall that never ended, with its evidence.
 #[derive(Clone, Debug, Serialize)]
-pub struct AppHang {
-    pub symptom: StallKind,
-    pub instance: Option<u32>,
-    pub start_ms: i64,
-    pub duration_ms: i64,
-    pub partitions: Vec<String>,
-    pub unread: Option<u64>,
-    pub not_fetched: Option<u64>,
+pub(crate) struct AppHang {
+    pub(crate) symptom: StallKind,
+    pub(crate) instance: Option<u32>,
+    pub(crate) start_ms: i64,
+    pub(crate) duration_ms: i64,
+    pub(crate) partitions: Vec<String>,
+    pub(crate) unread: Option<u64>,
+    pub(crate) not_fetched: Option<u64>,
     /// The requests that it waits for or repeats, and its last responses.
-    pub evidence: Vec<String>,
-    pub last_output: Vec<Masked>,
+    pub(crate) evidence: Vec<String>,
+    pub(crate) last_output: Vec<Masked>,
     /// The line of its output that began its last series of errors.
-    pub logged_error: Option<Masked>,
+    pub(crate) logged_error: Option<Masked>,
 }
 
 impl AppHang {
     /// `` `app` stopped committing at 3.0 s and had not resumed 52.1 s later; 2,650 records of orders/0 and orders/1 were waiting ``.
-    pub fn describe(&self, of: &App) -> String {
+    pub(crate) fn describe(&self, of: &App) -> String {
         let app = &of.name;
         // A pause is no explanation if it followed a failure, or if the application's input is waiting too.
         let may_be_pause =

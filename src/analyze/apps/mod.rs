@@ -6,11 +6,11 @@ mod behaviour;
 mod commits;
 mod failure;
 mod hang;
-pub mod model;
+pub(crate) mod model;
 mod namespace;
 #[cfg(test)]
 mod tests;
-pub mod unsupported;
+pub(crate) mod unsupported;
 mod wait_states;
 mod warnings;
 
@@ -48,7 +48,7 @@ const ACTIVE_WITHIN: Duration = Duration::from_secs(10);
 const KEPT_MAX: u64 = 1_000_000;
 
 #[derive(Clone, Debug, Default)]
-pub struct Apps {
+pub(crate) struct Apps {
     all: BTreeMap<String, App>,
     waits: BTreeMap<String, StallEvidence>,
     /// Bugs that a single event proves.

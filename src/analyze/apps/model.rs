@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use serde::Serialize;
 
-pub use super::hang::AppHang;
+pub(crate) use super::hang::AppHang;
 use super::unsupported::UnsupportedRequest;
 use crate::analyze::explanation::model::{Advice, LogLines};
 use crate::analyze::findings::Verdict;
@@ -31,207 +31,207 @@ const LAG_SECONDS: u64 = 2;
 
 /// An application, or a group as observed on the wire.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct App {
-    pub name: String,
-    pub kind: AppKind,
-    pub clients: BTreeSet<Client>,
-    pub topics: BTreeSet<TopicName>,
+pub(crate) struct App {
+    pub(crate) name: String,
+    pub(crate) kind: AppKind,
+    pub(crate) clients: BTreeSet<Client>,
+    pub(crate) topics: BTreeSet<TopicName>,
     #[serde(flatten)]
-    pub counts: WireCounts,
+    pub(crate) counts: WireCounts,
     /// The longest outage after the warm-up of any partition that it writes or reads.
-    pub longest_outage_ms: i64,
+    pub(crate) longest_outage_ms: i64,
     /// Failed records. The wire does not show when a client gives up, so this comes only from the application's output.
-    pub failed: Option<u64>,
+    pub(crate) failed: Option<u64>,
     /// The records that a broker rejected and that it never sent again, by error. These are lower bounds.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub rejected_records: Vec<RejectedRecords>,
+    pub(crate) rejected_records: Vec<RejectedRecords>,
     #[serde(flatten)]
-    pub audit: AppAudit,
+    pub(crate) audit: AppAudit,
     /// Those that its members received after the warm-up.
     #[serde(rename = "rebalances")]
-    pub assignments: u64,
+    pub(crate) assignments: u64,
     /// The count of its consumer group. Runs of 0.1.0 have none.
     #[serde(skip)]
-    pub rebalances: Option<u64>,
-    pub longest_rebalance_ms: i64,
+    pub(crate) rebalances: Option<u64>,
+    pub(crate) longest_rebalance_ms: i64,
     /// All exits except those at the end of the run.
-    pub exits: Vec<Timed<AppExit>>,
-    pub resumed: Vec<Timed<Resumed>>,
-    pub bugs: Vec<Bug>,
+    pub(crate) exits: Vec<Timed<AppExit>>,
+    pub(crate) resumed: Vec<Timed<Resumed>>,
+    pub(crate) bugs: Vec<Bug>,
     /// The kinds of errors and new warnings that it logged during the load, the most frequent first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub logged: Vec<LogLines>,
+    pub(crate) logged: Vec<LogLines>,
     /// An upper bound for the share of its time in which it waited for a response other than that to a long poll.
     #[serde(skip)]
-    pub waited_per_second: Option<f64>,
-    pub incidents: Vec<AppImpact>,
-    pub capped_versions: BTreeSet<Capped>,
+    pub(crate) waited_per_second: Option<f64>,
+    pub(crate) incidents: Vec<AppImpact>,
+    pub(crate) capped_versions: BTreeSet<Capped>,
     /// Why the proxy closed connections.
-    pub protocol_errors: Vec<String>,
+    pub(crate) protocol_errors: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub rules: Vec<RuleResult>,
+    pub(crate) rules: Vec<RuleResult>,
     #[serde(skip)]
-    pub trace: RuleTrace,
+    pub(crate) trace: RuleTrace,
     /// `None` for a group.
     #[serde(flatten)]
-    pub work: Option<AppWork>,
+    pub(crate) work: Option<AppWork>,
     /// Whether the recording has the events that [`AppWork`] is derived from.
     #[serde(skip)]
-    pub tracks_progress: bool,
+    pub(crate) tracks_progress: bool,
     #[serde(skip)]
-    pub processes: ProcessFacts,
+    pub(crate) processes: ProcessFacts,
     /// Offsets that it never fetched.
     #[serde(skip)]
-    pub skips: Vec<Timed<Skip>>,
+    pub(crate) skips: Vec<Timed<Skip>>,
     /// From a write that was not acknowledged to a commit of offsets in spite of it, in milliseconds.
     #[serde(skip)]
-    pub early_commits: Vec<Range<i64>>,
+    pub(crate) early_commits: Vec<Range<i64>>,
     #[serde(skip)]
-    pub has_lost_resolver: bool,
+    pub(crate) has_lost_resolver: bool,
     /// The last reason why the proxy could not connect to a broker for it.
     #[serde(skip)]
-    pub tls_failure: Option<Timed<(BrokerId, String)>>,
+    pub(crate) tls_failure: Option<Timed<(BrokerId, String)>>,
     /// The first API with records, and its version, that a broker may have served and the proxy could not decode.
     #[serde(skip)]
-    pub not_decoded: Option<(String, i16)>,
+    pub(crate) not_decoded: Option<(String, i16)>,
     /// The first request of each API whose version a broker did not support.
     #[serde(skip)]
-    pub unsupported: Vec<UnsupportedRequest>,
+    pub(crate) unsupported: Vec<UnsupportedRequest>,
     /// The run ended before it was known whether the application hangs.
     #[serde(skip)]
-    pub is_undecided: bool,
+    pub(crate) is_undecided: bool,
     #[serde(skip)]
     pub(super) is_audited: bool,
     /// Why it is unknown whether it would have recovered by itself.
     #[serde(skip)]
-    pub unseen_recoveries: Vec<String>,
+    pub(crate) unseen_recoveries: Vec<String>,
     /// A hunt waits only briefly for a recovery, so it repeats such a trial.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub had_overloaded_machine: bool,
+    pub(crate) had_overloaded_machine: bool,
     /// Its group IDs before and after the first restart that changed them.
     #[serde(skip)]
-    pub replaced_group: Option<(String, String)>,
+    pub(crate) replaced_group: Option<(String, String)>,
     #[serde(skip)]
-    pub has_joined_several_groups: bool,
+    pub(crate) has_joined_several_groups: bool,
     /// The first offset that it did not commit while it processed later records.
     #[serde(skip)]
-    pub held_offset: Option<(TopicPartition, i64)>,
+    pub(crate) held_offset: Option<(TopicPartition, i64)>,
     #[serde(skip)]
-    pub transactional_ids: BTreeSet<String>,
+    pub(crate) transactional_ids: BTreeSet<String>,
     /// Each with the end of its process.
     #[serde(skip)]
-    pub open_transactions: Vec<Timed<OpenTransaction>>,
+    pub(crate) open_transactions: Vec<Timed<OpenTransaction>>,
     /// The number of offsets that an open transaction hid from it at the end, and since when.
     #[serde(skip)]
-    pub hidden: BTreeMap<TopicPartition, Timed<u64>>,
+    pub(crate) hidden: BTreeMap<TopicPartition, Timed<u64>>,
     /// When the end of the run sent it SIGTERM.
     #[serde(skip)]
-    pub final_stop_ms: Option<i64>,
+    pub(crate) final_stop_ms: Option<i64>,
     /// The `acks` values in its Produce requests.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub acks: BTreeSet<i16>,
+    pub(crate) acks: BTreeSet<i16>,
     #[serde(skip)]
-    pub inputs: BTreeSet<TopicName>,
+    pub(crate) inputs: BTreeSet<TopicName>,
     /// The topics that it has written to. Runs without a history have none.
     #[serde(skip)]
-    pub outputs: BTreeSet<TopicName>,
+    pub(crate) outputs: BTreeSet<TopicName>,
     #[serde(skip)]
-    pub progress: Vec<Timed<Progress>>,
+    pub(crate) progress: Vec<Timed<Progress>>,
     /// The instances that had a process at the end of the load.
     #[serde(skip)]
-    pub running: BTreeSet<u32>,
+    pub(crate) running: BTreeSet<u32>,
     /// Those of them whose process was neither paused nor being stopped.
     #[serde(skip)]
     pub(super) active: BTreeSet<u32>,
     /// The instances that stopped writing after an error, and exited with 0.
     #[serde(skip)]
-    pub given_up: BTreeSet<u32>,
+    pub(crate) given_up: BTreeSet<u32>,
     #[serde(skip)]
-    pub unknown_topics: BTreeSet<TopicName>,
+    pub(crate) unknown_topics: BTreeSet<TopicName>,
     /// The wire shows a failure shortly before a hang or during it, so its silence is not its own choice.
     #[serde(skip)]
-    pub hangs_after_failure: bool,
+    pub(crate) hangs_after_failure: bool,
     /// The failures after which an instance exited with 0, as a part of a sentence, with the time of the exit.
     #[serde(skip)]
-    pub exit_failures: Vec<Timed<(u32, String)>>,
+    pub(crate) exit_failures: Vec<Timed<(u32, String)>>,
     #[serde(skip)]
-    pub seconds: Vec<AppSecond>,
+    pub(crate) seconds: Vec<AppSecond>,
     #[serde(skip)]
-    pub offsets: BTreeMap<TopicPartition, Vec<OffsetSample>>,
+    pub(crate) offsets: BTreeMap<TopicPartition, Vec<OffsetSample>>,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct RejectedRecords {
-    pub error: String,
-    pub records: u64,
-    pub message: String,
+pub(crate) struct RejectedRecords {
+    pub(crate) error: String,
+    pub(crate) records: u64,
+    pub(crate) message: String,
     #[serde(skip)]
-    pub first_ms: i64,
+    pub(crate) first_ms: i64,
 }
 
 #[derive(Clone, Debug)]
-pub struct OpenTransaction {
-    pub instance: u32,
-    pub id: String,
-    pub partitions: Vec<TopicPartition>,
+pub(crate) struct OpenTransaction {
+    pub(crate) instance: u32,
+    pub(crate) id: String,
+    pub(crate) partitions: Vec<TopicPartition>,
 }
 
 #[derive(Clone, Debug)]
-pub struct Skip {
-    pub partition: TopicPartition,
-    pub offsets: u64,
+pub(crate) struct Skip {
+    pub(crate) partition: TopicPartition,
+    pub(crate) offsets: u64,
     /// The offset from which it went on.
-    pub to: i64,
-    pub is_to_end: bool,
-    pub reason: SkipReason,
+    pub(crate) to: i64,
+    pub(crate) is_to_end: bool,
+    pub(crate) reason: SkipReason,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct RuleResult {
-    pub name: String,
-    pub description: String,
-    pub fired: u64,
+pub(crate) struct RuleResult {
+    pub(crate) name: String,
+    pub(crate) description: String,
+    pub(crate) fired: u64,
     /// Why its action on a process or on the cluster failed.
-    pub failure: Option<String>,
+    pub(crate) failure: Option<String>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct RuleTrace {
-    pub firings: Vec<Timed<Firing>>,
+pub(crate) struct RuleTrace {
+    pub(crate) firings: Vec<Timed<Firing>>,
     /// When the application recovered after each firing.
-    pub recoveries_ms: Vec<i64>,
-    pub points: Vec<Point>,
-    pub exchanges: Vec<Timed<Exchange>>,
+    pub(crate) recoveries_ms: Vec<i64>,
+    pub(crate) points: Vec<Point>,
+    pub(crate) exchanges: Vec<Timed<Exchange>>,
 }
 
 /// Whether an application did its work.
 #[derive(Clone, Debug, Serialize)]
-pub struct AppWork {
+pub(crate) struct AppWork {
     /// Based on its own checks and expectations, and on the checks that invalidate the whole run.
-    pub verdict: Verdict,
-    pub reasons: Vec<String>,
-    pub reason_codes: Vec<ReasonCode>,
+    pub(crate) verdict: Verdict,
+    pub(crate) reasons: Vec<String>,
+    pub(crate) reason_codes: Vec<ReasonCode>,
     /// This and `committed_lag` are measured at the end of the run: see [`Progress`].
-    pub unread: Option<u64>,
-    pub not_fetched: Option<u64>,
-    pub not_committed: Option<u64>,
-    pub committed_lag: Option<u64>,
+    pub(crate) unread: Option<u64>,
+    pub(crate) not_fetched: Option<u64>,
+    pub(crate) not_committed: Option<u64>,
+    pub(crate) committed_lag: Option<u64>,
     /// Acknowledged records of transactions that did not commit, and of those whose commit got no response. `None` without transactions.
-    pub uncommitted: Option<u64>,
-    pub commit_unknown: Option<u64>,
+    pub(crate) uncommitted: Option<u64>,
+    pub(crate) commit_unknown: Option<u64>,
     /// How long the run was extended for this application.
-    pub grace_ms: i64,
-    pub group: Option<GroupUse>,
-    pub stalls: Vec<AppHang>,
-    pub commit_failures: Option<CommitFailures>,
+    pub(crate) grace_ms: i64,
+    pub(crate) group: Option<GroupUse>,
+    pub(crate) stalls: Vec<AppHang>,
+    pub(crate) commit_failures: Option<CommitFailures>,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct CommitFailures {
-    pub start_ms: i64,
-    pub duration_ms: i64,
-    pub explanation: String,
-    pub advice: Option<Advice>,
+pub(crate) struct CommitFailures {
+    pub(crate) start_ms: i64,
+    pub(crate) duration_ms: i64,
+    pub(crate) explanation: String,
+    pub(crate) advice: Option<Advice>,
 }
 
 impl Default for AppWork {
@@ -255,63 +255,63 @@ impl Default for AppWork {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Timed<T> {
-    pub at_ms: i64,
+pub(crate) struct Timed<T> {
+    pub(crate) at_ms: i64,
     #[serde(flatten)]
-    pub what: T,
+    pub(crate) what: T,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct AppExit {
+pub(crate) struct AppExit {
     #[serde(flatten)]
-    pub exit: Exit,
+    pub(crate) exit: Exit,
     /// Of the exits that were followed by a restart, only the last one of a crash loop is a crash.
-    pub is_crash: bool,
+    pub(crate) is_crash: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct OffsetSample {
-    pub at_ms: i64,
-    pub position: Option<i64>,
-    pub committed: Option<i64>,
+pub(crate) struct OffsetSample {
+    pub(crate) at_ms: i64,
+    pub(crate) position: Option<i64>,
+    pub(crate) committed: Option<i64>,
 }
 
 /// The impact of one incident on one application.
 #[derive(Clone, Debug, Serialize)]
-pub struct AppImpact {
-    pub incident: u32,
-    pub longest_outage_ms: i64,
-    pub cause: Cause,
-    pub stalled_pairs: u64,
-    pub never_recovered: u64,
+pub(crate) struct AppImpact {
+    pub(crate) incident: u32,
+    pub(crate) longest_outage_ms: i64,
+    pub(crate) cause: Cause,
+    pub(crate) stalled_pairs: u64,
+    pub(crate) never_recovered: u64,
     /// Reported from this incident's start until the next one's.
-    pub failed: Option<u64>,
+    pub(crate) failed: Option<u64>,
     /// Whether it was being served shortly before the incident. If not, the absence of an outage proves nothing.
-    pub is_active: bool,
+    pub(crate) is_active: bool,
     /// `None` if none of its outages spans several incidents.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub whole_outages: Option<WholeOutages>,
+    pub(crate) whole_outages: Option<WholeOutages>,
 }
 
 impl App {
-    pub fn is_process(&self) -> bool {
+    pub(crate) fn is_process(&self) -> bool {
         self.kind == AppKind::Process
     }
 
     /// The failure of the proxy's TLS handshakes, if it has continued during a stall.
-    pub fn tls_failure_in(&self, stall: &AppHang) -> Option<&(BrokerId, String)> {
+    pub(crate) fn tls_failure_in(&self, stall: &AppHang) -> Option<&(BrokerId, String)> {
         self.tls_failure.as_ref().filter(|failure| failure.at_ms >= stall.start_ms).map(|failure| &failure.what)
     }
 
     /// Whether its fetch position on a partition advanced in most of this time, and its committed offset did not.
-    pub fn only_commits_waited(&self, partition: &TopicPartition, during_ms: &Range<i64>) -> bool {
+    pub(crate) fn only_commits_waited(&self, partition: &TopicPartition, during_ms: &Range<i64>) -> bool {
         let samples = Vec::from_iter(self.offsets.get(partition).into_iter().flatten().filter(|one| during_ms.contains(&one.at_ms)));
         let fetching = samples.windows(2).filter(|pair| pair[1].position > pair[0].position && pair[1].committed == pair[0].committed);
         self.counts.commits + self.counts.failed_commits > 0 && 2_000 * fetching.count() as i64 > during_ms.end - during_ms.start
     }
 
     /// The offsets that it committed after this time.
-    pub fn committed_after(&self, at_ms: i64) -> u64 {
+    pub(crate) fn committed_after(&self, at_ms: i64) -> u64 {
         let of_partition = |samples: &Vec<OffsetSample>| {
             let before = samples.iter().rfind(|sample| sample.at_ms <= at_ms)?.committed?;
             u64::try_from(samples.last()?.committed? - before).ok()
@@ -326,70 +326,70 @@ impl App {
         }
     }
 
-    pub fn rejected(&self) -> u64 {
+    pub(crate) fn rejected(&self) -> u64 {
         self.rejected_records.iter().map(|record| record.records).sum()
     }
 
     /// The offsets that it passed without fetching them. It can also skip records that it has fetched.
-    pub fn skipped_on_wire(&self) -> u64 {
+    pub(crate) fn skipped_on_wire(&self) -> u64 {
         self.skips.iter().map(|skip| skip.what.offsets).sum()
     }
 
-    pub fn writes(&self) -> bool {
+    pub(crate) fn writes(&self) -> bool {
         self.counts.requests.contains_key("Produce") || self.is_verifiable()
     }
 
-    pub fn reads(&self) -> bool {
+    pub(crate) fn reads(&self) -> bool {
         !self.progress.is_empty() || self.counts.requests.contains_key("Fetch")
     }
 
     /// Topics that it requested and that did not exist then or later.
-    pub fn missing_topics(&self) -> impl Iterator<Item = &TopicName> {
+    pub(crate) fn missing_topics(&self) -> impl Iterator<Item = &TopicName> {
         self.unknown_topics.iter().filter(|topic| !self.topics.contains(*topic) && !self.inputs.contains(*topic))
     }
 
     /// Whether it needs a missing topic: it uses no other, or kept requesting it. A single request may be a check for an optional topic.
-    pub fn lacks_topic(&self) -> bool {
+    pub(crate) fn lacks_topic(&self) -> bool {
         let requesting = self.seconds.iter().filter(|second| second.counts.errors.contains_key("Metadata UNKNOWN_TOPIC_OR_PARTITION"));
         let is_unused = self.topics.is_empty() && self.inputs.is_empty();
         self.missing_topics().next().is_some() && (is_unused || requesting.count() >= TOPIC_REQUESTED_SECONDS)
     }
 
-    pub fn ends_without_process(&self) -> bool {
+    pub(crate) fn ends_without_process(&self) -> bool {
         self.is_process() && self.active.is_empty()
     }
 
-    pub fn has_crashed(&self) -> bool {
+    pub(crate) fn has_crashed(&self) -> bool {
         self.exits.iter().any(|exit| exit.what.is_crash)
     }
 
-    pub fn is_in_crash_loop(&self) -> bool {
+    pub(crate) fn is_in_crash_loop(&self) -> bool {
         self.exits.iter().any(|exit| exit.what.is_crash && exit.what.exit.is_restarted)
     }
 
     /// The second in which it first read or wrote a record.
-    pub fn first_record_second(&self) -> Option<i64> {
+    pub(crate) fn first_record_second(&self) -> Option<i64> {
         self.seconds
             .iter()
             .find(|second| second.counts.acknowledged + second.counts.fetched + second.counts.sent_without_acks > 0)
             .map(|one| one.second)
     }
 
-    pub fn restarts(&self) -> usize {
+    pub(crate) fn restarts(&self) -> usize {
         self.exits.iter().filter(|exit| exit.what.exit.is_restarted).count()
     }
 
     /// Whether the instance that last handled the stalled work has crashed.
-    pub fn crash_explains(&self, stall: &AppHang) -> bool {
+    pub(crate) fn crash_explains(&self, stall: &AppHang) -> bool {
         self.exits.iter().any(|exit| exit.what.is_crash && stall.instance.is_none_or(|instance| instance == exit.what.exit.instance))
     }
 
-    pub fn stalls(&self) -> &[AppHang] {
+    pub(crate) fn stalls(&self) -> &[AppHang] {
         self.work.as_ref().map_or(&[], |work| &work.stalls)
     }
 
     /// Whether its lag stayed high at the end, and above anything in the first half of the run.
-    pub fn is_falling_behind(&self) -> bool {
+    pub(crate) fn is_falling_behind(&self) -> bool {
         let lag = |one: &Timed<Progress>| Some(one.what.input?.saturating_sub(one.what.done));
         let (earlier, later) = self.progress.split_at(self.progress.len() / 2);
         // Lag rises and falls with each commit.
@@ -403,27 +403,27 @@ impl App {
     }
 
     /// Its records went through requests that the proxy could not decode.
-    pub fn is_unmeasured(&self) -> bool {
+    pub(crate) fn is_unmeasured(&self) -> bool {
         self.not_decoded.is_some()
     }
 
     /// A batch that is sent with `acks=0` can vanish without a trace, so the outages on the wire are only a lower bound.
-    pub fn writes_without_acks(&self) -> bool {
+    pub(crate) fn writes_without_acks(&self) -> bool {
         self.is_process() && self.counts.sent_without_acks > 0
     }
 
     /// The lost records that it reported as sent, and that no broker acknowledged.
-    pub fn lost_without_ack(&self) -> Option<u64> {
+    pub(crate) fn lost_without_ack(&self) -> Option<u64> {
         let (lost, found) = self.audit.lost.zip(self.audit.found)?;
         Some(lost.saturating_sub(self.counts.acknowledged.saturating_sub(found)))
     }
 
-    pub fn is_verifiable(&self) -> bool {
+    pub(crate) fn is_verifiable(&self) -> bool {
         self.counts.reported_acknowledged + self.counts.reported_failed > 0
     }
 
     /// `librdkafka 2.6.0`, or the client ID of a client that does not name its software.
-    pub fn software(&self) -> String {
+    pub(crate) fn software(&self) -> String {
         let named = self.clients.iter().filter_map(|client| Some(format!("{} {}", client.software.as_ref()?, client.version.as_ref()?)));
         let mut names: BTreeSet<String> = named.collect_tree();
         if names.is_empty() {
@@ -454,7 +454,7 @@ pub(in crate::analyze) fn apps_of_flow<'a>(result: &'a FlowResult, all_apps: imp
 
 impl AppExit {
     /// `exited with code 1: last line`.
-    pub fn describe(&self, app: &str) -> String {
+    pub(crate) fn describe(&self, app: &str) -> String {
         let Exit { instance, code, last_output, logged_error, .. } = &self.exit;
         let how = code.map_or_else(|| "ended without an exit code".to_owned(), |code| format!("exited with code {code}"));
         let last = last_output[last_output.len().saturating_sub(QUOTED_LINES)..]

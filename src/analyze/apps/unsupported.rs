@@ -5,8 +5,8 @@ use crate::ids::BrokerId;
 use crate::kafka::wire::names::api_name;
 
 #[derive(Clone, Debug)]
-pub struct UnsupportedRequest {
-    pub at_ms: i64,
+pub(crate) struct UnsupportedRequest {
+    pub(crate) at_ms: i64,
     pub(super) node: BrokerId,
     pub(super) api: i16,
     pub(super) version: i16,
@@ -16,7 +16,7 @@ pub struct UnsupportedRequest {
 }
 
 impl UnsupportedRequest {
-    pub fn describe(&self, app: &str) -> String {
+    pub(crate) fn describe(&self, app: &str) -> String {
         let Self { node, version, lowest, highest, .. } = self;
         format!("`{app}` sent a {} request of version {version}; broker {node} supports versions {lowest} to {highest}", api_name(self.api))
     }
@@ -24,12 +24,12 @@ impl UnsupportedRequest {
 
 impl App {
     /// Its Produce and Fetch requests whose version the broker has removed. The proxy does not decode them, so no stall shows their records.
-    pub fn obsolete_requests(&self) -> impl Iterator<Item = &UnsupportedRequest> {
+    pub(crate) fn obsolete_requests(&self) -> impl Iterator<Item = &UnsupportedRequest> {
         self.unsupported.iter().filter(|one| one.version < one.lowest && ["Produce", "Fetch"].contains(&api_name(one.api).as_str()))
     }
 
     /// Whether the outages on the wire are only a lower bound.
-    pub fn has_unseen_outages(&self) -> bool {
+    pub(crate) fn has_unseen_outages(&self) -> bool {
         self.writes_without_acks() || self.obsolete_requests().next().is_some()
     }
 }

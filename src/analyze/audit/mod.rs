@@ -4,7 +4,7 @@
 //! the election was clean. This module joins the two.
 
 mod evidence;
-pub mod findings;
+pub(crate) mod findings;
 mod lost;
 #[cfg(test)]
 mod tests;
@@ -12,7 +12,7 @@ mod text;
 
 pub(super) use evidence::LossAtPosition;
 pub(super) use lost::{Election, Restart};
-pub use text::{remarks, sentence};
+pub(crate) use text::{remarks, sentence};
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ use crate::record::event::{Event, TimedEvent};
 use crate::record::step::StepLedger;
 
 #[derive(Clone, Debug, Default)]
-pub struct Audit {
+pub(crate) struct Audit {
     partitions: BTreeMap<TopicPartition, AuditPartition>,
     groups: BTreeMap<String, AuditCounts>,
     lost: Vec<LostRecords>,
@@ -41,7 +41,7 @@ pub struct Audit {
 }
 
 impl Audit {
-    pub fn fold(&mut self, timed: &TimedEvent) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
         self.elections.fold(timed);
         match &timed.event {
             Event::AuditPartition(partition) => {
@@ -71,7 +71,7 @@ impl Audit {
     }
 
     /// The audit's result, or `None` if no audit finished.
-    pub fn finding(&self, steps: &StepLedger) -> Option<AuditFinding> {
+    pub(crate) fn finding(&self, steps: &StepLedger) -> Option<AuditFinding> {
         let ended = self.ended.as_ref()?;
         let mut totals = AuditCounts::default();
         for counts in self.groups.values() {
@@ -105,7 +105,7 @@ impl Audit {
     }
 
     /// The indeterminate records of a group that no log ever had. Where records were deleted or compacted, absence does not prove that.
-    pub fn never_written(&self, group: &str, deleted_topics: &BTreeMap<TopicName, u32>) -> u64 {
+    pub(crate) fn never_written(&self, group: &str, deleted_topics: &BTreeMap<TopicName, u32>) -> u64 {
         let has_removals = |partition: &TopicPartition| {
             deleted_topics.contains_key(&partition.topic)
                 || self.partitions.get(partition).is_some_and(|log| log.log_start_offset > 0 || log.missing_offsets > 0)
@@ -113,11 +113,11 @@ impl Audit {
         self.absent.get(group).into_iter().flatten().filter(|(partition, _)| !has_removals(partition)).map(|(_, count)| count).sum()
     }
 
-    pub fn is_unidentified(&self, group: &str) -> bool {
+    pub(crate) fn is_unidentified(&self, group: &str) -> bool {
         self.ended.as_ref().is_some_and(|ended| ended.unidentified.iter().any(|name| name == group))
     }
 
-    pub fn skipped(&self) -> Option<&str> {
+    pub(crate) fn skipped(&self) -> Option<&str> {
         self.skipped.as_deref()
     }
 }

@@ -40,7 +40,7 @@ pub(super) fn loss_position(loss_position: LostPlace, election: Option<Election>
 }
 
 /// Summarises the loss of acknowledged records. `None` if a complete audit found them all.
-pub fn sentence(audit: &AuditFinding) -> Option<String> {
+pub(crate) fn sentence(audit: &AuditFinding) -> Option<String> {
     let lost = audit.totals.lost;
     let rest = if audit.is_complete(None) { "" } else { " in the audited data" };
     match audit.lost.first() {
@@ -59,7 +59,7 @@ fn lost_count(lost: u64) -> String {
 }
 
 /// One line for each other notable audit result.
-pub fn remarks(audit: &AuditFinding) -> Vec<String> {
+pub(crate) fn remarks(audit: &AuditFinding) -> Vec<String> {
     let mut remarks = Vec::new();
     let totals = &audit.totals;
     let mut remark = |count: u64, one: &str, many: &str, text: &str| {

@@ -17,11 +17,11 @@ use crate::digits::{grouped, listed};
 use crate::ids::BrokerId;
 
 /// The default of `batch.size`. The batch size is tuned only if the user has not set it.
-pub const DEFAULT_BATCH_BYTES: u64 = 16_384;
+pub(crate) const DEFAULT_BATCH_BYTES: u64 = 16_384;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case", tag = "purpose", content = "of")]
-pub enum Purpose {
+pub(crate) enum Purpose {
     #[default]
     Plan,
     /// The maximum rate with the starting settings.
@@ -42,7 +42,7 @@ pub enum Purpose {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Goal {
+pub(crate) enum Goal {
     /// The plan alone.
     Run,
     /// Also the cluster's maximum rate, and its limit.
@@ -53,29 +53,29 @@ pub enum Goal {
 
 /// How a run differs from the plan.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
-pub struct Variation {
+pub(crate) struct Variation {
     #[serde(flatten)]
-    pub purpose: Purpose,
+    pub(crate) purpose: Purpose,
     /// Records per second. `None`: the plan's rate.
-    pub rate: Option<u64>,
+    pub(crate) rate: Option<u64>,
     /// Assignments of `--set`.
-    pub changes: Vec<String>,
+    pub(crate) changes: Vec<String>,
     /// `None`: the plan's phases.
     #[serde(skip)]
-    pub measurement: Option<Measurement>,
+    pub(crate) measurement: Option<Measurement>,
     /// It reads the brokers' metrics, and the load pauses after it for the probe of the links.
     #[serde(skip)]
-    pub names_limit: bool,
+    pub(crate) names_limit: bool,
     /// The time without load before it.
     #[serde(skip)]
-    pub pause: Duration,
+    pub(crate) pause: Duration,
 }
 
 impl Variation {
-    pub const PLAN: Self =
+    pub(crate) const PLAN: Self =
         Self { purpose: Purpose::Plan, rate: None, changes: Vec::new(), measurement: None, names_limit: false, pause: Duration::ZERO };
 
-    pub fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let rate = self.rate.map_or("maximum rate".to_owned(), |rate| format!("{} records/s", grouped(rate)));
         match self.purpose {
             Purpose::Plan => "the plan".to_owned(),
@@ -111,7 +111,7 @@ impl<'a> Assignment<'a> {
 }
 
 /// The assignments without the paths to their keys.
-pub fn describe_changes(changes: &[String]) -> String {
+pub(crate) fn describe_changes(changes: &[String]) -> String {
     let short = |change: &String| {
         let assignment @ Assignment { value, .. } = Assignment::of(change);
         match (assignment.property(), assignment.table()) {
@@ -124,41 +124,41 @@ pub fn describe_changes(changes: &[String]) -> String {
 }
 
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct BenchRun {
+pub(crate) struct BenchRun {
     /// Its directory, relative to that of the benchmark. `None`: the cluster refused this trial.
-    pub run: Option<String>,
+    pub(crate) run: Option<String>,
     #[serde(flatten)]
-    pub variation: Variation,
+    pub(crate) variation: Variation,
     /// The end of its warm-up, from the start of the first run.
-    pub start_ms: u64,
+    pub(crate) start_ms: u64,
     /// The load of the run before it was still on when its own began.
-    pub is_continuous: bool,
+    pub(crate) is_continuous: bool,
     /// How long the controller's quota delayed the creation of its topics.
     #[serde(skip)]
-    pub controller_wait_ms: u64,
+    pub(crate) controller_wait_ms: u64,
     /// Why the run failed, or cannot be trusted.
-    pub problem: Option<String>,
+    pub(crate) problem: Option<String>,
     /// The errors of its clients, if any had failures.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub errors: Option<String>,
+    pub(crate) errors: Option<String>,
     /// Other client settings would not remove its problem: the disks filled up, a broker failed, or records were damaged.
     #[serde(skip)]
-    pub is_problem_of_cluster: bool,
+    pub(crate) is_problem_of_cluster: bool,
     /// The generator sent late, which adds to the latency.
-    pub is_late: bool,
-    pub load_test: Option<LoadTest>,
-    pub backlogs: Vec<Backlog>,
+    pub(crate) is_late: bool,
+    pub(crate) load_test: Option<LoadTest>,
+    pub(crate) backlogs: Vec<Backlog>,
     #[serde(skip)]
-    pub catch_up: Option<CatchUp>,
+    pub(crate) catch_up: Option<CatchUp>,
 }
 
 /// A stopped broker's way back into every ISR.
 #[derive(Clone, Copy, Debug, Serialize)]
-pub struct CatchUp {
-    pub down_ms: i64,
+pub(crate) struct CatchUp {
+    pub(crate) down_ms: i64,
     /// From the request to start it. `None`: it had not caught up when the wait ended.
-    pub duration_ms: Option<i64>,
-    pub written_per_second: Option<f64>,
+    pub(crate) duration_ms: Option<i64>,
+    pub(crate) written_per_second: Option<f64>,
 }
 
 impl CatchUp {
@@ -180,12 +180,12 @@ impl CatchUp {
 }
 
 impl BenchRun {
-    pub fn new(run: String, variation: Variation) -> Self {
+    pub(crate) fn new(run: String, variation: Variation) -> Self {
         Self { run: Some(run), variation, ..Self::default() }
     }
 
     /// Adds what is known once the run has ended. Rates that it has already stay, because later runs were chosen by them.
-    pub fn complete(&mut self, findings: &Findings) {
+    pub(crate) fn complete(&mut self, findings: &Findings) {
         // Near its limit a machine is busy. The latency includes that lateness, and the rates are still exact.
         let is_late = |class: Class| class == Class::GeneratorLate;
         let texts = if findings.verdict == Verdict::Pass { &[] } else { findings.reasons.as_slice() };
@@ -209,12 +209,12 @@ impl BenchRun {
         }
     }
 
-    pub fn records_per_second(&self) -> Option<f64> {
+    pub(crate) fn records_per_second(&self) -> Option<f64> {
         self.load_test.as_ref()?.records_per_second()
     }
 
     /// Whether its load ended before half of a maximum's time was measured.
-    pub fn is_too_short(&self) -> bool {
+    pub(crate) fn is_too_short(&self) -> bool {
         let Some(Measurement::Maximum(seconds)) = self.variation.measurement else { return false };
         self.run.is_some() && self.load_test.as_ref().is_none_or(|test| 2.0 * test.seconds < seconds as f64)
     }
@@ -224,121 +224,121 @@ impl BenchRun {
         self.load_test.as_ref().filter(|test| test.errors.is_none() && !self.is_too_short())
     }
 
-    pub fn why_unusable(&self) -> &str {
+    pub(crate) fn why_unusable(&self) -> &str {
         let errors = || self.load_test.as_ref()?.errors.as_deref();
         self.problem.as_deref().or_else(errors).unwrap_or("too little was written and read for a result")
     }
 
-    pub fn is_sustained(&self) -> Option<bool> {
+    pub(crate) fn is_sustained(&self) -> Option<bool> {
         self.load_test.as_ref()?.is_sustained
     }
 }
 
 /// Rising values of a client setting that the user has left open. Each is a list of assignments.
 #[derive(Clone, Debug)]
-pub struct Tuning {
-    pub kind: LimitKind,
-    pub values: Vec<Vec<String>>,
+pub(crate) struct Tuning {
+    pub(crate) kind: LimitKind,
+    pub(crate) values: Vec<Vec<String>>,
 }
 
 #[derive(Clone, Debug)]
-pub struct Bench {
-    pub plan: String,
-    pub goal: Goal,
+pub(crate) struct Bench {
+    pub(crate) plan: String,
+    pub(crate) goal: Goal,
     /// How long the result is held, if the user chose that.
-    pub duration: Option<Duration>,
-    pub tunings: Vec<Tuning>,
+    pub(crate) duration: Option<Duration>,
+    pub(crate) tunings: Vec<Tuning>,
     /// The topic properties that the user has set. No trial changes them.
-    pub topic_properties: Vec<String>,
+    pub(crate) topic_properties: Vec<String>,
     /// The assignments that set `acks=1`. Empty if the producers wait for no follower, or write to an existing topic.
-    pub leader_acks: Vec<String>,
+    pub(crate) leader_acks: Vec<String>,
     /// It is an existing cluster. No trial then drops `acks=all` or a default of the brokers: such a load is faster than any that the user
     /// asked for, and can outrun the followers.
-    pub has_other_users: bool,
+    pub(crate) has_other_users: bool,
     /// The records of one run that fit on the brokers' disks.
-    pub record_limit: Option<u64>,
+    pub(crate) record_limit: Option<u64>,
     /// A run can start while the load of the one before it is on.
-    pub can_overlap: bool,
-    pub broker_down: Option<BrokerId>,
+    pub(crate) can_overlap: bool,
+    pub(crate) broker_down: Option<BrokerId>,
     /// In the order in which they ran.
-    pub runs: Vec<BenchRun>,
+    pub(crate) runs: Vec<BenchRun>,
 }
 
 /// What the runs with one choice of settings show.
 #[derive(Clone, Debug, Default)]
-pub struct Capacity<'a> {
-    pub changes: Vec<String>,
+pub(crate) struct Capacity<'a> {
+    pub(crate) changes: Vec<String>,
     /// The runs at the maximum rate since that rate last changed.
-    pub maxima: Vec<&'a LoadTest>,
-    pub held: Option<Held<'a>>,
+    pub(crate) maxima: Vec<&'a LoadTest>,
+    pub(crate) held: Option<Held<'a>>,
     /// The lowest rate that was not sustained.
-    pub failed: Option<u64>,
+    pub(crate) failed: Option<u64>,
 }
 
 impl<'a> Capacity<'a> {
     /// The runs at each percentage of the sustained rate.
-    pub fn levels(&self) -> impl Iterator<Item = Level<'_, 'a>> {
+    pub(crate) fn levels(&self) -> impl Iterator<Item = Level<'_, 'a>> {
         self.held.iter().flat_map(|held| &held.levels).map(|(percent, runs)| (*percent, &runs[..]))
     }
 
     /// The lowest and the highest of the maxima.
-    pub fn maximum(&self) -> Option<[f64; 2]> {
+    pub(crate) fn maximum(&self) -> Option<[f64; 2]> {
         let rates = || self.maxima.iter().filter_map(|test| test.records_per_second());
         Some([rates().reduce(f64::min)?, rates().reduce(f64::max)?])
     }
 
-    pub fn rate(&self) -> Option<u64> {
+    pub(crate) fn rate(&self) -> Option<u64> {
         self.held.as_ref().map(|held| held.rate)
     }
 }
 
 /// A percentage of a sustained rate, and its runs.
-pub type Level<'list, 'run> = (u64, &'list [&'run BenchRun]);
+pub(crate) type Level<'list, 'run> = (u64, &'list [&'run BenchRun]);
 
 #[derive(Clone, Debug, Default)]
-pub struct Held<'a> {
-    pub rate: u64,
+pub(crate) struct Held<'a> {
+    pub(crate) rate: u64,
     /// The measured time of runs without a pause between them.
-    pub seconds: i64,
+    pub(crate) seconds: i64,
     /// It ended early, because the load had to pause.
-    pub is_cut_short: bool,
-    pub runs: Vec<&'a BenchRun>,
+    pub(crate) is_cut_short: bool,
+    pub(crate) runs: Vec<&'a BenchRun>,
     levels: std::collections::BTreeMap<u64, Vec<&'a BenchRun>>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
-pub struct Burst {
-    pub records_per_second: f64,
+pub(crate) struct Burst {
+    pub(crate) records_per_second: f64,
     /// From the start of the first run.
-    pub end_ms: i64,
+    pub(crate) end_ms: i64,
 }
 
 #[derive(Debug, Default)]
-pub struct Results<'a> {
+pub(crate) struct Results<'a> {
     /// `None` if the benchmark has ended.
-    pub next: Option<Variation>,
+    pub(crate) next: Option<Variation>,
     /// The run that ended it early.
-    pub unusable: Option<&'a BenchRun>,
-    pub cluster: Capacity<'a>,
+    pub(crate) unusable: Option<&'a BenchRun>,
+    pub(crate) cluster: Capacity<'a>,
     /// `None` if the cluster was measured with the starting settings.
     starting: Option<Capacity<'a>>,
     /// The trials ended before the rate had stopped rising.
-    pub is_still_rising: bool,
-    pub limit: Option<Limit>,
-    pub burst: Option<Burst>,
+    pub(crate) is_still_rising: bool,
+    pub(crate) limit: Option<Limit>,
+    pub(crate) burst: Option<Burst>,
     /// The settings that met errors or that the cluster does not allow, each with the reason.
-    pub dropped: Vec<String>,
-    pub without_broker: Capacity<'a>,
+    pub(crate) dropped: Vec<String>,
+    pub(crate) without_broker: Capacity<'a>,
 }
 
 impl<'a> Results<'a> {
     /// With the starting settings.
-    pub fn starting(&self) -> &Capacity<'a> {
+    pub(crate) fn starting(&self) -> &Capacity<'a> {
         self.starting.as_ref().unwrap_or(&self.cluster)
     }
 
     /// The levels of the tuned settings, and their hold as 100 %. Empty if they have no curve of their own.
-    pub fn tuned_levels(&self) -> Vec<Level<'_, 'a>> {
+    pub(crate) fn tuned_levels(&self) -> Vec<Level<'_, 'a>> {
         match &self.cluster.held {
             Some(held) if self.starting.is_some() && !held.levels.is_empty() => {
                 self.cluster.levels().chain([(100, &held.runs[..])]).collect()
@@ -347,12 +347,12 @@ impl<'a> Results<'a> {
         }
     }
 
-    pub fn catch_up(&self) -> Option<CatchUp> {
+    pub(crate) fn catch_up(&self) -> Option<CatchUp> {
         self.without_broker.held.as_ref()?.runs.last()?.catch_up
     }
 
     /// Whether other clients could get more from the cluster.
-    pub fn is_lower_bound(&self) -> bool {
+    pub(crate) fn is_lower_bound(&self) -> bool {
         let is_of_cluster = |limit: &Limit| limit.is_confirmed && !matches!(limit.kind, LimitKind::Generator | LimitKind::Batching);
         self.is_still_rising || !self.limit.as_ref().is_some_and(is_of_cluster)
     }

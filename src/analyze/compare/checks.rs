@@ -52,7 +52,7 @@ pub(super) fn warnings(variants: &[VariantRuns]) -> Vec<String> {
 /// The warnings that reports show before everything else. Empty exactly if no run counted a lost, duplicated or reordered record.
 ///
 /// The findings lack the counts of controls and excluded runs, so reports receive these alerts separately.
-pub fn alerts(variants: &[VariantRuns]) -> Vec<String> {
+pub(crate) fn alerts(variants: &[VariantRuns]) -> Vec<String> {
     let kinds = [
         ("flow.missing", "missing from a flow's output"),
         ("flow.duplicated", "duplicated in a flow's output"),

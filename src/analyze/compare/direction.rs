@@ -4,7 +4,7 @@ use super::refresh::LONG_RUN_RATE;
 use crate::model::{Direction, MetricId, RequestMeasure, RequestSource};
 
 /// `None` if neither direction is better, or if this version does not know the metric.
-pub fn is_cost(metric: &str, change: f64) -> Option<bool> {
+pub(crate) fn is_cost(metric: &str, change: f64) -> Option<bool> {
     let measured_rate = MetricId::Requests(RequestSource::Producers, RequestMeasure::PerSecondPer1000Clients);
     let direction = if metric == LONG_RUN_RATE { measured_rate } else { MetricId::find(metric)? }.info().direction;
     (direction != Direction::AsPlanned).then(|| direction.worse_by(change) > 0.0)

@@ -11,15 +11,15 @@ use crate::analyze::findings::Verdict;
 use crate::model::{MetricId, Unit, units};
 
 /// The noise of a metric is estimated from the baseline, which needs this many values of it.
-pub const BASELINE_RUNS_MIN: usize = 3;
+pub(crate) const BASELINE_RUNS_MIN: usize = 3;
 
 /// The baseline can have these, but they may not grow.
 const LOSSES: [&str; 5] = ["flow.missing", "records.lost", "records.failed", "group.skipped", "group.output.lost"];
 
 /// `--tolerance METRIC=AMOUNT`.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Tolerance {
-    pub metric: MetricId,
+pub(crate) struct Tolerance {
+    pub(crate) metric: MetricId,
     amount: Amount,
 }
 
@@ -32,7 +32,7 @@ enum Amount {
 }
 
 impl Tolerance {
-    pub fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let (name, amount) = text.split_once('=').ok_or("write METRIC=AMOUNT, such as outage.max=20% or latency.p99=50ms")?;
         let name = name.trim();
         let amount = amount.trim();
@@ -57,25 +57,25 @@ impl Tolerance {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct GateSubject {
-    pub name: String,
+pub(crate) struct GateSubject {
+    pub(crate) name: String,
     /// Losses, hangs, crashes and client bugs of any run: a key that is the same in every run, and a description.
-    pub problems: BTreeMap<String, String>,
+    pub(crate) problems: BTreeMap<String, String>,
     /// Reasons why the absence of problems proves nothing.
-    pub caveats: Vec<String>,
+    pub(crate) caveats: Vec<String>,
     /// Each usable run's value, by metric and scope (such as a group or a fault).
-    pub values: BTreeMap<(&'static str, String), Vec<f64>>,
+    pub(crate) values: BTreeMap<(&'static str, String), Vec<f64>>,
 }
 
 #[derive(Debug, Default)]
-pub struct Gate {
+pub(crate) struct Gate {
     regressions: Vec<String>,
     unknown: Vec<String>,
     notes: Vec<String>,
 }
 
 impl Gate {
-    pub fn of(baseline: &[GateSubject], current: &[GateSubject], tolerances: &[Tolerance]) -> Self {
+    pub(crate) fn of(baseline: &[GateSubject], current: &[GateSubject], tolerances: &[Tolerance]) -> Self {
         let mut gate = Self::default();
         let missing = baseline.iter().filter(|before| current.iter().all(|now| now.name != before.name));
         gate.unknown.extend(missing.map(|before| format!("{}: it is in the baseline, but was not run", before.name)));
@@ -142,7 +142,7 @@ impl Gate {
         }
     }
 
-    pub fn verdict(&self) -> Verdict {
+    pub(crate) fn verdict(&self) -> Verdict {
         match (&self.regressions[..], &self.unknown[..]) {
             ([], []) => Verdict::Pass,
             ([], _) => Verdict::Unknown,
@@ -151,7 +151,7 @@ impl Gate {
     }
 
     /// The findings with their labels, most severe first.
-    pub fn lines(&self) -> impl Iterator<Item = (&'static str, &String)> {
+    pub(crate) fn lines(&self) -> impl Iterator<Item = (&'static str, &String)> {
         let lists = [("worse", &self.regressions), ("unknown", &self.unknown), ("note", &self.notes)];
         lists.into_iter().flat_map(|(label, list)| list.iter().map(move |line| (label, line)))
     }

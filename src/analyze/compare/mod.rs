@@ -20,30 +20,30 @@
 
 mod autocorrelation;
 mod checks;
-pub mod direction;
+pub(crate) mod direction;
 mod drift;
 mod duplicates;
-pub mod gate;
+pub(crate) mod gate;
 mod metrics;
 mod multiplicity;
 mod permutation;
-pub mod refresh;
-pub mod results;
-pub mod runs;
+pub(crate) mod refresh;
+pub(crate) mod results;
+pub(crate) mod runs;
 mod sample;
 mod seconds;
 mod student;
-pub mod text;
-pub mod values;
+pub(crate) mod text;
+pub(crate) mod values;
 mod welch;
 
 use std::collections::BTreeMap;
 
-pub use crate::analyze::compare::checks::alerts;
+pub(crate) use crate::analyze::compare::checks::alerts;
 use crate::analyze::compare::checks::{exclusion_reason, is_usable};
 use crate::analyze::compare::metrics::UsableVariant;
 use crate::analyze::compare::multiplicity::power_penalty;
-pub use crate::analyze::compare::multiplicity::{is_testable, runs_min};
+pub(crate) use crate::analyze::compare::multiplicity::{is_testable, runs_min};
 use crate::analyze::compare::results::{
     Basis, ComparisonFindings, DifferenceFinding, Judgement, LeftOutRun, MetricFinding, RunFinding, VariantFinding, VariantLatency,
 };
@@ -52,7 +52,7 @@ use crate::analyze::compare::sample::{float, median};
 use crate::ordering::Order;
 
 /// The probability that a comparison reports any difference when there is none.
-pub const SIGNIFICANCE: f64 = 0.01;
+pub(crate) const SIGNIFICANCE: f64 = 0.01;
 
 /// If drift would inflate a difference's variance by more than this factor, the variants do not count as interleaved.
 const EXPOSURE_MAX: f64 = 1.2;
@@ -62,12 +62,12 @@ const RUNS_MAX: usize = 1_000;
 
 /// The settings of the permutation test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Options {
+pub(crate) struct Options {
     /// Seeds the random permutations. The same seed gives the same findings.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// The most permutations evaluated per pair of variants; beyond it, a random sample is used. The limit is raised if there are many
     /// pairs.
-    pub permutations: u32,
+    pub(crate) permutations: u32,
 }
 
 impl Default for Options {
@@ -77,8 +77,7 @@ impl Default for Options {
 }
 
 /// Compares each variant with the first. Without variants or usable runs, it finds nothing and does not fail.
-#[must_use]
-pub fn compare(variants: &[VariantRuns], options: Options) -> ComparisonFindings {
+pub(crate) fn compare(variants: &[VariantRuns], options: Options) -> ComparisonFindings {
     let mut controls = UsableVariant { name: "", runs: Vec::new() };
     let mut used = Vec::new();
     for variant in variants {
@@ -120,8 +119,7 @@ pub fn compare(variants: &[VariantRuns], options: Options) -> ComparisonFindings
 
 /// The runs per variant needed to detect a difference of two standard deviations with 95 % power, given `tests` equally weighted tests over
 /// `pairs` pairs of variants.
-#[must_use]
-pub fn runs_needed(tests: f64, pairs: usize) -> usize {
+pub(crate) fn runs_needed(tests: f64, pairs: usize) -> usize {
     let finds = |runs: &usize| is_testable([*runs; 2], pairs) && detectable_by(*runs, tests, pairs) <= 2.0;
     (2..RUNS_MAX).find(finds).unwrap_or(RUNS_MAX)
 }

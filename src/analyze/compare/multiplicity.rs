@@ -42,14 +42,14 @@ pub(super) fn power_penalty(sizes: [usize; 2], pairs: usize) -> f64 {
 }
 
 /// Whether a permutation test on variants of these sizes can be significant when `pairs` pairs are compared.
-pub fn is_testable(sizes: [usize; 2], pairs: usize) -> bool {
+pub(crate) fn is_testable(sizes: [usize; 2], pairs: usize) -> bool {
     // With equal sizes, swapping the two variants gives the same absolute difference.
     let same = if sizes[0] == sizes[1] { 2.0 } else { 1.0 };
     sizes.iter().all(|size| *size >= 2) && SIGNIFICANCE * combinations(sizes[0], sizes[1]) >= same * float(pairs)
 }
 
 /// The fewest runs per variant with which the test can be significant when `pairs` pairs are compared.
-pub fn runs_min(pairs: usize) -> usize {
+pub(crate) fn runs_min(pairs: usize) -> usize {
     (2..).find(|runs| is_testable([*runs; 2], pairs)).unwrap_or(usize::MAX)
 }
 

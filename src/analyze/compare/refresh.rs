@@ -14,7 +14,7 @@ use crate::model::ProducerSpec;
 use crate::plan::Scenario;
 
 /// The calculated rate. A comparison has this metric only if its measured rates depend on the phase of their windows.
-pub const LONG_RUN_RATE: &str = "metadata-requests.long-run-per-1000-clients";
+pub(crate) const LONG_RUN_RATE: &str = "metadata-requests.long-run-per-1000-clients";
 
 const WINDOW_RATES: [&str; 3] =
     ["metadata-requests.per-second", "metadata-requests.per-second-per-1000-clients", "metadata-requests.response-bytes-per-second"];
@@ -27,7 +27,7 @@ const IN_PHASE: f64 = 0.25;
 
 /// When the producers of one plan refresh their metadata. Times are in seconds.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Schedule {
+pub(crate) struct Schedule {
     groups: Vec<RefreshGroup>,
     warmup: f64,
     steady: f64,
@@ -70,7 +70,7 @@ impl RefreshGroup {
 }
 
 impl Schedule {
-    pub fn of(plan: &Scenario) -> Self {
+    pub(crate) fn of(plan: &Scenario) -> Self {
         let [warmup, steady, recovery] = [plan.phases.warmup, plan.phases.steady, plan.phases.recovery].map(|phase| phase.as_secs_f64());
         Self {
             groups: plan.producers.iter().filter_map(|group| RefreshGroup::of(group, warmup)).collect(),
@@ -102,7 +102,7 @@ fn whole_seconds(seconds: f64) -> f64 {
 }
 
 /// What to change in the plans. A period that is the same in every variant and outlasts the phases cannot affect the comparison.
-pub fn warnings(schedules: &[Schedule]) -> Vec<String> {
+pub(crate) fn warnings(schedules: &[Schedule]) -> Vec<String> {
     let varies = |at: usize, group: &RefreshGroup| {
         schedules.iter().any(|other| other.periods().nth(at).is_some_and(|period| period.total_cmp(&group.period).is_ne()))
     };
@@ -137,7 +137,7 @@ pub fn warnings(schedules: &[Schedule]) -> Vec<String> {
 }
 
 /// Adds the warnings and, if a baseline is too short, the long-run rate. `schedules` are keyed by the SHA-256 of their plans.
-pub fn annotate(findings: &mut ComparisonFindings, cells: &[VariantRuns], schedules: &BTreeMap<String, Schedule>) {
+pub(crate) fn annotate(findings: &mut ComparisonFindings, cells: &[VariantRuns], schedules: &BTreeMap<String, Schedule>) {
     let of_runs =
         |variant: &VariantRuns| variant.runs.iter().filter(|run| is_usable(run)).map(|run| schedules.get(&run.plan_sha256)).collect();
     let variants: Vec<Vec<Option<&Schedule>>> = cells.iter().filter(|variant| !variant.is_control).map(of_runs).collect();
@@ -189,6 +189,6 @@ fn long_run_metric(findings: &ComparisonFindings, variants: &[Vec<Option<&Schedu
 }
 
 /// Whether `metric` is a measured Metadata rate that the long-run rate replaces in reports.
-pub fn is_superseded(findings: &ComparisonFindings, metric: &MetricFinding) -> bool {
+pub(crate) fn is_superseded(findings: &ComparisonFindings, metric: &MetricFinding) -> bool {
     WINDOW_RATES.contains(&metric.name.metric.as_str()) && findings.metric(LONG_RUN_RATE, "run").is_some()
 }

@@ -12,72 +12,71 @@ use crate::model::Unit;
 
 /// All findings of a comparison.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct ComparisonFindings {
+pub(crate) struct ComparisonFindings {
     /// The findings in sentences, most important first.
-    pub summary: Vec<String>,
+    pub(crate) summary: Vec<String>,
     /// Why metrics may not be comparable, and whether the machine drifted.
-    pub warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
     /// What counts as one observation.
-    pub basis: Basis,
+    pub(crate) basis: Basis,
     /// The family-wise error rate: the probability of reporting any difference when there is none.
-    pub significance: f64,
+    pub(crate) significance: f64,
     /// The number of tests (one per metric and pair of variants) in the multiple-comparison correction.
-    pub tests: usize,
+    pub(crate) tests: usize,
     /// The size of the permutation test. `None` if none was needed.
-    pub deals: Option<Permutations>,
+    pub(crate) deals: Option<Permutations>,
     /// The runs per variant needed to detect a difference of two standard deviations in a main metric with 95 % power. `None` if no main
     /// metric was compared across runs.
-    pub runs_suggested: Option<usize>,
+    pub(crate) runs_suggested: Option<usize>,
     /// The variants in order, baseline first, without controls.
     #[serde(rename = "cells")]
-    pub variants: Vec<VariantFinding>,
+    pub(crate) variants: Vec<VariantFinding>,
     /// All runs, in the order in which they ran.
-    pub runs: Vec<RunFinding>,
+    pub(crate) runs: Vec<RunFinding>,
     /// Whether the variants' runs alternate, so that machine drift affects them all equally.
-    pub is_interleaved: bool,
+    pub(crate) is_interleaved: bool,
     /// The metrics that drifted. Also empty if there were too few runs to test.
-    pub drift: Vec<DriftFinding>,
+    pub(crate) drift: Vec<DriftFinding>,
     /// The metrics in the order in which the runs list them, main metrics first.
     #[serde(rename = "figures")]
-    pub metrics: Vec<MetricFinding>,
+    pub(crate) metrics: Vec<MetricFinding>,
 }
 
 impl ComparisonFindings {
     /// A metric over all groups, under any of its names.
-    pub fn metric(&self, metric: &str, window: &str) -> Option<&MetricFinding> {
+    pub(crate) fn metric(&self, metric: &str, window: &str) -> Option<&MetricFinding> {
         self.metrics.iter().find(|found| found.is_called(|name| name.metric == metric && name.window == window && name.group.is_none()))
     }
 
     /// The keys that have more than one value.
-    pub fn varied_keys(&self) -> Vec<&str> {
+    pub(crate) fn varied_keys(&self) -> Vec<&str> {
         let settings = self.variants.first().into_iter().flat_map(|baseline| &baseline.settings);
         let varied = settings.filter(|setting| self.variants.iter().any(|variant| !variant.settings.contains(setting)));
         varied.map(|(key, _)| key.as_str()).collect()
     }
 
     /// Whether any variant has a usable run.
-    #[must_use]
-    pub fn has_usable_runs(&self) -> bool {
+    pub(crate) fn has_usable_runs(&self) -> bool {
         self.variants.iter().any(|variant| variant.runs > 0)
     }
 }
 
 /// The size of the permutation test for the pair of variants with the most permutations.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Permutations {
+pub(crate) struct Permutations {
     /// The number of possible permutations.
-    pub ways: f64,
+    pub(crate) ways: f64,
     /// The number evaluated: all of them, or a random sample.
     #[serde(rename = "looked_at")]
-    pub evaluated: f64,
+    pub(crate) evaluated: f64,
     /// The smallest p-value that the test can give, however large the difference.
-    pub p_min: f64,
+    pub(crate) p_min: f64,
 }
 
 /// What counts as one observation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Basis {
+pub(crate) enum Basis {
     /// A run: the difference between variants is compared with the variation between runs.
     Runs,
     /// A second, because each variant has only one run. Run-to-run variation is not measured.
@@ -86,131 +85,130 @@ pub enum Basis {
 
 /// One run and its role in the comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct RunFinding {
+pub(crate) struct RunFinding {
     /// Its position in the sequence of runs, from 1.
-    pub order: u32,
+    pub(crate) order: u32,
     /// The name of its directory.
-    pub name: String,
+    pub(crate) name: String,
     /// The name of its variant.
     #[serde(rename = "cell")]
-    pub variant: String,
+    pub(crate) variant: String,
     /// Whether it is a control run. Controls do not contribute to any variant's metrics.
-    pub is_control: bool,
+    pub(crate) is_control: bool,
     /// Start of its baseline, RFC 3339 in UTC.
-    pub started_at: String,
+    pub(crate) started_at: String,
     /// Its verdict.
-    pub verdict: Verdict,
+    pub(crate) verdict: Verdict,
     /// Why it is excluded from all metrics. `None` if it is used.
-    pub left_out: Option<String>,
+    pub(crate) left_out: Option<String>,
 }
 
 /// The runs and settings of one variant.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct VariantFinding {
+pub(crate) struct VariantFinding {
     /// The variant's name.
-    pub name: String,
+    pub(crate) name: String,
     /// The varied keys and their values in this variant.
-    pub settings: Vec<(String, String)>,
+    pub(crate) settings: Vec<(String, String)>,
     /// The number of usable runs.
-    pub runs: usize,
+    pub(crate) runs: usize,
     /// The excluded runs, with reasons.
-    pub left_out: Vec<LeftOutRun>,
+    pub(crate) left_out: Vec<LeftOutRun>,
     /// The number of runs with each verdict.
-    pub verdicts: BTreeMap<String, usize>,
+    pub(crate) verdicts: BTreeMap<String, usize>,
     /// Latency by percentile: the median over its runs.
-    pub latencies: Vec<VariantLatency>,
+    pub(crate) latencies: Vec<VariantLatency>,
 }
 
 /// A run whose metrics cannot be trusted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct LeftOutRun {
+pub(crate) struct LeftOutRun {
     /// The name of its directory.
-    pub name: String,
+    pub(crate) name: String,
     /// Its verdict.
-    pub verdict: Verdict,
+    pub(crate) verdict: Verdict,
     /// Why it is excluded: an UNKNOWN or INTERRUPTED verdict, or a step that did not have the planned effect.
-    pub why: String,
+    pub(crate) why: String,
 }
 
 /// One variant's latency by percentile.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct VariantLatency {
+pub(crate) struct VariantLatency {
     /// The group and window that it covers.
-    pub name: MetricName,
+    pub(crate) name: MetricName,
     /// The percentile, then the median, minimum and maximum over the runs, in milliseconds.
-    pub points: Vec<[f64; 4]>,
+    pub(crate) points: Vec<[f64; 4]>,
 }
 
 /// One metric across all variants.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct MetricFinding {
+pub(crate) struct MetricFinding {
     /// The metric, group and window.
-    pub name: MetricName,
+    pub(crate) name: MetricName,
     /// Aliases: metrics with identical values in all runs are tested and listed once.
-    pub also: Vec<MetricName>,
+    pub(crate) also: Vec<MetricName>,
     /// The unit of its values.
-    pub unit: Unit,
+    pub(crate) unit: Unit,
     /// Whether it is a main metric, which has more weight in the tests.
-    pub is_main: bool,
+    pub(crate) is_main: bool,
     /// A short description.
-    pub about: String,
+    pub(crate) about: String,
     /// Its statistics in each variant, in order.
     #[serde(rename = "cells")]
-    pub variants: Vec<VariantMetric>,
+    pub(crate) variants: Vec<VariantMetric>,
     /// Each later variant compared with the first, in order.
-    pub differences: Vec<DifferenceFinding>,
+    pub(crate) differences: Vec<DifferenceFinding>,
     /// The drift detected. Also empty for a secondary metric, or with too few runs to test.
-    pub drift: Vec<Drift>,
+    pub(crate) drift: Vec<Drift>,
 }
 
 impl MetricFinding {
     /// Whether its name or one of its aliases matches.
-    #[must_use]
-    pub fn is_called(&self, predicate: impl Fn(&MetricName) -> bool) -> bool {
+    pub(crate) fn is_called(&self, predicate: impl Fn(&MetricName) -> bool) -> bool {
         predicate(&self.name) || self.also.iter().any(predicate)
     }
 }
 
 /// The statistics of one metric in one variant.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
-pub struct VariantMetric {
+pub(crate) struct VariantMetric {
     /// Runs in which it is known.
-    pub runs: usize,
+    pub(crate) runs: usize,
     /// Runs in which it is unknown.
-    pub unknown: usize,
+    pub(crate) unknown: usize,
     /// Median over runs. This and the following are `None` without values.
-    pub median: Option<f64>,
+    pub(crate) median: Option<f64>,
     /// Mean over runs.
-    pub mean: Option<f64>,
+    pub(crate) mean: Option<f64>,
     /// Standard deviation over runs. Also `None` with a single value.
-    pub standard_deviation: Option<f64>,
+    pub(crate) standard_deviation: Option<f64>,
     /// Minimum over runs.
-    pub min: Option<f64>,
+    pub(crate) min: Option<f64>,
     /// Maximum over runs.
-    pub max: Option<f64>,
+    pub(crate) max: Option<f64>,
     /// Confidence interval of the median or mean.
-    pub interval: Option<Interval>,
+    pub(crate) interval: Option<Interval>,
     /// The fitted linear change from the variant's first run to its last, significant or not. `None` with fewer than three values.
-    pub trend: Option<f64>,
+    pub(crate) trend: Option<f64>,
     /// Values in the order of the runs.
-    pub values: Vec<f64>,
+    pub(crate) values: Vec<f64>,
 }
 
 /// A 99 % confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Interval {
+pub(crate) struct Interval {
     /// The statistic that it estimates.
-    pub of: Statistic,
+    pub(crate) of: Statistic,
     /// The lower bound.
-    pub low: f64,
+    pub(crate) low: f64,
     /// The upper bound.
-    pub high: f64,
+    pub(crate) high: f64,
 }
 
 /// The statistic that a confidence interval estimates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Statistic {
+pub(crate) enum Statistic {
     /// The median, bounded by two order statistics. Needs at least eight values.
     Median,
     /// The mean, by Student's t.
@@ -221,31 +219,31 @@ pub enum Statistic {
 
 /// One metric in one variant, compared with the baseline variant.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct DifferenceFinding {
+pub(crate) struct DifferenceFinding {
     /// The variant's name.
     #[serde(rename = "cell")]
-    pub variant: String,
+    pub(crate) variant: String,
     /// What counts as one observation.
-    pub basis: Basis,
+    pub(crate) basis: Basis,
     /// The variant's mean minus the baseline's. `None` if either is unknown.
-    pub difference: Option<f64>,
+    pub(crate) difference: Option<f64>,
     /// The unadjusted confidence interval of the difference. `None` with too few observations.
-    pub interval: Option<Interval>,
+    pub(crate) interval: Option<Interval>,
     /// The unadjusted p-value.
-    pub p: Option<f64>,
+    pub(crate) p: Option<f64>,
     /// The p-value adjusted for all tests (Holm).
-    pub p_adjusted: Option<f64>,
+    pub(crate) p_adjusted: Option<f64>,
     /// The permutation test's p-value (Westfall and Young). `None` if the t-test found no difference for this pair, or seconds are
     /// compared.
-    pub p_permutation: Option<f64>,
+    pub(crate) p_permutation: Option<f64>,
     /// The conclusion of the tests.
-    pub judgement: Judgement,
+    pub(crate) judgement: Judgement,
 }
 
 /// The conclusion about a difference.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "is")]
-pub enum Judgement {
+pub(crate) enum Judgement {
     /// The difference is significant.
     Difference,
     /// The difference is not significant, which does not prove that there is none.
@@ -277,19 +275,19 @@ pub enum Judgement {
 
 /// A metric that changed during the comparison, independently of the setting.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct DriftFinding {
+pub(crate) struct DriftFinding {
     /// The metric, group and window.
-    pub name: MetricName,
+    pub(crate) name: MetricName,
     /// The unit of its values.
-    pub unit: Unit,
+    pub(crate) unit: Unit,
     /// How the drift was detected.
-    pub seen: Drift,
+    pub(crate) seen: Drift,
 }
 
 /// How drift was detected.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "by")]
-pub enum Drift {
+pub(crate) enum Drift {
     /// A control run is an outlier among the first variant's runs.
     Control {
         /// The name of the control's directory.

@@ -8,74 +8,74 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::analyze::findings::Verdict;
-pub use crate::model::Unit;
+pub(crate) use crate::model::Unit;
 use crate::record::unapplied::Unapplied;
 
 /// A variant: one setting and its runs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct VariantRuns {
+pub(crate) struct VariantRuns {
     /// A short, unique name. Controls use the first variant's name.
-    pub name: String,
+    pub(crate) name: String,
     /// The varied keys and their values, in the same order in every variant. Empty if unknown.
-    pub settings: Vec<(String, String)>,
+    pub(crate) settings: Vec<(String, String)>,
     /// Whether these runs only repeat the first variant at the start and end to detect drift. They contribute to no variant's metrics.
-    pub is_control: bool,
+    pub(crate) is_control: bool,
     /// The runs in any order, including those without a usable verdict.
-    pub runs: Vec<RunMetrics>,
+    pub(crate) runs: Vec<RunMetrics>,
 }
 
 /// The metrics and metadata of one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct RunMetrics {
+pub(crate) struct RunMetrics {
     /// The name of the run's directory.
-    pub name: String,
+    pub(crate) name: String,
     /// Its position in the sequence of all compared runs, including controls, from 1.
-    pub order: u32,
+    pub(crate) order: u32,
     /// Start of its baseline, RFC 3339 in UTC.
-    pub started_at: String,
+    pub(crate) started_at: String,
     /// SHA-256 of its plan.
-    pub plan_sha256: String,
+    pub(crate) plan_sha256: String,
     /// SHA-256 of its plan without the varied values. `None` if it is unknown what was varied.
-    pub common_plan_sha256: Option<String>,
+    pub(crate) common_plan_sha256: Option<String>,
     /// As in [`RunStarted`](crate::record::run::RunStarted).
-    pub versions: BTreeMap<String, String>,
+    pub(crate) versions: BTreeMap<String, String>,
     /// As in [`RunStarted`](crate::record::run::RunStarted).
-    pub machine: BTreeMap<String, String>,
+    pub(crate) machine: BTreeMap<String, String>,
     /// UNKNOWN and INTERRUPTED runs are excluded from all metrics.
-    pub verdict: Verdict,
+    pub(crate) verdict: Verdict,
     /// The first step that did not have the planned effect, and why. Such a run had a different fault, so it is excluded too, as is a
     /// run in which the cluster did not apply the variant's own value. `None` if there was neither.
-    pub unconfirmed: Option<String>,
+    pub(crate) unconfirmed: Option<String>,
     /// The settings of its topics that the cluster did not apply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unapplied: Vec<Unapplied>,
+    pub(crate) unapplied: Vec<Unapplied>,
     /// Whether one of those is a value that distinguishes its variant.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_variant_unapplied: bool,
+    pub(crate) is_variant_unapplied: bool,
     /// It is UNKNOWN only because its audit did not finish.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub lacks_only_audit: bool,
+    pub(crate) lacks_only_audit: bool,
     /// The records that its groups and applications have provably skipped. For an application, the metric is often unknown.
     #[serde(skip)]
-    pub skipped: u64,
+    pub(crate) skipped: u64,
     /// Every metric, most important first. Names are unique.
     #[serde(rename = "figures")]
-    pub metrics: Vec<RunMetric>,
+    pub(crate) metrics: Vec<RunMetric>,
     /// Per-second series, used when a variant has a single run. May be empty.
-    pub series: Vec<RunSeries>,
+    pub(crate) series: Vec<RunSeries>,
     /// Latency by percentile, for charts. May be empty.
-    pub latencies: Vec<LatencyPoints>,
+    pub(crate) latencies: Vec<LatencyPoints>,
 }
 
 /// Identifies a metric across runs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct MetricName {
+pub(crate) struct MetricName {
     /// Such as `outage.max`.
-    pub metric: String,
+    pub(crate) metric: String,
     /// The group, or `None` for all groups.
-    pub group: Option<String>,
+    pub(crate) group: Option<String>,
     /// The part of the run, such as `baseline` or `step 2`.
-    pub window: String,
+    pub(crate) window: String,
 }
 
 impl fmt::Display for MetricName {
@@ -121,14 +121,12 @@ const MAIN: [(&str, &[&str]); 23] = [
 
 impl MetricName {
     /// Whether it is a main metric. Those always cover all groups.
-    #[must_use]
-    pub fn is_main(&self) -> bool {
+    pub(crate) fn is_main(&self) -> bool {
         self.main_place().is_some()
     }
 
     /// Its position among the main metrics, if it is one.
-    #[must_use]
-    pub fn main_place(&self) -> Option<usize> {
+    pub(crate) fn main_place(&self) -> Option<usize> {
         let is_match = |(metric, windows): &(&str, &[&str])| *metric == self.metric && windows.contains(&self.window.as_str());
         if self.group.is_none() { MAIN.iter().position(is_match) } else { None }
     }
@@ -136,48 +134,48 @@ impl MetricName {
 
 /// One metric of one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct RunMetric {
+pub(crate) struct RunMetric {
     /// The metric, group and window.
-    pub name: MetricName,
+    pub(crate) name: MetricName,
     /// The unit of its value.
-    pub unit: Unit,
+    pub(crate) unit: Unit,
     /// A finite value. `None` if it is unknown or there was nothing to measure.
-    pub value: Option<f64>,
+    pub(crate) value: Option<f64>,
     /// Whether it is a main metric.
-    pub is_main: bool,
+    pub(crate) is_main: bool,
     /// A short description.
-    pub about: String,
+    pub(crate) about: String,
 }
 
 /// A metric's value in each of a series of consecutive seconds.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct RunSeries {
+pub(crate) struct RunSeries {
     /// The metric, group and window.
-    pub name: MetricName,
+    pub(crate) name: MetricName,
     /// The unit of its values.
-    pub unit: Unit,
+    pub(crate) unit: Unit,
     /// One value per second, finite.
-    pub seconds: Vec<f64>,
+    pub(crate) seconds: Vec<f64>,
 }
 
 /// Latency of one group in one window by percentile.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct LatencyPoints {
+pub(crate) struct LatencyPoints {
     /// Such as `latency`, with group and window.
-    pub name: MetricName,
+    pub(crate) name: MetricName,
     /// Ascending percentiles, such as 99.9, with the latency in milliseconds. Every run has the same percentiles.
-    pub points: Vec<(f64, f64)>,
+    pub(crate) points: Vec<(f64, f64)>,
 }
 
 impl RunMetrics {
-    pub fn has_sound_measurements(&self) -> bool {
+    pub(crate) fn has_sound_measurements(&self) -> bool {
         self.lacks_only_audit || !matches!(self.verdict, Verdict::Unknown | Verdict::Interrupted)
     }
 }
 
 #[cfg(test)]
 impl RunMetrics {
-    pub fn sample(order: u32, metrics: Vec<RunMetric>) -> Self {
+    pub(crate) fn sample(order: u32, metrics: Vec<RunMetric>) -> Self {
         Self {
             name: format!("run-{order:03}"),
             order,
@@ -202,7 +200,7 @@ impl RunMetrics {
 #[cfg(test)]
 impl RunMetric {
     /// A main metric of the whole run.
-    pub fn sample(metric: &str, unit: Unit, value: Option<f64>) -> Self {
+    pub(crate) fn sample(metric: &str, unit: Unit, value: Option<f64>) -> Self {
         let name = MetricName { metric: metric.to_owned(), group: None, window: "run".to_owned() };
         Self { name, unit, value, is_main: true, about: String::new() }
     }

@@ -151,7 +151,7 @@ fn not_compared(findings: &ComparisonFindings) -> impl Iterator<Item = String> {
 }
 
 /// Suggests a number of runs, if there were fewer.
-pub fn repeat(findings: &ComparisonFindings) -> Option<String> {
+pub(crate) fn repeat(findings: &ComparisonFindings) -> Option<String> {
     let runs = findings.variants.iter().map(|variant| variant.runs).min()?;
     let needed = findings.runs_suggested?;
     let what = "a difference of two standard deviations in a main metric";
@@ -159,7 +159,7 @@ pub fn repeat(findings: &ComparisonFindings) -> Option<String> {
 }
 
 /// Describes drift for the warnings.
-pub fn drift(name: &MetricName, unit: Unit, seen: &Drift, is_interleaved: bool) -> String {
+pub(crate) fn drift(name: &MetricName, unit: Unit, seen: &Drift, is_interleaved: bool) -> String {
     let effect = if is_interleaved {
         "the variants were interleaved, so it affects them equally"
     } else {
@@ -182,8 +182,7 @@ pub fn drift(name: &MetricName, unit: Unit, seen: &Drift, is_interleaved: bool) 
 }
 
 /// The kinds of drift in a metric that affect any of these variants, such as `trend, control`. Empty if there is none.
-#[must_use]
-pub fn drift_tags(metric: &MetricFinding, variants: &[&str]) -> String {
+pub(crate) fn drift_tags(metric: &MetricFinding, variants: &[&str]) -> String {
     let tag = |drift: &Drift| match drift {
         Drift::Trend { .. } => Some("trend"),
         // A control is compared with the first variant, which is the baseline of all others.
@@ -196,7 +195,7 @@ pub fn drift_tags(metric: &MetricFinding, variants: &[&str]) -> String {
 }
 
 /// Lists the first `NAMED_MAX` names and counts the rest.
-pub fn list_names<T: Display>(names: &[T]) -> String {
+pub(crate) fn list_names<T: Display>(names: &[T]) -> String {
     if names.len() <= NAMED_MAX {
         return listed(names);
     }

@@ -4,8 +4,7 @@ use crate::digits::grouped;
 use crate::model::Unit;
 
 /// A value with its unit, in about three digits: `12.6 s`, `1.44 ms`, `0.250/s`, `17`.
-#[must_use]
-pub fn value(unit: Unit, value: f64) -> String {
+pub(crate) fn value(unit: Unit, value: f64) -> String {
     match unit {
         Unit::Ms => duration(value),
         Unit::Count => digits(value),
@@ -37,8 +36,7 @@ fn bytes(value: f64) -> String {
 }
 
 /// Formats a p-value, never as 0.
-#[must_use]
-pub fn probability(p: f64) -> String {
+pub(crate) fn probability(p: f64) -> String {
     if p < 0.0001 {
         "< 0.0001".to_owned()
     } else if p < 0.1 {

@@ -27,36 +27,36 @@ pub(super) const DELAY_MIN_US: u64 = 500_000;
 
 /// Consecutive seconds with the same observation.
 #[derive(Clone, Debug)]
-pub struct Period {
-    pub reason: Reason,
+pub(crate) struct Period {
+    pub(crate) reason: Reason,
     /// When it was observed.
-    pub seen_us: Range<i64>,
+    pub(crate) seen_us: Range<i64>,
     /// The time that it can explain.
-    pub during_us: Range<i64>,
-    pub message: String,
+    pub(crate) during_us: Range<i64>,
+    pub(crate) message: String,
 }
 
 /// What one client has observed.
 #[derive(Clone, Debug, Default)]
-pub struct ClientEvidence {
+pub(crate) struct ClientEvidence {
     /// The most specific first.
     causes: Vec<Period>,
     /// Waits for a response, other than long polls.
-    pub waits: Vec<Period>,
+    pub(crate) waits: Vec<Period>,
     /// Errors and failed connections that prove no cause.
-    pub failures: Vec<Period>,
+    pub(crate) failures: Vec<Period>,
 }
 
 impl Period {
     /// Only an observation within a stall explains any of it.
-    pub fn is_within(&self, stall_us: &Range<i64>) -> bool {
+    pub(crate) fn is_within(&self, stall_us: &Range<i64>) -> bool {
         self.seen_us.start < stall_us.end && stall_us.start < self.seen_us.end
     }
 }
 
 impl ClientEvidence {
     /// The causes that can explain a stall on a partition with this leader, the most specific first.
-    pub fn causes(&self, stall_us: &Range<i64>, leader: Option<BrokerId>) -> Vec<&Period> {
+    pub(crate) fn causes(&self, stall_us: &Range<i64>, leader: Option<BrokerId>) -> Vec<&Period> {
         let applies = |period: &&Period| match period.reason.why {
             // If this leader's records fill the buffer, the full buffer is an effect of the stall and not its cause.
             Why::Observed(Observed::BufferFull) => period.reason.node.is_some() && period.reason.node != leader,
@@ -76,7 +76,7 @@ impl ClientEvidence {
     }
 
     /// The end of a sentence about the stall, with the message that came with the reason if that says more. Also its parts.
-    pub fn sentence(&self, proof: &Proof, group: &str, stall_us: &Range<i64>) -> (String, Parts) {
+    pub(crate) fn sentence(&self, proof: &Proof, group: &str, stall_us: &Range<i64>) -> (String, Parts) {
         let ending = proof.ending(group);
         let mut parts = proof.parts(group);
         let periods = self.causes.iter().filter(|period| period.reason.cause == proof.reason.cause && period.is_within(stall_us));
@@ -90,7 +90,7 @@ impl ClientEvidence {
 }
 
 /// The cause that an error proves, on any partition and in any response.
-pub fn cause_of_error(code: i16) -> Option<Cause> {
+pub(crate) fn cause_of_error(code: i16) -> Option<Cause> {
     Some(match ErrorCode(code).name().as_str() {
         "NOT_ENOUGH_REPLICAS" | "NOT_ENOUGH_REPLICAS_AFTER_APPEND" => Cause::NotEnoughReplicas,
         "KAFKA_STORAGE_ERROR" => Cause::StorageError,
@@ -110,7 +110,7 @@ pub(super) fn is_long_poll(api: Option<i16>) -> bool {
 }
 
 impl Signals {
-    pub fn evidence(&self, client: &str) -> ClientEvidence {
+    pub(crate) fn evidence(&self, client: &str) -> ClientEvidence {
         let mut evidence = ClientEvidence::default();
         for (key, series) in self.best_series(client) {
             let observed = |cause, layer, observed| reason(cause, layer, key.node, Why::Observed(observed));

@@ -6,11 +6,11 @@
 //! other events (`derived`)  /             \ client      -> candidate reasons, from which `proof` chooses
 //! ```
 
-pub mod client;
+pub(crate) mod client;
 pub(super) mod compare;
 mod derived;
 pub(super) mod describe;
-pub mod proof;
+pub(crate) mod proof;
 #[cfg(test)]
 mod tests;
 mod wait_states;
@@ -151,7 +151,7 @@ impl Series {
 type Observed = BTreeMap<Key, Series>;
 
 #[derive(Clone, Debug, Default)]
-pub struct Signals {
+pub(crate) struct Signals {
     clients: BTreeMap<String, Observed>,
     /// Each key has the node that was observed.
     nodes: Observed,

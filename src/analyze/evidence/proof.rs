@@ -69,7 +69,7 @@ impl CandidateReason {
 ///
 /// The type guarantees one reason for each moment. It does not check the events: the code that creates a candidate must do that.
 #[derive(Clone, Copy, Debug)]
-pub struct Proof(OutageSegment);
+pub(crate) struct Proof(OutageSegment);
 
 impl Deref for Proof {
     type Target = OutageSegment;

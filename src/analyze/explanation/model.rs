@@ -10,12 +10,12 @@ use crate::judge::cause::Cause;
 use crate::judge::segment::Reason;
 
 #[derive(Clone, Debug, Serialize)]
-pub struct CauseSegment {
-    pub cause: Cause,
-    pub layer: Option<String>,
-    pub node: Option<i32>,
-    pub start_ms: i64,
-    pub duration_ms: i64,
+pub(crate) struct CauseSegment {
+    pub(crate) cause: Cause,
+    pub(crate) layer: Option<String>,
+    pub(crate) node: Option<i32>,
+    pub(crate) start_ms: i64,
+    pub(crate) duration_ms: i64,
 }
 
 /// The layer and node of a reason. An unknown cause has neither.
@@ -25,14 +25,14 @@ pub(in crate::analyze) fn location(reason: Reason) -> (Option<String>, Option<i3
 
 /// An explanation in parts, which begin in lower case and have no full stop.
 #[derive(Clone, Debug, Default)]
-pub struct Parts {
+pub(crate) struct Parts {
     /// For a stall it lacks the length, as in "writes to orders/0 waited".
-    pub effect: String,
-    pub cause: Option<String>,
+    pub(crate) effect: String,
+    pub(crate) cause: Option<String>,
     /// What a broker or the client said with the cause.
-    pub message: Option<String>,
+    pub(crate) message: Option<String>,
     /// Each with its start, if that is known.
-    pub observations: Vec<(Option<i64>, String)>,
+    pub(crate) observations: Vec<(Option<i64>, String)>,
 }
 
 impl Parts {
@@ -46,32 +46,32 @@ impl Parts {
 
 /// Lines of a log that are the same apart from their numbers and IDs.
 #[derive(Clone, Debug, Serialize)]
-pub struct LogLines {
+pub(crate) struct LogLines {
     /// A lower bound: only the first kinds of each second are counted.
-    pub count: u64,
-    pub start_ms: i64,
-    pub end_ms: i64,
+    pub(crate) count: u64,
+    pub(crate) start_ms: i64,
+    pub(crate) end_ms: i64,
     /// The message of the first of these lines.
-    pub message: String,
+    pub(crate) message: String,
     /// Whether the lines are errors rather than warnings.
-    pub is_error: bool,
+    pub(crate) is_error: bool,
 }
 
 /// What a client was doing in a part of its stall.
 #[derive(Clone, Debug, Serialize)]
-pub struct WaitState {
+pub(crate) struct WaitState {
     /// The instance, if the application has several.
-    pub instance: Option<u32>,
-    pub state: State,
-    pub start_ms: i64,
-    pub duration_ms: i64,
-    pub description: String,
+    pub(crate) instance: Option<u32>,
+    pub(crate) state: State,
+    pub(crate) start_ms: i64,
+    pub(crate) duration_ms: i64,
+    pub(crate) description: String,
 }
 
 /// What a client was doing. If several states apply to a second, the one that is declared last wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum State {
+pub(crate) enum State {
     /// It had no errors and no late response, and does not report its requests.
     Unobserved,
     NotAsking,
@@ -81,12 +81,12 @@ pub enum State {
     NotRunning,
 }
 
-pub fn cause_ms(breakdown: &[CauseSegment], cause: Cause) -> i64 {
+pub(crate) fn cause_ms(breakdown: &[CauseSegment], cause: Cause) -> i64 {
     breakdown.iter().filter(|part| part.cause == cause).map(|part| part.duration_ms).sum()
 }
 
 /// The part of an outage that a report gives for these causes. It is the whole length if the others have less than 2 % of it.
-pub fn stated_ms(breakdown: &[CauseSegment], causes: &[Cause]) -> i64 {
+pub(crate) fn stated_ms(breakdown: &[CauseSegment], causes: &[Cause]) -> i64 {
     let whole_ms: i64 = breakdown.iter().map(|part| part.duration_ms).sum();
     let others_ms: i64 = breakdown.iter().filter(|part| !causes.contains(&part.cause)).map(|part| part.duration_ms).sum();
     if 50 * others_ms < whole_ms { whole_ms } else { whole_ms - others_ms }
@@ -94,24 +94,24 @@ pub fn stated_ms(breakdown: &[CauseSegment], causes: &[Cause]) -> i64 {
 
 /// Something that was different during an incident than in the healthy time before it.
 #[derive(Clone, Debug, Serialize)]
-pub struct Change {
-    pub kind: ChangeKind,
+pub(crate) struct Change {
+    pub(crate) kind: ChangeKind,
     /// The name of the error or property, or the stage at which connections failed.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub code: Option<String>,
+    pub(crate) code: Option<String>,
     /// The producer group, consumer, consumer group or application that saw it. `None`: the cluster.
-    pub client: Option<String>,
-    pub nodes: Vec<i32>,
-    pub start_ms: i64,
-    pub end_ms: i64,
+    pub(crate) client: Option<String>,
+    pub(crate) nodes: Vec<i32>,
+    pub(crate) start_ms: i64,
+    pub(crate) end_ms: i64,
     /// What happened, without its times.
-    pub description: String,
+    pub(crate) description: String,
 }
 
 /// Of changes that match a stall equally well, an earlier kind comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum ChangeKind {
+pub(crate) enum ChangeKind {
     Error,
     Throttled,
     ConnectionFailed,
@@ -135,7 +135,7 @@ pub enum ChangeKind {
 
 impl ChangeKind {
     /// Whether it is a problem for a client by itself.
-    pub fn is_problem(self) -> bool {
+    pub(crate) fn is_problem(self) -> bool {
         self <= Self::BufferFull || self == Self::Refetched
     }
 }
@@ -147,7 +147,7 @@ impl Change {
     }
 
     /// `3.0 to 12.0 s`, or `at 3.0 s`.
-    pub fn time(&self) -> String {
+    pub(crate) fn time(&self) -> String {
         let start = seconds(self.start_ms * 1_000);
         let end = seconds(self.end_ms * 1_000);
         if start == end { format!("at {start} s") } else { format!("{start} to {end} s") }
@@ -155,18 +155,18 @@ impl Change {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Advice {
-    pub setting: String,
+pub(crate) struct Advice {
+    pub(crate) setting: String,
     /// Its value in this run; `None`: unknown.
-    pub value: Option<String>,
+    pub(crate) value: Option<String>,
     /// The value to try; `None` if only the direction is known.
     #[serde(default)]
-    pub new_value: Option<String>,
+    pub(crate) new_value: Option<String>,
     /// The settings that must change with it, such as `acks=all`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub along: Vec<String>,
-    pub change: String,
-    pub trade_off: String,
+    pub(crate) along: Vec<String>,
+    pub(crate) change: String,
+    pub(crate) trade_off: String,
     /// A shell command that measures the change. `None` if the plan cannot vary the setting.
-    pub command: Option<String>,
+    pub(crate) command: Option<String>,
 }

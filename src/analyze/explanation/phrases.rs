@@ -9,7 +9,7 @@ use crate::kafka::wire::names::api_name;
 use crate::record::evidence::Stage;
 
 /// A duration with its unit.
-pub fn span(us: i64) -> String {
+pub(crate) fn span(us: i64) -> String {
     if us.abs() < 1_000_000 { format!("{} ms", (us + 500).div_euclid(1_000)) } else { format!("{} s", seconds(us)) }
 }
 
@@ -19,7 +19,7 @@ pub(in crate::analyze) fn api_prefix(api: Option<i16>) -> String {
 }
 
 /// The reason as a clause. `None` if it is blank.
-pub fn clause(reason: Reason, group: &str) -> Option<String> {
+pub(crate) fn clause(reason: Reason, group: &str) -> Option<String> {
     let group = crate::record::apps::owner_of(group);
     let broker = reason.node.map_or_else(|| "a replica".to_owned(), |node| format!("broker {node}"));
     Some(match reason.why {

@@ -3,7 +3,7 @@
 //! Incidents and advice are in `incident::groups`, and end-to-end latency is in `consumers`.
 
 mod lag;
-pub mod model;
+pub(crate) mod model;
 mod observed;
 mod pauses;
 mod rebalances;
@@ -41,7 +41,7 @@ use crate::record::step::StepRecord;
 const IN_FLIGHT_US: i64 = 500_000;
 
 #[derive(Clone, Debug, Default)]
-pub struct Groups {
+pub(crate) struct Groups {
     timelines: BTreeMap<String, Timeline>,
     /// Transaction counts of consumer groups and producer groups.
     pub(super) transactions: BTreeMap<String, TransactionCounts>,
@@ -78,7 +78,7 @@ impl Groups {
 
 impl Analysis {
     /// The groups that have formed, in the plan's order, and then those of applications.
-    pub fn consumer_groups(&self) -> &[ConsumerGroup] {
+    pub(crate) fn consumer_groups(&self) -> &[ConsumerGroup] {
         let of_spec = |spec: &GroupSpec, app: Option<&App>| {
             let timeline = self.groups.timelines.get(&spec.name)?;
             let windows = step_windows(&self.steps);
@@ -120,7 +120,7 @@ impl Analysis {
     }
 
     /// A quantile of a consumer's end-to-end latency.
-    pub fn end_to_end_us(&self, name: &str, quantile: f64) -> Option<u64> {
+    pub(crate) fn end_to_end_us(&self, name: &str, quantile: f64) -> Option<u64> {
         super::histograms::merged(self.consumers.named(Some(name)).flat_map(|consumer| consumer.times(&Window::Run)))?.quantile_us(quantile)
     }
 }

@@ -14,96 +14,96 @@ use crate::record::files::millis;
 use crate::record::groups::{Anomaly, AnomalyKind, FinalOffsets, MemberFailure, Sample, TransactionCounts};
 
 #[derive(Clone, Debug, Serialize)]
-pub struct ConsumerGroup {
-    pub name: String,
-    pub group_id: String,
-    pub engine: &'static str,
-    pub commit: &'static str,
-    pub reads_committed: bool,
+pub(crate) struct ConsumerGroup {
+    pub(crate) name: String,
+    pub(crate) group_id: String,
+    pub(crate) engine: &'static str,
+    pub(crate) commit: &'static str,
+    pub(crate) reads_committed: bool,
     /// The generation or epoch at the start of the load.
-    pub initial_generation: Option<i32>,
-    pub pause_threshold_ms: i64,
+    pub(crate) initial_generation: Option<i32>,
+    pub(crate) pause_threshold_ms: i64,
     #[serde(flatten)]
-    pub totals: GroupTotals,
-    pub final_lag: Option<u64>,
-    pub final_committed_lag: Option<u64>,
-    pub unread: Option<u64>,
-    pub output_duplicated: Option<u64>,
-    pub output_lost: Option<u64>,
-    pub not_audited: Option<String>,
-    pub transactions: Option<TransactionCounts>,
-    pub failures: Vec<TimedFailure>,
-    pub partitions: Vec<FinalOffsets>,
+    pub(crate) totals: GroupTotals,
+    pub(crate) final_lag: Option<u64>,
+    pub(crate) final_committed_lag: Option<u64>,
+    pub(crate) unread: Option<u64>,
+    pub(crate) output_duplicated: Option<u64>,
+    pub(crate) output_lost: Option<u64>,
+    pub(crate) not_audited: Option<String>,
+    pub(crate) transactions: Option<TransactionCounts>,
+    pub(crate) failures: Vec<TimedFailure>,
+    pub(crate) partitions: Vec<FinalOffsets>,
     /// Whether it was observed on the wire. It then has its application's name.
     #[serde(skip)]
-    pub is_app: bool,
+    pub(crate) is_app: bool,
     /// A sentence, if it kept working but fell behind its input for good.
     #[serde(skip)]
-    pub growing_lag: Option<String>,
+    pub(crate) growing_lag: Option<String>,
     #[serde(skip)]
-    pub history: History,
+    pub(crate) history: History,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct TimedFailure {
-    pub at_ms: i64,
+pub(crate) struct TimedFailure {
+    pub(crate) at_ms: i64,
     #[serde(flatten)]
-    pub failure: MemberFailure,
+    pub(crate) failure: MemberFailure,
 }
 
 /// Sums and maxima over a run, a window or an incident. `None` is unknown.
 #[derive(Clone, Debug, Serialize)]
-pub struct GroupTotals {
-    pub rebalances: u64,
-    pub longest_rebalance_ms: i64,
-    pub revoked: u64,
-    pub moved: u64,
-    pub paused_partitions: u64,
-    pub paused_at_end: u64,
-    pub longest_pause_ms: i64,
-    pub catch_up_ms: Option<i64>,
-    pub max_lag: Option<u64>,
-    pub max_committed_lag: Option<u64>,
-    pub new_partition_ms: Option<i64>,
-    pub longest_blocked_ms: i64,
-    pub follower_partitions: Option<u64>,
-    pub commits: u64,
-    pub commit_failures: u64,
-    pub processed: u64,
-    pub reprocessed: Option<u64>,
-    pub skipped: Option<u64>,
-    pub out_of_order: Option<u64>,
-    pub truncated: Option<u64>,
-    pub aborted_seen: Option<u64>,
-    pub two_owners: Option<u64>,
+pub(crate) struct GroupTotals {
+    pub(crate) rebalances: u64,
+    pub(crate) longest_rebalance_ms: i64,
+    pub(crate) revoked: u64,
+    pub(crate) moved: u64,
+    pub(crate) paused_partitions: u64,
+    pub(crate) paused_at_end: u64,
+    pub(crate) longest_pause_ms: i64,
+    pub(crate) catch_up_ms: Option<i64>,
+    pub(crate) max_lag: Option<u64>,
+    pub(crate) max_committed_lag: Option<u64>,
+    pub(crate) new_partition_ms: Option<i64>,
+    pub(crate) longest_blocked_ms: i64,
+    pub(crate) follower_partitions: Option<u64>,
+    pub(crate) commits: u64,
+    pub(crate) commit_failures: u64,
+    pub(crate) processed: u64,
+    pub(crate) reprocessed: Option<u64>,
+    pub(crate) skipped: Option<u64>,
+    pub(crate) out_of_order: Option<u64>,
+    pub(crate) truncated: Option<u64>,
+    pub(crate) aborted_seen: Option<u64>,
+    pub(crate) two_owners: Option<u64>,
     /// Reports that a process did not finish writing. Their records count as not processed.
-    pub uncertain_reports: u64,
+    pub(crate) uncertain_reports: u64,
 }
 
 /// What an observation is attributed to: a time, and the last step before it that concerns the group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Source {
-    pub step: Option<StepNumber>,
+pub(crate) struct Source {
+    pub(crate) step: Option<StepNumber>,
     /// The last step of any kind.
-    pub window: Option<StepNumber>,
-    pub at_us: i64,
+    pub(crate) window: Option<StepNumber>,
+    pub(crate) at_us: i64,
 }
 
 /// The rows behind the totals, for CSV files and charts.
 #[derive(Clone, Debug, Default)]
-pub struct History {
-    pub measured: Range<i64>,
+pub(crate) struct History {
+    pub(crate) measured: Range<i64>,
     /// The wire does not show which member processed a record.
-    pub is_from_wire: bool,
+    pub(crate) is_from_wire: bool,
     /// The proxy could not decode the application's Fetch requests.
-    pub lacks_fetches: bool,
-    pub rebalances: Vec<(Source, Rebalance)>,
-    pub pauses: Vec<(Source, PartitionPause)>,
-    pub samples: Vec<(Source, Sample)>,
+    pub(crate) lacks_fetches: bool,
+    pub(crate) rebalances: Vec<(Source, Rebalance)>,
+    pub(crate) pauses: Vec<(Source, PartitionPause)>,
+    pub(crate) samples: Vec<(Source, Sample)>,
     /// `None`: not audited.
-    pub anomalies: Option<Vec<(Source, Anomaly)>>,
+    pub(crate) anomalies: Option<Vec<(Source, Anomaly)>>,
     /// The member that held each partition, and when.
-    pub owners: BTreeMap<TopicPartition, Vec<(u32, Range<i64>)>>,
+    pub(crate) owners: BTreeMap<TopicPartition, Vec<(u32, Range<i64>)>>,
     pub(super) blocked_us: Vec<(Source, i64)>,
     /// `None`: never consumed.
     pub(super) new_partitions_us: Vec<(Source, Option<i64>)>,
@@ -113,7 +113,7 @@ pub struct History {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Trigger {
+pub(crate) enum Trigger {
     MemberJoined,
     MemberLeft,
     SessionTimeout,
@@ -126,12 +126,12 @@ pub enum Trigger {
 }
 
 #[derive(Clone, Debug)]
-pub struct Rebalance {
-    pub generation: i32,
-    pub during: Range<i64>,
-    pub trigger: Trigger,
-    pub revoked: u64,
-    pub moved: u64,
+pub(crate) struct Rebalance {
+    pub(crate) generation: i32,
+    pub(crate) during: Range<i64>,
+    pub(crate) trigger: Trigger,
+    pub(crate) revoked: u64,
+    pub(crate) moved: u64,
 }
 
 impl Rebalance {
@@ -141,18 +141,18 @@ impl Rebalance {
 }
 
 #[derive(Clone, Debug)]
-pub struct PartitionPause {
-    pub partition: TopicPartition,
-    pub during: Range<i64>,
-    pub resumed: bool,
+pub(crate) struct PartitionPause {
+    pub(crate) partition: TopicPartition,
+    pub(crate) during: Range<i64>,
+    pub(crate) resumed: bool,
     /// Of the largest part of the breakdown.
-    pub proof: Proof,
-    pub breakdown: Vec<CauseSegment>,
+    pub(crate) proof: Proof,
+    pub(crate) breakdown: Vec<CauseSegment>,
 }
 
 impl PartitionPause {
     /// Whether the partition was stuck at the end, rather than behind, without members or about to resume.
-    pub fn is_hang(&self) -> bool {
+    pub(crate) fn is_hang(&self) -> bool {
         self.breakdown.last().filter(|_| !self.resumed).is_some_and(|last| match last.cause {
             Cause::MemberSessionTimeout => true,
             Cause::Rebalance => last.duration_ms >= 30_000,
@@ -169,11 +169,11 @@ impl PartitionPause {
     }
 }
 
-pub fn length_ms(during: &Range<i64>) -> i64 {
+pub(crate) fn length_ms(during: &Range<i64>) -> i64 {
     millis(during.end - during.start)
 }
 
-pub fn kept<'a, T>(rows: &'a [(Source, T)], keep: &dyn Fn(Source) -> bool) -> Vec<&'a T> {
+pub(crate) fn kept<'a, T>(rows: &'a [(Source, T)], keep: &dyn Fn(Source) -> bool) -> Vec<&'a T> {
     rows.iter().filter(|(source, _)| keep(*source)).map(|(_, row)| row).collect()
 }
 
@@ -193,15 +193,15 @@ impl History {
     }
 
     /// A value that is derived from fetches. `None` if they were not seen.
-    pub fn of_fetches<T>(&self, value: T) -> Option<T> {
+    pub(crate) fn of_fetches<T>(&self, value: T) -> Option<T> {
         (!self.lacks_fetches).then_some(value)
     }
 
-    pub fn partitions_at(&self, at_us: i64) -> u64 {
+    pub(crate) fn partitions_at(&self, at_us: i64) -> u64 {
         self.owners.len().saturating_sub(self.new_partitions_us.iter().filter(|(added, _)| added.at_us > at_us).count()) as u64
     }
 
-    pub fn totals(&self, keep: &dyn Fn(Source) -> bool) -> GroupTotals {
+    pub(crate) fn totals(&self, keep: &dyn Fn(Source) -> bool) -> GroupTotals {
         let rebalances = kept(&self.rebalances, keep);
         let pauses = kept(&self.pauses, keep);
         let samples = kept(&self.samples, keep);

@@ -35,7 +35,7 @@ const IN_FLIGHT_US: i64 = SECOND_US / 2;
 const COMMIT_INTERVAL_US: i64 = 5 * SECOND_US + SECOND_US / 2;
 
 #[derive(Clone, Copy, Debug)]
-pub struct OutageShare {
+pub(crate) struct OutageShare {
     pub(super) interval: usize,
     /// `None`: no step explains it.
     pub(super) episode: Option<usize>,
@@ -50,12 +50,12 @@ impl OutageShare {
 }
 
 #[derive(Clone, Debug)]
-pub struct Attribution {
-    pub windows: Vec<StepWindow>,
-    pub basis: Vec<GroupBasis>,
+pub(crate) struct Attribution {
+    pub(crate) windows: Vec<StepWindow>,
+    pub(crate) basis: Vec<GroupBasis>,
     /// The indices of the intervals that are outages, in the order of their start.
-    pub outages: Vec<usize>,
-    pub step_outages: Vec<StepOutage>,
+    pub(crate) outages: Vec<usize>,
+    pub(crate) step_outages: Vec<StepOutage>,
     pub(super) episodes: Vec<Episode>,
     /// The shares of one outage are consecutive.
     pub(super) shares: Vec<OutageShare>,
@@ -68,7 +68,7 @@ pub struct Attribution {
 }
 
 impl Attribution {
-    pub fn new(analysis: &Analysis) -> Self {
+    pub(crate) fn new(analysis: &Analysis) -> Self {
         let Analysis { intervals, steps, .. } = analysis;
         let basis: Vec<GroupBasis> = intervals.groups.iter().map(|(_, name)| analysis.basis(name)).collect();
         let outages = intervals.outages(&basis, analysis.end_us());

@@ -13,7 +13,7 @@ use crate::record::step::{StepLedger, StepRecord};
 const SIMULTANEOUS_US: i64 = SECOND_US;
 
 #[derive(Clone, Debug)]
-pub struct Episode {
+pub(crate) struct Episode {
     pub(super) first: StepRecord,
     /// Positions among the step windows, in order.
     pub(super) windows: Vec<usize>,

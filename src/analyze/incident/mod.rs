@@ -10,10 +10,10 @@
 pub(super) mod advice;
 pub(super) mod attribution;
 mod changes;
-pub mod damage;
+pub(crate) mod damage;
 mod episodes;
 mod groups;
-pub mod model;
+pub(crate) mod model;
 mod replicas;
 mod slowdown;
 

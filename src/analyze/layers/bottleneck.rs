@@ -24,7 +24,7 @@ const STUCK_WAITS_MAX: usize = 64;
 /// A final segment shorter than this is not where a wait is stuck: the client was about to do something else.
 const STUCK_MIN_US: i64 = 500_000;
 
-pub fn finding(layers: &Layers, step: &LayerStep<'_>) -> LayerFinding {
+pub(crate) fn finding(layers: &Layers, step: &LayerStep<'_>) -> LayerFinding {
     let mut aggregate = StepAggregate::default();
     let waiting = step.waits.last().map(|wait| wait.partition);
     for change in step.changes.values() {

@@ -10,11 +10,11 @@ use crate::record::event::{Event, TimedEvent};
 use crate::record::layer_events::BrokerReport;
 
 #[derive(Clone, Copy, Debug)]
-pub struct CachedState {
-    pub bounds: TimeBounds,
+pub(crate) struct CachedState {
+    pub(crate) bounds: TimeBounds,
     topic_id: Option<u32>,
-    pub leader: Option<BrokerId>,
-    pub epoch: Option<LeaderEpoch>,
+    pub(crate) leader: Option<BrokerId>,
+    pub(crate) epoch: Option<LeaderEpoch>,
     isr: NodeSet,
 }
 
@@ -41,7 +41,7 @@ impl LeaderProbe {
 
 /// Whether a new leader served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Serving {
+pub(crate) enum Serving {
     /// It has served since this observation.
     Since(TimeBounds),
     /// It rejected every probe, most recently with this error.
@@ -51,18 +51,18 @@ pub enum Serving {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct BrokerCaches {
+pub(crate) struct BrokerCaches {
     cached: BTreeMap<PartitionKey, BTreeMap<BrokerId, Vec<CachedState>>>,
     /// The id under which each broker knew a topic.
     topics: BTreeMap<u32, BTreeMap<BrokerId, Vec<CachedTopicId>>>,
     probes: BTreeMap<PartitionKey, Vec<LeaderProbe>>,
     /// When each broker began to respond (`None`) or stopped responding (with the reason).
     silence: BTreeMap<BrokerId, Vec<(i64, Option<String>)>>,
-    pub quota: Quota<KEPT_MAX>,
+    pub(crate) quota: Quota<KEPT_MAX>,
 }
 
 impl BrokerCaches {
-    pub fn fold(&mut self, timed: &TimedEvent, index: &mut Index) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, index: &mut Index) {
         match &timed.event {
             Event::BrokerReported { node, not_before_us, report } => {
                 self.record_silence(*node, timed.time_us, report);
@@ -98,17 +98,17 @@ impl BrokerCaches {
     }
 
     /// The brokers probed by that time. One that joins the cluster later has nothing to report yet.
-    pub fn brokers(&self, time_us: i64) -> impl Iterator<Item = BrokerId> {
+    pub(crate) fn brokers(&self, time_us: i64) -> impl Iterator<Item = BrokerId> {
         let known = self.silence.iter().filter(move |(_, silence)| silence.first().is_some_and(|(first_us, _)| *first_us <= time_us));
         known.map(|(broker, _)| *broker)
     }
 
-    pub fn is_probed(&self, broker: BrokerId, partition: PartitionKey) -> bool {
+    pub(crate) fn is_probed(&self, broker: BrokerId, partition: PartitionKey) -> bool {
         self.cached.get(&partition).is_some_and(|brokers| brokers.contains_key(&broker))
     }
 
     /// When a broker first reported a change, or a later state.
-    pub fn first_reported(&self, broker: BrokerId, change: &PartitionChange) -> Option<TimeBounds> {
+    pub(crate) fn first_reported(&self, broker: BrokerId, change: &PartitionChange) -> Option<TimeBounds> {
         let cached = self.cached.get(&change.partition)?.get(&broker)?;
         let before = cached.iter().rfind(|cached| cached.bounds.time_us < change.written.earliest_us());
         if before.is_some_and(|before| already_matches(before, change)) {
@@ -118,22 +118,22 @@ impl BrokerCaches {
     }
 
     /// When a broker first reported that a topic was deleted or recreated.
-    pub fn first_dropped(&self, broker: BrokerId, topic: u32, topic_id: u32, since_us: i64) -> Option<TimeBounds> {
+    pub(crate) fn first_dropped(&self, broker: BrokerId, topic: u32, topic_id: u32, since_us: i64) -> Option<TimeBounds> {
         let mut cached = self.topics.get(&topic)?.get(&broker)?.iter();
         cached.find(|(bounds, id)| bounds.time_us >= since_us && *id != Some(topic_id)).map(|(bounds, _)| *bounds)
     }
 
     /// All states of a partition that a broker reported, in order.
-    pub fn states(&self, broker: BrokerId, partition: PartitionKey) -> &[CachedState] {
+    pub(crate) fn states(&self, broker: BrokerId, partition: PartitionKey) -> &[CachedState] {
         self.cached.get(&partition).and_then(|brokers| brokers.get(&broker)).map_or(&[], Vec::as_slice)
     }
 
     /// The state that a broker reported at that time.
-    pub fn at(&self, broker: BrokerId, partition: PartitionKey, time_us: i64) -> Option<&CachedState> {
+    pub(crate) fn at(&self, broker: BrokerId, partition: PartitionKey, time_us: i64) -> Option<&CachedState> {
         self.states(broker, partition).iter().rfind(|cached| cached.bounds.time_us <= time_us)
     }
 
-    pub fn serving(&self, change: &PartitionChange) -> Serving {
+    pub(crate) fn serving(&self, change: &PartitionChange) -> Serving {
         let (Some(leader), Some(history)) = (change.after.leader, self.probes.get(&change.partition)) else { return Serving::NotProbed };
         let probes = || history.iter().filter(|probe| probe.node == leader && probe.is_after(change));
         match probes().find(|probe| probe.error.is_none()) {
@@ -143,14 +143,14 @@ impl BrokerCaches {
     }
 
     /// The error in the new leader's first response, if it had one.
-    pub fn first_error(&self, change: &PartitionChange) -> Option<i16> {
+    pub(crate) fn first_error(&self, change: &PartitionChange) -> Option<i16> {
         let history = self.probes.get(&change.partition)?;
         let mut probes = history.iter().filter(|probe| Some(probe.node) == change.after.leader && probe.is_after(change));
         probes.next()?.error
     }
 
     /// If a broker was not responding at that time: since when, and why.
-    pub fn silent(&self, broker: BrokerId, at_us: i64) -> Option<(i64, &str)> {
+    pub(crate) fn silent(&self, broker: BrokerId, at_us: i64) -> Option<(i64, &str)> {
         let (time_us, why) = self.silence.get(&broker)?.iter().rfind(|(time_us, _)| *time_us <= at_us)?;
         Some((*time_us, why.as_deref()?))
     }

@@ -23,7 +23,7 @@ enum Move {
 
 impl Layers {
     /// `end_us` is the end of the load.
-    pub fn changes(&self, during: &Range<i64>, end_us: i64) -> Vec<Change> {
+    pub(crate) fn changes(&self, during: &Range<i64>, end_us: i64) -> Vec<Change> {
         let mut all = self.partition_changes(during);
         for event in self.log.events().iter().filter(|event| during.contains(&event.written.earliest_us())) {
             let node = event.node.map_or_else(String::new, |node| node.to_string());

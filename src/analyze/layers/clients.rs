@@ -58,60 +58,60 @@ struct CachedCount {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct CompletedRequest {
-    pub time_us: i64,
+pub(crate) struct CompletedRequest {
+    pub(crate) time_us: i64,
     /// When it was passed to the network client.
-    pub sent_us: i64,
-    pub node: BrokerId,
-    pub reason: u32,
+    pub(crate) sent_us: i64,
+    pub(crate) node: BrokerId,
+    pub(crate) reason: u32,
     version: u64,
     /// Whether a response arrived and was applied.
-    pub is_applied: bool,
+    pub(crate) is_applied: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct FirstAck {
-    pub time_us: i64,
-    pub producer_key: ProducerKey,
-    pub node: Option<BrokerId>,
+pub(crate) struct FirstAck {
+    pub(crate) time_us: i64,
+    pub(crate) producer_key: ProducerKey,
+    pub(crate) node: Option<BrokerId>,
     /// When the record was due.
-    pub due_us: i64,
+    pub(crate) due_us: i64,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Disconnect {
-    pub time_us: i64,
-    pub node: BrokerId,
+pub(crate) struct Disconnect {
+    pub(crate) time_us: i64,
+    pub(crate) node: BrokerId,
     /// The client closed it when `request.timeout.ms` expired.
-    pub is_timeout: bool,
-    pub has_in_flight: bool,
+    pub(crate) is_timeout: bool,
+    pub(crate) has_in_flight: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct BatchError {
-    pub time_us: i64,
-    pub node: BrokerId,
-    pub code: i16,
+pub(crate) struct BatchError {
+    pub(crate) time_us: i64,
+    pub(crate) node: BrokerId,
+    pub(crate) code: i16,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct ConnectAttempt {
-    pub began_us: i64,
-    pub ended_us: i64,
+pub(crate) struct ConnectAttempt {
+    pub(crate) began_us: i64,
+    pub(crate) ended_us: i64,
     /// The other side accepted it, and then closed it.
     is_closed: bool,
-    pub node: BrokerId,
+    pub(crate) node: BrokerId,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Discovery {
-    pub time_us: i64,
+pub(crate) struct Discovery {
+    pub(crate) time_us: i64,
     /// The broker that supplied the information, if any is reported.
-    pub node: Option<BrokerId>,
+    pub(crate) node: Option<BrokerId>,
     /// The interned reason for the Metadata request. `None` if it is not reported or there was no request.
-    pub reason: Option<u32>,
+    pub(crate) reason: Option<u32>,
     /// There was no Metadata request: a Produce response named the new leader.
-    pub is_hint: bool,
+    pub(crate) is_hint: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -127,7 +127,7 @@ struct PartitionHistory {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct ClientHistory {
+pub(crate) struct ClientHistory {
     partitions: BTreeMap<PartitionKey, PartitionHistory>,
     leaders: Interner<ReportedLeader>,
     counts: BTreeMap<u32, Vec<CachedCount>>,
@@ -137,11 +137,11 @@ pub struct ClientHistory {
     /// Clients that report the leaders in their caches.
     reporting: BTreeSet<ProducerKey>,
     has_begun: bool,
-    pub quota: Quota<KEPT_MAX>,
+    pub(crate) quota: Quota<KEPT_MAX>,
 }
 
 impl ClientHistory {
-    pub fn fold(&mut self, timed: &TimedEvent, index: &mut Index) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, index: &mut Index) {
         let time_us = timed.time_us;
         match &timed.event {
             Event::StepRequested { .. } => self.has_begun = true,
@@ -239,11 +239,11 @@ impl ClientHistory {
     }
 
     /// The client that a producer sends through. A shared client reports as its first producer. `None` if it reports no leaders.
-    pub fn client_of(&self, producer_key: ProducerKey) -> Option<ProducerKey> {
+    pub(crate) fn client_of(&self, producer_key: ProducerKey) -> Option<ProducerKey> {
         self.reporting.range(..=producer_key).next_back().copied().filter(|client| client.group == producer_key.group)
     }
 
-    pub fn with_topic(&self, topic: u32, time_us: i64) -> BTreeSet<ProducerKey> {
+    pub(crate) fn with_topic(&self, topic: u32, time_us: i64) -> BTreeSet<ProducerKey> {
         let mut with_topic = BTreeSet::new();
         for count in self.counts.get(&topic).into_iter().flatten().filter(|count| count.time_us < time_us) {
             if count.to > 0 {
@@ -256,7 +256,7 @@ impl ClientHistory {
     }
 
     /// How each client first learned that a topic was deleted or recreated.
-    pub fn dropped_topic(&self, topic: u32, topic_id: u32, since_us: i64) -> BTreeMap<ProducerKey, Discovery> {
+    pub(crate) fn dropped_topic(&self, topic: u32, topic_id: u32, since_us: i64) -> BTreeMap<ProducerKey, Discovery> {
         let mut dropped_topic = BTreeMap::new();
         let is_gone = |count: &&CachedCount| count.to == 0 || count.topic_id.is_some_and(|id| id != topic_id);
         for count in self.counts.get(&topic).into_iter().flatten().filter(|count| count.time_us >= since_us).filter(is_gone) {
@@ -266,7 +266,7 @@ impl ClientHistory {
     }
 
     /// How each client first learned of a change or a later state.
-    pub fn learned(&self, change: &PartitionChange, index: &Index) -> BTreeMap<ProducerKey, Discovery> {
+    pub(crate) fn learned(&self, change: &PartitionChange, index: &Index) -> BTreeMap<ProducerKey, Discovery> {
         let mut learned = BTreeMap::new();
         if change.kind == ChangeKind::Created {
             for count in self.counts_since(change, index) {
@@ -280,7 +280,7 @@ impl ClientHistory {
     }
 
     /// How one client first learned of a change or a later state.
-    pub fn learned_by(&self, client: ProducerKey, change: &PartitionChange, index: &Index) -> Option<Discovery> {
+    pub(crate) fn learned_by(&self, client: ProducerKey, change: &PartitionChange, index: &Index) -> Option<Discovery> {
         if change.kind == ChangeKind::Created {
             self.counts_since(change, index).find(|count| count.producer_key == client).map(CachedCount::discovery)
         } else {
@@ -312,18 +312,18 @@ impl ClientHistory {
     }
 
     /// The clients of a group that have sent Metadata requests.
-    pub fn senders(&self, group: u32) -> Vec<ProducerKey> {
+    pub(crate) fn senders(&self, group: u32) -> Vec<ProducerKey> {
         self.requests.keys().copied().filter(|sender| sender.group == group).collect()
     }
 
-    pub fn requests(&self, client: ProducerKey, from_us: i64, until_us: i64) -> impl Iterator<Item = &CompletedRequest> {
+    pub(crate) fn requests(&self, client: ProducerKey, from_us: i64, until_us: i64) -> impl Iterator<Item = &CompletedRequest> {
         let request = self.requests.get(&client).into_iter().flatten();
         request.filter(move |request| request.time_us >= from_us && request.sent_us <= until_us)
     }
 
     /// A client's failed connection attempts in the interval that lasted at least `min_us`, with no Metadata request sent meanwhile. A
     /// client waits while an attempt is in progress and no other connection is usable.
-    pub fn attempts(&self, client: ProducerKey, from_us: i64, until_us: i64, min_us: i64) -> impl Iterator<Item = &ConnectAttempt> {
+    pub(crate) fn attempts(&self, client: ProducerKey, from_us: i64, until_us: i64, min_us: i64) -> impl Iterator<Item = &ConnectAttempt> {
         let attempts = self.attempts.get(&client).into_iter().flatten();
         attempts.filter(move |attempt| {
             let is_within = attempt.ended_us > from_us && attempt.began_us < until_us && attempt.ended_us - attempt.began_us >= min_us;
@@ -333,18 +333,18 @@ impl ClientHistory {
     }
 
     /// When a client's requests for a partition first went to a node after a time.
-    pub fn routed(&self, partition: PartitionKey, client: ProducerKey, to: BrokerId, after_us: i64) -> Option<i64> {
+    pub(crate) fn routed(&self, partition: PartitionKey, client: ProducerKey, to: BrokerId, after_us: i64) -> Option<i64> {
         let routed = self.partitions.get(&partition)?.routed.get(client);
         routed.filter(|(time_us, node)| *node == to && *time_us >= after_us).map(|(time_us, _)| *time_us).min()
     }
 
     /// A partition's first acknowledgements after each change, from `after_us` on.
-    pub fn delivered(&self, partition: PartitionKey, after_us: i64) -> impl Iterator<Item = &FirstAck> {
+    pub(crate) fn delivered(&self, partition: PartitionKey, after_us: i64) -> impl Iterator<Item = &FirstAck> {
         self.partitions.get(&partition).into_iter().flat_map(|partition| &partition.delivered).filter(move |at| at.time_us >= after_us)
     }
 
     /// The errors that brokers returned for a producer's batches. The client's own timeouts are left out.
-    pub fn errors(&self, partition: PartitionKey, producer_key: ProducerKey, during: RangeInclusive<i64>) -> Vec<BatchError> {
+    pub(crate) fn errors(&self, partition: PartitionKey, producer_key: ProducerKey, during: RangeInclusive<i64>) -> Vec<BatchError> {
         let is_client_timeout = |error: &BatchError| {
             let around = error.time_us - SAME_EVENT_US..=error.time_us + SAME_EVENT_US;
             error.code == TIMED_OUT
@@ -359,24 +359,24 @@ impl ClientHistory {
         self.partitions.get(&partition).and_then(|partition| partition.is_in_order.get(&producer_key)) == Some(&true)
     }
 
-    pub fn pairs_with_errors(&self) -> impl Iterator<Item = (PartitionKey, ProducerKey)> {
+    pub(crate) fn pairs_with_errors(&self) -> impl Iterator<Item = (PartitionKey, ProducerKey)> {
         self.partitions.iter().flat_map(|(partition, history)| history.errors.keys().map(|producer_key| (*partition, *producer_key)))
     }
 
     /// When a broker closed a client's connections before their first response.
-    pub fn closed_at_once(&self, client: ProducerKey, is_wanted: impl Fn(BrokerId) -> bool) -> impl Iterator<Item = i64> {
+    pub(crate) fn closed_at_once(&self, client: ProducerKey, is_wanted: impl Fn(BrokerId) -> bool) -> impl Iterator<Item = i64> {
         let attempts = self.attempts.get(&client).into_iter().flatten();
         attempts.filter(move |attempt| attempt.is_closed && is_wanted(attempt.node)).map(|attempt| attempt.ended_us)
     }
 
     /// The leader that a client last learned of before a time. The outer `None`: it has learned nothing since the warm-up.
-    pub fn cached_leader(&self, client: ProducerKey, partition: PartitionKey, time_us: i64) -> Option<Option<BrokerId>> {
+    pub(crate) fn cached_leader(&self, client: ProducerKey, partition: PartitionKey, time_us: i64) -> Option<Option<BrokerId>> {
         let seen = self.partitions.get(&partition)?.seen.get(client).filter(|seen| seen.time_us < time_us).last()?;
         Some(self.leaders.get(seen.reported)?.leader)
     }
 
     /// A client's connections that ended or failed, in order.
-    pub fn connections_ended(&self, client: ProducerKey, during: RangeInclusive<i64>) -> impl Iterator<Item = &Disconnect> {
+    pub(crate) fn connections_ended(&self, client: ProducerKey, during: RangeInclusive<i64>) -> impl Iterator<Item = &Disconnect> {
         let ended = self.disconnected.get(&client).map_or(&[][..], Vec::as_slice);
         let first = ended.partition_point(|ended| ended.time_us < *during.start());
         ended[first..].iter().take_while(move |ended| ended.time_us <= *during.end())

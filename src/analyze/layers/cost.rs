@@ -18,7 +18,7 @@ struct Cpu {
 const GAVE_UP_MAX: usize = 10;
 
 #[derive(Clone, Debug, Default)]
-pub struct ProbeCost {
+pub(crate) struct ProbeCost {
     requests: BTreeMap<String, u64>,
     request_bytes: u64,
     response_bytes: u64,
@@ -28,7 +28,7 @@ pub struct ProbeCost {
 }
 
 impl ProbeCost {
-    pub fn fold(&mut self, second: &ProbeSecond) {
+    pub(crate) fn fold(&mut self, second: &ProbeSecond) {
         add_all(&mut self.requests, &second.requests);
         self.request_bytes += second.request_bytes;
         self.response_bytes += second.response_bytes;
@@ -43,7 +43,7 @@ impl ProbeCost {
     }
 
     /// `None` if no probe ran.
-    pub fn finding(&self) -> Option<ProbeFinding> {
+    pub(crate) fn finding(&self) -> Option<ProbeFinding> {
         (self.quiet.seconds + self.fast.seconds > 0).then(|| ProbeFinding {
             requests: self.requests.clone(),
             request_bytes: self.request_bytes,

@@ -33,7 +33,7 @@ struct NodeHealth {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Health {
+pub(crate) struct Health {
     nodes: BTreeMap<BrokerId, NodeHealth>,
     /// When a replica was first reported offline on a live broker.
     offline: BTreeMap<PartitionKey, BTreeMap<BrokerId, i64>>,

@@ -7,7 +7,7 @@ use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, TopicId, TopicName};
 
 /// Numbers values in the order in which they are first seen.
 #[derive(Clone, Debug)]
-pub struct Interner<K> {
+pub(crate) struct Interner<K> {
     values: Vec<K>,
     numbers: BTreeMap<K, u32>,
 }
@@ -20,7 +20,7 @@ impl<K> Default for Interner<K> {
 
 impl<K: Ord + Clone> Interner<K> {
     /// The value's number, which is assigned on first use.
-    pub fn intern<Q: Ord + ToOwned<Owned = K> + ?Sized>(&mut self, value: &Q) -> u32
+    pub(crate) fn intern<Q: Ord + ToOwned<Owned = K> + ?Sized>(&mut self, value: &Q) -> u32
     where
         K: Borrow<Q>,
     {
@@ -34,68 +34,68 @@ impl<K: Ord + Clone> Interner<K> {
     }
 
     /// The number of a value that was seen before.
-    pub fn find(&self, value: &K) -> Option<u32> {
+    pub(crate) fn find(&self, value: &K) -> Option<u32> {
         self.numbers.get(value).copied()
     }
 
-    pub fn get(&self, number: u32) -> Option<&K> {
+    pub(crate) fn get(&self, number: u32) -> Option<&K> {
         self.values.get(usize::try_from(number).ok()?)
     }
 }
 
 /// Names, whose numbers serve as positions in other lists.
 #[derive(Clone, Debug, Default)]
-pub struct Names(Interner<String>);
+pub(crate) struct Names(Interner<String>);
 
 impl Names {
-    pub fn intern(&mut self, name: &str) -> usize {
+    pub(crate) fn intern(&mut self, name: &str) -> usize {
         self.0.intern(name) as usize
     }
 
-    pub fn find(&self, name: &str) -> Option<usize> {
+    pub(crate) fn find(&self, name: &str) -> Option<usize> {
         self.0.numbers.get(name).map(|number| *number as usize)
     }
 
-    pub fn name(&self, number: usize) -> &str {
+    pub(crate) fn name(&self, number: usize) -> &str {
         self.0.values.get(number).map_or("", String::as_str)
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (usize, &str)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (usize, &str)> {
         self.0.values.iter().map(String::as_str).enumerate()
     }
 }
 
 /// A limit on the observations of one kind that are kept. Those beyond it are counted.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Quota<const MAX: usize> {
+pub(crate) struct Quota<const MAX: usize> {
     kept: usize,
-    pub dropped: u64,
+    pub(crate) dropped: u64,
 }
 
 impl<const MAX: usize> Quota<MAX> {
     /// Takes one slot, or returns `false` if none is left.
-    pub fn take(&mut self) -> bool {
+    pub(crate) fn take(&mut self) -> bool {
         let is_free = self.kept < MAX;
         self.kept += usize::from(is_free);
         self.dropped += u64::from(!is_free);
         is_free
     }
 
-    pub fn release(&mut self, count: usize) {
+    pub(crate) fn release(&mut self, count: usize) {
         self.kept -= count;
     }
 }
 
 /// An interned partition.
-pub type PartitionKey = u32;
+pub(crate) type PartitionKey = u32;
 /// An interned, sorted set of nodes.
-pub type NodeSet = u32;
+pub(crate) type NodeSet = u32;
 
 /// A producer, or a client by its first producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ProducerKey {
-    pub group: u32,
-    pub producer: u32,
+pub(crate) struct ProducerKey {
+    pub(crate) group: u32,
+    pub(crate) producer: u32,
 }
 
 /// A list for each producer. They share one map, because most have one or two items.
@@ -126,55 +126,55 @@ impl<T> ByProducer<T> {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Index {
-    pub groups: Interner<String>,
-    pub topics: Interner<TopicName>,
+pub(crate) struct Index {
+    pub(crate) groups: Interner<String>,
+    pub(crate) topics: Interner<TopicName>,
     partitions: Interner<(u32, i32)>,
-    pub topic_ids: Interner<TopicId>,
+    pub(crate) topic_ids: Interner<TopicId>,
     sets: Interner<Vec<BrokerId>>,
-    pub reasons: Interner<String>,
+    pub(crate) reasons: Interner<String>,
 }
 
 impl Index {
-    pub fn partition_key(&mut self, topic: &TopicName, partition: PartitionIndex) -> PartitionKey {
+    pub(crate) fn partition_key(&mut self, topic: &TopicName, partition: PartitionIndex) -> PartitionKey {
         let topic = self.topics.intern(topic);
         self.partitions.intern(&(topic, partition.0))
     }
 
-    pub fn find_partition(&self, topic: &TopicName, partition: PartitionIndex) -> Option<PartitionKey> {
+    pub(crate) fn find_partition(&self, topic: &TopicName, partition: PartitionIndex) -> Option<PartitionKey> {
         self.partitions.find(&(self.topics.find(topic)?, partition.0))
     }
 
     /// A partition's interned topic and its partition index.
-    pub fn topic_and_index(&self, partition: PartitionKey) -> Option<(u32, i32)> {
+    pub(crate) fn topic_and_index(&self, partition: PartitionKey) -> Option<(u32, i32)> {
         self.partitions.get(partition).copied()
     }
 
     /// `orders/3`.
-    pub fn partition_name(&self, partition: PartitionKey) -> String {
+    pub(crate) fn partition_name(&self, partition: PartitionKey) -> String {
         self.topic_and_index(partition).map_or_else(String::new, |(_, index)| format!("{}/{index}", self.topic_name(partition)))
     }
 
-    pub fn topic_name(&self, partition: PartitionKey) -> &str {
+    pub(crate) fn topic_name(&self, partition: PartitionKey) -> &str {
         self.topic_and_index(partition).and_then(|(topic, _)| self.topics.get(topic)).map_or("", TopicName::as_str)
     }
 
-    pub fn producer_key(&mut self, group: &str, producer: ProducerIndex) -> ProducerKey {
+    pub(crate) fn producer_key(&mut self, group: &str, producer: ProducerIndex) -> ProducerKey {
         ProducerKey { group: self.groups.intern(group), producer: producer.0 }
     }
 
-    pub fn group_name(&self, group: u32) -> &str {
+    pub(crate) fn group_name(&self, group: u32) -> &str {
         self.groups.get(group).map_or("", String::as_str)
     }
 
     /// Interns a set of nodes, regardless of their order.
-    pub fn set(&mut self, nodes: &[BrokerId]) -> NodeSet {
+    pub(crate) fn set(&mut self, nodes: &[BrokerId]) -> NodeSet {
         let mut sorted = nodes.to_vec();
         sorted.sort_unstable();
         self.sets.intern(&sorted)
     }
 
-    pub fn nodes(&self, set: NodeSet) -> &[BrokerId] {
+    pub(crate) fn nodes(&self, set: NodeSet) -> &[BrokerId] {
         self.sets.get(set).map_or(&[], Vec::as_slice)
     }
 }

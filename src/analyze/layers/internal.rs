@@ -51,12 +51,12 @@ fn configured_min_isr(topic: InternalTopic, settings: &Settings) -> Option<usize
 
 impl Layers {
     /// The replication factor that the metadata log has.
-    pub fn internal_replicas(&self, topic: InternalTopic) -> Option<usize> {
+    pub(crate) fn internal_replicas(&self, topic: InternalTopic) -> Option<usize> {
         self.internal.changes.get(&topic)?.values().filter_map(|changes| Some(changes.last()?.replicas)).min()
     }
 
     /// When the partition of a group or transactional ID had no replica in sync, or fewer than its known minimum.
-    pub fn coordinator_blocks(&self, topic: InternalTopic, key: &str, settings: &Settings) -> Vec<(Range<i64>, Reason)> {
+    pub(crate) fn coordinator_blocks(&self, topic: InternalTopic, key: &str, settings: &Settings) -> Vec<(Range<i64>, Reason)> {
         let Some(partitions) = self.internal.changes.get(&topic) else { return Vec::new() };
         let partition = partition_of(key, partitions.len());
         let changes = partitions.get(&partition).map_or(&[][..], Vec::as_slice);

@@ -20,16 +20,16 @@ pub(super) const KEPT_MAX: usize = 500_000;
 const CLOCK_SKEW_MAX_US: i64 = 10_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LeaderAndIsr {
-    pub topic_id: u32,
-    pub leader: Option<BrokerId>,
-    pub epoch: LeaderEpoch,
-    pub isr: NodeSet,
-    pub is_unclean: bool,
+pub(crate) struct LeaderAndIsr {
+    pub(crate) topic_id: u32,
+    pub(crate) leader: Option<BrokerId>,
+    pub(crate) epoch: LeaderEpoch,
+    pub(crate) isr: NodeSet,
+    pub(crate) is_unclean: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ChangeKind {
+pub(crate) enum ChangeKind {
     Created,
     /// Its leader epoch changed: it has another leader, none, or the same one again.
     NewEpoch,
@@ -39,23 +39,23 @@ pub enum ChangeKind {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct PartitionChange {
-    pub offset: i64,
-    pub written: TimeBounds,
-    pub partition: PartitionKey,
-    pub kind: ChangeKind,
-    pub before: Option<LeaderAndIsr>,
-    pub after: LeaderAndIsr,
+pub(crate) struct PartitionChange {
+    pub(crate) offset: i64,
+    pub(crate) written: TimeBounds,
+    pub(crate) partition: PartitionKey,
+    pub(crate) kind: ChangeKind,
+    pub(crate) before: Option<LeaderAndIsr>,
+    pub(crate) after: LeaderAndIsr,
 }
 
 impl PartitionChange {
     /// Whether clients must learn of it to reach the leader.
-    pub fn moves_leader(&self) -> bool {
+    pub(crate) fn moves_leader(&self) -> bool {
         self.kind == ChangeKind::Created || self.before.is_some_and(|before| before.leader != self.after.leader)
     }
 
     /// The replicas that left the ISR. Before Kafka 4.1 the last one stays listed when it stops leading.
-    pub fn removed(&self, index: &Index) -> impl Iterator<Item = BrokerId> {
+    pub(crate) fn removed(&self, index: &Index) -> impl Iterator<Item = BrokerId> {
         let before = self.before.filter(|before| before.leader.is_some() && self.kind != ChangeKind::Created);
         let members = before.map_or(&[][..], |before| index.nodes(before.isr));
         members.iter().copied().filter(|node| self.after.leader.is_none() || !index.nodes(self.after.isr).contains(node))
@@ -64,7 +64,7 @@ impl PartitionChange {
 
 /// The kinds of record that are not about a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum EventKind {
+pub(crate) enum EventKind {
     /// A broker's session expired, or it completed a controlled shutdown.
     Fenced,
     Unfenced,
@@ -86,17 +86,17 @@ pub enum EventKind {
 
 /// A record that is not about a partition.
 #[derive(Clone, Debug)]
-pub struct LogEvent {
-    pub offset: i64,
-    pub written: TimeBounds,
-    pub node: Option<BrokerId>,
-    pub kind: EventKind,
+pub(crate) struct LogEvent {
+    pub(crate) offset: i64,
+    pub(crate) written: TimeBounds,
+    pub(crate) node: Option<BrokerId>,
+    pub(crate) kind: EventKind,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct MetadataLog {
+pub(crate) struct MetadataLog {
     /// Whether any of it was read.
-    pub is_read: bool,
+    pub(crate) is_read: bool,
     states: BTreeMap<PartitionKey, LeaderAndIsr>,
     pub(super) brokers: BTreeMap<BrokerId, (bool, bool)>,
     changes: Vec<PartitionChange>,
@@ -109,12 +109,12 @@ pub struct MetadataLog {
     min_isr: Vec<(i64, Option<String>, Option<i64>)>,
     last_offset: i64,
     last_epoch: Option<LeaderEpoch>,
-    pub quota: Quota<KEPT_MAX>,
+    pub(crate) quota: Quota<KEPT_MAX>,
 }
 
 impl MetadataLog {
     /// Applies a metadata image. A difference from the known state means that records were missed, so that change has no known start.
-    pub fn image(&mut self, time_us: i64, image: &ControllerImage, index: &mut Index) {
+    pub(crate) fn image(&mut self, time_us: i64, image: &ControllerImage, index: &mut Index) {
         let is_first = !std::mem::replace(&mut self.is_read, true);
         for broker in &image.brokers {
             self.brokers.insert(broker.broker, (broker.is_fenced, broker.in_controlled_shutdown));
@@ -132,12 +132,12 @@ impl MetadataLog {
     }
 
     /// Discards the records from this offset on.
-    pub fn truncated(&mut self, end_offset: i64) {
+    pub(crate) fn truncated(&mut self, end_offset: i64) {
         self.roll_back(end_offset);
         self.last_offset = self.last_offset.min(end_offset - 1);
     }
 
-    pub fn record(&mut self, time_us: i64, record: &ControllerRecord, index: &mut Index) {
+    pub(crate) fn record(&mut self, time_us: i64, record: &ControllerRecord, index: &mut Index) {
         if let ControllerChange::NotTakenIn { .. } = record.change {
             // It may precede the first image, which does not include it either.
             if self.quota.take() {
@@ -192,24 +192,24 @@ impl MetadataLog {
         }
     }
 
-    pub fn unapplied(&self) -> usize {
+    pub(crate) fn unapplied(&self) -> usize {
         self.unapplied.len()
     }
 
-    pub fn events(&self) -> &[LogEvent] {
+    pub(crate) fn events(&self) -> &[LogEvent] {
         &self.events
     }
 
-    pub fn changes(&self) -> &[PartitionChange] {
+    pub(crate) fn changes(&self) -> &[PartitionChange] {
         &self.changes
     }
 
-    pub fn changes_of(&self, partition: PartitionKey) -> impl DoubleEndedIterator<Item = &PartitionChange> {
+    pub(crate) fn changes_of(&self, partition: PartitionKey) -> impl DoubleEndedIterator<Item = &PartitionChange> {
         self.changes_of.get(&partition).into_iter().flatten().map(|at| &self.changes[*at])
     }
 
     /// A partition's state at that time. Before its first change, the earliest known state.
-    pub fn state_at(&self, partition: PartitionKey, time_us: i64) -> Option<LeaderAndIsr> {
+    pub(crate) fn state_at(&self, partition: PartitionKey, time_us: i64) -> Option<LeaderAndIsr> {
         let changes = || self.changes_of(partition);
         match changes().rfind(|change| change.written.earliest_us() <= time_us) {
             Some(change) => Some(change.after),
@@ -218,19 +218,19 @@ impl MetadataLog {
     }
 
     /// The events within a second of a time.
-    pub fn events_near(&self, time_us: i64) -> impl Iterator<Item = &LogEvent> {
+    pub(crate) fn events_near(&self, time_us: i64) -> impl Iterator<Item = &LogEvent> {
         let first = self.events.partition_point(|event| event.written.earliest_us() < time_us - SECOND_US);
         self.events[first..].iter().take_while(move |event| event.written.earliest_us() <= time_us + SECOND_US)
     }
 
     /// When the topic with this id was deleted.
-    pub fn deleted_us(&self, id: u32) -> Option<i64> {
+    pub(crate) fn deleted_us(&self, id: u32) -> Option<i64> {
         let is_deletion = |event: &&LogEvent| matches!(event.kind, EventKind::TopicRemoved { topic_id, .. } if topic_id == id);
         self.events.iter().find(is_deletion).map(|event| event.written.earliest_us())
     }
 
     /// The last change before a time that can affect a topic's `min.insync.replicas`, and the resulting value where that is certain.
-    pub fn min_isr(&self, topic: &str, time_us: i64) -> Option<(i64, Option<i64>)> {
+    pub(crate) fn min_isr(&self, topic: &str, time_us: i64) -> Option<(i64, Option<i64>)> {
         let (set_us, changed_topic, value) = self.min_isr.iter().rfind(|(at_us, changed_topic, _)| {
             *at_us <= time_us && changed_topic.as_ref().is_none_or(|changed_topic| changed_topic == topic)
         })?;

@@ -27,7 +27,7 @@ struct LogEndSample {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AppendProgress {
+pub(crate) enum AppendProgress {
     /// There are fewer than two samples.
     Unknown,
     Idle,
@@ -39,16 +39,16 @@ pub enum AppendProgress {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct LogEnds {
+pub(crate) struct LogEnds {
     ends: BTreeMap<PartitionKey, Vec<LogEndSample>>,
     /// When clients were stalled, or may have been, in order.
     stalls: Vec<Range<i64>>,
-    pub quota: Quota<KEPT_MAX>,
+    pub(crate) quota: Quota<KEPT_MAX>,
 }
 
 impl LogEnds {
     /// Adds one node's per-second sample.
-    pub fn fold(&mut self, seen: &BrokerSecond, index: &mut Index) {
+    pub(crate) fn fold(&mut self, seen: &BrokerSecond, index: &mut Index) {
         let time_us = (seen.second + 1) * SECOND_US;
         for log in seen.led.iter().flat_map(|led| &led.probed) {
             let Some(end) = log.log_end_offset else { continue };
@@ -64,7 +64,7 @@ impl LogEnds {
     }
 
     /// Notes the stalls that samples must be kept for.
-    pub fn fold_clients(&mut self, second: &GroupSecond) {
+    pub(crate) fn fold_clients(&mut self, second: &GroupSecond) {
         if second.stalled_pairs == Some(0) {
             return;
         }
@@ -87,7 +87,7 @@ impl LogEnds {
         }
     }
 
-    pub fn flow(&self, partition: PartitionKey, leader: BrokerId, from_us: i64, until_us: i64) -> AppendProgress {
+    pub(crate) fn flow(&self, partition: PartitionKey, leader: BrokerId, from_us: i64, until_us: i64) -> AppendProgress {
         let ends = self.ends.get(&partition).map_or(&[][..], Vec::as_slice);
         let later = ends[ends.partition_point(|end| end.time_us < from_us)..].iter();
         let samples: Vec<&LogEndSample> =

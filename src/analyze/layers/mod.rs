@@ -25,15 +25,15 @@ mod log;
 mod log_ends;
 mod nodes;
 mod order;
-pub mod path;
+pub(crate) mod path;
 mod quorum;
 mod remarks;
 pub mod results;
 mod scan;
 mod stages;
 mod step;
-pub mod stuck;
-pub mod text;
+pub(crate) mod stuck;
+pub(crate) mod text;
 
 use std::collections::BTreeSet;
 
@@ -64,7 +64,7 @@ pub(super) fn bottleneck_us(baseline_p99_us: i64, planned_us: Option<i64>) -> i6
 
 /// All observations of the layers.
 #[derive(Clone, Debug, Default)]
-pub struct Layers {
+pub(crate) struct Layers {
     /// Whether the metadata log is inferred from brokers' responses instead of being read.
     pub(super) infers_log: bool,
     index: index::Index,
@@ -91,7 +91,7 @@ pub(super) fn step_findings(analysis: &Analysis, explainer: &path::OutageExplain
 }
 
 impl Layers {
-    pub fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
         match &timed.event {
             Event::ControllerImage(image) => self.log.image(timed.time_us, image, &mut self.index),
             Event::ControllerRecord(record) => {
@@ -137,27 +137,27 @@ impl Layers {
     }
 
     /// Whether the probes followed a topic.
-    pub fn has_observed(&self, topic: &TopicName) -> bool {
+    pub(crate) fn has_observed(&self, topic: &TopicName) -> bool {
         let first = self.index.find_partition(topic, PartitionIndex(0));
         first.is_some_and(|partition| self.log.state_at(partition, i64::MIN).is_some() || self.log.changes_of(partition).next().is_some())
     }
 
     /// The brokers that were in a partition's ISR at any time.
-    pub fn replicas_of(&self, name: &TopicPartition) -> BTreeSet<BrokerId> {
+    pub(crate) fn replicas_of(&self, name: &TopicPartition) -> BTreeSet<BrokerId> {
         let Some(partition) = self.index.find_partition(&name.topic, name.partition) else { return BTreeSet::new() };
         let states = self.log.state_at(partition, i64::MIN).into_iter().chain(self.log.changes_of(partition).map(|change| change.after));
         states.flat_map(|state| self.index.nodes(state.isr)).copied().collect_tree()
     }
 
     /// The replicas whose brokers had come back by this time, and that were not in the ISR.
-    pub fn catching_up(&self, name: &TopicPartition, at_us: i64) -> impl Iterator<Item = BrokerId> {
+    pub(crate) fn catching_up(&self, name: &TopicPartition, at_us: i64) -> impl Iterator<Item = BrokerId> {
         let state = self.index.find_partition(&name.topic, name.partition).and_then(|partition| self.log.state_at(partition, at_us));
         let is_out = move |node: &BrokerId| state.is_some_and(|state| !self.index.nodes(state.isr).contains(node));
         self.replicas_of(name).into_iter().filter(move |node| is_out(node) && self.nodes.has_returned(*node, at_us))
     }
 
     /// The number of controllers or ZooKeeper servers, and how many of them were down in a period.
-    pub fn voters_down(&self, settings: &Settings, during_us: &std::ops::Range<i64>) -> (usize, usize) {
+    pub(crate) fn voters_down(&self, settings: &Settings, during_us: &std::ops::Range<i64>) -> (usize, usize) {
         let servers = match &settings.plan {
             Some(plan) if self.uses_zookeeper => plan.cluster.layout.controllers(),
             _ => Vec::new(),
@@ -167,7 +167,7 @@ impl Layers {
     }
 
     /// `orders/0 had leader 1 and the ISR 1 2; broker 3 was down`.
-    pub fn describe_partition(&self, name: &TopicPartition, at_us: i64) -> Option<String> {
+    pub(crate) fn describe_partition(&self, name: &TopicPartition, at_us: i64) -> Option<String> {
         let state = self.log.state_at(self.index.find_partition(&name.topic, name.partition)?, at_us)?;
         let leader = text::describe_leader(state.leader, None);
         let down = self.replicas_of(name).into_iter().filter(|node| self.health.was_down(*node, &(at_us..at_us + 1)));
@@ -177,32 +177,32 @@ impl Layers {
 
     /// When a broker first reported a change or a later state. That includes a later state equal to the one before the change, because a
     /// broker that was down in between never reports a difference.
-    pub fn first_reported(&self, broker: BrokerId, change: &log::PartitionChange) -> Option<order::TimeBounds> {
+    pub(crate) fn first_reported(&self, broker: BrokerId, change: &log::PartitionChange) -> Option<order::TimeBounds> {
         let later = || self.log.changes_of(change.partition).filter(|later| later.offset > change.offset);
         let later_report = later().find_map(|later| self.caches.first_reported(broker, later));
         self.caches.first_reported(broker, change).into_iter().chain(later_report).min_by_key(|bounds| bounds.time_us)
     }
 
     /// Whether the metadata log lists other brokers but not this node.
-    pub fn is_controller_only(&self, node: BrokerId) -> bool {
+    pub(crate) fn is_controller_only(&self, node: BrokerId) -> bool {
         self.log.is_read && !self.log.brokers.contains_key(&node)
     }
 
-    pub fn controller_role(&self) -> &'static str {
+    pub(crate) fn controller_role(&self) -> &'static str {
         if self.uses_zookeeper { "ZooKeeper server" } else { "controller" }
     }
 
-    pub fn probes(&self) -> Option<ProbeFinding> {
+    pub(crate) fn probes(&self) -> Option<ProbeFinding> {
         self.cost.finding()
     }
 
     /// The number of metadata records that could not be applied. If there are any, the replayed state may be wrong.
-    pub fn unapplied(&self) -> usize {
+    pub(crate) fn unapplied(&self) -> usize {
         self.log.unapplied()
     }
 
     /// The number of observations dropped at the limits. If there are any, stages may be missing.
-    pub fn dropped(&self) -> u64 {
+    pub(crate) fn dropped(&self) -> u64 {
         let cluster = self.log.quota.dropped + self.quorum.quota.dropped + self.caches.quota.dropped + self.ends.quota.dropped;
         cluster + self.clients.quota.dropped + self.interruptions.quota.dropped + self.internal.quota.dropped
     }

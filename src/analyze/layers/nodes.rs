@@ -22,14 +22,14 @@ struct StateChange {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct NodeStates {
+pub(crate) struct NodeStates {
     changes: BTreeMap<BrokerId, Vec<StateChange>>,
     /// When a broker was unfenced.
     unfenced: BTreeMap<BrokerId, Vec<i64>>,
 }
 
 impl NodeStates {
-    pub fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
         match &timed.event {
             Event::StepRequested { step, nodes, .. } => {
                 let is_up = match steps.get(*step).map_or(NodeEffect::Unchanged, |step| step.effect.on_nodes()) {
@@ -52,7 +52,7 @@ impl NodeStates {
         }
     }
 
-    pub fn unfenced(&mut self, node: BrokerId, time_us: i64) {
+    pub(crate) fn unfenced(&mut self, node: BrokerId, time_us: i64) {
         self.unfenced.entry(node).or_default().push(time_us);
     }
 
@@ -68,22 +68,22 @@ impl NodeStates {
     }
 
     /// Whether the node was down (or frozen) then.
-    pub fn is_down(&self, node: BrokerId, time_us: i64) -> bool {
+    pub(crate) fn is_down(&self, node: BrokerId, time_us: i64) -> bool {
         self.last_change(node, time_us).is_some_and(|change| !change.is_up)
     }
 
-    pub fn has_returned(&self, node: BrokerId, time_us: i64) -> bool {
+    pub(crate) fn has_returned(&self, node: BrokerId, time_us: i64) -> bool {
         self.last_change(node, time_us).is_some_and(|change| change.is_up)
     }
 
     /// Whether it was down (or frozen) at any time in the interval.
-    pub fn was_down(&self, node: BrokerId, from_us: i64, until_us: i64) -> bool {
+    pub(crate) fn was_down(&self, node: BrokerId, from_us: i64, until_us: i64) -> bool {
         let is_within = |change: &StateChange| !change.is_up && (from_us..=until_us).contains(&change.time_us);
         self.is_down(node, from_us) || self.changes.get(&node).into_iter().flatten().any(is_within)
     }
 
     /// Whether it was running at that time, and had caught up since it last came up.
-    pub fn is_settled(&self, node: BrokerId, time_us: i64) -> bool {
+    pub(crate) fn is_settled(&self, node: BrokerId, time_us: i64) -> bool {
         match self.last_change(node, time_us) {
             None => true,
             Some(StateChange { is_up: false, .. }) => false,

@@ -12,45 +12,45 @@
 
 /// The interval in which an observed change happened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TimeBounds {
+pub(crate) struct TimeBounds {
     /// The last poll that saw the old state, if any.
-    pub not_before_us: Option<i64>,
+    pub(crate) not_before_us: Option<i64>,
     /// The first poll that saw the new state.
-    pub time_us: i64,
+    pub(crate) time_us: i64,
 }
 
 impl TimeBounds {
-    pub fn exact(time_us: i64) -> Self {
+    pub(crate) fn exact(time_us: i64) -> Self {
         Self { not_before_us: Some(time_us), time_us }
     }
 
     /// The earliest possible time, or `time_us` if there is no lower bound.
-    pub fn earliest_us(self) -> i64 {
+    pub(crate) fn earliest_us(self) -> i64 {
         self.not_before_us.map_or(self.time_us, |not_before_us| not_before_us.min(self.time_us))
     }
 }
 
 /// A stage's observation and the indices of its dependencies, which must precede it.
 #[derive(Clone, Debug, Default)]
-pub struct StageObservation {
-    pub bounds: Option<TimeBounds>,
-    pub after: Vec<usize>,
+pub(crate) struct StageObservation {
+    pub(crate) bounds: Option<TimeBounds>,
+    pub(crate) after: Vec<usize>,
 }
 
 /// A stage's time bounds after tightening.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TightBounds {
-    pub not_before_us: Option<i64>,
+pub(crate) struct TightBounds {
+    pub(crate) not_before_us: Option<i64>,
     /// `None` if it was not observed.
-    pub time_us: Option<i64>,
+    pub(crate) time_us: Option<i64>,
     /// An upper bound from its own observation or that of a dependent stage. Unobserved stages can have one too.
-    pub no_later_us: Option<i64>,
+    pub(crate) no_later_us: Option<i64>,
     /// It was observed later than a stage that depends on it.
-    pub is_pulled_in: bool,
+    pub(crate) is_pulled_in: bool,
 }
 
 /// Tightens all intervals by the rules in the module documentation.
-pub fn tighten(stages: &[StageObservation]) -> Vec<TightBounds> {
+pub(crate) fn tighten(stages: &[StageObservation]) -> Vec<TightBounds> {
     let mut ends: Vec<Option<i64>> = stages.iter().map(|stage| stage.bounds.map(|bounds| bounds.time_us)).collect();
     for (at, stage) in stages.iter().enumerate().rev() {
         let Some(end) = ends[at] else { continue };

@@ -10,7 +10,7 @@
 //!
 //! Steps only help to date a failure; their kind is never read.
 
-pub mod behaviour;
+pub(crate) mod behaviour;
 mod blocks;
 mod delivery;
 mod failures;
@@ -41,20 +41,20 @@ use crate::record::step::StepLedger;
 
 /// An outage of a producer on an observed partition.
 #[derive(Clone, Copy, Debug)]
-pub struct Wait {
-    pub producer_key: ProducerKey,
-    pub partition: PartitionKey,
+pub(crate) struct Wait {
+    pub(crate) producer_key: ProducerKey,
+    pub(crate) partition: PartitionKey,
     /// When the first record that waited was due.
-    pub from_us: i64,
+    pub(crate) from_us: i64,
     /// The next acknowledgement; `None`: there was none.
-    pub until_us: Option<i64>,
+    pub(crate) until_us: Option<i64>,
 }
 
 /// A partition, and whether its followers matter.
 type BlocksKey = (PartitionKey, bool);
 
 #[derive(Debug)]
-pub struct OutageExplainer<'a> {
+pub(crate) struct OutageExplainer<'a> {
     layers: &'a Layers,
     signals: &'a Signals,
     replication: &'a Replication,
@@ -74,7 +74,7 @@ pub struct OutageExplainer<'a> {
 
 impl<'a> OutageExplainer<'a> {
     /// `outages` are indices into the intervals.
-    pub fn new(analysis: &'a Analysis, outages: &[usize]) -> Self {
+    pub(crate) fn new(analysis: &'a Analysis, outages: &[usize]) -> Self {
         let Analysis { layers, signals, replication, settings, steps, intervals, .. } = analysis;
         let end_us = analysis.end_us();
         let controller_gaps = failures::controller_gaps(layers, settings, steps, end_us);
@@ -101,7 +101,7 @@ impl<'a> OutageExplainer<'a> {
     }
 
     /// `None`: nothing was observed of the partition.
-    pub fn wait(&self, interval: &OutageInterval) -> Option<Wait> {
+    pub(crate) fn wait(&self, interval: &OutageInterval) -> Option<Wait> {
         let index = &self.layers.index;
         let pair = interval.pair;
         let partition = index.find_partition(&TopicName::from(self.intervals.topics.name(pair.topic)), PartitionIndex(pair.partition))?;
@@ -111,7 +111,7 @@ impl<'a> OutageExplainer<'a> {
     }
 
     /// Consecutive parts that cover the whole outage.
-    pub fn explain(&self, interval: &OutageInterval) -> Vec<Proof> {
+    pub(crate) fn explain(&self, interval: &OutageInterval) -> Vec<Proof> {
         let outage = interval.first_due_us..interval.first_ok_us.unwrap_or(self.end_us);
         let group = self.intervals.groups.name(interval.pair.group);
         let wait = self.wait(interval);
@@ -128,7 +128,7 @@ impl<'a> OutageExplainer<'a> {
     }
 
     /// Whether a periodic refresh gave the client a new leader during the outage.
-    pub fn learned_by_age(&self, interval: &OutageInterval) -> bool {
+    pub(crate) fn learned_by_age(&self, interval: &OutageInterval) -> bool {
         let Layers { log, clients, index, .. } = self.layers;
         let Some(wait) = self.wait(interval) else { return false };
         let moves = log.changes_of(wait.partition).filter(|change| change.moves_leader());
@@ -138,14 +138,14 @@ impl<'a> OutageExplainer<'a> {
     }
 
     /// The broker behind an application's only bootstrap address, if it did not respond in any of this time.
-    pub fn silent_bootstrap(&self, group: &str, during: &Range<i64>) -> Option<BrokerId> {
+    pub(crate) fn silent_bootstrap(&self, group: &str, during: &Range<i64>) -> Option<BrokerId> {
         let (node, _) = self.layers.interruptions.only_bootstrap(group)?;
         let silences = self.layers.health.silences(node, during);
         silences.iter().any(|silence| silence.during.start <= during.start && during.end <= silence.during.end).then_some(node)
     }
 
     /// Whether the outage ended when the client's request timeout first expired on a connection.
-    pub fn ended_by_timeout(&self, interval: &OutageInterval) -> bool {
+    pub(crate) fn ended_by_timeout(&self, interval: &OutageInterval) -> bool {
         let clients = &self.layers.clients;
         let Some((wait, until_us)) = self.wait(interval).zip(interval.first_ok_us) else { return false };
         let ended = clients.connections_ended(clients.client_of(wait.producer_key).unwrap_or(wait.producer_key), wait.from_us..=until_us);
@@ -155,7 +155,7 @@ impl<'a> OutageExplainer<'a> {
     }
 
     /// The retry loops that no outage shows.
-    pub fn stuck_batches(&self) -> Vec<StuckBatch> {
+    pub(crate) fn stuck_batches(&self) -> Vec<StuckBatch> {
         let mut stuck = Vec::new();
         for (partition, producer_key) in self.layers.clients.pairs_with_errors() {
             for retries in retry_loops(&self.layers.clients, partition, producer_key) {

@@ -10,7 +10,7 @@ use crate::record::event::{Event, TimedEvent};
 
 /// Observations of the quorum, one per event. The events cover only records that were reported.
 #[derive(Clone, Debug, Default)]
-pub struct Quorum {
+pub(crate) struct Quorum {
     /// Each high watermark, and when it was observed.
     committed: Vec<(i64, TimeBounds)>,
     /// Each node's log end offsets, and when they were observed.
@@ -18,11 +18,11 @@ pub struct Quorum {
     /// The active controller from each time on, or `None` if there was none.
     followed: Vec<(i64, Option<BrokerId>)>,
     voters: BTreeSet<BrokerId>,
-    pub quota: Quota<KEPT_MAX>,
+    pub(crate) quota: Quota<KEPT_MAX>,
 }
 
 impl Quorum {
-    pub fn fold(&mut self, timed: &TimedEvent) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
         let time_us = timed.time_us;
         if !self.quota.take() {
             return;
@@ -44,27 +44,27 @@ impl Quorum {
     }
 
     /// When the record at this offset was observed as committed. `written_us` is the earliest time at which it may have been written.
-    pub fn committed(&self, offset: i64, written_us: i64) -> Option<TimeBounds> {
+    pub(crate) fn committed(&self, offset: i64, written_us: i64) -> Option<TimeBounds> {
         first_past(&self.committed, offset, written_us)
     }
 
     /// When a node was observed to have that record.
-    pub fn fetched(&self, node: BrokerId, offset: i64, written_us: i64) -> Option<TimeBounds> {
+    pub(crate) fn fetched(&self, node: BrokerId, offset: i64, written_us: i64) -> Option<TimeBounds> {
         first_past(self.fetched.get(&node)?, offset, written_us)
     }
 
     /// The nodes known to fetch the log at that time. One that joins the cluster later has nothing to follow yet.
-    pub fn nodes(&self, time_us: i64) -> impl Iterator<Item = BrokerId> {
+    pub(crate) fn nodes(&self, time_us: i64) -> impl Iterator<Item = BrokerId> {
         let known = self.fetched.iter().filter(move |(_, offsets)| offsets.first().is_some_and(|(_, bounds)| bounds.time_us <= time_us));
         known.map(|(node, _)| *node)
     }
 
-    pub fn is_reported(&self, node: BrokerId) -> bool {
+    pub(crate) fn is_reported(&self, node: BrokerId) -> bool {
         self.fetched.contains_key(&node)
     }
 
     /// The periods within the given interval in which no controller reported itself as active.
-    pub fn without_controller(&self, from_us: i64, until_us: i64) -> Vec<(i64, i64)> {
+    pub(crate) fn without_controller(&self, from_us: i64, until_us: i64) -> Vec<(i64, i64)> {
         let mut periods = Vec::new();
         let mut lost_us = None;
         // The extra entry closes a period that is still open at the end.
@@ -84,16 +84,16 @@ impl Quorum {
         periods
     }
 
-    pub fn voters(&self) -> &BTreeSet<BrokerId> {
+    pub(crate) fn voters(&self) -> &BTreeSet<BrokerId> {
         &self.voters
     }
 
-    pub fn active_before(&self, time_us: i64) -> Option<BrokerId> {
+    pub(crate) fn active_before(&self, time_us: i64) -> Option<BrokerId> {
         self.followed.iter().rev().find_map(|(at_us, node)| if *at_us < time_us { *node } else { None })
     }
 
     /// When the active controller was lost, if there was none at the end.
-    pub fn lost_since_us(&self) -> Option<i64> {
+    pub(crate) fn lost_since_us(&self) -> Option<i64> {
         let lost = self.followed.iter().rev().take_while(|(_, node)| node.is_none());
         lost.last().map(|(time_us, _)| *time_us)
     }

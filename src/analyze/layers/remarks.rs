@@ -18,7 +18,7 @@ const DISAGREEMENT_MIN_US: i64 = 100_000;
 /// A leader that returns within this time has flapped.
 const FLAP_US: i64 = 50_000;
 
-pub fn for_step(layers: &Layers, step: &LayerStep<'_>) -> Vec<String> {
+pub(crate) fn for_step(layers: &Layers, step: &LayerStep<'_>) -> Vec<String> {
     [disagreement, flaps, unclean].iter().filter_map(|remark| remark(layers, step)).collect()
 }
 

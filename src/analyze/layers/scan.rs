@@ -15,20 +15,20 @@ use crate::record::event::StepOutcome;
 use crate::record::layer_events::Layer;
 
 #[derive(Clone, Debug)]
-pub struct LateLayer<'a> {
-    pub layer: Layer,
-    pub node: Option<BrokerId>,
-    pub group: Option<u32>,
-    pub change: Option<&'a PartitionChange>,
-    pub offset: Option<i64>,
-    pub since_us: i64,
+pub(crate) struct LateLayer<'a> {
+    pub(crate) layer: Layer,
+    pub(crate) node: Option<BrokerId>,
+    pub(crate) group: Option<u32>,
+    pub(crate) change: Option<&'a PartitionChange>,
+    pub(crate) offset: Option<i64>,
+    pub(crate) since_us: i64,
     /// `None` if it had not caught up by the end.
-    pub until_us: Option<i64>,
+    pub(crate) until_us: Option<i64>,
     /// For a group: the producers that have not caught up, and the total.
-    pub producers: (u64, u64),
+    pub(crate) producers: (u64, u64),
     /// The stage's last description.
-    pub what: String,
-    pub is_without_controller: bool,
+    pub(crate) what: String,
+    pub(crate) is_without_controller: bool,
 }
 
 impl LateLayer<'_> {
@@ -47,17 +47,17 @@ impl LateLayer<'_> {
         }
     }
 
-    pub fn partition(&self) -> Option<PartitionKey> {
+    pub(crate) fn partition(&self) -> Option<PartitionKey> {
         self.change.map(|change| change.partition)
     }
 
-    pub fn for_us(&self, step: &LayerStep<'_>) -> i64 {
+    pub(crate) fn for_us(&self, step: &LayerStep<'_>) -> i64 {
         self.until_us.unwrap_or(step.end_us) - self.since_us
     }
 }
 
 /// Explains a step without any metadata record: either the quorum was lost, or an admin request failed.
-pub fn without_record<'a>(layers: &Layers, step: &LayerStep<'a>) -> Option<LateLayer<'a>> {
+pub(crate) fn without_record<'a>(layers: &Layers, step: &LayerStep<'a>) -> Option<LateLayer<'a>> {
     if !step.changes.is_empty() || !step.events.is_empty() {
         return None;
     }
@@ -71,7 +71,7 @@ pub fn without_record<'a>(layers: &Layers, step: &LayerStep<'a>) -> Option<LateL
 }
 
 /// The stages of a change that caught up late or never.
-pub fn late_layers<'a>(
+pub(crate) fn late_layers<'a>(
     layers: &Layers,
     step: &LayerStep<'_>,
     change: Option<&'a PartitionChange>,
@@ -99,7 +99,7 @@ pub fn late_layers<'a>(
 
 /// The more severe of two: stuck before merely late. Among stuck layers the one that others depend on wins, and among late ones the longer
 /// delay.
-pub fn more_severe<'a>(step: &LayerStep<'_>, worst: Option<LateLayer<'a>>, candidate: LateLayer<'a>) -> LateLayer<'a> {
+pub(crate) fn more_severe<'a>(step: &LayerStep<'_>, worst: Option<LateLayer<'a>>, candidate: LateLayer<'a>) -> LateLayer<'a> {
     let rank = |late: &LateLayer<'_>| match late.until_us {
         None => (0, late.layer, late.since_us),
         Some(_) => (1, Layer::Detected, -late.for_us(step)),

@@ -17,26 +17,26 @@ use crate::ordering::CollectTree;
 use crate::record::layer_events::Layer;
 
 #[derive(Clone, Debug)]
-pub struct LayerStage {
-    pub layer: Layer,
-    pub node: Option<BrokerId>,
-    pub group: Option<u32>,
-    pub what: String,
-    pub is_down: bool,
+pub(crate) struct LayerStage {
+    pub(crate) layer: Layer,
+    pub(crate) node: Option<BrokerId>,
+    pub(crate) group: Option<u32>,
+    pub(crate) what: String,
+    pub(crate) is_down: bool,
     /// For a group: when each producer reached it.
-    pub times_us: Vec<i64>,
+    pub(crate) times_us: Vec<i64>,
     /// For a group: the producers that never did.
-    pub never: u64,
-    pub by_reason: BTreeMap<String, u64>,
-    pub by_node: BTreeMap<i32, u64>,
+    pub(crate) never: u64,
+    pub(crate) by_reason: BTreeMap<String, u64>,
+    pub(crate) by_node: BTreeMap<i32, u64>,
 }
 
 /// All stages of one change.
 #[derive(Debug, Default)]
-pub struct LayerStages {
+pub(crate) struct LayerStages {
     /// `None` for hidden stages that only constrain the order, such as the first producer that learned from a broker.
-    pub stages: Vec<Option<LayerStage>>,
-    pub tightened: Vec<TightBounds>,
+    pub(crate) stages: Vec<Option<LayerStage>>,
+    pub(crate) tightened: Vec<TightBounds>,
     graph: Vec<StageObservation>,
 }
 
@@ -48,19 +48,19 @@ impl LayerStages {
     }
 
     /// The visible stages with their time bounds.
-    pub fn visible(&self) -> impl Iterator<Item = (&LayerStage, TightBounds)> {
+    pub(crate) fn visible(&self) -> impl Iterator<Item = (&LayerStage, TightBounds)> {
         self.stages.iter().zip(&self.tightened).filter_map(|(stage, tightened)| Some((stage.as_ref()?, *tightened)))
     }
 
     /// When the last of a stage's dependencies had caught up. `None` if one of them has not.
-    pub fn ready_us(&self, at: usize) -> Option<i64> {
+    pub(crate) fn ready_us(&self, at: usize) -> Option<i64> {
         let ends: Option<Vec<i64>> = self.graph[at].after.iter().map(|before| self.tightened[*before].no_later_us).collect();
         ends?.into_iter().max()
     }
 
     /// The number of producers that should have caught up but never did, and when the last stage was observed. Every producer should learn
     /// of new partitions. A new leader matters only to those that send to it, which the acknowledgements cover.
-    pub fn completed(&self, kind: ChangeKind) -> (u64, Option<i64>) {
+    pub(crate) fn completed(&self, kind: ChangeKind) -> (u64, Option<i64>) {
         let should =
             |stage: &LayerStage| stage.layer == Layer::Delivery || (stage.layer == Layer::ClientCache && kind == ChangeKind::Created);
         let never = self.visible().filter(|(stage, _)| should(stage)).map(|(stage, _)| stage.never).sum();
@@ -78,7 +78,7 @@ fn stage(layer: Layer, node: Option<BrokerId>, what: String) -> LayerStage {
 }
 
 /// The stages of a partition's change.
-pub fn for_change(layers: &Layers, step: &LayerStep<'_>, change: &PartitionChange) -> LayerStages {
+pub(crate) fn for_change(layers: &Layers, step: &LayerStep<'_>, change: &PartitionChange) -> LayerStages {
     let mut stages = LayerStages::default();
     let cause = causes(&mut stages, layers, step, change.offset, change.written);
     let what = text::state(layers, change);
@@ -115,7 +115,7 @@ pub fn for_change(layers: &Layers, step: &LayerStep<'_>, change: &PartitionChang
 }
 
 /// For a step without partition changes: the description, offset and stages of its last record.
-pub fn for_events(layers: &Layers, step: &LayerStep<'_>) -> Option<(String, i64, LayerStages)> {
+pub(crate) fn for_events(layers: &Layers, step: &LayerStep<'_>) -> Option<(String, i64, LayerStages)> {
     let mut last = *step.events.last()?;
     let mut stages = LayerStages::default();
     let mut record = causes(&mut stages, layers, step, last.offset, last.written);

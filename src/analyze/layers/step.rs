@@ -17,26 +17,26 @@ use crate::record::step::StepRecord;
 /// The most preceding controller records that are reported per change.
 const CAUSES_MAX: usize = 6;
 
-pub struct ExplainedWait {
-    pub wait: Wait,
-    pub segments: Vec<Proof>,
+pub(crate) struct ExplainedWait {
+    pub(crate) wait: Wait,
+    pub(crate) segments: Vec<Proof>,
 }
 
 #[derive(Debug)]
-pub struct LayerStep<'a> {
-    pub record: &'a StepRecord,
-    pub began_us: i64,
-    pub until_us: i64,
-    pub end_us: i64,
+pub(crate) struct LayerStep<'a> {
+    pub(crate) record: &'a StepRecord,
+    pub(crate) began_us: i64,
+    pub(crate) until_us: i64,
+    pub(crate) end_us: i64,
     /// The most significant change of each partition.
-    pub changes: BTreeMap<PartitionKey, &'a PartitionChange>,
-    pub events: Vec<&'a LogEvent>,
+    pub(crate) changes: BTreeMap<PartitionKey, &'a PartitionChange>,
+    pub(crate) events: Vec<&'a LogEvent>,
     /// The number of its outages on partitions that were not observed.
-    pub unobserved_waits: u64,
+    pub(crate) unobserved_waits: u64,
     /// Its outages from shortest to longest, followed by those that never ended.
-    pub waits: Vec<Wait>,
+    pub(crate) waits: Vec<Wait>,
     /// The same by partition.
-    pub waits_by_partition: BTreeMap<PartitionKey, Vec<Wait>>,
+    pub(crate) waits_by_partition: BTreeMap<PartitionKey, Vec<Wait>>,
     /// The index of the interval that each of `waits` is a share of.
     intervals: Vec<usize>,
     analysis: &'a Analysis,
@@ -44,7 +44,7 @@ pub struct LayerStep<'a> {
 }
 
 /// All steps that can cause a disturbance by themselves.
-pub fn steps<'a>(analysis: &'a Analysis, explainer: &'a OutageExplainer<'a>) -> Vec<LayerStep<'a>> {
+pub(crate) fn steps<'a>(analysis: &'a Analysis, explainer: &'a OutageExplainer<'a>) -> Vec<LayerStep<'a>> {
     let layers = &analysis.layers;
     let layer_step = |(at, window): (usize, &StepWindow)| {
         let within = |time_us: i64| (window.requested_us..window.until_us).contains(&time_us);
@@ -109,7 +109,7 @@ fn waits(analysis: &Analysis, explainer: &OutageExplainer<'_>, window: usize) ->
 
 impl<'a> LayerStep<'a> {
     /// The wait at this position and its segments. `None`: the metadata log has nothing on its partition.
-    pub fn path(&self, layers: &Layers, at: usize) -> Option<ExplainedWait> {
+    pub(crate) fn path(&self, layers: &Layers, at: usize) -> Option<ExplainedWait> {
         let wait = *self.waits.get(at).filter(|wait| !self.is_unobserved(layers, wait))?;
         let whole = self.explainer.explain(&self.analysis.intervals.intervals[self.intervals[at]]);
         let segments = whole.into_iter().filter_map(|segment| segment.clipped(wait.from_us, wait.until_us.unwrap_or(self.end_us)));
@@ -118,21 +118,21 @@ impl<'a> LayerStep<'a> {
 
     /// The change that ended a partition's wait, or should have: the last one by `until_us` that set a leader, else that shrank the ISR,
     /// else that removed the leader. It may lie after the step's own window.
-    pub fn releasing(&self, layers: &'a Layers, partition: PartitionKey, until_us: i64) -> Option<&'a PartitionChange> {
+    pub(crate) fn releasing(&self, layers: &'a Layers, partition: PartitionKey, until_us: i64) -> Option<&'a PartitionChange> {
         let within = |change: &&PartitionChange| (self.began_us..=until_us).contains(&change.written.earliest_us());
         let last = |wanted: u8| layers.log.changes_of(partition).rfind(|change| within(change) && weight(change) == wanted);
         last(3).or_else(|| last(1)).or_else(|| last(2))
     }
 
     /// Whether the metadata log has nothing on the wait's partition.
-    pub fn is_unobserved(&self, layers: &Layers, wait: &Wait) -> bool {
+    pub(crate) fn is_unobserved(&self, layers: &Layers, wait: &Wait) -> bool {
         let is_known = layers.log.state_at(wait.partition, wait.from_us).is_some();
         !is_known && self.releasing(layers, wait.partition, wait.until_us.unwrap_or(self.end_us)).is_none()
     }
 
     /// The controller's records that led to a change. If the step's own nodes have any, only those and controller elections are kept. The
     /// record's whole batch is included, because a broker's fencing record comes after the leader changes that it causes.
-    pub fn causes(&self, layers: &'a Layers, offset: i64, written: TimeBounds) -> Vec<&'a LogEvent> {
+    pub(crate) fn causes(&self, layers: &'a Layers, offset: i64, written: TimeBounds) -> Vec<&'a LogEvent> {
         let is_of_batch = |event: &LogEvent| written.not_before_us.is_some() && event.written.not_before_us == written.not_before_us;
         let before = |event: &&LogEvent| {
             let is_before = event.offset <= offset || is_of_batch(event);
@@ -148,12 +148,12 @@ impl<'a> LayerStep<'a> {
     }
 
     /// Whether a group still had records due at `until_us`, so that a change had to reach it.
-    pub fn is_active(&self, group: &str, until_us: i64) -> bool {
+    pub(crate) fn is_active(&self, group: &str, until_us: i64) -> bool {
         self.basis(group).is_some_and(|basis| basis.due_until_us >= until_us)
     }
 
     /// How long a record of this producer may wait before a layer is reported as a bottleneck.
-    pub fn bottleneck_us(&self, layers: &Layers, wait: Wait) -> i64 {
+    pub(crate) fn bottleneck_us(&self, layers: &Layers, wait: Wait) -> i64 {
         self.basis(layers.index.group_name(wait.producer_key.group)).map_or(BOTTLENECK_US, |basis| basis.bottleneck_us)
     }
 

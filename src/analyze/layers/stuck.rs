@@ -20,24 +20,24 @@ const RETRY_INTERVAL_MAX_US: i64 = 3 * SECOND_US;
 const RETRIES_MIN: usize = 4;
 
 #[derive(Clone, Debug)]
-pub struct RetryLoop {
-    pub during: RangeInclusive<i64>,
-    pub node: BrokerId,
+pub(crate) struct RetryLoop {
+    pub(crate) during: RangeInclusive<i64>,
+    pub(crate) node: BrokerId,
 }
 
 impl RetryLoop {
-    pub fn reason(&self) -> Reason {
+    pub(crate) fn reason(&self) -> Reason {
         Reason { cause: Cause::SequenceStuck, layer: Layer::Delivery, node: Some(self.node), why: Why::OutOfSequence }
     }
 }
 
 /// A retry loop that no outage shows, because later records were acknowledged.
 #[derive(Clone, Debug)]
-pub struct StuckBatch {
-    pub group: String,
-    pub producer: u32,
-    pub partition: String,
-    pub retries: RetryLoop,
+pub(crate) struct StuckBatch {
+    pub(crate) group: String,
+    pub(crate) producer: u32,
+    pub(crate) partition: String,
+    pub(crate) retries: RetryLoop,
 }
 
 pub(super) fn retry_loops(clients: &ClientHistory, partition: PartitionKey, producer_key: ProducerKey) -> Vec<RetryLoop> {

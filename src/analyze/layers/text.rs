@@ -11,12 +11,12 @@ pub(super) fn nodes(nodes: &[BrokerId]) -> String {
     if nodes.is_empty() { "none".to_owned() } else { nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ") }
 }
 
-pub fn leader(leader: Option<BrokerId>) -> String {
+pub(crate) fn leader(leader: Option<BrokerId>) -> String {
     leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string())
 }
 
 /// Formats a broker's view of a partition, such as `leader 2, epoch 4`.
-pub fn describe_leader(leader: Option<BrokerId>, epoch: Option<LeaderEpoch>) -> String {
+pub(crate) fn describe_leader(leader: Option<BrokerId>, epoch: Option<LeaderEpoch>) -> String {
     let leader = leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
     epoch.map_or_else(|| leader.clone(), |epoch| format!("{leader}, epoch {}", epoch.0))
 }

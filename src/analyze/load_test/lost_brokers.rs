@@ -15,15 +15,15 @@ use crate::record::layer_events::BrokerReport;
 const DOWN_AFTER_US: i64 = SECOND_US;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct LostBroker {
-    pub broker: BrokerId,
-    pub at_ms: i64,
+pub(crate) struct LostBroker {
+    pub(crate) broker: BrokerId,
+    pub(crate) at_ms: i64,
     /// Another broker no longer listed it. Otherwise it only refused or closed connections.
-    pub has_left: bool,
+    pub(crate) has_left: bool,
 }
 
 impl LostBroker {
-    pub fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let what = if self.has_left { "went down or was fenced" } else { "stopped accepting connections" };
         format!("broker {} {what} at {} s", self.broker, seconds(self.at_ms * 1_000))
     }

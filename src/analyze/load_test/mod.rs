@@ -9,13 +9,13 @@
 
 mod backlogs;
 mod limit;
-pub mod lost_brokers;
-pub mod model;
+pub(crate) mod lost_brokers;
+pub(crate) mod model;
 mod observed;
 mod results;
 #[cfg(test)]
 mod tests;
-pub mod window;
+pub(crate) mod window;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -183,7 +183,7 @@ impl LoadTestFold {
 
 impl Analysis {
     /// Whether a run without steps can end: its backlogs are drained, and the groups with `records` have all their outcomes.
-    pub fn has_completed_its_work(&self) -> bool {
+    pub(crate) fn has_completed_its_work(&self) -> bool {
         let Some(plan) = self.settings.plan.as_ref().filter(|plan| self.load_test.is_load_test && plan.steps.is_empty()) else {
             return false;
         };

@@ -11,51 +11,51 @@ use crate::ids::BrokerId;
 use crate::record::load_test::Configuration;
 
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct LoadTest {
+pub(crate) struct LoadTest {
     /// The measured time: the baseline, or with steps the last two thirds of the recovery.
-    pub seconds: f64,
-    pub from_second: i64,
+    pub(crate) seconds: f64,
+    pub(crate) from_second: i64,
     /// `None` without producers.
-    pub written_per_second: Option<f64>,
+    pub(crate) written_per_second: Option<f64>,
     /// What the slowest set of consumers read. Consumers that wait for a backlog, or that read only some topics, are left out.
-    pub read_per_second: Option<f64>,
+    pub(crate) read_per_second: Option<f64>,
     /// The mean size of a value, if the plan gives one.
-    pub value_bytes: Option<f64>,
-    pub latency: Option<Quantiles>,
-    pub end_to_end: Option<Quantiles>,
+    pub(crate) value_bytes: Option<f64>,
+    pub(crate) latency: Option<Quantiles>,
+    pub(crate) end_to_end: Option<Quantiles>,
     /// `None` at the maximum rate, and for a time too short to tell.
-    pub is_sustained: Option<bool>,
+    pub(crate) is_sustained: Option<bool>,
     /// Why the load was not sustained.
-    pub shortfall: Option<String>,
+    pub(crate) shortfall: Option<String>,
     /// The records that failed or are indeterminate.
-    pub unacknowledged: u64,
+    pub(crate) unacknowledged: u64,
     /// The failures until the end of the measured time, or else its retried errors.
     #[serde(skip)]
-    pub errors: Option<String>,
+    pub(crate) errors: Option<String>,
     #[serde(skip)]
-    pub allowed: Allowed,
+    pub(crate) allowed: Allowed,
     /// The standard deviation of the records that were written in a second.
-    pub written_deviation: Option<f64>,
+    pub(crate) written_deviation: Option<f64>,
     /// A response had a throttle time.
-    pub is_throttled: bool,
+    pub(crate) is_throttled: bool,
     /// The clients were still working off a queue from before the measured time, which raises the rates and the latencies.
-    pub is_catching_up: bool,
+    pub(crate) is_catching_up: bool,
     /// The brokers whose metrics were read at least twice.
     #[serde(skip)]
-    pub brokers_with_metrics: Vec<BrokerId>,
+    pub(crate) brokers_with_metrics: Vec<BrokerId>,
     /// The brokers that failed without a step.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub lost_brokers: Vec<LostBroker>,
+    pub(crate) lost_brokers: Vec<LostBroker>,
     /// `None` if the load stayed below every limit.
-    pub limit: Option<Limit>,
+    pub(crate) limit: Option<Limit>,
     /// The values in force, with the defaults, by `GROUP.PROPERTY`.
-    pub settings: BTreeMap<String, String>,
-    pub curves: Curves,
+    pub(crate) settings: BTreeMap<String, String>,
+    pub(crate) curves: Curves,
 }
 
 impl LoadTest {
     /// `None` if the rate was sustained.
-    pub fn describe_shortfall(&self) -> Option<String> {
+    pub(crate) fn describe_shortfall(&self) -> Option<String> {
         let mut why = self.shortfall.clone()?;
         // Their errors are reported separately.
         if self.unacknowledged > 0 {
@@ -64,22 +64,22 @@ impl LoadTest {
         Some(format!("the rate was not sustained: {why}"))
     }
 
-    pub fn describe_lost_brokers(&self) -> Option<String> {
+    pub(crate) fn describe_lost_brokers(&self) -> Option<String> {
         self.lost_brokers.iter().map(LostBroker::describe).reduce(|first, next| format!("{first}, and {next}"))
     }
 
     /// The records per second that were both written and read.
-    pub fn records_per_second(&self) -> Option<f64> {
+    pub(crate) fn records_per_second(&self) -> Option<f64> {
         self.written_per_second.into_iter().chain(self.read_per_second).reduce(f64::min)
     }
 }
 
 /// What the cluster's configuration allows, as far as it reports that. Each limit is the lowest of any broker, with its property.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Allowed {
-    pub batch_bytes: Option<(&'static str, u64)>,
-    pub connections: Option<(&'static str, u64)>,
-    pub has_mutation_quota: bool,
+pub(crate) struct Allowed {
+    pub(crate) batch_bytes: Option<(&'static str, u64)>,
+    pub(crate) connections: Option<(&'static str, u64)>,
+    pub(crate) has_mutation_quota: bool,
 }
 
 impl Allowed {
@@ -100,40 +100,40 @@ impl Allowed {
 
 /// A queue grew while no fault was in force.
 #[derive(Clone, Debug)]
-pub struct Overload {
-    pub reason: String,
+pub(crate) struct Overload {
+    pub(crate) reason: String,
     /// What was written and read in the last third of that time.
-    pub final_per_second: f64,
+    pub(crate) final_per_second: f64,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Curves {
+pub(crate) struct Curves {
     /// Percentiles with their milliseconds. A percentile needs ten records above it.
-    pub latency: Vec<(f64, f64)>,
-    pub end_to_end: Vec<(f64, f64)>,
-    pub timeline: Vec<TimePoint>,
+    pub(crate) latency: Vec<(f64, f64)>,
+    pub(crate) end_to_end: Vec<(f64, f64)>,
+    pub(crate) timeline: Vec<TimePoint>,
     /// Each partition's percentage of the acknowledged records, the largest first.
-    pub partition_percent: Vec<f64>,
+    pub(crate) partition_percent: Vec<f64>,
 }
 
 /// Whether a partition with this share of the records has half of them, and twice its even share.
-pub fn is_hot_partition(share: f64, partitions: usize) -> bool {
+pub(crate) fn is_hot_partition(share: f64, partitions: usize) -> bool {
     share >= 0.5 && share * partitions as f64 >= 2.0
 }
 
 /// One second, or several in a long run: their mean rates, and the highest p99 that any group or worker had in one of them.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub struct TimePoint {
-    pub second: i64,
-    pub written_per_second: Option<f64>,
-    pub read_per_second: Option<f64>,
-    pub latency_p99_ms: Option<f64>,
-    pub end_to_end_p99_ms: Option<f64>,
+pub(crate) struct TimePoint {
+    pub(crate) second: i64,
+    pub(crate) written_per_second: Option<f64>,
+    pub(crate) read_per_second: Option<f64>,
+    pub(crate) latency_p99_ms: Option<f64>,
+    pub(crate) end_to_end_p99_ms: Option<f64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum LimitKind {
+pub(crate) enum LimitKind {
     Quota,
     BrokerCpu,
     Link,
@@ -152,7 +152,7 @@ pub enum LimitKind {
 }
 
 impl LimitKind {
-    pub fn label(self) -> &'static str {
+    pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Quota => "a quota",
             Self::BrokerCpu => "a broker's CPU",
@@ -174,23 +174,23 @@ impl LimitKind {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Limit {
-    pub kind: LimitKind,
+pub(crate) struct Limit {
+    pub(crate) kind: LimitKind,
     /// The limit was observed, or a run without it was faster. Otherwise it only fits the observations.
-    pub is_confirmed: bool,
+    pub(crate) is_confirmed: bool,
     /// Set if the limit is that of one broker.
-    pub broker: Option<BrokerId>,
-    pub evidence: String,
-    pub advice: Option<Advice>,
+    pub(crate) broker: Option<BrokerId>,
+    pub(crate) evidence: String,
+    pub(crate) advice: Option<Advice>,
     /// The assignments of `--set` that lift it.
-    pub changes: Vec<String>,
+    pub(crate) changes: Vec<String>,
     /// The other limits that fit the observations, in order. They apply if another run rules this one out.
     #[serde(skip)]
-    pub alternatives: Vec<Self>,
+    pub(crate) alternatives: Vec<Self>,
 }
 
 impl Limit {
-    pub fn sentence(&self) -> String {
+    pub(crate) fn sentence(&self) -> String {
         let doubt = if self.is_confirmed || self.kind == LimitKind::Unknown { "" } else { "probably " };
         let label = match (self.kind, self.broker) {
             (LimitKind::Broker, Some(broker)) => format!("broker {broker}"),
@@ -203,27 +203,27 @@ impl Limit {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Backlog {
-    pub consumer: String,
+pub(crate) struct Backlog {
+    pub(crate) consumer: String,
     /// What the topics held when reading began. This and the following are `None` if that never happened.
-    pub records: Option<u64>,
-    pub start_ms: Option<i64>,
+    pub(crate) records: Option<u64>,
+    pub(crate) start_ms: Option<i64>,
     /// `None` if the consumer had not caught up by the end.
-    pub drained: Option<Drained>,
-    pub producers_before: Option<ProducerEffect>,
-    pub producers_during: Option<ProducerEffect>,
+    pub(crate) drained: Option<Drained>,
+    pub(crate) producers_before: Option<ProducerEffect>,
+    pub(crate) producers_during: Option<ProducerEffect>,
 }
 
 /// The counts include the records that were written during the drain.
 #[derive(Clone, Copy, Debug, Serialize)]
-pub struct Drained {
-    pub duration_us: i64,
-    pub records: u64,
-    pub bytes: u64,
+pub(crate) struct Drained {
+    pub(crate) duration_us: i64,
+    pub(crate) records: u64,
+    pub(crate) bytes: u64,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
-pub struct ProducerEffect {
-    pub records_per_second: f64,
-    pub latency: Option<Quantiles>,
+pub(crate) struct ProducerEffect {
+    pub(crate) records_per_second: f64,
+    pub(crate) latency: Option<Quantiles>,
 }

@@ -30,7 +30,7 @@ const PERCENTILES: [f64; 13] = [0.0, 25.0, 50.0, 75.0, 90.0, 95.0, 98.0, 99.0, 9
 
 impl Analysis {
     /// `None` unless the run is a load test with a measured second.
-    pub fn load_test(&self) -> Option<LoadTest> {
+    pub(crate) fn load_test(&self) -> Option<LoadTest> {
         if !self.load_test.has_window() {
             return None;
         }
@@ -92,7 +92,7 @@ impl Analysis {
     }
 
     /// The bytes per second of a load that may have filled a link. `None` under a quota, which padding would bypass.
-    pub fn load_on_links(&self) -> Option<f64> {
+    pub(crate) fn load_on_links(&self) -> Option<f64> {
         let test = self.load_test().filter(|test| test.limit.is_some() && !test.is_throttled)?;
         self.sent_bytes_per_second(&test)
     }
@@ -126,7 +126,7 @@ impl Analysis {
 }
 
 impl LoadTest {
-    pub fn unacknowledged_text(count: u64) -> String {
+    pub(crate) fn unacknowledged_text(count: u64) -> String {
         format!("{} failed or {} indeterminate", counted(count as usize, "record"), if count == 1 { "is" } else { "are" })
     }
 }

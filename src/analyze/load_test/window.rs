@@ -12,7 +12,7 @@ use crate::ordering::Order;
 use crate::record::event::{Event, Phase, StepOutcome, TimedEvent};
 
 /// Kafka measures a quota over this time, and lets a client use all of it at once.
-pub const QUOTA_SECONDS: i64 = 11;
+pub(crate) const QUOTA_SECONDS: i64 = 11;
 const LONG_WINDOW_SECONDS: i64 = 3 * QUOTA_SECONDS;
 /// A rate rises or falls if the halves of a window differ by this factor, and no second of one is within the range of the other.
 const TREND: f64 = 1.1;
@@ -29,7 +29,7 @@ const ADAPTING_SECONDS: i64 = 3;
 
 /// Each has the least number of seconds that are measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Measurement {
+pub(crate) enum Measurement {
     /// The maximum rate, once it has stopped rising or falling.
     Maximum(i64),
     /// A fixed rate, until it is clear whether that is sustained.
@@ -40,7 +40,7 @@ pub enum Measurement {
 
 impl Measurement {
     /// The seconds of load that it can need.
-    pub fn longest(self) -> i64 {
+    pub(crate) fn longest(self) -> i64 {
         match self {
             Self::Maximum(seconds) => ADAPTING_SECONDS + SETTLING_SECONDS + seconds + LONG_WINDOW_SECONDS,
             Self::Hold(seconds) => ADAPTING_SECONDS + seconds + seconds / 2 + 2 * RECOVERY_SECONDS,
@@ -50,13 +50,13 @@ impl Measurement {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum Decision {
+pub(crate) enum Decision {
     Measure(Range<i64>),
     Done,
 }
 
 #[derive(Debug)]
-pub struct WindowChoice {
+pub(crate) struct WindowChoice {
     measurement: Measurement,
     /// The start of the first window.
     began: Option<i64>,
@@ -64,12 +64,12 @@ pub struct WindowChoice {
 }
 
 impl WindowChoice {
-    pub fn new(measurement: Measurement) -> Self {
+    pub(crate) fn new(measurement: Measurement) -> Self {
         Self { measurement, began: None, is_done: false }
     }
 
     /// Call it before the analysis gets the event. A window is complete when the first event of a later second arrives.
-    pub fn before(&mut self, timed: &TimedEvent, analysis: &Analysis) -> Option<Decision> {
+    pub(crate) fn before(&mut self, timed: &TimedEvent, analysis: &Analysis) -> Option<Decision> {
         if self.is_done {
             return None;
         }

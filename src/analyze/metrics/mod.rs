@@ -15,11 +15,11 @@ mod selection;
 mod steps;
 #[cfg(test)]
 mod tests;
-pub mod traffic;
+pub(crate) mod traffic;
 
 use std::collections::BTreeSet;
 
-pub use self::scope::MetricSource;
+pub(crate) use self::scope::MetricSource;
 use self::scope::Scope;
 use self::selection::Selection;
 use crate::analyze::Analysis;
@@ -30,23 +30,23 @@ use crate::ordering::CollectTree;
 use crate::record::course::Effect;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MetricKey {
-    pub metric: MetricId,
+pub(crate) struct MetricKey {
+    pub(crate) metric: MetricId,
     /// `None` for all groups together, or for a metric that has no groups.
-    pub group: Option<String>,
-    pub window: Window,
+    pub(crate) group: Option<String>,
+    pub(crate) window: Window,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct MetricValue {
-    pub key: MetricKey,
+pub(crate) struct MetricValue {
+    pub(crate) key: MetricKey,
     /// In the metric's unit.
-    pub value: Result<f64, Unknown>,
+    pub(crate) value: Result<f64, Unknown>,
 }
 
 /// Why a metric has no value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unknown {
+pub(crate) enum Unknown {
     /// The metric's name is unknown. It may come from another version.
     #[error("this version does not know the metric")]
     Metric,
@@ -95,7 +95,7 @@ pub enum Unknown {
 
 impl Analysis {
     /// Every metric, known or not, for each of its groups and windows. `findings` must come from this analysis.
-    pub fn metrics(&self, findings: &Findings) -> Vec<MetricValue> {
+    pub(crate) fn metrics(&self, findings: &Findings) -> Vec<MetricValue> {
         let measured = MetricSource::of(self, findings);
         let has_groups = self.settings.plan.as_ref().is_some_and(|plan| !plan.groups.is_empty() || plan.has_transactional_producers())
             || !self.consumer_groups().is_empty()

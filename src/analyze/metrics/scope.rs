@@ -14,13 +14,13 @@ use crate::analyze::storm::aggregate::RequestStats;
 use crate::model::{MetricId, RequestSource, Window};
 
 #[derive(Debug)]
-pub struct MetricSource<'a> {
+pub(crate) struct MetricSource<'a> {
     pub(in crate::analyze) analysis: &'a Analysis,
     pub(super) findings: &'a Findings,
 }
 
 impl<'a> MetricSource<'a> {
-    pub fn of(analysis: &'a Analysis, findings: &'a Findings) -> Self {
+    pub(crate) fn of(analysis: &'a Analysis, findings: &'a Findings) -> Self {
         Self { analysis, findings }
     }
 
@@ -28,7 +28,7 @@ impl<'a> MetricSource<'a> {
     ///
     /// # Errors
     /// Why the value is unknown.
-    pub fn value_of(&self, key: &MetricKey, except: &[Window]) -> Result<f64, Unknown> {
+    pub(crate) fn value_of(&self, key: &MetricKey, except: &[Window]) -> Result<f64, Unknown> {
         let info = key.metric.info();
         if !info.windows.know(&key.window) {
             return Err(Unknown::Window(key.window.to_string()));

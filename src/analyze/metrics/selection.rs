@@ -15,7 +15,7 @@ type PartSet = BTreeSet<RunPart>;
 
 /// A window minus the excluded windows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Selection {
+pub(crate) struct Selection {
     included: PartSet,
     excluded: PartSet,
     steady_us: i64,

@@ -9,7 +9,7 @@ use crate::model::Window;
 
 /// `None`: unknown.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Traffic {
+pub(crate) struct Traffic {
     /// This and the next two cover everything after the warm-up.
     records_per_second: Option<f64>,
     bytes_per_second: Option<u64>,
@@ -17,24 +17,24 @@ pub struct Traffic {
     baseline_latency: Option<Quantiles>,
     after_latency: Option<Quantiles>,
     /// Over the whole run.
-    pub metadata_requests_per_second_max: Option<u64>,
-    pub baseline: WindowTraffic,
-    pub after: WindowTraffic,
+    pub(crate) metadata_requests_per_second_max: Option<u64>,
+    pub(crate) baseline: WindowTraffic,
+    pub(crate) after: WindowTraffic,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize)]
-pub struct WindowTraffic {
+pub(crate) struct WindowTraffic {
     /// The time that the rates cover, and the records that were acknowledged in it.
-    pub seconds: Option<f64>,
+    pub(crate) seconds: Option<f64>,
     records: Option<u64>,
-    pub records_per_second: Option<f64>,
-    pub bytes_per_second: Option<u64>,
-    pub latency: Option<Quantiles>,
-    pub end_to_end: Option<Quantiles>,
+    pub(crate) records_per_second: Option<f64>,
+    pub(crate) bytes_per_second: Option<u64>,
+    pub(crate) latency: Option<Quantiles>,
+    pub(crate) end_to_end: Option<Quantiles>,
 }
 
 impl MetricSource<'_> {
-    pub fn traffic(&self) -> Traffic {
+    pub(crate) fn traffic(&self) -> Traffic {
         let both = self.traffic_in(&Window::Run, &[Window::WarmUp]);
         let [baseline, after] = [Window::Baseline, Window::After].map(|window| self.traffic_in(&window, &[]));
         Traffic {

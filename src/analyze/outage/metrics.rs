@@ -25,26 +25,26 @@ pub struct OutageMetrics {
     /// Pairs with an outage.
     pub stalled: u64,
     /// Pairs whose outage another step started.
-    pub began_before: u64,
+    pub(crate) began_before: u64,
     /// The distribution of each pair's longest outage, counting 0 for pairs without one.
     pub outage_ms: Option<Spread>,
     /// This step's share of the outages that it started.
-    pub own_ms: Option<Spread>,
+    pub(crate) own_ms: Option<Spread>,
     /// Time from the step's request to the acknowledgement that ended an outage, over the pairs that recovered.
-    pub request_to_ok_ms: Option<Spread>,
+    pub(crate) request_to_ok_ms: Option<Spread>,
     /// Pairs that had no acknowledgement afterwards.
     pub never_recovered: u64,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct OutageReport {
-    pub by_step: BTreeMap<StepNumber, Vec<OutageMetrics>>,
+pub(crate) struct OutageReport {
+    pub(crate) by_step: BTreeMap<StepNumber, Vec<OutageMetrics>>,
     /// Outages after the warm-up that no step explains.
-    pub outside: Vec<OutageMetrics>,
+    pub(crate) outside: Vec<OutageMetrics>,
     /// Unexplained outages that began in the warm-up.
-    pub warm_up: Vec<OutageMetrics>,
+    pub(crate) warm_up: Vec<OutageMetrics>,
     /// Pairs that had not recovered by the end, by group number.
-    pub never: BTreeMap<usize, BTreeSet<Pair>>,
+    pub(crate) never: BTreeMap<usize, BTreeSet<Pair>>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -83,7 +83,7 @@ type Impacts = BTreeMap<Pair, PairImpact>;
 type Round = Vec<usize>;
 
 /// The metrics of every step, including those with child steps.
-pub fn report(analysis: &Analysis) -> OutageReport {
+pub(crate) fn report(analysis: &Analysis) -> OutageReport {
     let Analysis { intervals: all, steps, .. } = analysis;
     let Attribution { windows, basis, step_outages, .. } = analysis.attribution();
     let mut report = OutageReport::default();
@@ -189,7 +189,7 @@ impl ImpactsByGroup {
 }
 
 /// The rows of `recovery.csv`: one per outage and step. With `zeros`, also one for each pair that a step did not affect.
-pub fn rows(analysis: &Analysis, zeros: bool) -> impl Iterator<Item = RecoveryRow> {
+pub(crate) fn rows(analysis: &Analysis, zeros: bool) -> impl Iterator<Item = RecoveryRow> {
     let all = &analysis.intervals;
     let Attribution { windows, basis, step_outages, .. } = analysis.attribution();
     // Steps in order, then the outages that belong to none.

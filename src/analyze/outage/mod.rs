@@ -16,8 +16,8 @@
 
 mod metrics;
 
-pub use metrics::OutageMetrics;
-pub use metrics::{OutageReport, report, rows};
+pub(crate) use metrics::OutageMetrics;
+pub(crate) use metrics::{OutageReport, report, rows};
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -28,7 +28,7 @@ use crate::ordering::{CollectTree, Order};
 use crate::record::event::{Event, TimedEvent};
 
 /// An interval is an outage if it is this much longer than the baseline's p99.
-pub const ABOVE_BASELINE_US: i64 = 500_000;
+pub(crate) const ABOVE_BASELINE_US: i64 = 500_000;
 
 /// A higher p99 in the baseline can be the result of a stall.
 pub(super) const USUAL_LATENCY_MAX_US: i64 = 2_000_000;
@@ -37,50 +37,50 @@ pub(super) const USUAL_LATENCY_MAX_US: i64 = 2_000_000;
 const KEPT_MAX: usize = 2_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Pair {
-    pub group: usize,
-    pub producer: u32,
-    pub topic: usize,
-    pub partition: i32,
+pub(crate) struct Pair {
+    pub(crate) group: usize,
+    pub(crate) producer: u32,
+    pub(crate) topic: usize,
+    pub(crate) partition: i32,
 }
 
 impl Pair {
     /// Sends that the client rejected before it chose a partition are recorded under partition -1.
-    pub fn has_partition(self) -> bool {
+    pub(crate) fn has_partition(self) -> bool {
         self.partition >= 0
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct GroupBasis {
+pub(crate) struct GroupBasis {
     /// A layer is an outage's bottleneck only if it took longer than this.
-    pub bottleneck_us: i64,
+    pub(crate) bottleneck_us: i64,
     /// An outage is longer than this.
-    pub threshold_us: i64,
+    pub(crate) threshold_us: i64,
     /// End of the last second in which a record was due.
-    pub due_until_us: i64,
+    pub(crate) due_until_us: i64,
 }
 
 /// An outage, and one step that it is listed at.
 #[derive(Clone, Copy, Debug)]
-pub struct StepOutage {
+pub(crate) struct StepOutage {
     /// Index into the windows; `None`: no step explains it.
-    pub window: Option<usize>,
+    pub(crate) window: Option<usize>,
     /// Index into the intervals.
-    pub interval: usize,
+    pub(crate) interval: usize,
     /// Its whole length; until the end of the run if it did not end.
-    pub outage_us: i64,
+    pub(crate) outage_us: i64,
     /// The interval that the step caused; `None` at a repair.
-    pub share: Option<(i64, i64)>,
+    pub(crate) share: Option<(i64, i64)>,
     /// Whether another step started it.
-    pub began_before: bool,
+    pub(crate) began_before: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct PairUse {
-    pub worker: u32,
+pub(crate) struct PairUse {
+    pub(crate) worker: u32,
     /// Due time of its first record.
-    pub since_us: i64,
+    pub(crate) since_us: i64,
 }
 
 /// Whether a pair had been used by the end of an interval, and its group still sent at the start.
@@ -89,22 +89,22 @@ fn is_in_use(pair: Pair, usage: PairUse, during_us: Range<i64>, basis: &[GroupBa
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct OutageInterval {
-    pub pair: Pair,
-    pub last_ok_us: Option<i64>,
-    pub first_due_us: i64,
-    pub first_error_us: Option<i64>,
-    pub first_ok_us: Option<i64>,
+pub(crate) struct OutageInterval {
+    pub(crate) pair: Pair,
+    pub(crate) last_ok_us: Option<i64>,
+    pub(crate) first_due_us: i64,
+    pub(crate) first_error_us: Option<i64>,
+    pub(crate) first_ok_us: Option<i64>,
 }
 
 #[derive(Clone, Debug)]
-pub struct OutageIntervals {
-    pub groups: Names,
-    pub topics: Names,
-    pub pairs: BTreeMap<Pair, PairUse>,
-    pub intervals: Vec<OutageInterval>,
+pub(crate) struct OutageIntervals {
+    pub(crate) groups: Names,
+    pub(crate) topics: Names,
+    pub(crate) pairs: BTreeMap<Pair, PairUse>,
+    pub(crate) intervals: Vec<OutageInterval>,
     /// Pairs and intervals that exceeded the limit.
-    pub dropped: u64,
+    pub(crate) dropped: u64,
     capacity: usize,
 }
 
@@ -122,7 +122,7 @@ impl Default for OutageIntervals {
 }
 
 impl OutageIntervals {
-    pub fn fold(&mut self, timed: &TimedEvent) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
         match &timed.event {
             Event::RunStarted(run) => {
                 for group in &run.groups {
@@ -154,7 +154,7 @@ impl OutageIntervals {
 
     /// The indices of the intervals that are outages, ordered by start. Rejections that begin while one of the producer's partitions is
     /// stalled are a consequence of that outage, not another one.
-    pub fn outages(&self, basis: &[GroupBasis], end_us: i64) -> Vec<usize> {
+    pub(crate) fn outages(&self, basis: &[GroupBasis], end_us: i64) -> Vec<usize> {
         let during = |at: usize| self.intervals[at].first_due_us..self.intervals[at].first_ok_us.unwrap_or(end_us);
         let pair = |at: usize| self.intervals[at].pair;
         let long = (0..self.intervals.len()).filter(|at| during(*at).end - during(*at).start > basis[pair(*at).group].threshold_us);
@@ -171,13 +171,13 @@ impl OutageIntervals {
         outages
     }
 
-    pub fn in_use(&self, from_us: i64, until_us: i64, basis: &[GroupBasis]) -> impl Iterator<Item = Pair> {
+    pub(crate) fn in_use(&self, from_us: i64, until_us: i64, basis: &[GroupBasis]) -> impl Iterator<Item = Pair> {
         self.pairs.iter().filter(move |(pair, usage)| is_in_use(**pair, **usage, from_us..until_us, basis)).map(|(pair, _)| *pair)
     }
 
     /// The pairs that outages of these pairs affect. Any acknowledgement ends an outage of rejected sends, so that one affects every
     /// partition of its topic that the producer has used by this time.
-    pub fn affected(&self, stalled: impl Iterator<Item = Pair>, until_us: i64) -> BTreeSet<Pair> {
+    pub(crate) fn affected(&self, stalled: impl Iterator<Item = Pair>, until_us: i64) -> BTreeSet<Pair> {
         let mut all: BTreeSet<Pair> = stalled.collect_tree();
         for rejected in Vec::from_iter(all.iter().copied().filter(|pair| !pair.has_partition())) {
             let of_topic = self.pairs.range(Pair { partition: 0, ..rejected }..=Pair { partition: i32::MAX, ..rejected });

@@ -150,7 +150,7 @@ fn rows_hold_every_pair_of_every_step() {
     let analysis = Analysis::of_sample(&stream);
     let row = |zeros| {
         let row = |row: &crate::record::files::RecoveryRow| (row.producer.0, row.partition.0, row.outage_us / 1000, row.recovered);
-        analysis.recovery_rows(zeros).iter().map(row).collect::<Vec<_>>()
+        analysis.recovery_rows(zeros).map(|found| row(&found)).collect::<Vec<_>>()
     };
     assert_eq!(row(false), [(0, 0, 1_000, true), (0, 0, 23_000, false)]);
     assert_eq!(row(true), [(0, 0, 1_000, true), (0, 0, 23_000, false), (0, 1, 0, true), (1, 0, 0, true), (1, 1, 0, true)]);

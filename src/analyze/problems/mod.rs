@@ -15,7 +15,7 @@ mod shortfall;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-pub use self::model::{Key, Kind, Problem, ProblemObservation, harmed_records};
+pub(crate) use self::model::{Key, Kind, Problem, ProblemObservation, harmed_records};
 use super::Analysis;
 use super::findings::Findings;
 use super::verdict::{Class, Damage, Reason};
@@ -23,7 +23,7 @@ use crate::ordering::Order;
 use crate::record::course::Watched;
 
 /// What a brief block has of a problem, beside its step.
-pub const OBSERVATIONS_MAX: usize = 3;
+pub(crate) const OBSERVATIONS_MAX: usize = 3;
 
 /// The problems that the checks of the verdict judge, with their counts.
 pub(super) fn find(analysis: &Analysis, findings: &Findings) -> Vec<Problem> {

@@ -16,7 +16,7 @@ const DISTINCTIVE_LENGTH: usize = 30;
 /// The worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Kind {
+pub(crate) enum Kind {
     EndedEarly,
     /// Also skipped records, and the missing outputs of a flow.
     Lost,
@@ -46,7 +46,7 @@ pub enum Kind {
 
 /// Identifies a problem, within a run and between runs of the same plan.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Key {
+pub(crate) enum Key {
     /// The records of a client that this metric counts.
     Records(MetricId, String),
     Flow(String, FindingKind),
@@ -64,7 +64,7 @@ pub enum Key {
 
 impl Key {
     /// The metric with which an expectation limits the problem.
-    pub fn metric(&self) -> Option<MetricId> {
+    pub(crate) fn metric(&self) -> Option<MetricId> {
         match self {
             Self::Records(metric, _) => Some(*metric),
             Self::Flow(_, FindingKind::Missing) => Some(MetricId::Flow(FlowMetric::Missing)),
@@ -77,46 +77,46 @@ impl Key {
 
 /// An entry of `problems` in `run.json`. Its texts begin in lower case, and have no full stop.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Problem {
-    pub kind: Kind,
+pub(crate) struct Problem {
+    pub(crate) kind: Kind,
     #[serde(skip)]
-    pub key: Key,
-    pub clients: Vec<String>,
+    pub(crate) key: Key,
+    pub(crate) clients: Vec<String>,
     /// The records that it has harmed.
     #[serde(default)]
-    pub records: Option<Count>,
+    pub(crate) records: Option<Count>,
     /// The records that a shortfall amounts to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub estimated_records: Option<u64>,
+    pub(crate) estimated_records: Option<u64>,
     /// The length of an outage.
     #[serde(default)]
-    pub duration_ms: Option<i64>,
+    pub(crate) duration_ms: Option<i64>,
     /// The incidents during which it happened, as far as that is known.
     #[serde(default)]
-    pub incidents: Vec<IncidentShare>,
-    pub effect: String,
+    pub(crate) incidents: Vec<IncidentShare>,
+    pub(crate) effect: String,
     /// The step during which it happened, unless the effect names it.
-    pub step: Option<ProblemObservation>,
+    pub(crate) step: Option<ProblemObservation>,
     /// The most telling first.
-    pub observations: Vec<ProblemObservation>,
+    pub(crate) observations: Vec<ProblemObservation>,
     /// `None` without a proof.
-    pub cause: Option<String>,
-    pub fixes: Vec<Advice>,
+    pub(crate) cause: Option<String>,
+    pub(crate) fixes: Vec<Advice>,
     /// The positions in the run's `reasons` that it stands for.
-    pub reasons: Vec<usize>,
+    pub(crate) reasons: Vec<usize>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct IncidentShare {
-    pub incident: u32,
+pub(crate) struct IncidentShare {
+    pub(crate) incident: u32,
     /// `None` if the problem is not about records.
-    pub records: Option<u64>,
+    pub(crate) records: Option<u64>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct ProblemObservation {
-    pub at_ms: Option<i64>,
-    pub text: String,
+pub(crate) struct ProblemObservation {
+    pub(crate) at_ms: Option<i64>,
+    pub(crate) text: String,
     /// The name of the error that it is about.
     #[serde(skip)]
     pub(super) error: Option<String>,
@@ -126,7 +126,7 @@ pub struct ProblemObservation {
 }
 
 impl ProblemObservation {
-    pub fn new(at_ms: Option<i64>, text: impl Into<String>) -> Self {
+    pub(crate) fn new(at_ms: Option<i64>, text: impl Into<String>) -> Self {
         Self { at_ms, text: text.into(), ..Self::default() }
     }
 
@@ -150,7 +150,7 @@ impl ProblemObservation {
 }
 
 impl Problem {
-    pub fn new(kind: Kind, clients: Vec<String>, effect: String) -> Self {
+    pub(crate) fn new(kind: Kind, clients: Vec<String>, effect: String) -> Self {
         Self {
             kind,
             key: Key::Remark,
@@ -172,7 +172,7 @@ impl Problem {
         Self::new(kind, vec![client.to_owned()], effect)
     }
 
-    pub fn concerns(&self, client: &str) -> bool {
+    pub(crate) fn concerns(&self, client: &str) -> bool {
         self.clients.iter().any(|name| name == client)
     }
 
@@ -181,7 +181,7 @@ impl Problem {
     }
 
     /// The records that it has provably harmed.
-    pub fn proven_records(&self) -> u64 {
+    pub(crate) fn proven_records(&self) -> u64 {
         self.records.map_or(0, |count| count.at_least)
     }
 
@@ -210,7 +210,7 @@ impl Problem {
     }
 
     /// Adds records to those of an incident.
-    pub fn attribute(&mut self, incident: u32, records: u64) {
+    pub(crate) fn attribute(&mut self, incident: u32, records: u64) {
         match self.incidents.iter_mut().find(|share| share.incident == incident) {
             Some(share) => *share.records.get_or_insert(0) += records,
             None => self.incidents.push(IncidentShare { incident, records: Some(records) }),
@@ -235,7 +235,7 @@ impl Problem {
 /// The records of a client that the problems of one kind have harmed. `None` if it has no such problem.
 ///
 /// Two problems can be about the same records, and one that several clients share does not say whose they are.
-pub fn harmed_records(problems: &[Problem], client: &str, kind: Kind) -> Option<Count> {
+pub(crate) fn harmed_records(problems: &[Problem], client: &str, kind: Kind) -> Option<Count> {
     let mut total: Option<Count> = None;
     for problem in problems.iter().filter(|problem| problem.kind == kind && problem.concerns(client)) {
         let Some(records) = problem.records else { continue };

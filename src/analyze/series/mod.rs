@@ -4,13 +4,13 @@
 //! is counted in `left_out`.
 
 mod caches;
-pub mod charts;
+pub(crate) mod charts;
 mod generator;
 mod lanes;
 mod lines;
 mod load;
 mod nodes;
-pub mod number;
+pub(crate) mod number;
 mod outages;
 mod percentiles;
 mod sample_count;
@@ -34,7 +34,7 @@ use scale::Scale;
 const PHASES_MAX: usize = 100;
 
 #[derive(Clone, Debug, Default)]
-pub struct Series {
+pub(crate) struct Series {
     scale: Scale,
     phases: Vec<(Phase, i64)>,
     groups: Lines<String, load::GroupSeries>,
@@ -46,7 +46,7 @@ pub struct Series {
 }
 
 impl Series {
-    pub fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms) {
         let worker = timed.worker;
         match &timed.event {
             Event::RunStarted(run) => {
@@ -107,7 +107,7 @@ impl Series {
         self.scale.bucket(second)
     }
 
-    pub fn finding(&self, analysis: &Analysis) -> SeriesFinding {
+    pub(crate) fn finding(&self, analysis: &Analysis) -> SeriesFinding {
         let scale = self.scale;
         let time_ms: Vec<i64> = scale.buckets().map(|bucket| scale.begin_ms(bucket)).collect();
         let to_ms = millis(analysis.end_us());

@@ -4,7 +4,7 @@ use serde::{Serialize, Serializer};
 
 /// A rate, a share or a percentage.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Number(pub f64);
+pub(crate) struct Number(pub(crate) f64);
 
 /// Above this value, the fraction of an f64 is not significant.
 const WHOLE_FROM: f64 = 1e12;

@@ -12,34 +12,34 @@ use crate::record::histogram::LatencyHistogram;
 
 /// A group's Metadata traffic. `None` means that its client does not report the value.
 #[derive(Clone, Debug)]
-pub struct RequestStats {
-    pub clients: u32,
+pub(crate) struct RequestStats {
+    pub(crate) clients: u32,
     /// When the group ran.
-    pub ranges_us: Vec<Range<i64>>,
-    pub requests: Option<u64>,
-    pub per_second_max: Option<u64>,
-    pub by_reason: Option<BTreeMap<String, u64>>,
-    pub request_bytes: Option<u64>,
-    pub response_bytes: Option<u64>,
+    pub(crate) ranges_us: Vec<Range<i64>>,
+    pub(crate) requests: Option<u64>,
+    pub(crate) per_second_max: Option<u64>,
+    pub(crate) by_reason: Option<BTreeMap<String, u64>>,
+    pub(crate) request_bytes: Option<u64>,
+    pub(crate) response_bytes: Option<u64>,
     /// Also `None` if there were no responses.
-    pub round_trips: Option<LatencyHistogram>,
+    pub(crate) round_trips: Option<LatencyHistogram>,
     /// Requests of each client; `None` for requesters.
-    pub per_client: Option<Vec<u64>>,
-    pub per_client_second_max: Option<u64>,
+    pub(crate) per_client: Option<Vec<u64>>,
+    pub(crate) per_client_second_max: Option<u64>,
     /// The highest number of refreshes by metadata age in any client.
-    pub by_age_per_client_max: Option<u64>,
+    pub(crate) by_age_per_client_max: Option<u64>,
 }
 
 impl ClientTraffic {
     /// Aggregates a group over the selected parts; `None` if it reported nothing in them.
-    pub fn aggregate(&self, name: &str, is_requesters: bool, is_in: impl Fn(RunPart) -> bool) -> Option<RequestStats> {
+    pub(crate) fn aggregate(&self, name: &str, is_requesters: bool, is_in: impl Fn(RunPart) -> bool) -> Option<RequestStats> {
         let group = self.groups.iter().find(|group| group.name == name && group.is_requesters == is_requesters)?;
         let sums: Vec<&Sums> = group.parts.iter().filter(|(part, _)| is_in(**part)).map(|(_, sums)| sums).collect();
         (!sums.is_empty()).then(|| group.aggregate(&sums, group.coverage.ranges_us(&is_in).collect()))
     }
 
     /// Names of the requester groups or the producer groups, in plan order.
-    pub fn names(&self, are_requesters: bool) -> impl Iterator<Item = &str> {
+    pub(crate) fn names(&self, are_requesters: bool) -> impl Iterator<Item = &str> {
         self.groups.iter().filter(move |group| group.is_requesters == are_requesters).map(|group| group.name.as_str())
     }
 }
@@ -86,6 +86,6 @@ fn by_reason(parts: &[&Sums]) -> Option<BTreeMap<String, u64>> {
     Some(all)
 }
 
-pub fn spread(counts: impl IntoIterator<Item = u64>) -> Option<Spread> {
+pub(crate) fn spread(counts: impl IntoIterator<Item = u64>) -> Option<Spread> {
     Spread::of(counts.into_iter().map(|count| i64::try_from(count).unwrap_or(i64::MAX)))
 }

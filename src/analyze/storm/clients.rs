@@ -19,7 +19,7 @@ use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 /// All groups, in plan order.
 #[derive(Clone, Debug, Default)]
-pub struct ClientTraffic {
+pub(crate) struct ClientTraffic {
     pub(super) groups: Vec<GroupTraffic>,
 }
 
@@ -156,19 +156,19 @@ impl ClientTraffic {
     }
 
     /// The parts that a group has reported, with repeats.
-    pub fn parts(&self) -> impl Iterator<Item = RunPart> {
+    pub(crate) fn parts(&self) -> impl Iterator<Item = RunPart> {
         self.groups.iter().flat_map(|group| group.parts.keys().copied())
     }
 
     /// Number of reported seconds in a part, including partial ones.
-    pub fn seconds(&self, part: RunPart) -> u64 {
+    pub(crate) fn seconds(&self, part: RunPart) -> u64 {
         let ranges_us = self.groups.iter().flat_map(|group| group.coverage.ranges_us(move |other| other == part));
         let seconds = ranges_us.map(|range| range.start.div_euclid(SECOND_US)..(range.end + SECOND_US - 1).div_euclid(SECOND_US));
         length_us(seconds).unsigned_abs()
     }
 
     /// Findings for the groups that reported in this part.
-    pub fn findings(&self, part: RunPart) -> Vec<ClientFinding> {
+    pub(crate) fn findings(&self, part: RunPart) -> Vec<ClientFinding> {
         self.groups.iter().filter_map(|group| Some(group.finding(group.parts.get(&part)?))).collect()
     }
 }

@@ -8,7 +8,7 @@ use crate::ids::BrokerId;
 use crate::record::broker_second::{BrokerSecond, Usage};
 
 #[derive(Clone, Debug, Default)]
-pub struct Cpus {
+pub(crate) struct Cpus {
     /// Each node's last usage, with its second.
     last: BTreeMap<BrokerId, (i64, Usage)>,
     sums: BTreeMap<(RunPart, BrokerId), CpuSum>,
@@ -46,7 +46,7 @@ impl Cpus {
     }
 
     /// CPU percent over the selected parts: the mean across nodes, and the busiest second of any node.
-    pub fn over(&self, is_in: impl Fn(RunPart) -> bool) -> Option<(f64, f64)> {
+    pub(crate) fn over(&self, is_in: impl Fn(RunPart) -> bool) -> Option<(f64, f64)> {
         let mut nodes: BTreeMap<BrokerId, CpuSum> = BTreeMap::new();
         for ((_, node), sum) in self.sums.iter().filter(|((part, _), _)| is_in(*part)) {
             nodes.entry(*node).or_default().add(*sum);

@@ -9,55 +9,55 @@ use crate::analyze::spread::Spread;
 
 /// One part of the run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct StormFinding {
+pub(crate) struct StormFinding {
     /// `warm-up`, `baseline`, `after` (between the baseline and the first step), `step`, or `more steps` (all steps beyond the limit).
-    pub part: String,
+    pub(crate) part: String,
     /// The step number, for a `step` part.
-    pub step: Option<u32>,
+    pub(crate) step: Option<u32>,
     /// Number of seconds that clients reported.
-    pub seconds: u64,
+    pub(crate) seconds: u64,
     /// Producer groups, then requester groups, in plan order.
-    pub clients: Vec<ClientFinding>,
+    pub(crate) clients: Vec<ClientFinding>,
     /// Nodes whose CPU time is known.
-    pub brokers: Vec<BrokerFinding>,
+    pub(crate) brokers: Vec<BrokerFinding>,
 }
 
 /// Metadata requests of one group. `None` means that its client does not report the value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClientFinding {
+pub(crate) struct ClientFinding {
     /// Group name.
-    pub group: String,
+    pub(crate) group: String,
     /// Whether the group sends only Metadata requests.
-    pub is_requesters: bool,
+    pub(crate) is_requesters: bool,
     /// Number of clients.
-    pub clients: u32,
+    pub(crate) clients: u32,
     /// Requests sent.
-    pub requests: Option<u64>,
+    pub(crate) requests: Option<u64>,
     /// Peak requests in one second.
-    pub requests_per_second_max: Option<u64>,
+    pub(crate) requests_per_second_max: Option<u64>,
     /// Requests per client. `None` for requesters, which are counted per group.
-    pub per_client: Option<Spread>,
+    pub(crate) per_client: Option<Spread>,
     /// Peak requests of a single client in one second.
-    pub per_client_second_max: Option<u64>,
+    pub(crate) per_client_second_max: Option<u64>,
     /// Bytes sent.
-    pub request_bytes: Option<u64>,
+    pub(crate) request_bytes: Option<u64>,
     /// Bytes received.
-    pub response_bytes: Option<u64>,
+    pub(crate) response_bytes: Option<u64>,
     /// Peak bytes received in one second.
-    pub response_bytes_per_second_max: Option<u64>,
+    pub(crate) response_bytes_per_second_max: Option<u64>,
     /// Round-trip time, attributed to the second of the response. `None` if there were no responses.
-    pub round_trip: Option<Quantiles>,
+    pub(crate) round_trip: Option<Quantiles>,
 }
 
 /// CPU time of one node, in percent of one core.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub struct BrokerFinding {
+pub(crate) struct BrokerFinding {
     /// `node.id`.
-    pub node: i32,
+    pub(crate) node: i32,
     /// Number of seconds measured.
-    pub seconds: u64,
+    pub(crate) seconds: u64,
     /// Mean usage.
-    pub cpu_percent: f64,
+    pub(crate) cpu_percent: f64,
     /// Usage in the busiest second.
-    pub cpu_percent_max: f64,
+    pub(crate) cpu_percent_max: f64,
 }

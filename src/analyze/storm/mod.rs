@@ -3,14 +3,14 @@
 //! Metrics are reported per second, so step intervals are whole seconds (`parts::RunParts`). `requests` has the counts over a producer's
 //! lifetime. Called by [`Analysis`](super::Analysis).
 
-pub mod aggregate;
-pub mod clients;
+pub(crate) mod aggregate;
+pub(crate) mod clients;
 mod cpu;
-pub mod findings;
+pub(crate) mod findings;
 mod peak;
 #[cfg(test)]
 mod tests;
-pub mod text;
+pub(crate) mod text;
 
 use std::collections::BTreeSet;
 
@@ -21,16 +21,16 @@ use crate::ordering::CollectTree;
 use crate::record::event::{Event, TimedEvent};
 
 #[derive(Clone, Debug, Default)]
-pub struct Storm {
-    pub clients: clients::ClientTraffic,
-    pub cpu: cpu::Cpus,
+pub(crate) struct Storm {
+    pub(crate) clients: clients::ClientTraffic,
+    pub(crate) cpu: cpu::Cpus,
     /// Number of histograms that could not be decoded, as in a corrupt or foreign file.
-    pub unreadable: u64,
+    pub(crate) unreadable: u64,
 }
 
 impl Storm {
     /// `parts` must already have processed the event.
-    pub fn fold(&mut self, timed: &TimedEvent, parts: &RunParts) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, parts: &RunParts) {
         match &timed.event {
             Event::RunStarted(run) => self.clients.begin(run),
             Event::Second(second) => self.unreadable += u64::from(self.clients.producers(parts, timed.time_us, second).is_err()),
@@ -46,7 +46,7 @@ impl Storm {
     }
 
     /// Metrics of each part that has data, in order.
-    pub fn findings(&self) -> Vec<StormFinding> {
+    pub(crate) fn findings(&self) -> Vec<StormFinding> {
         let parts: BTreeSet<RunPart> = self.clients.parts().chain(self.cpu.parts()).collect_tree();
         let finding = |part: RunPart| StormFinding {
             part: part.name().to_owned(),

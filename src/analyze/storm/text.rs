@@ -10,7 +10,7 @@ const STORM_MIN: u64 = 10;
 const NAMED_MAX: usize = 4;
 
 /// Describes the producers' request peak, response sizes and the effect on requesters.
-pub fn sentences(findings: &Findings) -> Vec<String> {
+pub(crate) fn sentences(findings: &Findings) -> Vec<String> {
     [producers(findings), sizes(&findings.requesters), round_trips(findings)].into_iter().flatten().collect()
 }
 

@@ -22,10 +22,10 @@ use crate::record::event::StepOutcome;
 use crate::record::groups::FailureKind;
 use crate::record::step::StepRecord;
 
-pub const NOT_EXPOSED: ReasonCode = ReasonCode { name: "app_not_exposed", class: NotTested };
-pub const NOT_AUDITED: ReasonCode = ReasonCode { name: "not_audited", class: NotCovered };
-pub const RECORDS_FAILED: ReasonCode = ReasonCode { name: "records_failed", class: NotWritten };
-pub const DRAIN_CUT_SHORT: ReasonCode = ReasonCode { name: "drain_cut_short", class: NotMeasured };
+pub(crate) const NOT_EXPOSED: ReasonCode = ReasonCode { name: "app_not_exposed", class: NotTested };
+pub(crate) const NOT_AUDITED: ReasonCode = ReasonCode { name: "not_audited", class: NotCovered };
+pub(crate) const RECORDS_FAILED: ReasonCode = ReasonCode { name: "records_failed", class: NotWritten };
+pub(crate) const DRAIN_CUT_SHORT: ReasonCode = ReasonCode { name: "drain_cut_short", class: NotMeasured };
 
 /// The stable code, the class and the rule of each check. Reasons of equal precedence and subject are listed in this order.
 pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
@@ -99,7 +99,7 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
 
 impl Class {
     /// The class of a stored code. One that this version does not know makes the run invalid.
-    pub fn of(code: &str) -> Self {
+    pub(crate) fn of(code: &str) -> Self {
         CHECKS.iter().find(|(known, ..)| *known == code).map_or(Self::Invalid, |(_, class, _)| *class)
     }
 }

@@ -5,7 +5,7 @@ use serde::{Serialize, Serializer};
 use crate::analyze::findings::Verdict;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Class {
+pub(crate) enum Class {
     /// A condition of the plan ended the run.
     Aborted,
     Interrupted,
@@ -38,7 +38,7 @@ pub enum Class {
 
 /// What holds even if the measurements are incomplete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Damage {
+pub(crate) enum Damage {
     Crash,
     /// An application exited with code 0 and left work undone.
     Exit,
@@ -87,7 +87,7 @@ impl Class {
     }
 
     /// The verdict of a run whose first reason has this class.
-    pub fn verdict(self) -> Verdict {
+    pub(crate) fn verdict(self) -> Verdict {
         match self.rank(&[]) {
             Rank::Interrupted => Verdict::Interrupted,
             Rank::Invalid | Rank::Unreliable | Rank::Unmeasured => Verdict::Unknown,
@@ -97,22 +97,22 @@ impl Class {
     }
 
     /// Whether the run proves nothing but damage about the clients that such a reason concerns.
-    pub fn invalidates(self) -> bool {
+    pub(crate) fn invalidates(self) -> bool {
         self.invalidates_run() || self == Self::AppInvalid
     }
 
     /// Whether such a reason concerns every client.
-    pub fn invalidates_run(self) -> bool {
+    pub(crate) fn invalidates_run(self) -> bool {
         matches!(self, Self::GeneratorLimit | Self::Invalid)
     }
 
     /// Whether it is a failure of a client or an expectation, and not one of the experiment.
-    pub fn blames_client(self) -> bool {
+    pub(crate) fn blames_client(self) -> bool {
         matches!(self, Self::Aborted | Self::Hang | Self::Damage(_) | Self::NotWritten | Self::NotMet)
     }
 
     /// Whether it blames a client, and takes precedence over every reason for UNKNOWN in `all`.
-    pub fn is_proven(self, all: &[Self]) -> bool {
+    pub(crate) fn is_proven(self, all: &[Self]) -> bool {
         let mut doubts = all.iter().filter(|class| class.verdict() == Verdict::Unknown);
         self.blames_client() && doubts.all(|doubt| self.rank(all) < doubt.rank(all))
     }
@@ -120,9 +120,9 @@ impl Class {
 
 /// The stable code of a reason, with its class. It is serialised as the code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ReasonCode {
-    pub name: &'static str,
-    pub class: Class,
+pub(crate) struct ReasonCode {
+    pub(crate) name: &'static str,
+    pub(crate) class: Class,
 }
 
 impl Serialize for ReasonCode {
@@ -131,7 +131,7 @@ impl Serialize for ReasonCode {
     }
 }
 
-pub fn classes(codes: &[ReasonCode]) -> Vec<Class> {
+pub(crate) fn classes(codes: &[ReasonCode]) -> Vec<Class> {
     codes.iter().map(|code| code.class).collect()
 }
 

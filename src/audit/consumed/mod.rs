@@ -6,7 +6,7 @@ mod offsets;
 pub(super) mod shape;
 #[cfg(test)]
 mod tests;
-pub mod transactions;
+pub(crate) mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -20,42 +20,42 @@ use crate::record::groups::{GroupAudit, GroupEvent};
 
 /// Consecutive offsets that one process read without a pause.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ProcessedRange {
-    pub offsets: Range<u64>,
+pub(crate) struct ProcessedRange {
+    pub(crate) offsets: Range<u64>,
     /// Fingerprints of the first and last record.
-    pub fingerprints: Option<[u32; 2]>,
-    pub times_us: [i64; 2],
+    pub(crate) fingerprints: Option<[u32; 2]>,
+    pub(crate) times_us: [i64; 2],
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct PartitionHistory {
+pub(crate) struct PartitionHistory {
     /// In order of time.
-    pub segments: Vec<ProcessedRange>,
-    pub committed: Option<u64>,
+    pub(crate) segments: Vec<ProcessedRange>,
+    pub(crate) committed: Option<u64>,
     /// The last position that a member reported. It reveals an offset reset on a partition that was never processed.
-    pub position: u64,
-    pub last_us: i64,
+    pub(crate) position: u64,
+    pub(crate) last_us: i64,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct GroupHistory {
-    pub name: String,
-    pub reads_committed: bool,
+pub(crate) struct GroupHistory {
+    pub(crate) name: String,
+    pub(crate) reads_committed: bool,
     /// Whether its input can contain markers and aborted records.
-    pub has_transactions: bool,
-    pub output: Option<TopicName>,
-    pub partitions: BTreeMap<TopicPartition, PartitionHistory>,
-    pub incomplete: Option<String>,
+    pub(crate) has_transactions: bool,
+    pub(crate) output: Option<TopicName>,
+    pub(crate) partitions: BTreeMap<TopicPartition, PartitionHistory>,
+    pub(crate) incomplete: Option<String>,
 }
 
 /// The audit inputs from applications, consumer groups and transactional producers.
 #[derive(Debug, Default)]
-pub struct Claims {
-    pub apps: super::apps::AppAuditor,
-    pub groups: Vec<GroupHistory>,
-    pub transactions: Transactions,
+pub(crate) struct Claims {
+    pub(crate) apps: super::apps::AppAuditor,
+    pub(crate) groups: Vec<GroupHistory>,
+    pub(crate) transactions: Transactions,
     /// Topics that the plan deletes or recreates.
-    pub deleted: BTreeSet<TopicName>,
+    pub(crate) deleted: BTreeSet<TopicName>,
 }
 
 /// The logs that were read, and why the others were not.

@@ -10,7 +10,7 @@ use crate::kafka::wire::log::{LogRecord, RecordEntry};
 use crate::load::payload;
 
 #[derive(Debug, Default)]
-pub struct LogShape {
+pub(crate) struct LogShape {
     pub(super) offsets: Range<u64>,
     /// The first offset of each leader epoch.
     pub(super) epochs: Vec<u64>,

@@ -12,30 +12,30 @@ use crate::record::groups::{GroupEvent, TransactionCounts, TransactionOutcome};
 
 /// The Java driver sends the fields as an array, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Transaction {
+pub(crate) struct Transaction {
     /// `first` and `last` are the sequence numbers of its first and last record.
-    pub first: u32,
-    pub last: u32,
+    pub(crate) first: u32,
+    pub(crate) last: u32,
     /// Number of records that the client accepted.
-    pub records: u32,
-    pub outcome: TransactionOutcome,
-    pub duration_us: u64,
+    pub(crate) records: u32,
+    pub(crate) outcome: TransactionOutcome,
+    pub(crate) duration_us: u64,
 }
 
 type LogShapes<'a> = (&'a BTreeMap<TopicPartition, LogShape>, bool);
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Transactions(BTreeMap<String, BTreeMap<ProducerIndex, Vec<Transaction>>>);
+pub(crate) struct Transactions(BTreeMap<String, BTreeMap<ProducerIndex, Vec<Transaction>>>);
 
 impl Transactions {
     /// A transaction is recorded as indeterminate before it ends, and again with its outcome.
-    pub fn record(&mut self, group: &str, producer: ProducerIndex, transaction: Transaction) {
+    pub(crate) fn record(&mut self, group: &str, producer: ProducerIndex, transaction: Transaction) {
         let known = self.0.entry(group.to_owned()).or_default().entry(producer).or_default();
         known.pop_if(|last| last.first == transaction.first);
         known.push(transaction);
     }
 
-    pub fn merge(&mut self, more: Self) {
+    pub(crate) fn merge(&mut self, more: Self) {
         for (group, producers) in more.0 {
             self.0.entry(group).or_default().extend(producers);
         }
@@ -46,7 +46,7 @@ impl Transactions {
     }
 
     /// The flag in `logs` is true if no topic was deleted. Without logs, atomicity is unknown.
-    pub fn events(&self, logs: Option<LogShapes<'_>>) -> Vec<Event> {
+    pub(crate) fn events(&self, logs: Option<LogShapes<'_>>) -> Vec<Event> {
         let of_group = |(group, producers): (&String, &BTreeMap<ProducerIndex, Vec<Transaction>>)| {
             let not_atomic = logs.and_then(|logs| producers.iter().map(|(producer, all)| not_atomic(group, *producer, all, logs)).sum());
             let mut counts = TransactionCounts { not_atomic, ..TransactionCounts::default() };

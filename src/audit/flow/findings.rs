@@ -129,7 +129,7 @@ fn merged(spans: impl IntoIterator<Item = FindingSpan>, gap_ms: i64) -> Vec<Find
 }
 
 #[derive(Debug)]
-pub struct PendingExamples {
+pub(crate) struct PendingExamples {
     pub(super) inputs: Inputs,
     pub(super) source: IdSource,
     pub(super) printer: ids::IdPrinter,
@@ -137,12 +137,12 @@ pub struct PendingExamples {
 }
 
 impl PendingExamples {
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.wanted.is_empty()
     }
 
     /// Processes an input during the second read. Ends the read when every example is complete.
-    pub fn input(&mut self, partition: &TopicPartition, entry: &RecordEntry<'_>, findings: &mut [FlowFinding]) -> ControlFlow<()> {
+    pub(crate) fn input(&mut self, partition: &TopicPartition, entry: &RecordEntry<'_>, findings: &mut [FlowFinding]) -> ControlFlow<()> {
         let slot = ids::of_input(&self.source, self.printer.seed, partition, entry).and_then(|id| self.inputs.find(id));
         for finding in slot.and_then(|slot| self.wanted.remove(&slot)).unwrap_or_default() {
             let id = self.printer.record(&self.source, partition, entry);
@@ -152,7 +152,7 @@ impl PendingExamples {
     }
 
     /// The same for a line of a command's output.
-    pub fn input_line(&mut self, number: u64, line: &[u8], findings: &mut [FlowFinding]) {
+    pub(crate) fn input_line(&mut self, number: u64, line: &[u8], findings: &mut [FlowFinding]) {
         let slot = ids::of_input_line(&self.source, line).and_then(|id| self.inputs.find(id));
         for finding in slot.and_then(|slot| self.wanted.remove(&slot)).unwrap_or_default() {
             findings[finding].examples.push(Example { id: self.printer.line(&self.source, line), place: format!("line {number}") });

@@ -48,7 +48,7 @@ fn generated(seed: u64, entry: &RecordEntry<'_>, found: &mut dyn FnMut(RecordId)
 }
 
 /// The ID that `chaos` gave an input. A replayed value can hold the IDs of an earlier run, so here the header comes first.
-pub fn generated_id(seed: u64, entry: &RecordEntry<'_>) -> Option<RecordId> {
+pub(crate) fn generated_id(seed: u64, entry: &RecordEntry<'_>) -> Option<RecordId> {
     let mut id = entry.headers.get(ID_HEADER).and_then(|header| RecordId::all_in(header).next());
     if id.is_none() {
         generated(seed, entry, &mut |found| _ = id.get_or_insert(found));
@@ -79,7 +79,7 @@ pub(super) fn named<'a>(source: &IdSource, partition: &TopicPartition, entry: &R
 }
 
 /// Whether [`of_input`] would find an ID in a record that has not been sent yet.
-pub fn has_id(source: &IdSource, record: &Written<'_>) -> bool {
+pub(crate) fn has_id(source: &IdSource, record: &Written<'_>) -> bool {
     let headers = record.headers;
     let value = record.value.unwrap_or_default();
     match source {
@@ -144,7 +144,7 @@ pub(super) fn of_input_line(source: &IdSource, line: &[u8]) -> Option<Id> {
 }
 
 /// Processes a line that a command printed before the run. Returns whether it has an ID that this run can generate.
-pub fn stale_ids(source: &IdSource, seed: u64, line: &[u8], named: &mut FxHashSet<u64>) -> bool {
+pub(crate) fn stale_ids(source: &IdSource, seed: u64, line: &[u8], named: &mut FxHashSet<u64>) -> bool {
     let mut is_stale = false;
     of_line(source, line, &mut |id| match id {
         Id::Generated(id) => is_stale |= id.author.has_seed(seed),

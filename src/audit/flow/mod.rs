@@ -16,12 +16,12 @@ use std::ops::ControlFlow;
 use rustc_hash::FxHashSet;
 
 use self::findings::FlowFindings;
-pub use self::findings::PendingExamples;
+pub(crate) use self::findings::PendingExamples;
 use self::ids::Id;
-pub use self::ids::{generated_id, has_id, stale_ids};
+pub(crate) use self::ids::{generated_id, has_id, stale_ids};
 use self::inputs::{InputState, Inputs, NO_TIME};
 use self::order::{KeyOrder, Position};
-pub use self::readers::{AppProgress, ReadPosition, Readers, on_path};
+pub(crate) use self::readers::{AppProgress, ReadPosition, Readers, on_path};
 use crate::digits::counted;
 use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::wire::log::RecordEntry;
@@ -32,20 +32,20 @@ use crate::record::effects::{Example, FindingKind, FlowCounts, FlowLatency, Flow
 use crate::record::histogram::LatencyHistogram;
 
 #[derive(Debug)]
-pub struct FlowSetup {
-    pub spec: FlowSpec,
-    pub seed: u64,
+pub(crate) struct FlowSetup {
+    pub(crate) spec: FlowSpec,
+    pub(crate) seed: u64,
     /// The start of `steady`, in milliseconds since 1970.
-    pub origin_ms: i64,
-    pub readers: Readers,
+    pub(crate) origin_ms: i64,
+    pub(crate) readers: Readers,
     /// The hashes of the named IDs that a command printed before the run.
-    pub stale: FxHashSet<u64>,
+    pub(crate) stale: FxHashSet<u64>,
     /// Knows the secrets that the applications were given, which their records can hold.
-    pub masker: Masker,
+    pub(crate) masker: Masker,
 }
 
 #[derive(Debug)]
-pub struct FlowCheck {
+pub(crate) struct FlowCheck {
     setup: FlowSetup,
     printer: ids::IdPrinter,
     inputs: Inputs,
@@ -83,7 +83,7 @@ fn location(partition: &TopicPartition, entry: &RecordEntry<'_>) -> String {
 }
 
 impl FlowCheck {
-    pub fn new(setup: FlowSetup) -> Self {
+    pub(crate) fn new(setup: FlowSetup) -> Self {
         Self {
             printer: ids::IdPrinter { seed: setup.seed, masker: setup.masker.clone() },
             setup,
@@ -103,7 +103,7 @@ impl FlowCheck {
     }
 
     /// Ends the read at the input limit.
-    pub fn input(&mut self, partition: &TopicPartition, entry: &RecordEntry<'_>) -> ControlFlow<()> {
+    pub(crate) fn input(&mut self, partition: &TopicPartition, entry: &RecordEntry<'_>) -> ControlFlow<()> {
         let mark = StepMarker::of(entry.headers);
         if mark == Some(StepMarker::Poison) {
             self.tally.poison += 1;
@@ -122,7 +122,7 @@ impl FlowCheck {
     }
 
     /// Processes one line of the command that prints the inputs. No offset shows how far the application is, so each needs its output.
-    pub fn input_line(&mut self, line: &[u8]) {
+    pub(crate) fn input_line(&mut self, line: &[u8]) {
         if line.trim_ascii().is_empty() || self.inputs.is_full() {
             return;
         }
@@ -160,7 +160,7 @@ impl FlowCheck {
         self.look_up(|found| ids::of_output(source, seed, partition, entry, found));
     }
 
-    pub fn output(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
+    pub(crate) fn output(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
         if self.output_partition.as_ref() != Some(partition) {
             self.output_partition = Some(partition.clone());
             self.order = KeyOrder::default();
@@ -193,7 +193,7 @@ impl FlowCheck {
     }
 
     /// An output behind an open transaction. Its input is lag, unless it has another output.
-    pub fn hidden_output(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
+    pub(crate) fn hidden_output(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
         self.tally.hidden += 1;
         self.look_up_record(source, partition, entry);
         for slot in &self.named {
@@ -202,7 +202,7 @@ impl FlowCheck {
     }
 
     /// Processes one line of a command's output. It may contain a payload, so it is never quoted as an example.
-    pub fn line(&mut self, source: &IdSource, number: u64, line: &[u8]) {
+    pub(crate) fn line(&mut self, source: &IdSource, number: u64, line: &[u8]) {
         if line.trim_ascii().is_empty() {
             return;
         }
@@ -218,7 +218,7 @@ impl FlowCheck {
     }
 
     /// A dead letter is usually the input record itself, so its ID is in the same location.
-    pub fn dead_letter(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
+    pub(crate) fn dead_letter(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
         self.look_up_record(source, partition, entry);
         for slot in &self.named {
             self.inputs.set_state(*slot, InputState::DeadLettered);
@@ -226,12 +226,12 @@ impl FlowCheck {
     }
 
     /// Some outputs may not have been seen, so an input without one is not known to be missing.
-    pub fn note_gap(&mut self, why: String) {
+    pub(crate) fn note_gap(&mut self, why: String) {
         self.gaps.push(why);
     }
 
     /// The result, whose examples still need their IDs.
-    pub fn finish(mut self) -> (FlowOutcome, PendingExamples) {
+    pub(crate) fn finish(mut self) -> (FlowOutcome, PendingExamples) {
         self.inputs.infer_passed();
         let has_no_match = self.tally.outputs > 0 && self.tally.without_input == self.tally.outputs;
         let behind = self.setup.readers.behind.first().filter(|_| self.inputs.has_missing());

@@ -7,25 +7,25 @@ use crate::ordering::CollectTree;
 use crate::record::effects::{AppTopics, upstream_of};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ReadPosition {
+pub(crate) struct ReadPosition {
     /// The first offset that the application had to process.
-    pub start: i64,
+    pub(crate) start: i64,
     /// `None` if it commits no offsets.
-    pub committed: Option<i64>,
-    pub fetched: i64,
+    pub(crate) committed: Option<i64>,
+    pub(crate) fetched: i64,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct AppProgress {
-    pub positions: BTreeMap<TopicPartition, ReadPosition>,
+pub(crate) struct AppProgress {
+    pub(crate) positions: BTreeMap<TopicPartition, ReadPosition>,
     /// Topics that still had old unprocessed records.
-    pub behind: BTreeSet<TopicName>,
+    pub(crate) behind: BTreeSet<TopicName>,
     /// The topics that it has written to.
-    pub outputs: BTreeSet<TopicName>,
+    pub(crate) outputs: BTreeSet<TopicName>,
 }
 
 /// Leaves out the applications that only share a flow's input. If no reader of it is seen to feed `to`, any of them may have had to.
-pub fn on_path(from: Option<&TopicName>, to: &TopicName, all: &BTreeMap<String, AppProgress>) -> BTreeMap<String, AppProgress> {
+pub(crate) fn on_path(from: Option<&TopicName>, to: &TopicName, all: &BTreeMap<String, AppProgress>) -> BTreeMap<String, AppProgress> {
     let mut apps = Vec::new();
     for (name, progress) in all {
         let inputs = progress.positions.keys().map(|partition| &partition.topic).collect_tree();
@@ -40,17 +40,22 @@ pub fn on_path(from: Option<&TopicName>, to: &TopicName, all: &BTreeMap<String, 
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Readers {
-    pub apps: Vec<String>,
+pub(crate) struct Readers {
+    pub(crate) apps: Vec<String>,
     /// The positions of the slowest reader.
-    pub positions: BTreeMap<TopicPartition, ReadPosition>,
+    pub(crate) positions: BTreeMap<TopicPartition, ReadPosition>,
     /// Intermediate topics, such as repartition topics, that still had old unprocessed records.
-    pub behind: BTreeSet<TopicName>,
+    pub(crate) behind: BTreeSet<TopicName>,
 }
 
 impl Readers {
     /// `only` is the application that the flow names. `is_end` identifies topics that cannot be intermediate.
-    pub fn of(from: &TopicName, only: Option<&str>, all: &BTreeMap<String, AppProgress>, is_end: impl Fn(&TopicName) -> bool) -> Self {
+    pub(crate) fn of(
+        from: &TopicName,
+        only: Option<&str>,
+        all: &BTreeMap<String, AppProgress>,
+        is_end: impl Fn(&TopicName) -> bool,
+    ) -> Self {
         let behind =
             all.values().flat_map(|progress| &progress.behind).filter(|topic| *topic != from && !is_end(topic)).cloned().collect_tree();
         let mut readers = Self { behind, ..Self::default() };

@@ -21,7 +21,7 @@ const STANDARD_OVERRIDES: [&str; 4] =
 
 /// Why a service cannot run.
 #[derive(Debug)]
-pub enum Unusable {
+pub(crate) enum Unusable {
     /// The plan or the Compose file is wrong.
     Definition(String),
     /// Something on this machine is in the way, or missing.
@@ -30,15 +30,15 @@ pub enum Unusable {
 }
 
 /// It has no `Debug`, because the models hold the services' environment.
-pub struct Definition {
+pub(crate) struct Definition {
     pub(super) compose: Compose,
     /// With all services of the files.
     pub(super) original: Value,
     /// The run's own project.
     pub(super) private: Value,
     pub(super) inline_files: Vec<InlineFile>,
-    pub notes: Vec<String>,
-    pub warnings: Vec<String>,
+    pub(crate) notes: Vec<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 fn files(spec: &ComposeService, plan_directory: &Path) -> std::io::Result<Vec<PathBuf>> {
@@ -53,7 +53,7 @@ fn files(spec: &ComposeService, plan_directory: &Path) -> std::io::Result<Vec<Pa
 
 impl Definition {
     /// Without a container engine, it checks only the files.
-    pub async fn read(daemon: Option<&Daemon>, run: &RunId, spec: &ComposeService, plan_directory: &Path) -> Result<Self, Unusable> {
+    pub(crate) async fn read(daemon: Option<&Daemon>, run: &RunId, spec: &ComposeService, plan_directory: &Path) -> Result<Self, Unusable> {
         let files = files(spec, plan_directory).map_err(|error| Unusable::Definition(error.to_string()))?;
         let directory = files[0].parent().unwrap_or(&files[0]);
         let compose = Compose::find(daemon.map_or("", Daemon::address), directory).await.map_err(Unusable::NoCompose)?;

@@ -19,10 +19,10 @@ use bollard::models::{
 };
 use bollard::query_parameters::InspectNetworkOptions;
 
-pub use self::definition::{Definition, Unusable};
+pub(crate) use self::definition::{Definition, Unusable};
 use self::inline::InlineFile;
 use self::program::COMMAND_TIMEOUT;
-pub use self::services::ServiceAccess;
+pub(crate) use self::services::ServiceAccess;
 use self::services::{inspect, until_ready};
 use super::daemon::{Daemon, engine_error};
 use super::guest::{Guest, GuestRequest, share};
@@ -38,18 +38,18 @@ use crate::ordering::Tree;
 const NAMED_ADDRESSES: usize = 4;
 
 /// Starts the proxy through which the other services reach Kafka, on the gateway of their network or on loopback.
-pub type StartProxy<'a> = &'a (dyn Fn(Option<AppSubnet>) -> std::io::Result<(KafkaProxy, Box<dyn ServiceAccess>)> + Sync);
+pub(crate) type StartProxy<'a> = &'a (dyn Fn(Option<AppSubnet>) -> std::io::Result<(KafkaProxy, Box<dyn ServiceAccess>)> + Sync);
 
 #[derive(derive_more::Debug)]
 // The template holds the service's environment.
 #[debug("Project({subnet:?})")]
-pub struct Project {
+pub(crate) struct Project {
     host: GuestHost,
     template: ContainerCreateBody,
     inline_files: Vec<InlineFile>,
     /// `None`: the service is on the host's network.
-    pub subnet: Option<AppSubnet>,
-    pub names: Option<Arc<NameServer>>,
+    pub(crate) subnet: Option<AppSubnet>,
+    pub(crate) names: Option<Arc<NameServer>>,
     run: RunId,
     /// The other services, except those that only run once.
     services: Vec<String>,
@@ -59,17 +59,17 @@ pub struct Project {
 
 impl Project {
     /// The label of the project of a run's application.
-    pub fn run_id(run: &RunId, index: usize) -> Result<RunId, ClusterError> {
+    pub(crate) fn run_id(run: &RunId, index: usize) -> Result<RunId, ClusterError> {
         RunId::new(&format!("{run}-app{index}"))
     }
 
     /// The name of that project.
-    pub fn name(run: &RunId, index: usize) -> String {
+    pub(crate) fn name(run: &RunId, index: usize) -> String {
         format!("chaos-{run}-app{index}")
     }
 
     /// Starts the other services and waits until they are ready. With `listens`, the broker's host name resolves to the proxy.
-    pub async fn create(
+    pub(crate) async fn create(
         host: GuestHost,
         run: &RunId,
         (spec, definition): (&ComposeService, Definition),
@@ -115,7 +115,7 @@ impl Project {
     }
 
     /// Gives the service a name server. Its containers reach this machine only at gateways, so each address takes an empty network.
-    pub async fn serve_names(&mut self) -> Result<(), String> {
+    pub(crate) async fn serve_names(&mut self) -> Result<(), String> {
         let server = if let Some(subnet) = self.subnet {
             let daemon = self.host.daemon();
             let mut addresses = Vec::new();
@@ -135,7 +135,7 @@ impl Project {
     }
 
     /// Closes the proxy of the other services, and describes each one that has exited by now.
-    pub async fn disconnect_services(&self) -> Vec<String> {
+    pub(crate) async fn disconnect_services(&self) -> Vec<String> {
         let mut exits = Vec::new();
         for service in &self.services {
             exits.extend(services::exit_of(self.host.daemon(), &self.run, service).await);
@@ -147,17 +147,17 @@ impl Project {
     }
 
     /// A variable of the service's environment.
-    pub fn variable(&self, name: &str) -> Option<&str> {
+    pub(crate) fn variable(&self, name: &str) -> Option<&str> {
         self.template.env.iter().flatten().find_map(|variable| variable.strip_prefix(name)?.strip_prefix('='))
     }
 
-    pub fn secrets(&self) -> Vec<String> {
+    pub(crate) fn secrets(&self) -> Vec<String> {
         let inline = self.inline_files.iter().filter(|file| file.is_secret && !file.content.is_empty()).map(|file| file.content.clone());
         services::secrets(self.template.cmd.as_deref(), self.template.env.as_deref()).into_iter().chain(inline).collect()
     }
 
     /// The request's environment overrides the service's. `command` replaces its entry point, and `fill` replaces the placeholders.
-    pub async fn start(
+    pub(crate) async fn start(
         &self,
         request: &GuestRequest,
         command: &[String],

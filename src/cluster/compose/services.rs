@@ -23,7 +23,7 @@ const INSPECT_TIMEOUT: Duration = Duration::from_secs(3);
 const LINE_CHARS_MAX: usize = 300;
 
 /// What a service needs for the TLS and SASL of its proxy.
-pub trait ServiceAccess: Send + Sync {
+pub(crate) trait ServiceAccess: Send + Sync {
     /// The variables to set. `own` returns one that the service has.
     fn environment(&self, own: &dyn Fn(&str) -> Option<String>) -> Vec<(&'static str, String)>;
     /// A container needs it at the same path.
@@ -38,7 +38,7 @@ fn variable(service: &Value, name: &str) -> Option<String> {
 
 impl Definition {
     /// From the first of these services that has it.
-    pub fn variable_of_any(&self, services: &[String], name: &str) -> Option<String> {
+    pub(crate) fn variable_of_any(&self, services: &[String], name: &str) -> Option<String> {
         services.iter().find_map(|service| variable(&self.private["services"][service], name))
     }
 }

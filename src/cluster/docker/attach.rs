@@ -34,7 +34,7 @@ impl DockerCluster {
     }
 
     /// Undoes the faults of a run. Fails if the run may have added, upgraded or moved a broker.
-    pub async fn restore(&self, spec: &ClusterConfig, options: &UpOptions) -> Result<(), ClusterError> {
+    pub(crate) async fn restore(&self, spec: &ClusterConfig, options: &UpOptions) -> Result<(), ClusterError> {
         if !spec.is_reusable() {
             return Err(ClusterError::NotAsStarted(self.run.to_string()));
         }

@@ -37,11 +37,11 @@ pub(super) enum LogRange {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SavedLog {
     /// Node ID.
-    pub node: BrokerId,
+    pub(crate) node: BrokerId,
     /// Path of the file.
     pub path: PathBuf,
     /// Bytes omitted at the start of the log. The file's first line also states this.
-    pub bytes_cut: u64,
+    pub(crate) bytes_cut: u64,
     /// Request counts of the whole log; empty unless request logging is enabled. `None` if the container engine no longer has the start of
     /// the log, or if the log includes the requests of earlier runs.
     pub requests: Option<RequestCounts>,
@@ -53,7 +53,7 @@ pub struct SavedLogs {
     /// The logs that were saved.
     pub logs: Vec<SavedLog>,
     /// The errors of those that were not.
-    pub failed: Vec<ClusterError>,
+    pub(crate) failed: Vec<ClusterError>,
 }
 
 fn write_error(path: &Path) -> impl FnOnce(std::io::Error) -> ClusterError + use<> {
@@ -105,7 +105,7 @@ impl DockerCluster {
     }
 
     /// An indented excerpt of a node's log for an error message, or the reason why it cannot be read.
-    pub async fn log_excerpt(&self, node: BrokerId) -> String {
+    pub(crate) async fn log_excerpt(&self, node: BrokerId) -> String {
         match self.read_log(node, LogRange::Lines(LINES_SEARCHED)).await {
             Ok(log) => excerpt(&log.masked()),
             Err(error) => format!("  (its log cannot be read: {error})"),

@@ -42,8 +42,8 @@ use crate::ids::{BrokerId, HostPort};
 use crate::model::ClusterConfig;
 
 pub(super) use handle::ContainerHandle;
-pub use logs::{SavedLog, SavedLogs};
-pub use requests::RequestCounts;
+pub(crate) use logs::{SavedLog, SavedLogs};
+pub(crate) use requests::RequestCounts;
 pub(super) use runtime::DockerRuntime;
 pub use up::UpOptions;
 
@@ -79,15 +79,8 @@ impl DockerCluster {
         &self.image
     }
 
-    /// The container engine.
-    #[must_use]
-    pub fn daemon(&self) -> &Daemon {
-        &self.daemon
-    }
-
     /// A host for creating client containers that belong to this run.
-    #[must_use]
-    pub fn guest_host(&self) -> GuestHost {
+    pub(crate) fn guest_host(&self) -> GuestHost {
         GuestHost::new(self.daemon.clone(), self.run.clone())
     }
 
@@ -98,8 +91,7 @@ impl DockerCluster {
     }
 
     /// Whether the cluster was reused, so that its nodes have also served earlier runs.
-    #[must_use]
-    pub fn is_reused(&self) -> bool {
+    pub(crate) fn is_reused(&self) -> bool {
         self.is_reused
     }
 

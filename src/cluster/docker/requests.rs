@@ -13,7 +13,7 @@ const REQUEST: &[u8] = b"Completed request:";
 const LINE_BYTES_MAX: usize = 4096;
 
 /// Completed requests by client ID and API name, such as `METADATA`.
-pub type RequestCounts = BTreeMap<(String, String), u64>;
+pub(crate) type RequestCounts = BTreeMap<(String, String), u64>;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct RequestCounter {

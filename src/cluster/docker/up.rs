@@ -30,19 +30,19 @@ const PORT_ATTEMPTS: u32 = 5;
 /// Options for starting a cluster.
 pub struct UpOptions {
     /// The clock for timeouts and durations.
-    pub clock: Clock,
+    pub(crate) clock: Clock,
     /// Called for each startup step.
     pub progress: Arc<ProgressFn>,
     /// Whether the cluster outlives this process.
-    pub keep: bool,
+    pub(crate) keep: bool,
     /// Whether brokers log each request, with client ID and API.
     pub request_log: bool,
     /// Timeout for the cluster to become ready.
-    pub ready_within: Duration,
+    pub(crate) ready_within: Duration,
     /// Timeout for pulling an image.
     pub pull_within: Duration,
     /// Random seed of the proxy, if there is one.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// Directory for the nodes' logs if the start fails. With `None`, only the excerpt in the error remains.
     pub logs_on_failure: Option<PathBuf>,
 }

@@ -45,13 +45,13 @@ enum Resource {
 
 /// The requests of a step, from which its ACLs follow.
 #[derive(Clone, Debug)]
-pub struct StepAccess {
-    pub line: usize,
-    pub name: &'static str,
-    pub apis: &'static [(ApiKey, i16)],
+pub(crate) struct StepAccess {
+    pub(crate) line: usize,
+    pub(crate) name: &'static str,
+    pub(crate) apis: &'static [(ApiKey, i16)],
     /// `None`: it acts on brokers.
-    pub topic: Option<TopicName>,
-    pub deletes_topic: bool,
+    pub(crate) topic: Option<TopicName>,
+    pub(crate) deletes_topic: bool,
 }
 
 fn of_topic(api: ApiKey) -> Option<Operation> {
@@ -267,7 +267,7 @@ impl AclCheck<'_> {
 }
 
 /// What an authorization error means, and what to do about it.
-pub fn missing_acl(code: ErrorCode) -> String {
+pub(crate) fn missing_acl(code: ErrorCode) -> String {
     let (operations, resources) = match code {
         ErrorCode::TOPIC_AUTHORIZATION_FAILED => ("Create, Describe, Write, Read and Delete", "topics"),
         ErrorCode::GROUP_AUTHORIZATION_FAILED => ("Describe, Read and Delete", "groups"),

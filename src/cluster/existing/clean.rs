@@ -19,12 +19,12 @@ use crate::kafka::admin::{ClusterView, rejects_placement};
 use crate::ordering::Tree;
 
 #[derive(Clone, Copy, Debug, Default)]
-pub struct CleanScope<'a> {
+pub(crate) struct CleanScope<'a> {
     /// Also clean runs that may still be active elsewhere, or whose topics are gone.
-    pub all: bool,
+    pub(crate) all: bool,
     /// Clean only this run. The user vouches for it, so it needs neither `all` nor any proof.
-    pub run: Option<&'a str>,
-    pub dry_run: bool,
+    pub(crate) run: Option<&'a str>,
+    pub(crate) dry_run: bool,
 }
 
 impl CleanScope<'_> {
@@ -50,7 +50,7 @@ impl CleanScope<'_> {
 }
 
 /// A line for each killed run that has not been cleaned. `cluster` selects one cluster, by its ID and addresses.
-pub fn unfinished(journals: &Path, cluster: Option<(&str, &[HostPort])>) -> Result<Vec<String>, ClusterError> {
+pub(crate) fn unfinished(journals: &Path, cluster: Option<(&str, &[HostPort])>) -> Result<Vec<String>, ClusterError> {
     let is_wanted = |journal: &&Journal| {
         journal.liveness() == Liveness::Dead && cluster.is_none_or(|(id, addresses)| id == journal.cluster_id && journal.has_any(addresses))
     };
@@ -78,7 +78,12 @@ fn is_of_cluster(journal: &Journal, view: &ClusterView, addresses: &[HostPort], 
 type Report<'a> = &'a mut dyn FnMut(String);
 
 /// Reports each action before it starts.
-pub async fn clean(endpoint: &ClusterEndpoint, journals: &Path, scope: CleanScope<'_>, report: Report<'_>) -> Result<(), ClusterError> {
+pub(crate) async fn clean(
+    endpoint: &ClusterEndpoint,
+    journals: &Path,
+    scope: CleanScope<'_>,
+    report: Report<'_>,
+) -> Result<(), ClusterError> {
     let mut journals = Vec::from_iter(Journal::all(journals)?.into_iter().filter(|journal| scope.selects(&journal.run)));
     for (journal, pid) in journals.iter().filter_map(|journal| Some((journal, journal.suspended_process()?))) {
         let faults = String::from_iter(

@@ -107,7 +107,7 @@ impl Contact {
 impl ClusterEndpoint {
     /// Checks that each bootstrap server that responds lists the topic as the advertised brokers do. Cluster IDs are not unique.
     /// Without a topic, they must have one in common, unless neither has any.
-    pub async fn check_lists(&self, survey: &Survey, topic: Option<&TopicName>) -> Result<(), ClusterError> {
+    pub(crate) async fn check_lists(&self, survey: &Survey, topic: Option<&TopicName>) -> Result<(), ClusterError> {
         let admin = self.admin(Vec::new());
         let advertised = survey.listeners();
         let ids_in = |view: ClusterView| {

@@ -88,7 +88,7 @@ impl GroupJournal {
     const GROUPS_MAX: usize = 1_000;
 
     /// Returns whether the group is in the journal.
-    pub fn add(&self, group: &str) -> bool {
+    pub(crate) fn add(&self, group: &str) -> bool {
         let journal = &mut self.0.state().journal;
         let has_room = journal.configured_groups.len() < Self::GROUPS_MAX || journal.configured_groups.contains(group);
         has_room && journal.update(|journal| _ = journal.configured_groups.insert(group.to_owned())).is_ok()

@@ -56,7 +56,7 @@ pub(super) struct SafetyCheck<'a> {
 pub(super) type ActiveFaults = (BTreeSet<BrokerId>, bool);
 
 /// Receives the reason for which a fault cannot be admitted yet.
-pub type Waiting<'a> = &'a (dyn Fn(String) + Sync);
+pub(crate) type Waiting<'a> = &'a (dyn Fn(String) + Sync);
 
 impl SafetyCheck<'_> {
     /// For a dry run, which does not wait.

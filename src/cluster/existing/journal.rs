@@ -84,7 +84,7 @@ pub(super) struct ConfigRestore {
     pub(super) unset: BTreeSet<String>,
 }
 
-pub fn directory() -> Result<PathBuf, ClusterError> {
+pub(crate) fn directory() -> Result<PathBuf, ClusterError> {
     let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     let state = variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));
     let missing = || ClusterError::unusable("there is no directory for the journal of faults; set HOME or XDG_STATE_HOME".to_owned());

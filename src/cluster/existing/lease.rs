@@ -50,7 +50,7 @@ impl Role {
 
 /// Its topics are named `chaos-RUN-ROLE-RUN` and a suffix. The second run ID keeps them distinct from the plan's topics.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Lease {
+pub(crate) struct Lease {
     run: String,
     /// `-USER.HOST.PID`, unless a topic policy rejects that.
     suffix: String,

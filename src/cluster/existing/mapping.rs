@@ -19,7 +19,7 @@ const ADVICE: &str = "check --bootstrap against --compose, --node-map, or --cont
 
 /// The cluster and nodes that a run acts on, shown for the user to verify.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Topology {
+pub(crate) struct Topology {
     cluster_id: String,
     bootstrap: String,
     /// The Kubernetes context or the container engine.
@@ -36,7 +36,7 @@ struct MappedNode {
 }
 
 impl Topology {
-    pub fn lines(&self) -> Vec<String> {
+    pub(crate) fn lines(&self) -> Vec<String> {
         let ids = Vec::from_iter(self.nodes.iter().map(|node| node.node));
         let cluster = format!("cluster {} at {}, with nodes {}", self.cluster_id.escape_debug(), self.bootstrap, join(&ids));
         let nodes = self.nodes.iter().filter_map(|MappedNode { node, listener, mapped_to }| {

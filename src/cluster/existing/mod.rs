@@ -34,23 +34,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::acls::AclCheck;
-pub use self::acls::{StepAccess, missing_acl};
-pub use self::clean::{CleanScope, clean, unfinished};
+pub(crate) use self::acls::{StepAccess, missing_acl};
+pub(crate) use self::clean::{CleanScope, clean, unfinished};
 use self::control::RuntimeClients;
 use self::deployment::ExistingCluster;
-pub use self::deployment::GroupJournal;
+pub(crate) use self::deployment::GroupJournal;
 use self::guard::SafetyCheck;
-pub use self::guard::Waiting;
+pub(crate) use self::guard::Waiting;
 use self::journal::Journal;
-pub use self::journal::directory as journal_directory;
+pub(crate) use self::journal::directory as journal_directory;
 use self::lease::{Claim, Claimant, Lease};
 use self::mapping::Mapping;
-pub use self::mapping::Topology;
+pub(crate) use self::mapping::Topology;
 use self::marker::Marker;
-pub use self::ownership::{prefix_of, with_checksum};
-pub use self::survey::{ClusterEndpoint, Survey};
+pub(crate) use self::ownership::{prefix_of, with_checksum};
+pub(crate) use self::survey::{ClusterEndpoint, Survey};
 use self::tolerance::Candidate;
-pub use self::versions::ApiUse;
+pub(crate) use self::versions::ApiUse;
 use super::daemon::Daemon;
 use super::kubernetes::{self, brokers::BrokerPods};
 use super::runtime::{Capability, Deployment, Operation, Runtime};
@@ -65,35 +65,35 @@ use crate::ordering::CollectTree;
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug, Default)]
-pub struct ClusterNeeds {
+pub(crate) struct ClusterNeeds {
     /// The faults that its steps can inject.
-    pub faults: BTreeSet<(BrokerId, NodeAction)>,
+    pub(crate) faults: BTreeSet<(BrokerId, NodeAction)>,
     /// Each fault that is certain to come while other nodes are down, with those nodes.
-    pub overlaps: BTreeSet<(BrokerId, BTreeSet<BrokerId>)>,
+    pub(crate) overlaps: BTreeSet<(BrokerId, BTreeSet<BrokerId>)>,
     /// In the order of the steps, each with the brokers that it can reach.
-    pub property_changes: Vec<(Vec<BrokerId>, PropertyChange)>,
-    pub topics: Vec<TopicName>,
+    pub(crate) property_changes: Vec<(Vec<BrokerId>, PropertyChange)>,
+    pub(crate) topics: Vec<TopicName>,
     /// The first of the topics that it begins with. A topic policy that accepts the plan accepts a topic like this one.
-    pub first_topic: Option<NewTopic>,
+    pub(crate) first_topic: Option<NewTopic>,
     /// An outage of any length is what a watch measures.
-    pub is_watch: bool,
+    pub(crate) is_watch: bool,
     /// Whether one of its topics exists for the whole run.
-    pub keeps_topics: bool,
+    pub(crate) keeps_topics: bool,
     /// The IDs of its `[[consumer-groups]]`.
-    pub groups: Vec<String>,
+    pub(crate) groups: Vec<String>,
     /// One for each of its transactional producer groups and consumer groups.
-    pub transactional_ids: Vec<String>,
+    pub(crate) transactional_ids: Vec<String>,
     /// The `existing-topics` that its own consumers read, and those that its own producers write to.
-    pub read_topics: BTreeSet<TopicName>,
-    pub written_topics: BTreeSet<TopicName>,
-    pub has_apps: bool,
+    pub(crate) read_topics: BTreeSet<TopicName>,
+    pub(crate) written_topics: BTreeSet<TopicName>,
+    pub(crate) has_apps: bool,
     /// Applications, checks, helpers or the commands of flows. They can create topics and groups.
-    pub has_programs: bool,
+    pub(crate) has_programs: bool,
     /// Whether its command makes no other run.
-    pub is_only_run: bool,
-    pub has_client_containers: bool,
-    pub uses: Vec<ApiUse>,
-    pub steps: Vec<StepAccess>,
+    pub(crate) is_only_run: bool,
+    pub(crate) has_client_containers: bool,
+    pub(crate) uses: Vec<ApiUse>,
+    pub(crate) steps: Vec<StepAccess>,
 }
 
 impl ClusterNeeds {
@@ -131,21 +131,21 @@ struct Admission {
 }
 
 #[derive(Debug)]
-pub struct Preflight {
-    pub topology: Topology,
-    pub warnings: Vec<String>,
-    pub rejection: Option<ClusterError>,
+pub(crate) struct Preflight {
+    pub(crate) topology: Topology,
+    pub(crate) warnings: Vec<String>,
+    pub(crate) rejection: Option<ClusterError>,
 }
 
 #[derive(Debug)]
-pub struct ExistingRuntime<'a> {
-    pub endpoint: &'a ClusterEndpoint,
+pub(crate) struct ExistingRuntime<'a> {
+    pub(crate) endpoint: &'a ClusterEndpoint,
     /// The cluster that the plan was checked against.
-    pub expected: &'a Survey,
-    pub node_map: NodeMap,
-    pub kubernetes: &'a kubernetes::KubeTarget,
-    pub needs: ClusterNeeds,
-    pub journals: PathBuf,
+    pub(crate) expected: &'a Survey,
+    pub(crate) node_map: NodeMap,
+    pub(crate) kubernetes: &'a kubernetes::KubeTarget,
+    pub(crate) needs: ClusterNeeds,
+    pub(crate) journals: PathBuf,
 }
 
 impl Runtime for ExistingRuntime<'_> {
@@ -163,12 +163,12 @@ impl Runtime for ExistingRuntime<'_> {
 }
 
 /// Whether an existing cluster can have this capability. Node faults also need a mapping for their nodes.
-pub fn supports(capability: Capability) -> bool {
+pub(crate) fn supports(capability: Capability) -> bool {
     matches!(capability, Capability::Restart | Capability::Pause | Capability::ClientLinks | Capability::ClientContainers)
 }
 
 /// Checks that every fault's node is mapped. Nodes that are not in `[[node]]` may be in the Compose project.
-pub fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &NodeMap, brokers: &[BrokerId]) -> Result<(), ClusterError> {
+pub(crate) fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &NodeMap, brokers: &[BrokerId]) -> Result<(), ClusterError> {
     for (node, action) in faults {
         let why = match map.nodes.get(node) {
             _ if map.pods.is_some() && matches!(action, NodeAction::Pause | NodeAction::Unpause) => "Kubernetes cannot pause a pod",
@@ -280,7 +280,7 @@ impl ExistingRuntime<'_> {
 
     /// Runs the startup checks. A dry run has no `waiting`. For it, missing access to containers or pods is only a warning, since it prints
     /// the Role for that.
-    pub async fn preflight(&self, run: &RunId, waiting: Option<Waiting<'_>>) -> Preflight {
+    pub(crate) async fn preflight(&self, run: &RunId, waiting: Option<Waiting<'_>>) -> Preflight {
         let survey = &mut self.expected.clone();
         let mut mapping = Mapping::default();
         let mut warnings = Vec::new();

@@ -17,7 +17,7 @@ const CHECKSUM_LENGTH: usize = 6;
 /// No date, hexadecimal number or word consists of these.
 const CHECKSUM_LETTERS: &[u8; 16] = b"ghjkmnpqrstvwxyz";
 
-pub fn prefix_of(run: &str) -> String {
+pub(crate) fn prefix_of(run: &str) -> String {
     format!("{PREFIX_START}{run}-")
 }
 
@@ -27,7 +27,7 @@ fn checksum(random: &str, cluster_id: &str) -> String {
 }
 
 /// The ID of a run on this cluster.
-pub fn with_checksum(random: &RunId, cluster_id: &str) -> Result<RunId, ClusterError> {
+pub(crate) fn with_checksum(random: &RunId, cluster_id: &str) -> Result<RunId, ClusterError> {
     RunId::new(&format!("{random}{}", checksum(random.as_str(), cluster_id)))
 }
 

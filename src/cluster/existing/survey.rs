@@ -44,42 +44,42 @@ const CONTROLLER_PROPERTIES: [&str; 3] =
 const ZOOKEEPER_PROPERTIES: [&str; 2] = ["zookeeper.connect", "zookeeper.session.timeout.ms"];
 
 #[derive(Clone, Debug)]
-pub struct ClusterEndpoint {
-    pub bootstrap: Vec<HostPort>,
-    pub controllers: Vec<HostPort>,
-    pub security: Security,
-    pub clock: Clock,
+pub(crate) struct ClusterEndpoint {
+    pub(crate) bootstrap: Vec<HostPort>,
+    pub(crate) controllers: Vec<HostPort>,
+    pub(crate) security: Security,
+    pub(crate) clock: Clock,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Survey {
-    pub cluster_id: String,
+pub(crate) struct Survey {
+    pub(crate) cluster_id: String,
     /// Those that the cluster lists as live. All of them have responded.
-    pub brokers: Vec<BrokerView>,
+    pub(crate) brokers: Vec<BrokerView>,
     /// The other brokers that have a replica.
-    pub missing: Vec<BrokerId>,
+    pub(crate) missing: Vec<BrokerId>,
     /// The other brokers that are registered. A broker that was shut down for good stays so until it is unregistered.
-    pub retired: Vec<BrokerId>,
+    pub(crate) retired: Vec<BrokerId>,
     /// The runs that claim the lease on changing the brokers.
-    pub leases: Vec<Lease>,
+    pub(crate) leases: Vec<Lease>,
     /// Whether the cluster reports the registrations of fenced brokers, as it does from Kafka 4.0.
-    pub lists_fenced: bool,
+    pub(crate) lists_fenced: bool,
     /// Empty under ZooKeeper, or without the Describe ACL on the cluster.
-    pub voters: Vec<BrokerId>,
+    pub(crate) voters: Vec<BrokerId>,
     /// Empty without the DescribeConfigs ACL on the cluster.
-    pub config: ClusterConfig,
-    pub versions: BTreeMap<BrokerId, BrokerVersions>,
+    pub(crate) config: ClusterConfig,
+    pub(crate) versions: BTreeMap<BrokerId, BrokerVersions>,
     /// The time that the slowest broker took to accept and authenticate a connection.
-    pub connect_time: Duration,
+    pub(crate) connect_time: Duration,
     /// Only the checks before a run that creates topics find this out.
-    pub is_deletion_disabled: bool,
+    pub(crate) is_deletion_disabled: bool,
     /// The topics that the controller has since said it would create.
-    pub validated: ValidatedTopics,
+    pub(crate) validated: ValidatedTopics,
 }
 
 impl ClusterEndpoint {
     /// A client that tries each request once.
-    pub fn admin(&self, brokers: Vec<HostPort>) -> Admin {
+    pub(crate) fn admin(&self, brokers: Vec<HostPort>) -> Admin {
         let admin = Admin::new(brokers, self.security.named("chaos-admin"), self.clock.clone());
         admin.with_call_timeout(RESPONSE_TIMEOUT).with_retry_timeout(Duration::ZERO)
     }
@@ -139,7 +139,7 @@ impl ClusterEndpoint {
 
     /// # Errors
     /// A bootstrap server, an advertised listener or every controller is unreachable, or rejects this client.
-    pub async fn survey(&self) -> Result<Survey, ClusterError> {
+    pub(crate) async fn survey(&self) -> Result<Survey, ClusterError> {
         let (server, view) = self.first_response().await?;
         let admin = self.admin(Vec::new());
         let cluster_id = view.cluster_id.ok_or_else(|| ClusterError::unusable(format!("{server} reports no cluster ID")))?;
@@ -222,23 +222,23 @@ fn describe_missing(brokers: &[BrokerId]) -> String {
 
 impl Survey {
     /// The error for something that cannot be done without these brokers.
-    pub fn refused_without(&self, brokers: &[BrokerId], consequence: &str) -> ClusterError {
+    pub(crate) fn refused_without(&self, brokers: &[BrokerId], consequence: &str) -> ClusterError {
         let hint =
             self.leases.first().map_or("repair the cluster first; `chaos trace` shows what is wrong with it".to_owned(), Lease::hint);
         ClusterError::unusable(format!("{}, so {consequence}\n  {hint}", describe_missing(brokers)))
     }
 
     /// Fails with this consequence if a broker with replicas is missing.
-    pub fn require_all_brokers(&self, consequence: &str) -> Result<(), ClusterError> {
+    pub(crate) fn require_all_brokers(&self, consequence: &str) -> Result<(), ClusterError> {
         if self.missing.is_empty() { Ok(()) } else { Err(self.refused_without(&self.missing, consequence)) }
     }
 
     /// The controller can still place replicas on these.
-    pub fn absent_brokers(&self) -> Vec<BrokerId> {
+    pub(crate) fn absent_brokers(&self) -> Vec<BrokerId> {
         [&self.missing[..], &self.retired].concat()
     }
 
-    pub fn has_absent_brokers(&self) -> bool {
+    pub(crate) fn has_absent_brokers(&self) -> bool {
         !self.missing.is_empty() || !self.retired.is_empty()
     }
 
@@ -255,11 +255,11 @@ impl Survey {
         missing.into_iter().chain(retired).collect()
     }
 
-    pub fn broker_ids(&self) -> Vec<BrokerId> {
+    pub(crate) fn broker_ids(&self) -> Vec<BrokerId> {
         self.brokers.iter().map(|broker| broker.id).collect()
     }
 
-    pub fn listeners(&self) -> Vec<HostPort> {
+    pub(crate) fn listeners(&self) -> Vec<HostPort> {
         self.brokers.iter().map(|broker| broker.listener.clone()).collect()
     }
 

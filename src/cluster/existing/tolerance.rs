@@ -66,10 +66,10 @@ impl Health {
         for (topic, partition) in partitions() {
             self.check_in_sync(topic, partition, candidate.node, down)?;
         }
-        if !self.topics.is_empty() {
-            if let Some(quorum) = &self.quorum {
-                self.check_quorum(quorum, candidate.node, down)?;
-            }
+        if !self.topics.is_empty()
+            && let Some(quorum) = &self.quorum
+        {
+            self.check_quorum(quorum, candidate.node, down)?;
         }
         Ok(())
     }

@@ -11,7 +11,7 @@ use crate::kafka::wire::versions::BrokerVersions;
 
 /// A feature that a plan uses. Its text is worded to follow "needed for".
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ApiUse {
+pub(crate) enum ApiUse {
     #[error("creating, auditing and deleting topics")]
     Topics,
     #[error("the lease on changing the brokers")]

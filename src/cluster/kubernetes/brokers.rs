@@ -17,7 +17,7 @@ use crate::model::{NodeAction, PodSelector};
 use crate::ordering::CollectTree;
 
 /// Time for Kubernetes to schedule a pod again, attach its volume and start its container.
-pub const RESTART_TIMEOUT: Duration = Duration::from_secs(300);
+pub(crate) const RESTART_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Time for the API server to show that a container has ended, on top of the grace period.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(45);
@@ -28,10 +28,10 @@ const FIND_JVM: &str = "for p in /proc/[0-9]*; do read -r name <$p/comm && [ \"$
                         pid=${p#/proc/}; done";
 
 /// The RBAC rules that broker faults need. `pods/exec` is used to identify each pod's node and to send SIGKILL.
-pub const RULES: [RbacRule; 2] = [("", "pods", &["delete", "get", "list"]), ("", "pods/exec", STREAM_VERBS)];
+pub(crate) const RULES: [RbacRule; 2] = [("", "pods", &["delete", "get", "list"]), ("", "pods/exec", STREAM_VERBS)];
 
 #[derive(Debug)]
-pub struct BrokerPods {
+pub(crate) struct BrokerPods {
     kube: Kube,
     /// By name, as they were at the start of the run.
     pods: BTreeMap<String, Value>,
@@ -41,7 +41,7 @@ pub struct BrokerPods {
 
 impl BrokerPods {
     /// Finds and checks the pods, without changing anything.
-    pub async fn find(target: &KubeTarget, pods: &PodSelector, kills: bool) -> Result<Self, ClusterError> {
+    pub(crate) async fn find(target: &KubeTarget, pods: &PodSelector, kills: bool) -> Result<Self, ClusterError> {
         let target = KubeTarget { namespace: pods.namespace.clone().or_else(|| target.namespace.clone()), ..target.clone() };
         let kube = Kube::connect(&target, &RULES).await?;
         let found = kube.list("pods", ("labelSelector", &pods.selector)).await?;
@@ -55,28 +55,28 @@ impl BrokerPods {
         Ok(Self { pods: found.into_iter().map(|pod| (name_of(&pod).to_owned(), pod)).collect_tree(), kube, unkillable })
     }
 
-    pub fn names(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.pods.keys().map(String::as_str)
     }
 
-    pub fn context(&self) -> String {
+    pub(crate) fn context(&self) -> String {
         self.kube.context()
     }
 
     /// The output of a script in Kafka's container. `name` is one of [`Self::names`].
-    pub async fn shell(&self, name: &str, script: &str) -> Result<String, ClusterError> {
+    pub(crate) async fn shell(&self, name: &str, script: &str) -> Result<String, ClusterError> {
         self.kube.shell(name, container_of(&self.pods[name]), script).await
     }
 
-    pub fn is_persistent(&self, name: &str, directory: &str) -> bool {
+    pub(crate) fn is_persistent(&self, name: &str, directory: &str) -> bool {
         is_persistent(&self.pods[name], directory)
     }
 
-    pub fn can_kill(&self, name: &str) -> bool {
+    pub(crate) fn can_kill(&self, name: &str) -> bool {
         !self.unkillable.contains(name)
     }
 
-    pub fn warning(&self) -> Option<String> {
+    pub(crate) fn warning(&self) -> Option<String> {
         let pod = self.unkillable.first()?;
         Some(format!(
             "`kill` cannot send SIGKILL to Kafka in the pod {pod}, and deletes the pod with a grace period of 1 s instead. The broker may \
@@ -85,7 +85,7 @@ impl BrokerPods {
     }
 
     /// A fault returns when the container has exited, and a start when its replacement is running.
-    pub async fn perform(&self, name: &str, action: NodeAction, grace: Duration) -> Result<(), ClusterError> {
+    pub(crate) async fn perform(&self, name: &str, action: NodeAction, grace: Duration) -> Result<(), ClusterError> {
         if action == NodeAction::Start {
             return self.until(name, RESTART_TIMEOUT, "restarted", |pod| running(pod).is_some() && !is_deleted(pod)).await;
         }

@@ -2,7 +2,7 @@
 //!
 //! Objects are plain JSON. The generated types would add megabytes to the binary for the few fields that are read.
 
-pub mod brokers;
+pub(crate) mod brokers;
 mod proxy;
 
 use std::fmt::Display;
@@ -27,55 +27,55 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// `--kubeconfig`, `--context` and `--namespace`. Unset values are resolved as in `kubectl`.
 #[derive(Clone, Debug, Default)]
-pub struct KubeTarget {
-    pub kubeconfig: Option<PathBuf>,
-    pub context: Option<String>,
-    pub namespace: Option<String>,
+pub(crate) struct KubeTarget {
+    pub(crate) kubeconfig: Option<PathBuf>,
+    pub(crate) context: Option<String>,
+    pub(crate) namespace: Option<String>,
 }
 
 /// A rule of a Role: API group, resource and verbs.
-pub type RbacRule = (&'static str, &'static str, &'static [&'static str]);
+pub(crate) type RbacRule = (&'static str, &'static str, &'static [&'static str]);
 
 /// A WebSocket is authorised as `get`, and since Kubernetes 1.35 also as `create`.
-pub const STREAM_VERBS: &[&str] = &["create", "get"];
+pub(crate) const STREAM_VERBS: &[&str] = &["create", "get"];
 
-pub fn role(name: &str, namespace: Option<&str>, rules: &[RbacRule]) -> Value {
+pub(crate) fn role(name: &str, namespace: Option<&str>, rules: &[RbacRule]) -> Value {
     let rules: Vec<Value> =
         rules.iter().map(|(group, resource, verbs)| json!({ "apiGroups": [group], "resources": [resource], "verbs": verbs })).collect();
     json!({ "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": metadata(name, namespace), "rules": rules })
 }
 
-pub fn metadata(name: &str, namespace: Option<&str>) -> Value {
+pub(crate) fn metadata(name: &str, namespace: Option<&str>) -> Value {
     namespace.map_or_else(|| json!({ "name": name }), |namespace| json!({ "name": name, "namespace": namespace }))
 }
 
 /// The value as a string, or an empty string.
-pub fn text(value: &Value) -> &str {
+pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
 /// The value as a list, or an empty list.
-pub fn items(value: &Value) -> &[Value] {
+pub(crate) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-pub fn name_of(pod: &Value) -> &str {
+pub(crate) fn name_of(pod: &Value) -> &str {
     text(&pod["metadata"]["name"])
 }
 
-pub fn is_deleted(pod: &Value) -> bool {
+pub(crate) fn is_deleted(pod: &Value) -> bool {
     !pod["metadata"]["deletionTimestamp"].is_null()
 }
 
 #[derive(Clone, derive_more::Debug)]
 #[debug("Kube({namespace})")]
-pub struct Kube {
+pub(crate) struct Kube {
     client: Client,
     /// The API server's URL for messages, including the proxy if there is one.
     server: String,
     /// `None`: the service account of a pod.
     context: Option<String>,
-    pub namespace: String,
+    pub(crate) namespace: String,
 }
 
 /// Hides the parsers' messages, which can quote a token or a key.
@@ -104,7 +104,7 @@ fn try_kubeconfigs(target: &KubeTarget) -> Result<(), ClusterError> {
     Ok(())
 }
 
-pub fn parse_kubeconfig(path: &std::path::Path) -> Result<(), String> {
+pub(crate) fn parse_kubeconfig(path: &std::path::Path) -> Result<(), String> {
     Kubeconfig::read_from(path).map(drop).map_err(|error| unusable_config(&error).to_string())
 }
 
@@ -119,7 +119,7 @@ fn describe(error: &kube_client::Error) -> String {
 
 impl Kube {
     /// Connects and checks `rules`. The error lists every missing permission.
-    pub async fn connect(target: &KubeTarget, rules: &[RbacRule]) -> Result<Self, ClusterError> {
+    pub(crate) async fn connect(target: &KubeTarget, rules: &[RbacRule]) -> Result<Self, ClusterError> {
         try_kubeconfigs(target)?;
         let (mut config, context) = Self::config(target).await.map_err(|error| unusable_config(&error))?;
         // A stream may be idle for longer than any request.
@@ -205,7 +205,7 @@ impl Kube {
         format!("/{}/namespaces/{}/{resource}", if resource == "jobs" { "apis/batch/v1" } else { "api/v1" }, self.namespace)
     }
 
-    pub async fn create(&self, resource: &str, object: &Value) -> Result<Value, ClusterError> {
+    pub(crate) async fn create(&self, resource: &str, object: &Value) -> Result<Value, ClusterError> {
         self.send(Method::POST, self.path(resource), Some(object), &format!("create {resource}")).await
     }
 
@@ -214,14 +214,14 @@ impl Kube {
     }
 
     /// `selector` is a query parameter with its value.
-    pub async fn list(&self, resource: &str, selector: (&str, &str)) -> Result<Vec<Value>, ClusterError> {
+    pub(crate) async fn list(&self, resource: &str, selector: (&str, &str)) -> Result<Vec<Value>, ClusterError> {
         let query = form_urlencoded::Serializer::new(String::new()).append_pair(selector.0, selector.1).finish();
         let list = self.send(Method::GET, format!("{}?{query}", self.path(resource)), None, &format!("list {resource}")).await?;
         Ok(items(&list["items"]).to_vec())
     }
 
     /// `options` are `DeleteOptions`.
-    pub async fn delete(&self, resource: &str, name: &str, options: &Value) -> Result<(), ClusterError> {
+    pub(crate) async fn delete(&self, resource: &str, name: &str, options: &Value) -> Result<(), ClusterError> {
         let path = format!("{}/{name}", self.path(resource));
         self.send(Method::DELETE, path, Some(options), &format!("delete {resource}/{name}")).await.map(drop)
     }
@@ -231,7 +231,7 @@ impl Kube {
     }
 
     /// A connection to a port on the pod's loopback interface.
-    pub async fn forward(&self, pod: &str, port: u16) -> Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<>, ClusterError> {
+    pub(crate) async fn forward(&self, pod: &str, port: u16) -> Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<>, ClusterError> {
         let mut forwarder = self.with_timeout(format!("connect to the pod {pod}"), self.pods().portforward(pod, &[port])).await?;
         forwarder.take_stream(port).ok_or_else(|| ClusterError::unusable(format!("the pod {pod} has no stream for port {port}")))
     }

@@ -24,7 +24,7 @@ const SILENT_AFTER: Duration = Duration::from_millis(300);
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AccessFault {
+pub(crate) enum AccessFault {
     Move(DeadAddress),
     Lookups(LookupFault),
     Logins,
@@ -36,7 +36,7 @@ pub enum AccessFault {
 
 /// A fault whose new credentials have been published. The old ones stay valid until it is applied.
 #[derive(Debug)]
-pub enum AccessChange {
+pub(crate) enum AccessChange {
     /// With each broker's address before it.
     Move(Vec<(BrokerId, Ipv4Addr)>, DeadAddress),
     Lookups(Vec<BrokerId>, LookupFault),
@@ -78,7 +78,7 @@ impl KafkaProxy {
     }
 
     /// `brokers` are those whose names a DNS fault affects.
-    pub fn prepare(&self, fault: AccessFault, brokers: &[BrokerId]) -> io::Result<AccessChange> {
+    pub(crate) fn prepare(&self, fault: AccessFault, brokers: &[BrokerId]) -> io::Result<AccessChange> {
         // The probe's listeners must move with the client's.
         self.bootstrap(PROBE_INSTANCE)?;
         Ok(match fault {
@@ -104,7 +104,7 @@ impl KafkaProxy {
         })
     }
 
-    pub fn apply(&self, change: &AccessChange) -> io::Result<()> {
+    pub(crate) fn apply(&self, change: &AccessChange) -> io::Result<()> {
         let mut closed = None;
         match change {
             AccessChange::Move(brokers, old) => return brokers.iter().try_for_each(|(broker, _)| self.move_broker(*broker, *old)),
@@ -137,14 +137,14 @@ impl KafkaProxy {
     }
 
     /// Lets lookups and logins succeed again. If they did not, returns how many were affected.
-    pub fn restore_access(&self) -> Option<u64> {
+    pub(crate) fn restore_access(&self) -> Option<u64> {
         let had_lookup_fault = self.names().is_ok_and(|names| names.zone.send_if_modified(|zone| zone.fault.take().is_some()));
         let had_login_fault = self.login().is_ok_and(|login| std::mem::take(&mut login.checks().is_failing));
         (had_lookup_fault || had_login_fault).then(|| self.faults.access_hits.swap(0, Ordering::Relaxed))
     }
 
     /// The evidence that a change is in force, or what is still missing.
-    pub async fn confirm(&self, change: &AccessChange) -> io::Result<String> {
+    pub(crate) async fn confirm(&self, change: &AccessChange) -> io::Result<String> {
         match change {
             AccessChange::Move(brokers, dead) => {
                 let each = brokers.iter().map(|(broker, old)| self.confirm_name(*broker, Some((*old, *dead))));

@@ -10,18 +10,18 @@ use crate::files::{self, WriteMode};
 use crate::kafka::net::security::{Secret, ServerTls, Truststores};
 use crate::kafka::proxy::DOMAIN;
 
-pub const CA_FILE: &str = "ca.pem";
-pub const TRUSTSTORE_FILE: &str = "truststore.jks";
-pub const PASSWORD_FILE: &str = "password";
+pub(crate) const CA_FILE: &str = "ca.pem";
+pub(crate) const TRUSTSTORE_FILE: &str = "truststore.jks";
+pub(crate) const PASSWORD_FILE: &str = "password";
 
 #[derive(Debug)]
-pub struct Issuer {
+pub(crate) struct Issuer {
     /// The names and addresses in its certificates.
     hosts: Vec<String>,
     /// `None`: its clients are built in, and read no files.
     directory: Option<PathBuf>,
     /// Every new password contains it, so that a running process's output can be masked.
-    pub password_stem: Secret,
+    pub(crate) password_stem: Secret,
     issued: Mutex<Issued>,
 }
 
@@ -32,7 +32,7 @@ struct Issued {
 }
 
 impl Issuer {
-    pub fn new(mut hosts: Vec<String>, directory: Option<PathBuf>, password: Option<Secret>) -> io::Result<Self> {
+    pub(crate) fn new(mut hosts: Vec<String>, directory: Option<PathBuf>, password: Option<Secret>) -> io::Result<Self> {
         hosts.push(format!("*.{DOMAIN}"));
         let password_stem = Secret::generated().map_err(|error| io::Error::other(error.to_string()))?;
         Ok(Self { hosts, directory, password_stem, issued: Issued { passwords: Vec::from_iter(password), ..Issued::default() }.into() })
@@ -42,7 +42,7 @@ impl Issuer {
         self.issued.lock()
     }
 
-    pub fn password(&self) -> Option<Secret> {
+    pub(crate) fn password(&self) -> Option<Secret> {
         self.issued().passwords.last().cloned()
     }
 
@@ -54,24 +54,24 @@ impl Issuer {
         self.write_password().map(|()| password)
     }
 
-    pub fn write_password(&self) -> io::Result<()> {
+    pub(crate) fn write_password(&self) -> io::Result<()> {
         self.password().map_or(Ok(()), |password| self.write(PASSWORD_FILE, password.expose().as_bytes()))
     }
 
     /// All its CAs so far, as PEM.
-    pub fn authorities(&self) -> String {
+    pub(crate) fn authorities(&self) -> String {
         self.issued().authorities.iter().map(Authority::pem).collect()
     }
 
     /// Adds a CA to the truststores. It signs the certificates from now on.
-    pub fn new_authority(&self) -> io::Result<()> {
+    pub(crate) fn new_authority(&self) -> io::Result<()> {
         self.issued().authorities.push(Authority::new().map_err(io::Error::other)?);
         let stores = Truststores::with(&self.authorities()).map_err(io::Error::other)?;
         self.write(CA_FILE, stores.pem.as_bytes())?;
         self.write(TRUSTSTORE_FILE, &stores.jks)
     }
 
-    pub fn new_certificate(&self) -> io::Result<ServerTls> {
+    pub(crate) fn new_certificate(&self) -> io::Result<ServerTls> {
         let issued = self.issued();
         let authority = issued.authorities.last().ok_or_else(|| io::Error::other("the proxy has no CA"))?;
         let certificate = authority.node(&self.hosts, None).map_err(io::Error::other)?;

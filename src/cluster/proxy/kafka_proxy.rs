@@ -34,7 +34,7 @@ const COMMANDS_MAX: usize = 1_024;
 pub(super) const PROBE_INSTANCE: Option<u32> = Some(u32::MAX);
 
 /// Called on the proxy's thread, so it must not block.
-pub trait Observer: Debug + Send + Sync {
+pub(crate) trait Observer: Debug + Send + Sync {
     fn observe(&self, at: Moment, source: ConnectionSource, observation: ProxyEvent<'_>);
 
     /// A change or a lookup of a broker's name.
@@ -47,50 +47,50 @@ pub trait Observer: Debug + Send + Sync {
 
 /// A rule with [`Fault::Action`] has fired.
 #[derive(Debug)]
-pub struct Trigger {
-    pub rule: usize,
-    pub instance: u32,
+pub(crate) struct Trigger {
+    pub(crate) rule: usize,
+    pub(crate) instance: u32,
     /// The request reaches the broker when this is dropped.
-    pub request: DropGuard,
+    pub(crate) request: DropGuard,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct ProxyConfig {
+pub(crate) struct ProxyConfig {
     /// The group name that link faults refer to.
-    pub group: String,
-    pub bootstrap: Vec<(BrokerId, HostPort)>,
+    pub(crate) group: String,
+    pub(crate) bootstrap: Vec<(BrokerId, HostPort)>,
     /// Brokers that are not reached at the address that they advertise.
-    pub direct: BTreeMap<BrokerId, HostPort>,
+    pub(crate) direct: BTreeMap<BrokerId, HostPort>,
     /// For the connections to the brokers.
-    pub security: Security,
+    pub(crate) security: Security,
     /// For its clients.
-    pub tls: Option<ServerTls>,
+    pub(crate) tls: Option<ServerTls>,
     /// Its clients may also connect without `tls` and `login`.
-    pub allows_plaintext: bool,
+    pub(crate) allows_plaintext: bool,
     /// `None`: its clients authenticate to the brokers, unless `security` does.
-    pub login: Option<Arc<LoginPolicy>>,
+    pub(crate) login: Option<Arc<LoginPolicy>>,
     /// The source of `tls` and `login`, unless its clients use the cluster's credentials.
-    pub issuer: Option<Arc<Issuer>>,
+    pub(crate) issuer: Option<Arc<Issuer>>,
     /// The brokers are advertised by the names that it serves.
-    pub names: Option<Arc<NameServer>>,
-    pub links: Option<watch::Receiver<Arc<ClientLinks>>>,
-    pub seed: u64,
+    pub(crate) names: Option<Arc<NameServer>>,
+    pub(crate) links: Option<watch::Receiver<Arc<ClientLinks>>>,
+    pub(crate) seed: u64,
     /// It listens on the gateway of this network, and serves only its containers. `None`: on loopback.
-    pub subnet: Option<AppSubnet>,
+    pub(crate) subnet: Option<AppSubnet>,
     /// The port of the first bootstrap server, for a single instance.
-    pub port: Option<u16>,
+    pub(crate) port: Option<u16>,
     /// `None`: its clients reach everything.
-    pub namespace: Option<NamespaceSpec>,
-    pub owner: Option<Arc<dyn ProxyOwner>>,
+    pub(crate) namespace: Option<NamespaceSpec>,
+    pub(crate) owner: Option<Arc<dyn ProxyOwner>>,
     /// Active from the first connection.
-    pub rules: Vec<Rule>,
-    pub triggers: Option<mpsc::UnboundedSender<Trigger>>,
+    pub(crate) rules: Vec<Rule>,
+    pub(crate) triggers: Option<mpsc::UnboundedSender<Trigger>>,
     /// Requests get the hashes of their records, and their preconditions.
-    pub follows_rules: bool,
+    pub(crate) follows_rules: bool,
 }
 
 impl ProxyConfig {
-    pub fn host(&self) -> Ipv4Addr {
+    pub(crate) fn host(&self) -> Ipv4Addr {
         self.subnet.map_or(Ipv4Addr::LOCALHOST, |subnet| subnet.gateway)
     }
 
@@ -103,7 +103,7 @@ impl ProxyConfig {
         if self.names.is_some() { ProxyHost::Names } else { ProxyHost::Address(self.host()) }
     }
 
-    pub fn of(cluster: &dyn Cluster, group: &str, seed: u64) -> Self {
+    pub(crate) fn of(cluster: &dyn Cluster, group: &str, seed: u64) -> Self {
         let listeners = || cluster.nodes().iter().filter_map(|node| Some((node, node.client_listener.clone()?)));
         Self {
             group: group.to_owned(),
@@ -131,7 +131,7 @@ impl Observer for Unobserved {
 impl LinkProxy {
     /// The address and security settings that reach a broker under a group's link faults. A broker that does not advertise the cluster's
     /// proxy gets a temporary `KafkaProxy` like the group's own, which ends when it is dropped.
-    pub fn route_to(
+    pub(crate) fn route_to(
         cluster: &dyn Cluster,
         node: &Node,
         group: Option<&str>,
@@ -196,7 +196,7 @@ enum Command {
 
 /// Dropping it ends all its connections.
 #[derive(Debug)]
-pub struct KafkaProxy {
+pub(crate) struct KafkaProxy {
     pub(super) config: ProxyConfig,
     pub(super) observer: Arc<dyn Observer>,
     pub(super) clock: Clock,
@@ -209,7 +209,7 @@ pub struct KafkaProxy {
 }
 
 impl KafkaProxy {
-    pub fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
+    pub(crate) fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
         let faults = Arc::new(ProxyFaults { rules: Mutex::new(Rules::new(&config.rules)), ..ProxyFaults::default() });
         let refused = Arc::<AtomicU64>::default();
@@ -244,12 +244,12 @@ impl KafkaProxy {
     }
 
     /// For a program that is not measured.
-    pub fn unobserved(config: ProxyConfig, clock: &Clock) -> io::Result<Self> {
+    pub(crate) fn unobserved(config: ProxyConfig, clock: &Clock) -> io::Result<Self> {
         Self::start(config, Arc::new(Unobserved), clock)
     }
 
     /// Whether `localhost` would lead to a proxy on this port, and to nothing else.
-    pub fn check_port(port: u16) -> io::Result<()> {
+    pub(crate) fn check_port(port: u16) -> io::Result<()> {
         listen(Ipv4Addr::LOCALHOST, port)?;
         let in_use =
             std::net::TcpListener::bind((Ipv6Addr::LOCALHOST, port)).err().filter(|error| error.kind() == io::ErrorKind::AddrInUse);
@@ -257,7 +257,7 @@ impl KafkaProxy {
     }
 
     /// The bootstrap servers of an instance. They listen from the first call on, and are never advertised.
-    pub fn bootstrap(&self, instance: Option<u32>) -> io::Result<Vec<HostPort>> {
+    pub(crate) fn bootstrap(&self, instance: Option<u32>) -> io::Result<Vec<HostPort>> {
         let mut known = self.bootstrap.lock();
         if let Some(servers) = known.get(&instance) {
             return Ok(servers.clone());
@@ -279,12 +279,12 @@ impl KafkaProxy {
         Ok(servers)
     }
 
-    pub fn name_server(&self) -> Option<std::net::SocketAddr> {
+    pub(crate) fn name_server(&self) -> Option<std::net::SocketAddr> {
         self.config.names.as_ref().map(|names| names.address)
     }
 
     /// Replaces the rule of the last `protocol` step. If there was one, returns how often it was applied.
-    pub fn inject(&self, rule: Option<Rule>) -> io::Result<Option<u64>> {
+    pub(crate) fn inject(&self, rule: Option<Rule>) -> io::Result<Option<u64>> {
         if rule.is_some_and(|rule| rule.fault == Fault::NewAddresses) {
             return self.send(Command::NewAddresses).map(|()| None);
         }
@@ -295,22 +295,22 @@ impl KafkaProxy {
     }
 
     /// Whether no protocol fault or link fault is active.
-    pub fn is_undisturbed(&self) -> bool {
+    pub(crate) fn is_undisturbed(&self) -> bool {
         !self.faults.rules().has_step_rule() && self.config.links.as_ref().is_none_or(|links| links.borrow().is_whole())
     }
 
     /// Whether a client can try to connect without the proxy seeing it.
-    pub fn is_refusing(&self) -> bool {
+    pub(crate) fn is_refusing(&self) -> bool {
         self.faults.closed_listeners.load(Ordering::Relaxed) > 0
     }
 
     /// Ends all its connections, and accepts no more.
-    pub fn close(&self) {
+    pub(crate) fn close(&self) {
         self.end.cancel();
     }
 
     /// See [`LinkProxy::refused`].
-    pub fn refused(&self) -> u64 {
+    pub(crate) fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 

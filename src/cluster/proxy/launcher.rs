@@ -15,17 +15,17 @@ type Request = (Command, Handle, oneshot::Sender<io::Result<Child>>);
 
 /// The default restricts nothing.
 #[derive(Debug, Default)]
-pub struct Launcher {
+pub(crate) struct Launcher {
     restricted_thread: Option<mpsc::Sender<Request>>,
 }
 
 impl Launcher {
     /// Whether [`Self::blocking`] can work here. It needs Linux 6.7 or later, with Landlock enabled.
-    pub fn can_block() -> bool {
+    pub(crate) fn can_block() -> bool {
         landlock::is_available()
     }
 
-    pub async fn blocking(ports: BTreeSet<u16>) -> io::Result<Self> {
+    pub(crate) async fn blocking(ports: BTreeSet<u16>) -> io::Result<Self> {
         let (requests, received) = mpsc::channel::<Request>();
         let (report, restricted) = oneshot::channel();
         std::thread::Builder::new().name("chaos-launcher".to_owned()).spawn(move || {
@@ -40,7 +40,7 @@ impl Launcher {
         Ok(Self { restricted_thread: Some(requests) })
     }
 
-    pub async fn spawn(&self, mut command: Command) -> io::Result<Child> {
+    pub(crate) async fn spawn(&self, mut command: Command) -> io::Result<Child> {
         let Some(thread) = &self.restricted_thread else { return command.spawn() };
         let (reply, spawned) = oneshot::channel();
         thread.send((command, Handle::current(), reply)).map_err(|_| io::ErrorKind::BrokenPipe)?;

@@ -20,11 +20,11 @@ mod decoder;
 mod flow;
 mod handshakes;
 mod identify;
-pub mod issuer;
+pub(crate) mod issuer;
 mod kafka_proxy;
 mod launcher;
 mod listeners;
-pub mod name_server;
+pub(crate) mod name_server;
 mod pace;
 mod pipe;
 mod private_resolver;
@@ -56,15 +56,15 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::{LocalSet, spawn_local};
 use tokio_util::sync::CancellationToken;
 
-pub use access::AccessFault;
+pub(crate) use access::AccessFault;
 use connection::{Connection, ThreadState};
-pub use issuer::Issuer;
-pub use kafka_proxy::{KafkaProxy, Observer, ProxyConfig, Trigger};
-pub use launcher::Launcher;
-pub use name_server::NameServer;
-pub use private_resolver::{PrivateResolver, check_dns_faults};
-pub use subnet::AppSubnet;
-pub use zone::{DeadAddress, LookupFault};
+pub(crate) use issuer::Issuer;
+pub(crate) use kafka_proxy::{KafkaProxy, Observer, ProxyConfig, Trigger};
+pub(crate) use launcher::Launcher;
+pub(crate) use name_server::NameServer;
+pub(crate) use private_resolver::{PrivateResolver, check_dns_faults};
+pub(crate) use subnet::AppSubnet;
+pub(crate) use zone::{DeadAddress, LookupFault};
 
 use super::Node;
 use crate::clock::Clock;
@@ -76,17 +76,17 @@ use crate::ordering::CollectTree;
 const BACKLOG: i32 = 4_096;
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// Client ID suffix of a probe that checks a link as a member of a group: `GROUP-look`.
-pub const PROBE_CLIENT_SUFFIX: &str = identify::PROBE_SUFFIX;
+pub(crate) const PROBE_CLIENT_SUFFIX: &str = identify::PROBE_SUFFIX;
 
 /// One broker's link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ProxiedBroker {
+pub(crate) struct ProxiedBroker {
     /// The broker's ID.
-    pub broker: BrokerId,
+    pub(crate) broker: BrokerId,
     /// The port of 127.0.0.1 that clients connect to; 0: any.
-    pub port: u16,
+    pub(crate) port: u16,
     /// The broker's own listener.
-    pub target: SocketAddr,
+    pub(crate) target: SocketAddr,
 }
 
 /// A running proxy. Dropping it closes all its connections.
@@ -107,7 +107,7 @@ impl LinkProxy {
     ///
     /// # Errors
     /// If a port is in use or the thread cannot be spawned.
-    pub fn start(legs: &[ProxiedBroker], clock: &Clock, seed: u64) -> io::Result<Self> {
+    pub(crate) fn start(legs: &[ProxiedBroker], clock: &Clock, seed: u64) -> io::Result<Self> {
         Self::start_in(None, legs, clock, seed)
     }
 
@@ -120,7 +120,7 @@ impl LinkProxy {
     }
 
     /// The handle, and the function that serves its listeners on the calling thread.
-    pub fn split(
+    pub(crate) fn split(
         subnet: Option<AppSubnet>,
         legs: &[ProxiedBroker],
         clock: &Clock,
@@ -158,7 +158,7 @@ impl LinkProxy {
     ///
     /// # Errors
     /// As [`LinkProxy::start`].
-    pub fn before(nodes: &[Node], clock: &Clock, seed: u64) -> io::Result<Option<Self>> {
+    pub(crate) fn before(nodes: &[Node], clock: &Clock, seed: u64) -> io::Result<Option<Self>> {
         let leg = |node: &Node| {
             let target = SocketAddr::from((Ipv4Addr::LOCALHOST, node.client_listener.as_ref()?.port));
             Some(ProxiedBroker { broker: node.id, port: node.proxy_listener.as_ref()?.port, target })
@@ -168,13 +168,12 @@ impl LinkProxy {
     }
 
     /// Where clients reach a broker.
-    #[must_use]
-    pub fn listener(&self, broker: BrokerId) -> Option<HostPort> {
+    pub(crate) fn listener(&self, broker: BrokerId) -> Option<HostPort> {
         self.listeners.lock().get(&broker).copied().map(HostPort::from)
     }
 
     /// Moves a broker's listener to a new port. The old port refuses connections from then on.
-    pub fn move_listener(&self, broker: BrokerId) -> io::Result<HostPort> {
+    pub(crate) fn move_listener(&self, broker: BrokerId) -> io::Result<HostPort> {
         let socket = listen(Ipv4Addr::LOCALHOST, 0)?;
         let address = socket.local_addr()?;
         let sent = self.moves.get(&broker).and_then(|moves| moves.try_send(socket).ok());
@@ -184,7 +183,7 @@ impl LinkProxy {
     }
 
     /// Names the run's consumers, before they connect. Their client ids lack the `-N` suffix that identifies members of other groups.
-    pub fn set_consumers(&self, names: impl IntoIterator<Item = String>) {
+    pub(crate) fn set_consumers(&self, names: impl IntoIterator<Item = String>) {
         self.consumers.send_replace(names.into_iter().collect_tree());
     }
 
@@ -198,15 +197,13 @@ impl LinkProxy {
     }
 
     /// Whether [`LinkProxy::set`] would change nothing.
-    #[must_use]
-    pub fn is_so(&self, to: &[BrokerId], group: Option<&str>, fault: ClientFault) -> bool {
+    pub(crate) fn is_so(&self, to: &[BrokerId], group: Option<&str>, fault: ClientFault) -> bool {
         let links = self.links.borrow();
         to.iter().all(|broker| links.is_so(*broker, group, fault))
     }
 
     /// Whether no fault is active.
-    #[must_use]
-    pub fn is_whole(&self) -> bool {
+    pub(crate) fn is_whole(&self) -> bool {
         self.links.borrow().is_whole()
     }
 
@@ -216,8 +213,7 @@ impl LinkProxy {
     }
 
     /// The number of connections that could not be accepted or forwarded for lack of file descriptors.
-    #[must_use]
-    pub fn refused(&self) -> u64 {
+    pub(crate) fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 }

@@ -18,10 +18,10 @@ use crate::ids::BrokerId;
 use crate::kafka::net::resolver::{exchange, query};
 use crate::kafka::proxy::ProxyHost;
 
-pub const RESOLV_CONF: &str = "/etc/resolv.conf";
+pub(crate) const RESOLV_CONF: &str = "/etc/resolv.conf";
 
 /// The only port that a system's resolver can use.
-pub const DNS_PORT: u16 = 53;
+pub(crate) const DNS_PORT: u16 = 53;
 
 /// Queries that wait for another server at once. Further ones are dropped.
 const FORWARDED_MAX: usize = 256;
@@ -32,8 +32,8 @@ const PROBE_SOURCE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2));
 const BIND_ATTEMPTS: usize = 8;
 
 #[derive(Debug)]
-pub struct NameServer {
-    pub address: SocketAddr,
+pub(crate) struct NameServer {
+    pub(crate) address: SocketAddr,
     pub(super) zone: watch::Sender<Zone>,
     pub(super) upstream: Vec<SocketAddr>,
     udp: std::net::UdpSocket,
@@ -42,7 +42,7 @@ pub struct NameServer {
 
 impl NameServer {
     /// It takes a random /24 of the loopback network. Port 0 is any.
-    pub fn on_loopback(port: u16) -> io::Result<Self> {
+    pub(crate) fn on_loopback(port: u16) -> io::Result<Self> {
         let attempt = || {
             let [second, third, ..] = RandomState::new().hash_one(()).to_be_bytes();
             let address = |last| Ipv4Addr::new(127, second | 0x80, third, last);
@@ -53,7 +53,7 @@ impl NameServer {
     }
 
     /// `addresses` are for the brokers, and must be this machine's.
-    pub fn bind(host: Ipv4Addr, port: u16, addresses: Vec<Ipv4Addr>) -> io::Result<Self> {
+    pub(crate) fn bind(host: Ipv4Addr, port: u16, addresses: Vec<Ipv4Addr>) -> io::Result<Self> {
         let explained = |error: io::Error| {
             let hint = match error.kind() {
                 io::ErrorKind::PermissionDenied => "run as root, or set `sysctl net.ipv4.ip_unprivileged_port_start=53`",

@@ -38,14 +38,14 @@ done"#;
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
-pub struct PrivateResolver {
+pub(crate) struct PrivateResolver {
     pid: u32,
     holder: Mutex<Child>,
     _files: TemporaryDirectory,
 }
 
 /// Whether this machine allows DNS faults for a process. The error says what it lacks.
-pub async fn check_dns_faults() -> io::Result<()> {
+pub(crate) async fn check_dns_faults() -> io::Result<()> {
     PrivateResolver::start(None, NameServer::on_loopback(DNS_PORT)?.address.ip(), Path::new("."), &Launcher::default()).await.map(drop)
 }
 
@@ -62,7 +62,7 @@ async fn is_mounted(holder: &mut Child) -> bool {
 
 impl PrivateResolver {
     /// `directory` becomes the working directory of its processes, which must come from the same `launcher`.
-    pub async fn start(run: Option<&RunId>, server: IpAddr, directory: &Path, launcher: &Launcher) -> io::Result<Self> {
+    pub(crate) async fn start(run: Option<&RunId>, server: IpAddr, directory: &Path, launcher: &Launcher) -> io::Result<Self> {
         let files = TemporaryDirectory::create(run, Readers::User)?;
         let changes =
             [(RESOLV_CONF, "nameserver", server.to_string()), ("/etc/nsswitch.conf", "hosts:", "files myhostname dns".to_owned())];
@@ -96,7 +96,7 @@ impl PrivateResolver {
     }
 
     /// Returns once its processes get the machine's files instead of their own.
-    pub async fn until_lost(&self) {
+    pub(crate) async fn until_lost(&self) {
         let mut holder = self.holder.lock().await;
         while is_mounted(&mut holder).await {
             tokio::time::sleep(WATCH_INTERVAL).await;
@@ -104,7 +104,7 @@ impl PrivateResolver {
     }
 
     /// The program replaces `nsenter`, so signals and exit codes are its own.
-    pub fn command(&self, program: &str) -> Command {
+    pub(crate) fn command(&self, program: &str) -> Command {
         // The application's own PATH may lack it.
         let mut command = Command::new(which::which("nsenter").unwrap_or_else(|_| "nsenter".into()));
         command.args(unless_root(["--user", "--preserve-credentials"]));

@@ -3,15 +3,15 @@
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AppSubnet {
+pub(crate) struct AppSubnet {
     /// This machine's address in it.
-    pub gateway: Ipv4Addr,
+    pub(crate) gateway: Ipv4Addr,
     mask: u32,
 }
 
 impl AppSubnet {
     /// From `172.18.0.0/16`. The gateway is the first address by default.
-    pub fn parse(cidr: &str, gateway: Option<&str>) -> Option<Self> {
+    pub(crate) fn parse(cidr: &str, gateway: Option<&str>) -> Option<Self> {
         let (base, bits) = cidr.split_once('/')?;
         let base = base.parse::<Ipv4Addr>().ok()?;
         let bits = bits.parse::<u32>().ok().filter(|bits| (1..32).contains(bits))?;

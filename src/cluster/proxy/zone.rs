@@ -14,13 +14,13 @@ const RECORD_TTL: u32 = 5;
 
 /// What an address without a broker does with a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DeadAddress {
+pub(crate) enum DeadAddress {
     Refuses,
     Silent,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LookupFault {
+pub(crate) enum LookupFault {
     Fails,
     DeadFirst(DeadAddress),
 }

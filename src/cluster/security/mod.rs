@@ -25,7 +25,7 @@ pub struct Access {
     /// For the brokers' listeners.
     pub clients: Security,
     /// For the controllers' listeners.
-    pub controllers: Security,
+    pub(crate) controllers: Security,
     /// The raw certificates and credentials, for external programs; `None`: the cluster is not secured.
     pub parts: Option<AccessParts>,
 }
@@ -42,7 +42,7 @@ pub struct AccessParts {
 }
 
 impl Access {
-    pub fn of(security: &Security) -> Self {
+    pub(crate) fn of(security: &Security) -> Self {
         let stores = security.stores();
         let credentials = security.credentials().cloned();
         let authority = stores.map(|stores| stores.authorities.clone());
@@ -51,22 +51,22 @@ impl Access {
     }
 
     /// The client properties for the Java client. Some are secret.
-    pub fn java_properties(&self) -> Vec<(&'static str, Secret)> {
+    pub(crate) fn java_properties(&self) -> Vec<(&'static str, Secret)> {
         self.parts.iter().flat_map(|parts| parts.for_java(self.clients.verifies_host())).collect()
     }
 
-    pub fn librdkafka_properties(&self) -> Vec<(&'static str, Secret)> {
+    pub(crate) fn librdkafka_properties(&self) -> Vec<(&'static str, Secret)> {
         self.parts.iter().flat_map(|parts| parts.for_librdkafka(self.clients.verifies_host())).collect()
     }
 
     /// The clients' access, for a worker.
-    pub fn client_files(&self) -> ClientFiles {
+    pub(crate) fn client_files(&self) -> ClientFiles {
         let properties = self.java_properties().into_iter().map(|(name, value)| property_line(name, value.expose()));
         self.clients.source().cloned().unwrap_or_else(|| ClientFiles::inline(properties.collect()))
     }
 
     /// For clients of the proxy, which adds TLS and tokens itself.
-    pub fn behind_proxy(&self) -> Self {
+    pub(crate) fn behind_proxy(&self) -> Self {
         let parts = self.parts.clone().map(|parts| AccessParts { authority: None, certificate: None, ..parts });
         Self { clients: self.clients.split().1, controllers: self.controllers.clone(), parts }
     }
@@ -94,7 +94,7 @@ impl AccessParts {
     }
 
     /// The same in the Java client's property names.
-    pub fn for_java(&self, verifies_host: bool) -> Vec<(&'static str, Secret)> {
+    pub(crate) fn for_java(&self, verifies_host: bool) -> Vec<(&'static str, Secret)> {
         let protocol = security::protocol(self.authority.is_some(), self.credentials.is_some());
         let mut properties = vec![("security.protocol", Secret::new(protocol))];
         if let Some(authority) = self.authority.as_deref() {

@@ -35,7 +35,7 @@ impl Default for Generator {
 
 /// Reports the generator's health once a second until it is finished or dropped.
 #[derive(Debug)]
-pub struct GeneratorWatch {
+pub(crate) struct GeneratorWatch {
     stop: CancellationToken,
     task: AbortOnDropHandle<()>,
 }
@@ -49,7 +49,7 @@ impl Generator {
 
     /// Records how many microseconds after their due times records were sent. Exclude sends that waited behind a blocked one: that delay is
     /// the client's backpressure and shows in the response times.
-    pub fn late(&self, lateness_us: &[u64]) {
+    pub(crate) fn late(&self, lateness_us: &[u64]) {
         let mut histogram = self.lateness[thread_number() % self.lateness.len()].lock();
         for value in lateness_us {
             histogram.record(*value);
@@ -57,14 +57,13 @@ impl Generator {
     }
 
     /// Starts reporting on the current tokio runtime, beginning with the current second.
-    #[must_use]
-    pub fn watch(self: &Arc<Self>, clock: Clock, events: EventSink) -> GeneratorWatch {
+    pub(crate) fn watch(self: &Arc<Self>, clock: Clock, events: EventSink) -> GeneratorWatch {
         let stop = CancellationToken::new();
         let task = tokio::spawn(report_seconds(Arc::clone(self), clock, events, stop.clone()));
         GeneratorWatch { stop, task: AbortOnDropHandle::new(task) }
     }
 
-    pub fn take_second(&self, second: i64, sum: &mut LatencyHistogram) -> GeneratorSecond {
+    pub(crate) fn take_second(&self, second: i64, sum: &mut LatencyHistogram) -> GeneratorSecond {
         sum.reset();
         for shard in &self.lateness {
             let mut shard = shard.lock();
@@ -89,7 +88,7 @@ impl Generator {
 
 impl GeneratorWatch {
     /// Reports the last, incomplete second.
-    pub async fn finish(self) {
+    pub(crate) async fn finish(self) {
         self.stop.cancel();
         let _ = self.task.await;
     }

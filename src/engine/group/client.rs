@@ -15,7 +15,7 @@ use crate::kafka::event::Failure;
 use crate::kafka::net::producer::{Record, TrySendError};
 use crate::record::evidence::Observation;
 
-pub trait Client: Clone + Send + Sync + 'static {
+pub(crate) trait Client: Clone + Send + Sync + 'static {
     /// Returns a function that accepts a few consecutive records without blocking. It may lock the client until it is dropped.
     fn burst(&self) -> impl FnMut(Moment, &Record<'_>) -> Result<(), TrySendError>;
     /// A faster way to send records that have only a value. If `fill` is not called, or finds no room, the next record needs `burst`.
@@ -28,27 +28,27 @@ pub trait Client: Clone + Send + Sync + 'static {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct ClientStatus {
+pub(crate) struct ClientStatus {
     /// Time since the last full Metadata response; for librdkafka, the greatest per-topic age. `None`: no response yet, or unknown.
-    pub metadata_age: Option<Duration>,
+    pub(crate) metadata_age: Option<Duration>,
     /// Partition count of every topic in its cache; `None`: unknown.
-    pub partition_counts: Option<Vec<(TopicName, u32)>>,
+    pub(crate) partition_counts: Option<Vec<(TopicName, u32)>>,
     /// Free `buffer.memory`; `None`: unknown.
-    pub buffer_free_bytes: Option<u64>,
+    pub(crate) buffer_free_bytes: Option<u64>,
     /// The throttle time of a broker that has throttled it within the last second; otherwise 0.
-    pub throttle_ms: u64,
+    pub(crate) throttle_ms: u64,
     /// The time that it has spent on requests and responses since the last status. Only the native engine counts it.
-    pub busy_us: Option<u64>,
+    pub(crate) busy_us: Option<u64>,
     /// Per partition with records that wait for an outcome: topic, partition, mark of the oldest.
-    pub unserved: Vec<(TopicName, PartitionIndex, u64)>,
+    pub(crate) unserved: Vec<(TopicName, PartitionIndex, u64)>,
     /// The evidence since the last status that the client has not given to its recorder.
-    pub observed: Vec<Observation>,
-    pub waiting_requests: Vec<Observation>,
+    pub(crate) observed: Vec<Observation>,
+    pub(crate) waiting_requests: Vec<Observation>,
     /// How much of the buffer the records for each leader hold, in any unit. It can be empty while no send waits for memory.
-    pub held_by_leader: BTreeMap<Option<BrokerId>, u64>,
+    pub(crate) held_by_leader: BTreeMap<Option<BrokerId>, u64>,
 }
 
-pub trait ClientFactory: Debug + Send + Sync + 'static {
+pub(crate) trait ClientFactory: Debug + Send + Sync + 'static {
     type Client: Client;
     const SUPPORTED: SupportedMetrics;
     /// Creates a client that reports to `recorder`. Does no I/O.

@@ -25,7 +25,7 @@ use crate::record::second::{second_end, second_of};
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
-pub struct RunningGroup<M: ClientFactory> {
+pub(crate) struct RunningGroup<M: ClientFactory> {
     pub(super) group: Arc<Group<M>>,
     senders: JoinSet<()>,
     reporter: AbortOnDropHandle<SecondReporter>,
@@ -34,7 +34,7 @@ pub struct RunningGroup<M: ClientFactory> {
 
 impl<M: ClientFactory> RunningGroup<M> {
     /// Starts a group's tasks on the current tokio runtime.
-    pub fn start(group: Group<M>, load_start: Moment) -> Self {
+    pub(crate) fn start(group: Group<M>, load_start: Moment) -> Self {
         let group = Arc::new(group);
         let mut senders = JoinSet::new();
         for progress in group.senders.iter() {

@@ -2,11 +2,11 @@
 //!
 //! Schedule, keys, payloads and metrics are the same for every engine; only the [`client::Client`] differs.
 
-pub mod client;
-pub mod handle;
+pub(crate) mod client;
+pub(crate) mod handle;
 mod records;
-pub mod sender;
-pub mod state;
+pub(crate) mod sender;
+pub(crate) mod state;
 #[cfg(test)]
 mod tests;
 
@@ -17,7 +17,7 @@ use crate::engine::group::state::Group;
 use crate::model::ProducerSpec;
 use crate::record::event::Event;
 
-pub fn start_group<M: ClientFactory>(spec: &ProducerSpec, context: &EngineContext, factory: M) -> RunningGroup<M> {
+pub(crate) fn start_group<M: ClientFactory>(spec: &ProducerSpec, context: &EngineContext, factory: M) -> RunningGroup<M> {
     context.events.emit(context.clock.now(), Event::GroupStarted { group: spec.name.clone(), warnings: Vec::new() });
     RunningGroup::start(Group::new(spec, context, factory), context.load_start)
 }

@@ -33,7 +33,7 @@ const RECORDS_PER_BURST_AT_MAX: usize = 4 * RECORDS_PER_BURST;
 /// An open batch takes no record that could fill it. This many more fill it and start the next one.
 const RECORDS_TO_NEXT_BATCH: u64 = 4;
 
-pub struct Sender<M: ClientFactory> {
+pub(crate) struct Sender<M: ClientFactory> {
     group: Arc<Group<M>>,
     progress: Arc<SenderProgress>,
     created: CreatedClient<M::Client>,
@@ -44,7 +44,7 @@ pub struct Sender<M: ClientFactory> {
 
 /// Runs a producer until no more records are due. The futures that can block are boxed, because they would make every task several times
 /// larger.
-pub async fn run<M: ClientFactory>(group: Arc<Group<M>>, progress: Arc<SenderProgress>) {
+pub(crate) async fn run<M: ClientFactory>(group: Arc<Group<M>>, progress: Arc<SenderProgress>) {
     let mut stop = group.stop.subscribe();
     let due_times = group.due_times(progress.producer);
     let first = due_times

@@ -23,30 +23,30 @@ use crate::load::seed::{Purpose, producer_seed_u64};
 use crate::model::ProducerSpec;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Stop {
+pub(crate) struct Stop {
     /// No record is due at or after it.
-    pub end: Moment,
+    pub(crate) end: Moment,
     /// Records that are due but not yet sent are abandoned.
-    pub give_up: bool,
+    pub(crate) give_up: bool,
 }
 
 #[derive(derive_more::Debug)]
 #[debug("Group({spec:?})")]
-pub struct Group<M: ClientFactory> {
-    pub spec: ProducerSpec,
+pub(crate) struct Group<M: ClientFactory> {
+    pub(crate) spec: ProducerSpec,
     /// The share of each value's filler that is random.
-    pub random_share: f64,
-    pub clock: Clock,
-    pub recorder: Arc<GroupRecorder>,
-    pub generator: Arc<Generator>,
+    pub(crate) random_share: f64,
+    pub(crate) clock: Clock,
+    pub(crate) recorder: Arc<GroupRecorder>,
+    pub(crate) generator: Arc<Generator>,
     /// `None` for binary values.
-    pub content: Option<Arc<Content>>,
-    pub is_load_test: bool,
-    pub seed: u64,
+    pub(crate) content: Option<Arc<Content>>,
+    pub(crate) is_load_test: bool,
+    pub(crate) seed: u64,
     /// First moment at which a record may be due.
-    pub active_from: Moment,
-    pub stop: watch::Sender<Stop>,
-    pub senders: Arc<[Arc<SenderProgress>]>,
+    pub(crate) active_from: Moment,
+    pub(crate) stop: watch::Sender<Stop>,
+    pub(crate) senders: Arc<[Arc<SenderProgress>]>,
     factory: M,
     clients: Box<[ClientSlot<M::Client>]>,
     is_closed: AtomicBool,
@@ -56,13 +56,13 @@ pub struct Group<M: ClientFactory> {
 type ClientSlot<C> = Mutex<Option<CreatedClient<C>>>;
 
 #[derive(Clone, Debug)]
-pub struct CreatedClient<C> {
-    pub client: C,
-    pub recorder: Arc<ClientRecorder>,
+pub(crate) struct CreatedClient<C> {
+    pub(crate) client: C,
+    pub(crate) recorder: Arc<ClientRecorder>,
 }
 
 impl<M: ClientFactory> Group<M> {
-    pub fn new(spec: &ProducerSpec, context: &EngineContext, factory: M) -> Self {
+    pub(crate) fn new(spec: &ProducerSpec, context: &EngineContext, factory: M) -> Self {
         let end = spec.active.until.map_or(Moment(u64::MAX), |until| context.load_start + until);
         let (stop, _) = watch::channel(Stop { end, give_up: false });
         let senders = schedule::senders(spec, context.share.of(&spec.name, spec.count));
@@ -85,17 +85,17 @@ impl<M: ClientFactory> Group<M> {
     }
 
     /// Due times of a producer, from `active_from` on; `None`: the load has no schedule.
-    pub fn due_times(&self, producer: ProducerIndex) -> Option<DueTimes> {
+    pub(crate) fn due_times(&self, producer: ProducerIndex) -> Option<DueTimes> {
         schedule::due_times(&self.spec, self.seed, producer)
     }
 
     /// When a producer may start.
-    pub fn start_of(&self, producer: ProducerIndex) -> Moment {
+    pub(crate) fn start_of(&self, producer: ProducerIndex) -> Moment {
         self.active_from + Duration::from_micros(schedule::start_us(&self.spec, producer))
     }
 
     /// A sender's client, created on first use.
-    pub fn client_of(&self, sender: &SenderProgress) -> CreatedClient<M::Client> {
+    pub(crate) fn client_of(&self, sender: &SenderProgress) -> CreatedClient<M::Client> {
         let mut slot = self.clients[sender.client].lock();
         slot.get_or_insert_with(|| self.create_client(sender.client)).clone()
     }
@@ -112,11 +112,11 @@ impl<M: ClientFactory> Group<M> {
     }
 
     /// The clients created so far, with their indexes in the group.
-    pub fn created(&self) -> Vec<(usize, CreatedClient<M::Client>)> {
+    pub(crate) fn created(&self) -> Vec<(usize, CreatedClient<M::Client>)> {
         self.clients.iter().enumerate().filter_map(|(index, slot)| Some((index, slot.lock().clone()?))).collect()
     }
 
-    pub fn snapshots(&self) -> Vec<ClientSnapshot> {
+    pub(crate) fn snapshots(&self) -> Vec<ClientSnapshot> {
         let of = |(index, created): (usize, CreatedClient<M::Client>)| ClientSnapshot {
             index,
             metrics: self.metrics(created.client.view()),
@@ -156,13 +156,13 @@ impl<M: ClientFactory> Group<M> {
     }
 
     /// Closes all clients, so that every accepted record has an outcome.
-    pub async fn close(&self, timeout: Duration) {
+    pub(crate) async fn close(&self, timeout: Duration) {
         join_all(self.created().iter().map(|(_, created)| created.client.close(timeout))).await;
         self.is_closed.store(true, Ordering::Release);
     }
 
     /// Moves the end to `end`, if that is earlier.
-    pub fn stop_at(&self, end: Moment) {
+    pub(crate) fn stop_at(&self, end: Moment) {
         self.stop.send_if_modified(|stop| {
             let earlier = end < stop.end;
             stop.end = stop.end.min(end);
@@ -171,7 +171,7 @@ impl<M: ClientFactory> Group<M> {
     }
 
     /// Abandons the records that are due but not yet sent.
-    pub fn give_up(&self) {
+    pub(crate) fn give_up(&self) {
         self.stop.send_modify(|stop| stop.give_up = true);
     }
 }

@@ -33,7 +33,7 @@ use crate::kafka::net::security::Secret;
 use crate::model::ProducerSpec;
 
 /// Maximum producers per group. Each has its own JVM thread, because `send` may block, and each client has another.
-pub const PRODUCERS_MAX: u32 = 2_000;
+pub(crate) const PRODUCERS_MAX: u32 = 2_000;
 
 /// Heap in addition to the clients' buffers: for the JVM, and per client.
 const HEAP_BASE_BYTES: u64 = 256 << 20;
@@ -44,7 +44,7 @@ const HEAP_BYTES_MAX: u64 = 8 << 30;
 
 /// The Java client engine. One per group.
 #[derive(Debug, Default)]
-pub struct JavaEngine {
+pub(crate) struct JavaEngine {
     prepared: Mutex<Option<JavaDriver>>,
     version: OnceLock<String>,
     transactions: Option<TransactionConfig>,

@@ -31,7 +31,7 @@ use crate::properties::producer_config::librdkafka::{ALWAYS, translate};
 
 /// The librdkafka engine of one group.
 #[derive(Debug, Default)]
-pub struct LibrdkafkaEngine {
+pub(crate) struct LibrdkafkaEngine {
     transactions: Option<TransactionConfig>,
     access: OnceLock<Access>,
 }

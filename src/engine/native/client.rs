@@ -53,13 +53,13 @@ impl Client for Producer {
 }
 
 #[derive(Debug)]
-pub struct ProducerFactory {
-    pub config: ProducerConfig,
-    pub bootstrap: Vec<HostPort>,
-    pub security: Security,
-    pub clock: Clock,
-    pub views: ViewPool,
-    pub names: Arc<NameCache>,
+pub(crate) struct ProducerFactory {
+    pub(crate) config: ProducerConfig,
+    pub(crate) bootstrap: Vec<HostPort>,
+    pub(crate) security: Security,
+    pub(crate) clock: Clock,
+    pub(crate) views: ViewPool,
+    pub(crate) names: Arc<NameCache>,
 }
 
 impl ClientFactory for ProducerFactory {

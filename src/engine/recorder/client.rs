@@ -40,9 +40,9 @@ pub(super) struct RecorderState {
 
 /// The stalled producer-partition pairs at one moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Stalled {
-    pub pairs: u64,
-    pub longest: Duration,
+pub(crate) struct Stalled {
+    pub(crate) pairs: u64,
+    pub(crate) longest: Duration,
 }
 
 impl Stalled {
@@ -50,7 +50,7 @@ impl Stalled {
         self.merge(Self { pairs: 1, longest: since_due });
     }
 
-    pub fn merge(&mut self, other: Self) {
+    pub(crate) fn merge(&mut self, other: Self) {
         self.pairs += other.pairs;
         self.longest = self.longest.max(other.longest);
     }
@@ -58,11 +58,11 @@ impl Stalled {
 
 /// A pending record: its sender, topic index, partition and due time.
 #[derive(Clone, Copy, Debug)]
-pub struct Unserved {
-    pub slot: usize,
-    pub topic: usize,
-    pub partition: PartitionIndex,
-    pub due: Moment,
+pub(crate) struct Unserved {
+    pub(crate) slot: usize,
+    pub(crate) topic: usize,
+    pub(crate) partition: PartitionIndex,
+    pub(crate) due: Moment,
 }
 
 impl ClientRecorder {
@@ -75,7 +75,7 @@ impl ClientRecorder {
     }
 
     /// Records a failure before the client accepted the record, which is therefore certainly not in the log.
-    pub fn not_appended(&self, at: Moment, topic: usize, record: RecordTag, failure: &Failure) {
+    pub(crate) fn not_appended(&self, at: Moment, topic: usize, record: RecordTag, failure: &Failure) {
         let slot = mark::slot(record.mark);
         {
             let mut state = self.state.lock();
@@ -95,13 +95,13 @@ impl ClientRecorder {
     }
 
     /// Records that a blocked `send` was cancelled. The client does not report that wait itself.
-    pub fn send_cancelled(&self, at: Moment, on: BlockedOn, topic: usize, record: RecordTag, failure: &Failure) {
+    pub(crate) fn send_cancelled(&self, at: Moment, on: BlockedOn, topic: usize, record: RecordTag, failure: &Failure) {
         self.event(at, &ClientEvent::Blocked { on, took: at.since(record.sent_at), satisfied: false });
         self.not_appended(at, topic, record, failure);
     }
 
     /// Registers a closed-loop wait for this record's outcome, and returns its notifier.
-    pub fn begin_wait(&self, record_mark: u64) -> Option<Arc<Notify>> {
+    pub(crate) fn begin_wait(&self, record_mark: u64) -> Option<Arc<Notify>> {
         let mut state = self.state.lock();
         let waiting = state.senders.get_mut(mark::slot(record_mark))?.waiting.as_mut()?;
         waiting.begin(record_mark);
@@ -109,14 +109,14 @@ impl ClientRecorder {
     }
 
     /// Whether that outcome is still unknown.
-    pub fn is_waiting(&self, record_mark: u64) -> bool {
+    pub(crate) fn is_waiting(&self, record_mark: u64) -> bool {
         let state = self.state.lock();
         let sender = state.senders.get(mark::slot(record_mark));
         sender.and_then(|sender| sender.waiting.as_ref()).is_some_and(|waiting| waiting.is_waiting(record_mark))
     }
 
     /// Ends the wait. If the outcome is still unknown, the record permanently counts as indeterminate.
-    pub fn give_up(&self, at: Moment, record: RecordTag) {
+    pub(crate) fn give_up(&self, at: Moment, record: RecordTag) {
         {
             let mut state = self.state.lock();
             let Some(sender) = state.senders.get_mut(mark::slot(record.mark)) else { return };
@@ -133,12 +133,12 @@ impl ClientRecorder {
     }
 
     /// See [`SenderState::checkpoint`]. Reading the count under the lock keeps outcomes of later records out of it.
-    pub fn checkpoint(&self, sender: &super::SenderProgress) -> u64 {
+    pub(crate) fn checkpoint(&self, sender: &super::SenderProgress) -> u64 {
         self.state.lock().senders.get_mut(sender.slot as usize).map_or(0, |state| state.checkpoint(sender.sent()))
     }
 
     /// Pairs whose oldest unacknowledged record is overdue. `waiting` are the records that the client or its senders hold.
-    pub fn stalled(&self, now: Moment, waiting: &[Unserved]) -> Stalled {
+    pub(crate) fn stalled(&self, now: Moment, waiting: &[Unserved]) -> Stalled {
         let mut stalled = Stalled::default();
         let state = self.state.lock();
         let stalled_for = |pair: &Pair| pair.unserved().map(|due| now.since(due)).filter(|since| *since > STALLED_AFTER);
@@ -159,19 +159,19 @@ impl ClientRecorder {
 
     /// Counts `more` Metadata requests of a third-party client. `reason` is an index into [`metrics::REASONS`](super::metrics::REASONS).
     #[cfg(feature = "librdkafka")]
-    pub fn metadata_requests(&self, reason: usize, more: u64) {
+    pub(crate) fn metadata_requests(&self, reason: usize, more: u64) {
         self.state.lock().lifecycle.count_requests(reason, more, &self.group);
     }
 
     /// Marks a third-party client's Metadata request count as unknown, and with it the group's.
     #[cfg(feature = "librdkafka")]
-    pub fn metadata_requests_unknown(&self) {
+    pub(crate) fn metadata_requests_unknown(&self) {
         self.group.requests_unknown.store(true, std::sync::atomic::Ordering::Relaxed);
     }
 
     /// Records a partition count change in a third-party client's cache.
     #[cfg(feature = "librdkafka")]
-    pub fn partition_count(&self, at: Moment, topic: &TopicName, from: u32, to: u32) {
+    pub(crate) fn partition_count(&self, at: Moment, topic: &TopicName, from: u32, to: u32) {
         let group = self.group.name.clone();
         let topic = topic.clone();
         let topic_id = None;
@@ -184,7 +184,7 @@ impl ClientRecorder {
 
     /// Returns the final events of a closed client whose records all have outcomes. `counts` holds due and sent records per sender;
     /// `cached` is each topic's partition count in the client's metadata, if known.
-    pub fn finish(&self, at: Moment, counts: &[(u64, u64)], cached: Option<&BTreeMap<String, u32>>) -> Vec<Event> {
+    pub(crate) fn finish(&self, at: Moment, counts: &[(u64, u64)], cached: Option<&BTreeMap<String, u32>>) -> Vec<Event> {
         let mut events = Vec::new();
         let mut state = self.state.lock();
         let RecorderState { lifecycle, senders } = &mut *state;

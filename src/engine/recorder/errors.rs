@@ -14,7 +14,7 @@ const TIMEOUTS: [&str; 2] = ["TimeoutException", "MessageTimedOut"];
 
 /// Unsuccessful records in the current second, by outcome, kind and code.
 #[derive(Debug, Default)]
-pub struct RecordErrorCounts(BTreeMap<(&'static str, String, Option<i16>), Entry>);
+pub(crate) struct RecordErrorCounts(BTreeMap<(&'static str, String, Option<i16>), Entry>);
 
 #[derive(Debug)]
 struct Entry {
@@ -25,7 +25,7 @@ struct Entry {
 }
 
 impl RecordErrorCounts {
-    pub fn add(&mut self, at: Moment, outcome: &'static str, failure: &Failure, count: u64) {
+    pub(crate) fn add(&mut self, at: Moment, outcome: &'static str, failure: &Failure, count: u64) {
         let key = (outcome, failure.kind.clone(), failure.code.map(|code| code.0));
         let entry = self.0.entry(key).or_insert_with(|| Entry { text: failure.text.clone(), count: 0, first: at, last: at });
         entry.count += count;
@@ -34,7 +34,7 @@ impl RecordErrorCounts {
     }
 
     /// The message of a timeout does not say what went wrong, so `recent_error` is appended to it.
-    pub fn flush(&mut self, group: &str, events: &EventSink, recent_error: Option<&str>) {
+    pub(crate) fn flush(&mut self, group: &str, events: &EventSink, recent_error: Option<&str>) {
         for ((outcome, kind, code), mut entry) in std::mem::take(&mut self.0) {
             if let Some(recent) = recent_error
                 && TIMEOUTS.contains(&kind.as_str())
@@ -57,21 +57,21 @@ impl RecordErrorCounts {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct BatchErrorKey {
-    pub producer: ProducerIndex,
-    pub partition: TopicPartition,
-    pub node: BrokerId,
-    pub code: i16,
-    pub retried: bool,
+pub(crate) struct BatchErrorKey {
+    pub(crate) producer: ProducerIndex,
+    pub(crate) partition: TopicPartition,
+    pub(crate) node: BrokerId,
+    pub(crate) code: i16,
+    pub(crate) retried: bool,
 }
 
 /// Batch errors in the current second. The first of each kind is emitted at once to keep its timestamp; the rest are summed.
 #[derive(Debug, Default)]
-pub struct BatchErrorCounts(HashMap<BatchErrorKey, (u64, Moment)>);
+pub(crate) struct BatchErrorCounts(HashMap<BatchErrorKey, (u64, Moment)>);
 
 impl BatchErrorCounts {
     /// Adds the error of a batch. Returns whether it is the first of its kind, which the caller must emit.
-    pub fn add(&mut self, at: Moment, key: BatchErrorKey, records: usize) -> bool {
+    pub(crate) fn add(&mut self, at: Moment, key: BatchErrorKey, records: usize) -> bool {
         let mut is_first = false;
         let (sum, last) = self.0.entry(key).or_insert_with(|| {
             is_first = true;
@@ -84,14 +84,14 @@ impl BatchErrorCounts {
         is_first
     }
 
-    pub fn flush(&mut self, group: &str, events: &EventSink) {
+    pub(crate) fn flush(&mut self, group: &str, events: &EventSink) {
         for (key, (records, last)) in self.0.drain().filter(|(_, (records, _))| *records > 0) {
             events.emit(last, batch_error(group, key, records));
         }
     }
 }
 
-pub fn batch_error(group: &str, key: BatchErrorKey, records: u64) -> Event {
+pub(crate) fn batch_error(group: &str, key: BatchErrorKey, records: u64) -> Event {
     Event::BatchError {
         group: group.to_owned(),
         producer: key.producer,

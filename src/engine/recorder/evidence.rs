@@ -14,13 +14,13 @@ const RECENT: Duration = Duration::from_secs(12);
 
 /// The sends that have waited for buffer memory in one second, or still wait.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct MemoryWaits {
-    pub count: u64,
-    pub longest: Duration,
+pub(crate) struct MemoryWaits {
+    pub(crate) count: u64,
+    pub(crate) longest: Duration,
 }
 
 impl MemoryWaits {
-    pub fn add(&mut self, count: u64, longest: Duration) {
+    pub(crate) fn add(&mut self, count: u64, longest: Duration) {
         self.count += count;
         self.longest = self.longest.max(longest);
     }

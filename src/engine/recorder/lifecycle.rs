@@ -16,7 +16,7 @@ use crate::kafka::event::{BlockedOn, ClientEvent, DisconnectCause, MetadataOutco
 use crate::record::event::{Event, Totals};
 
 #[derive(Debug, Default)]
-pub struct Lifecycle {
+pub(crate) struct Lifecycle {
     created_at: Moment,
     connected: Option<Moment>,
     ready: Option<Moment>,
@@ -46,12 +46,12 @@ struct Request {
 }
 
 impl Lifecycle {
-    pub fn new(created_at: Moment) -> Self {
+    pub(crate) fn new(created_at: Moment) -> Self {
         Self { created_at, ..Self::default() }
     }
 
     /// The event for the first acknowledgement; `None` afterwards.
-    pub fn first_ack(&mut self, at: Moment, group: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
+    pub(crate) fn first_ack(&mut self, at: Moment, group: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
         if std::mem::replace(&mut self.acknowledged, true) {
             return None;
         }
@@ -68,7 +68,7 @@ impl Lifecycle {
     }
 
     /// Processes a client callback, and returns the event to emit, if any.
-    pub fn event(&mut self, at: Moment, event: &ClientEvent, recorder: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
+    pub(crate) fn event(&mut self, at: Moment, event: &ClientEvent, recorder: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
         let group = || recorder.name.clone();
         match event {
             ClientEvent::Connected { .. } => {
@@ -182,7 +182,7 @@ impl Lifecycle {
     }
 
     /// The event for a Metadata request that is still in flight at the end of the run.
-    pub fn unanswered(&mut self, at: Moment, group: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
+    pub(crate) fn unanswered(&mut self, at: Moment, group: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
         if let Some(request) = self.third_party_request.take() {
             return Some(request.event(at, group, producer, self.update_version, "unanswered"));
         }
@@ -192,7 +192,7 @@ impl Lifecycle {
     }
 
     /// A sender's totals. Client-wide values are reported with the first sender.
-    pub fn totals(
+    pub(crate) fn totals(
         &self,
         group: &GroupRecorder,
         producer: ProducerIndex,
@@ -214,7 +214,7 @@ impl Lifecycle {
         }
     }
 
-    pub fn count_requests(&mut self, reason: usize, more: u64, group: &GroupRecorder) {
+    pub(crate) fn count_requests(&mut self, reason: usize, more: u64, group: &GroupRecorder) {
         self.metadata_requests[reason] += more;
         group.shards.local().metadata_requests[reason] += more;
     }

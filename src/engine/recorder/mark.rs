@@ -7,7 +7,7 @@ const DUE_BITS: u32 = 44;
 const DUE_MASK: u64 = (1 << DUE_BITS) - 1;
 
 /// Maximum number of senders per client.
-pub const MAX_SENDERS: u32 = 1 << (u64::BITS - DUE_BITS);
+pub(crate) const MAX_SENDERS: u32 = 1 << (u64::BITS - DUE_BITS);
 
 /// A mark for the record of a client's `slot`-th sender (below [`MAX_SENDERS`]).
 #[must_use]
@@ -19,13 +19,13 @@ pub fn pack(slot: u32, due: Moment) -> u64 {
 
 /// When the record was due.
 #[inline]
-pub fn due(mark: u64) -> Moment {
+pub(crate) fn due(mark: u64) -> Moment {
     Moment(mark & DUE_MASK)
 }
 
 /// Which sender of the client it belongs to.
 #[inline]
-pub fn slot(mark: u64) -> usize {
+pub(crate) fn slot(mark: u64) -> usize {
     (mark >> DUE_BITS) as usize
 }
 

@@ -17,7 +17,7 @@ use crate::record::histogram::LatencyHistogram;
 use crate::record::load_test::ProduceCounts;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Series {
+pub(crate) enum Series {
     ResponseOk,
     ResponseBad,
     ServiceOk,
@@ -36,14 +36,14 @@ impl Series {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum OutcomeKind {
+pub(crate) enum OutcomeKind {
     Ok,
     Failed,
     Indeterminate,
 }
 
 impl OutcomeKind {
-    pub fn count(self, totals: &mut Totals, records: u64) {
+    pub(crate) fn count(self, totals: &mut Totals, records: u64) {
         *match self {
             Self::Ok => &mut totals.ok,
             Self::Failed => &mut totals.failed,
@@ -52,7 +52,7 @@ impl OutcomeKind {
     }
 }
 
-pub const REASONS: [&str; 12] = [
+pub(crate) const REASONS: [&str; 12] = [
     "start",
     "new_topic",
     "age",
@@ -69,16 +69,16 @@ pub const REASONS: [&str; 12] = [
 
 /// Indexes into [`REASONS`] of the reasons that third-party clients report.
 #[cfg(feature = "librdkafka")]
-pub mod reason {
-    pub const AGE: usize = 2;
-    pub const DISCONNECT: usize = 3;
-    pub const CONNECTED: usize = 9;
-    pub const LEADER_QUERY: usize = 10;
-    pub const UNKNOWN: usize = 11;
+pub(crate) mod reason {
+    pub(crate) const AGE: usize = 2;
+    pub(crate) const DISCONNECT: usize = 3;
+    pub(crate) const CONNECTED: usize = 9;
+    pub(crate) const LEADER_QUERY: usize = 10;
+    pub(crate) const UNKNOWN: usize = 11;
 }
 
 /// A reason's index in [`REASONS`], and the error code that caused it.
-pub fn reason_index(reason: UpdateReason) -> (usize, Option<i16>) {
+pub(crate) fn reason_index(reason: UpdateReason) -> (usize, Option<i16>) {
     match reason {
         UpdateReason::Start => (0, None),
         UpdateReason::NewTopic => (1, None),
@@ -94,26 +94,26 @@ pub fn reason_index(reason: UpdateReason) -> (usize, Option<i16>) {
 
 /// Counts and histograms. Histograms are allocated on first use, because most groups never see a failure.
 #[derive(Debug, Default)]
-pub struct GroupMetrics {
+pub(crate) struct GroupMetrics {
     /// Only the outcomes; `due` and `sent` are counted elsewhere.
-    pub totals: Totals,
-    pub blocked_metadata: u64,
+    pub(crate) totals: Totals,
+    pub(crate) blocked_metadata: u64,
     pub(super) blocked_memory: MemoryWaits,
-    pub partitions_used_max: u32,
-    pub metadata_requests: [u64; REASONS.len()],
-    pub metadata_request_bytes: u64,
-    pub metadata_response_bytes: u64,
-    pub produce: ProduceCounts,
-    pub observed: Observations,
+    pub(crate) partitions_used_max: u32,
+    pub(crate) metadata_requests: [u64; REASONS.len()],
+    pub(crate) metadata_request_bytes: u64,
+    pub(crate) metadata_response_bytes: u64,
+    pub(crate) produce: ProduceCounts,
+    pub(crate) observed: Observations,
     histograms: [Option<Box<LatencyHistogram>>; Series::ALL.len()],
 }
 
 impl GroupMetrics {
-    pub fn series(&mut self, series: Series) -> &mut LatencyHistogram {
+    pub(crate) fn series(&mut self, series: Series) -> &mut LatencyHistogram {
         self.histograms[series as usize].get_or_insert_with(Box::default)
     }
 
-    pub fn latencies(&mut self, kind: OutcomeKind) -> (&mut LatencyHistogram, &mut LatencyHistogram) {
+    pub(crate) fn latencies(&mut self, kind: OutcomeKind) -> (&mut LatencyHistogram, &mut LatencyHistogram) {
         let [response_ok, response_bad, service_ok, service_bad, _] = &mut self.histograms;
         let (response, service) = match kind {
             OutcomeKind::Ok => (response_ok, service_ok),
@@ -122,7 +122,7 @@ impl GroupMetrics {
         (response.get_or_insert_with(Box::default), service.get_or_insert_with(Box::default))
     }
 
-    pub fn note_partition(&mut self, partition: PartitionIndex) {
+    pub(crate) fn note_partition(&mut self, partition: PartitionIndex) {
         self.partitions_used_max = self.partitions_used_max.max(u32::try_from(partition.0 + 1).unwrap_or(0));
     }
 
@@ -147,7 +147,7 @@ impl GroupMetrics {
     }
 
     /// Clears all values but keeps the allocations.
-    pub fn reset(&mut self) {
+    pub(crate) fn reset(&mut self) {
         let histograms = std::mem::take(&mut self.histograms);
         *self = Self { histograms, ..Self::default() };
         for histogram in self.histograms.iter_mut().flatten().filter(|histogram| !histogram.is_empty()) {
@@ -156,7 +156,7 @@ impl GroupMetrics {
     }
 
     /// Copies the metrics that the group's clients support into a second's event.
-    pub fn put_into(&self, second: &mut GroupSecond, supported: SupportedMetrics) {
+    pub(crate) fn put_into(&self, second: &mut GroupSecond, supported: SupportedMetrics) {
         second.counts = Totals { due: second.counts.due, sent: second.counts.sent, ..self.totals };
         second.blocked_metadata = supported.waits_for_metadata.then_some(self.blocked_metadata);
         second.blocked_memory = supported.waits_for_memory.then_some(self.blocked_memory.count);
@@ -174,13 +174,13 @@ impl GroupMetrics {
 }
 
 /// The nonzero counts by reason name.
-pub fn by_reason(counts: &[u64; REASONS.len()]) -> std::collections::BTreeMap<String, u64> {
+pub(crate) fn by_reason(counts: &[u64; REASONS.len()]) -> std::collections::BTreeMap<String, u64> {
     REASONS.iter().zip(counts).filter(|(_, count)| **count > 0).map(|(reason, count)| ((*reason).to_owned(), *count)).collect_tree()
 }
 
 /// Metrics in one shard per core. Threads are spread over the shards.
 #[derive(Debug)]
-pub struct Shards(Box<[Shard]>);
+pub(crate) struct Shards(Box<[Shard]>);
 
 /// Aligned so that two cores do not share a cache line.
 #[derive(Debug, Default)]
@@ -197,26 +197,26 @@ thread_local! {
 }
 
 /// The calling thread's number, assigned in order of first use.
-pub fn thread_number() -> usize {
+pub(crate) fn thread_number() -> usize {
     THREAD.with(|number| *number)
 }
 
-pub fn shard_count() -> usize {
+pub(crate) fn shard_count() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get).min(MAX_SHARDS)
 }
 
 impl Shards {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self((0..shard_count()).map(|_| Shard::default()).collect())
     }
 
     /// The calling thread's shard, locked.
-    pub fn local(&self) -> MutexGuard<'_, GroupMetrics> {
+    pub(crate) fn local(&self) -> MutexGuard<'_, GroupMetrics> {
         self.0[thread_number() % self.0.len()].0.lock()
     }
 
     /// Adds all shards to `sum` and clears them. `spare` is empty before and after.
-    pub fn take_into(&self, sum: &mut GroupMetrics, spare: &mut GroupMetrics) {
+    pub(crate) fn take_into(&self, sum: &mut GroupMetrics, spare: &mut GroupMetrics) {
         for shard in &self.0 {
             std::mem::swap(&mut *shard.0.lock(), spare);
             sum.merge(spare);

@@ -6,17 +6,17 @@
 //! To drive a [`Producer`](crate::kafka::net::producer::Producer) without an engine, as the benchmarks do, create a group and a client
 //! recorder, mark records with [`mark::pack`], and read [`GroupRecorder::take_second`].
 
-pub mod client;
-pub mod errors;
+pub(crate) mod client;
+pub(crate) mod errors;
 mod evidence;
-pub mod lifecycle;
+pub(crate) mod lifecycle;
 pub mod mark;
-pub mod metrics;
-pub mod pair;
-pub mod second;
-pub mod sender;
-pub mod supported;
-pub mod third_party;
+pub(crate) mod metrics;
+pub(crate) mod pair;
+pub(crate) mod second;
+pub(crate) mod sender;
+pub(crate) mod supported;
+pub(crate) mod third_party;
 
 pub use client::ClientRecorder;
 
@@ -42,23 +42,23 @@ use crate::record::evidence::Observation;
 /// State shared by the recorders of one group.
 #[derive(Debug)]
 pub struct GroupRecorder {
-    pub name: String,
-    pub topics: Vec<TopicName>,
+    pub(crate) name: String,
+    pub(crate) topics: Vec<TopicName>,
     topic_indexes: HashMap<TopicName, usize>,
-    pub events: EventSink,
-    pub ledger: Arc<Ledger>,
+    pub(crate) events: EventSink,
+    pub(crate) ledger: Arc<Ledger>,
     supported: SupportedMetrics,
     /// A client's count of Metadata requests was lost.
     requests_unknown: AtomicBool,
     /// How long a closed loop waits for an outcome.
-    pub closed_wait: Option<Duration>,
-    pub shards: Shards,
-    pub record_errors: Mutex<RecordErrorCounts>,
-    pub batch_errors: Mutex<BatchErrorCounts>,
+    pub(crate) closed_wait: Option<Duration>,
+    pub(crate) shards: Shards,
+    pub(crate) record_errors: Mutex<RecordErrorCounts>,
+    pub(crate) batch_errors: Mutex<BatchErrorCounts>,
 }
 
 impl GroupRecorder {
-    pub fn new(group: &ProducerSpec, events: EventSink, ledger: Arc<Ledger>, supported: SupportedMetrics) -> Self {
+    pub(crate) fn new(group: &ProducerSpec, events: EventSink, ledger: Arc<Ledger>, supported: SupportedMetrics) -> Self {
         Self {
             name: group.name.clone(),
             topics: group.topics.clone(),
@@ -94,41 +94,41 @@ impl GroupRecorder {
         metrics
     }
 
-    pub fn supported(&self) -> SupportedMetrics {
+    pub(crate) fn supported(&self) -> SupportedMetrics {
         let requests = self.supported.metadata_requests && !self.requests_unknown.load(Ordering::Relaxed);
         SupportedMetrics { metadata_requests: requests, ..self.supported }
     }
 
     /// Adds to the evidence of the current second.
-    pub fn observe(&self, all: Vec<Observation>) {
+    pub(crate) fn observe(&self, all: Vec<Observation>) {
         if !all.is_empty() {
             self.shards.local().observed.add_all(all);
         }
     }
 
     /// A topic's index in the group's list, if it is there.
-    pub fn topic_index(&self, topic: &TopicName) -> Option<usize> {
+    pub(crate) fn topic_index(&self, topic: &TopicName) -> Option<usize> {
         self.topic_indexes.get(topic).copied()
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Blocked {
-    pub due: Moment,
+pub(crate) struct Blocked {
+    pub(crate) due: Moment,
     /// When `send` was called, which is after `due` for a sender that is catching up.
-    pub sent_at: Moment,
+    pub(crate) sent_at: Moment,
     /// The index of its topic in the group's list.
-    pub topic: usize,
+    pub(crate) topic: usize,
     /// What it first blocked on.
-    pub on: BlockedOn,
+    pub(crate) on: BlockedOn,
 }
 
 /// A sender's progress. Only the sender writes it, and it is read once a second.
 #[derive(Debug)]
-pub struct SenderProgress {
-    pub producer: ProducerIndex,
-    pub client: usize,
-    pub slot: u32,
+pub(crate) struct SenderProgress {
+    pub(crate) producer: ProducerIndex,
+    pub(crate) client: usize,
+    pub(crate) slot: u32,
     /// Calls of `send`, including one that has not returned.
     sent: AtomicU64,
     /// Due time of the blocked record; 0: none.
@@ -140,43 +140,43 @@ pub struct SenderProgress {
 }
 
 impl SenderProgress {
-    pub fn new(producer: ProducerIndex, client: usize, slot: u32) -> Self {
+    pub(crate) fn new(producer: ProducerIndex, client: usize, slot: u32) -> Self {
         let [sent, blocked_due, blocked_sent_at, blocked_topic] = [(); 4].map(|()| AtomicU64::new(0));
         Self { producer, client, slot, sent, blocked_due, blocked_sent_at, blocked_topic }
     }
 
     /// Counts a send. Call it before the client can report the outcome, so that outcomes never exceed sends.
     #[inline]
-    pub fn count_send(&self) {
+    pub(crate) fn count_send(&self) {
         // One writer: no read-modify-write needed.
         self.sent.store(self.sent.load(Ordering::Relaxed) + 1, Ordering::Release);
     }
 
     /// Sets the send count that a client in another process reports.
-    pub fn set_sent(&self, records: u64) {
+    pub(crate) fn set_sent(&self, records: u64) {
         self.sent.store(records, Ordering::Release);
     }
 
-    pub fn sent(&self) -> u64 {
+    pub(crate) fn sent(&self) -> u64 {
         self.sent.load(Ordering::Acquire)
     }
 
     /// The sequence number of the last record sent.
-    pub fn number(&self) -> u64 {
+    pub(crate) fn number(&self) -> u64 {
         self.sent().saturating_sub(1)
     }
 
-    pub fn block(&self, Blocked { due, sent_at, topic, on }: Blocked) {
+    pub(crate) fn block(&self, Blocked { due, sent_at, topic, on }: Blocked) {
         self.blocked_topic.store((topic as u64) << 1 | u64::from(on == BlockedOn::Memory), Ordering::Relaxed);
         self.blocked_sent_at.store(sent_at.0, Ordering::Relaxed);
         self.blocked_due.store(due.0, Ordering::Release);
     }
 
-    pub fn unblock(&self) {
+    pub(crate) fn unblock(&self) {
         self.blocked_due.store(0, Ordering::Release);
     }
 
-    pub fn blocked(&self) -> Option<Blocked> {
+    pub(crate) fn blocked(&self) -> Option<Blocked> {
         let due = self.blocked_due.load(Ordering::Acquire);
         let sent_at = Moment(self.blocked_sent_at.load(Ordering::Relaxed));
         let topic = self.blocked_topic.load(Ordering::Relaxed);

@@ -24,7 +24,7 @@ const RETRY_WINDOW: Duration = Duration::from_secs(2);
 
 /// An event of a pair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PairEvent {
+pub(crate) enum PairEvent {
     /// An outage.
     Gap {
         last_ok: Option<Moment>,
@@ -39,14 +39,14 @@ pub enum PairEvent {
 
 /// A run of acknowledgements.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Run {
-    pub first_ok: Moment,
-    pub last_ok: Moment,
-    pub records: u64,
+pub(crate) struct Run {
+    pub(crate) first_ok: Moment,
+    pub(crate) last_ok: Moment,
+    pub(crate) records: u64,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Pair {
+pub(crate) struct Pair {
     /// The current run; `records` is 0 before the first ack.
     run: Run,
     /// The node that its requests go to, if known.
@@ -54,7 +54,7 @@ pub struct Pair {
     /// Its leader or route has changed since the last ack.
     is_changed: bool,
     /// Each record's outcome, for the audit.
-    pub outcomes: Outcomes,
+    pub(crate) outcomes: Outcomes,
     /// `None` while all is well, as it is for most pairs of a large fleet.
     trouble: Option<Box<Trouble>>,
 }
@@ -110,37 +110,37 @@ fn is_after(due: Moment, last_ok: Option<Moment>) -> bool {
 }
 
 impl Pair {
-    pub fn is_used(&self) -> bool {
+    pub(crate) fn is_used(&self) -> bool {
         self.run.records > 0
     }
 
-    pub fn last_ok(&self) -> Option<Moment> {
+    pub(crate) fn last_ok(&self) -> Option<Moment> {
         self.is_used().then_some(self.run.last_ok)
     }
 
     /// Due time of the oldest unsuccessful record since the last ack.
-    pub fn unserved(&self) -> Option<Moment> {
+    pub(crate) fn unserved(&self) -> Option<Moment> {
         self.trouble.as_ref()?.unserved
     }
 
     /// Records a new leader or epoch in the client's cache, or (`route`) a new destination node.
-    pub fn changed(&mut self, route: Option<BrokerId>) {
+    pub(crate) fn changed(&mut self, route: Option<BrokerId>) {
         self.is_changed = self.is_used();
         self.route = route.or(self.route);
     }
 
     /// `Some` if there was a change since the last call, with the destination node if known.
-    pub fn take_change(&mut self) -> Option<Option<BrokerId>> {
+    pub(crate) fn take_change(&mut self) -> Option<Option<BrokerId>> {
         std::mem::take(&mut self.is_changed).then_some(self.route)
     }
 
     /// Records a batch error, whether or not it is retried.
-    pub fn error(&mut self, at: Moment) {
+    pub(crate) fn error(&mut self, at: Moment) {
         self.trouble.get_or_insert_default().first_error.get_or_insert(at);
     }
 
     /// Records an acknowledgement of records with these due times.
-    pub fn ok(&mut self, at: Moment, dues: impl Iterator<Item = Moment> + Clone, events: &mut Vec<PairEvent>) {
+    pub(crate) fn ok(&mut self, at: Moment, dues: impl Iterator<Item = Moment> + Clone, events: &mut Vec<PairEvent>) {
         self.apply_dues(&dues, events);
         let last_ok = self.last_ok();
         let mut records = 0;
@@ -168,7 +168,7 @@ impl Pair {
     }
 
     /// Records a failed or indeterminate outcome of records with these due times.
-    pub fn bad(&mut self, dues: impl Iterator<Item = Moment> + Clone, events: &mut Vec<PairEvent>) {
+    pub(crate) fn bad(&mut self, dues: impl Iterator<Item = Moment> + Clone, events: &mut Vec<PairEvent>) {
         self.apply_dues(&dues, events);
         let last_ok = self.last_ok();
         let earliest = dues.filter(|due| is_after(*due, last_ok)).min();
@@ -177,14 +177,14 @@ impl Pair {
     }
 
     /// Ends the outage of records that never got a partition, after an ack on any partition.
-    pub fn served(&mut self, at: Moment, last_ok: Option<Moment>, events: &mut Vec<PairEvent>) {
+    pub(crate) fn served(&mut self, at: Moment, last_ok: Option<Moment>, events: &mut Vec<PairEvent>) {
         let (unserved, first_error) = self.take_failures();
         if let Some(first_due) = unserved.filter(|due| at.since(*due) >= GAP_MIN) {
             events.push(PairEvent::Gap { last_ok, first_due, first_error, first_ok: Some(at) });
         }
     }
 
-    pub fn finish(&mut self, at: Moment, events: &mut Vec<PairEvent>) {
+    pub(crate) fn finish(&mut self, at: Moment, events: &mut Vec<PairEvent>) {
         while self.settle_oldest(events) {}
         if self.is_used() {
             events.push(PairEvent::Run(self.run));

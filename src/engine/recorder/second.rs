@@ -21,33 +21,33 @@ use crate::record::evidence::{Observation, Source};
 use crate::record::load_test::{LoadEvent, ProduceCounts};
 
 #[derive(Clone, Debug, Default)]
-pub struct ClientMetrics {
+pub(crate) struct ClientMetrics {
     /// Time since the last full Metadata response.
-    pub metadata_age: Option<Duration>,
+    pub(crate) metadata_age: Option<Duration>,
     /// Partition count of each of the group's topics in its snapshot, 0 for one that is not in it; `None`: unknown.
-    pub cached: Option<Vec<u32>>,
+    pub(crate) cached: Option<Vec<u32>>,
     /// Free `buffer.memory`; `None`: unknown.
-    pub buffer_free_bytes: Option<u64>,
+    pub(crate) buffer_free_bytes: Option<u64>,
     /// The throttle time of a broker that has recently throttled the client; otherwise 0.
-    pub throttle_ms: u64,
+    pub(crate) throttle_ms: u64,
     /// The time that it has spent on requests and responses since the last snapshot. Only the native engine counts it.
-    pub busy_us: Option<u64>,
+    pub(crate) busy_us: Option<u64>,
     /// The oldest record of each partition that has records without an outcome.
-    pub waiting: Vec<Unserved>,
-    pub waiting_requests: Vec<Observation>,
+    pub(crate) waiting: Vec<Unserved>,
+    pub(crate) waiting_requests: Vec<Observation>,
     /// How much of its buffer the records for each leader hold.
-    pub held_by_leader: BTreeMap<Option<BrokerId>, u64>,
+    pub(crate) held_by_leader: BTreeMap<Option<BrokerId>, u64>,
 }
 
 #[derive(Clone, Debug)]
-pub struct ClientSnapshot {
-    pub index: usize,
-    pub recorder: Arc<ClientRecorder>,
-    pub metrics: ClientMetrics,
+pub(crate) struct ClientSnapshot {
+    pub(crate) index: usize,
+    pub(crate) recorder: Arc<ClientRecorder>,
+    pub(crate) metrics: ClientMetrics,
 }
 
 #[derive(Clone, Debug)]
-pub enum DueCount {
+pub(crate) enum DueCount {
     /// By the schedule, whether or not they were sent.
     Schedule(DueTimes),
     /// Records are due when they are sent: there is no schedule to fall behind.
@@ -55,7 +55,7 @@ pub enum DueCount {
 }
 
 #[derive(Debug)]
-pub struct SecondReporter {
+pub(crate) struct SecondReporter {
     group: Arc<GroupRecorder>,
     senders: Arc<[Arc<SenderProgress>]>,
     due_counts: Vec<(DueCount, u64)>,
@@ -73,7 +73,12 @@ pub struct SecondReporter {
 
 impl SecondReporter {
     /// `due_counts` has one entry per sender.
-    pub fn new(group: Arc<GroupRecorder>, senders: Arc<[Arc<SenderProgress>]>, due_counts: Vec<DueCount>, active_from: Moment) -> Self {
+    pub(crate) fn new(
+        group: Arc<GroupRecorder>,
+        senders: Arc<[Arc<SenderProgress>]>,
+        due_counts: Vec<DueCount>,
+        active_from: Moment,
+    ) -> Self {
         let due_counts = due_counts.into_iter().map(|count| (count, 0)).collect();
         group.ledger.service.report(&group.name, GroupService::default());
         Self {
@@ -92,18 +97,18 @@ impl SecondReporter {
     }
 
     /// A load test reports the Produce requests of every second, and other runs only of throttled ones.
-    pub fn for_load_test(self, is_load_test: bool) -> Self {
+    pub(crate) fn for_load_test(self, is_load_test: bool) -> Self {
         Self { is_load_test, ..self }
     }
 
     /// Reports everything since the last call as `second`, which ended at `at`. No record is due at or after `end`.
-    pub fn report(&mut self, at: Moment, second: i64, end: Moment, clock: &Clock, clients: &[ClientSnapshot]) {
+    pub(crate) fn report(&mut self, at: Moment, second: i64, end: Moment, clock: &Clock, clients: &[ClientSnapshot]) {
         self.report_as_of(|| clock.now(), at, second, end, clients);
     }
 
     /// The same for clients in another process. `now` is called after the send counts are read, and must not precede anything they
     /// reported.
-    pub fn report_as_of(&mut self, now: impl FnOnce() -> Moment, at: Moment, second: i64, end: Moment, clients: &[ClientSnapshot]) {
+    pub(crate) fn report_as_of(&mut self, now: impl FnOnce() -> Moment, at: Moment, second: i64, end: Moment, clients: &[ClientSnapshot]) {
         let mut row = GroupSecond { group: self.group.name.clone(), second, ..GroupSecond::default() };
         self.group.shards.take_into(&mut self.sum, &mut self.spare);
         self.sum.put_into(&mut row, self.group.supported());
@@ -144,7 +149,7 @@ impl SecondReporter {
     }
 
     /// Records due and sent so far, per sender.
-    pub fn counts(&self) -> Vec<(u64, u64)> {
+    pub(crate) fn counts(&self) -> Vec<(u64, u64)> {
         self.due_counts.iter().zip(self.senders.iter()).map(|((_, due), sender)| (*due, sender.sent())).collect()
     }
 

@@ -12,14 +12,14 @@ use crate::kafka::event::RecordTag;
 use crate::record::event::Totals;
 use crate::sorted_map::SortedMap;
 
-pub use crate::audit::ledger::NO_PARTITION;
+pub(crate) use crate::audit::ledger::NO_PARTITION;
 
 #[derive(Debug, Default)]
-pub struct SenderState {
-    pub totals: Totals,
+pub(crate) struct SenderState {
+    pub(crate) totals: Totals,
     /// The pairs that it has used, by topic index and partition, which may be [`NO_PARTITION`].
     pairs: SortedMap<(u32, PartitionIndex), Pair>,
-    pub waiting: Option<Box<Waiting>>,
+    pub(crate) waiting: Option<Box<Waiting>>,
     /// Records for which the client has reported an outcome.
     completed: u64,
     /// Records sent before the last checkpoint, and how many of those have no outcome.
@@ -28,42 +28,42 @@ pub struct SenderState {
 }
 
 #[derive(Debug, Default)]
-pub struct Waiting {
+pub(crate) struct Waiting {
     /// Mark of the awaited record.
     for_mark: Option<u64>,
     /// Marks of abandoned records that have no outcome yet.
     abandoned: Vec<u64>,
-    pub outcome_known: Arc<Notify>,
+    pub(crate) outcome_known: Arc<Notify>,
 }
 
 impl SenderState {
     /// `waits`: the sender runs a closed loop.
-    pub fn new(waits: bool) -> Self {
+    pub(crate) fn new(waits: bool) -> Self {
         Self { waiting: waits.then(Box::default), ..Self::default() }
     }
 
     /// The pair of a topic and partition, created on first use.
-    pub fn pair(&mut self, topic: usize, partition: PartitionIndex) -> &mut Pair {
+    pub(crate) fn pair(&mut self, topic: usize, partition: PartitionIndex) -> &mut Pair {
         self.pairs.get_or_default((topic as u32, partition))
     }
 
     /// The pair, if there is one.
-    pub fn known_pair(&self, topic: usize, partition: PartitionIndex) -> Option<&Pair> {
+    pub(crate) fn known_pair(&self, topic: usize, partition: PartitionIndex) -> Option<&Pair> {
         self.pairs.get(&(topic as u32, partition))
     }
 
     /// All pairs with their topics and partitions.
-    pub fn pairs_mut(&mut self) -> impl Iterator<Item = (usize, PartitionIndex, &mut Pair)> {
+    pub(crate) fn pairs_mut(&mut self) -> impl Iterator<Item = (usize, PartitionIndex, &mut Pair)> {
         self.pairs.iter_mut().map(|((topic, partition), pair)| (*topic as usize, *partition, pair))
     }
 
     /// All pairs with their topics and partitions.
-    pub fn pairs(&self) -> impl Iterator<Item = (usize, PartitionIndex, &Pair)> {
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = (usize, PartitionIndex, &Pair)> {
         self.pairs.iter().map(|((topic, partition), pair)| (*topic as usize, *partition, pair))
     }
 
     /// Records an acknowledgement. An ack on any partition of a topic also ends the outage of records that never got a partition.
-    pub fn ok(
+    pub(crate) fn ok(
         &mut self,
         at: Moment,
         topic: usize,
@@ -81,13 +81,19 @@ impl SenderState {
         events.extend(own.into_iter().map(|event| (partition, event)));
     }
 
-    pub fn bad(&mut self, topic: usize, partition: PartitionIndex, records: &[RecordTag], events: &mut Vec<(PartitionIndex, PairEvent)>) {
+    pub(crate) fn bad(
+        &mut self,
+        topic: usize,
+        partition: PartitionIndex,
+        records: &[RecordTag],
+        events: &mut Vec<(PartitionIndex, PairEvent)>,
+    ) {
         let mut own = Vec::new();
         self.pair(topic, partition).bad(records.iter().map(|record| mark::due(record.mark)), &mut own);
         events.extend(own.into_iter().map(|event| (partition, event)));
     }
 
-    pub fn complete(&mut self, records: &[RecordTag]) {
+    pub(crate) fn complete(&mut self, records: &[RecordTag]) {
         self.completed += records.len() as u64;
         if self.outstanding > 0 {
             let earlier = records.iter().filter(|record| record.number < self.checkpoint).count();
@@ -96,7 +102,7 @@ impl SenderState {
     }
 
     /// Sets a checkpoint after `sent` records. Returns how many from before the previous one have no outcome.
-    pub fn checkpoint(&mut self, sent: u64) -> u64 {
+    pub(crate) fn checkpoint(&mut self, sent: u64) -> u64 {
         self.checkpoint = sent;
         std::mem::replace(&mut self.outstanding, sent.saturating_sub(self.completed))
     }
@@ -104,17 +110,17 @@ impl SenderState {
 
 impl Waiting {
     /// The sender is about to send a record, and will wait for its outcome.
-    pub fn begin(&mut self, mark: u64) {
+    pub(crate) fn begin(&mut self, mark: u64) {
         self.for_mark = Some(mark);
     }
 
     /// Whether the outcome of that record is still unknown.
-    pub fn is_waiting(&self, mark: u64) -> bool {
+    pub(crate) fn is_waiting(&self, mark: u64) -> bool {
         self.for_mark == Some(mark)
     }
 
     /// Abandons the record, unless its outcome is known.
-    pub fn give_up(&mut self, mark: u64) -> bool {
+    pub(crate) fn give_up(&mut self, mark: u64) -> bool {
         let gives_up = self.is_waiting(mark);
         if gives_up {
             self.for_mark = None;
@@ -124,7 +130,7 @@ impl Waiting {
     }
 
     /// Handles an outcome and wakes the sender if it is waiting. Returns `false` if the record was abandoned, and so already counted.
-    pub fn settle(&mut self, mark: u64) -> bool {
+    pub(crate) fn settle(&mut self, mark: u64) -> bool {
         if self.is_waiting(mark) {
             self.for_mark = None;
             self.outcome_known.notify_one();

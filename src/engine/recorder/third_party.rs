@@ -10,7 +10,7 @@ use crate::kafka::event::MetadataOutcome;
 use crate::record::event::{Event, UNKNOWN_REASON};
 
 #[derive(Clone, Copy, Debug)]
-pub struct ThirdPartyRequest {
+pub(crate) struct ThirdPartyRequest {
     sent_at: Moment,
     node: BrokerId,
 }
@@ -44,17 +44,17 @@ impl ThirdPartyRequest {
 impl ClientRecorder {
     /// Records a transaction of this client for the audit.
     #[cfg(feature = "librdkafka")]
-    pub fn transaction(&self, transaction: crate::audit::consumed::transactions::Transaction) {
+    pub(crate) fn transaction(&self, transaction: crate::audit::consumed::transactions::Transaction) {
         self.group.ledger.claims().transactions.record(&self.group.name, self.first, transaction);
     }
 
     #[cfg(feature = "librdkafka")]
-    pub fn observe(&self, all: Vec<crate::record::evidence::Observation>) {
+    pub(crate) fn observe(&self, all: Vec<crate::record::evidence::Observation>) {
         self.group.observe(all);
     }
 
     /// Records a Metadata request. A previous one that is still in flight is reported as `unanswered`.
-    pub fn metadata_request_sent(&self, at: Moment, node: BrokerId) {
+    pub(crate) fn metadata_request_sent(&self, at: Moment, node: BrokerId) {
         let mut state = self.state.lock();
         let lifecycle = &mut state.lifecycle;
         let unanswered = lifecycle.third_party_request.replace(ThirdPartyRequest { sent_at: at, node });
@@ -68,7 +68,7 @@ impl ClientRecorder {
     }
 
     /// Completes the request in flight, if any. `update_version` is the client's new version, if it changed.
-    pub fn metadata_request_done(&self, at: Moment, outcome: MetadataOutcome, update_version: Option<UpdateVersion>) {
+    pub(crate) fn metadata_request_done(&self, at: Moment, outcome: MetadataOutcome, update_version: Option<UpdateVersion>) {
         let mut state = self.state.lock();
         let lifecycle = &mut state.lifecycle;
         lifecycle.update_version = update_version.unwrap_or(lifecycle.update_version);

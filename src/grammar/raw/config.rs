@@ -10,17 +10,17 @@ use crate::ordering::Order;
 
 /// One property of a `config` table, with numbers and booleans converted to text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Property {
-    pub key: String,
+pub(crate) struct Property {
+    pub(crate) key: String,
     /// For an unquoted dotted name, the span of its last part.
-    pub key_span: Range<usize>,
-    pub value: String,
-    pub value_span: Range<usize>,
+    pub(crate) key_span: Range<usize>,
+    pub(crate) value: String,
+    pub(crate) value_span: Range<usize>,
 }
 
 impl Fields<'_> {
     /// The properties in source order; empty if the key is absent.
-    pub fn config(&self, key: &str) -> Vec<Property> {
+    pub(crate) fn config(&self, key: &str) -> Vec<Property> {
         let Some((rule, Some(value))) = self.lookup(key) else { return Vec::new() };
         let DeValue::Table(entries) = value.get_ref() else { return self.wrong_type(rule.name, &rule.kind, value).unwrap_or_default() };
         let mut properties = Vec::new();

@@ -13,7 +13,7 @@ const NONE: &str = "none";
 
 impl Fields<'_> {
     /// A size within the grammar's bounds, or "none".
-    pub fn size_or_none(&self, key: &str) -> Option<Ceiling> {
+    pub(crate) fn size_or_none(&self, key: &str) -> Option<Ceiling> {
         let Some((Key { kind: Kind::SizeOrNone { min, max }, .. }, Some(value))) = self.lookup(key) else { return None };
         let text = self.text(key)?;
         if text.value == NONE {
@@ -30,7 +30,7 @@ impl Fields<'_> {
     }
 
     /// A number of cores in thousandths, or "none".
-    pub fn cpus_or_none(&self, key: &str) -> Option<Ceiling> {
+    pub(crate) fn cpus_or_none(&self, key: &str) -> Option<Ceiling> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         let number = match value.get_ref() {

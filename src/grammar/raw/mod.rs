@@ -17,32 +17,32 @@ use super::problem::{Collector, Problem, list, nearest};
 use super::{Key, Kind, Presence, Table};
 use crate::ordering::Order;
 
-pub use config::Property;
-pub use partitions::OneOrEach;
-pub use values::{IdOrText, TextsOrText};
+pub(crate) use config::Property;
+pub(crate) use partitions::OneOrEach;
+pub(crate) use values::{IdOrText, TextsOrText};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct At<T> {
-    pub value: T,
-    pub span: Range<usize>,
+pub(crate) struct At<T> {
+    pub(crate) value: T,
+    pub(crate) span: Range<usize>,
 }
 
 type Value<'p> = Spanned<DeValue<'p>>;
 
 #[derive(Debug)]
-pub struct Fields<'p> {
+pub(crate) struct Fields<'p> {
     grammar: &'static Table,
     entries: &'p DeTable<'p>,
     /// The header of a section, or the whole of an inline table.
-    pub span: Range<usize>,
-    pub problems: &'p Collector,
+    pub(crate) span: Range<usize>,
+    pub(crate) problems: &'p Collector,
     /// Keys that an unknown key is probably a misspelling of. They are not also reported as missing.
     misspelt: Vec<&'static str>,
 }
 
 impl<'p> Fields<'p> {
     /// Wraps a table and reports its unknown, missing and mutually exclusive keys.
-    pub fn new(grammar: &'static Table, entries: &'p DeTable<'p>, span: Range<usize>, problems: &'p Collector) -> Self {
+    pub(crate) fn new(grammar: &'static Table, entries: &'p DeTable<'p>, span: Range<usize>, problems: &'p Collector) -> Self {
         let mut fields = Self { grammar, entries, span, problems, misspelt: Vec::new() };
         for (key, _) in entries.iter().take_while(|_| !problems.is_full()) {
             if grammar.key(key.get_ref()).is_none() {
@@ -80,7 +80,7 @@ impl<'p> Fields<'p> {
         }
     }
 
-    pub fn require(&self, key: &'static str) {
+    pub(crate) fn require(&self, key: &'static str) {
         if !self.has(key) && !self.misspelt.contains(&key) {
             let message = format!("{} requires `{key}`", self.grammar.name);
             self.problems.push(Problem::error(self.span.clone(), message).hint(self.example_hint(key)).absent());
@@ -105,31 +105,31 @@ impl<'p> Fields<'p> {
     }
 
     /// Whether the key is present, even with an invalid value.
-    pub fn has(&self, key: &str) -> bool {
+    pub(crate) fn has(&self, key: &str) -> bool {
         self.entries.contains_key(key)
     }
 
-    pub fn is_list(&self, key: &str) -> bool {
+    pub(crate) fn is_list(&self, key: &str) -> bool {
         self.entries.get(key).is_some_and(|value| value.get_ref().is_array())
     }
 
     /// The span of the key's value, or of the table if the key is absent.
-    pub fn span_of(&self, key: &str) -> Range<usize> {
+    pub(crate) fn span_of(&self, key: &str) -> Range<usize> {
         self.entries.get(key).map_or_else(|| self.span.clone(), Spanned::span)
     }
 
     /// The span of the key, or of the table if the key is absent.
-    pub fn key_span(&self, key: &str) -> Range<usize> {
+    pub(crate) fn key_span(&self, key: &str) -> Range<usize> {
         self.entries.get_key_value(key).map_or_else(|| self.span.clone(), |(key, _)| key.span())
     }
 
     /// Reports an error at the key's value.
-    pub fn reject(&self, key: &str, message: impl Into<String>, hint: impl Into<String>) {
+    pub(crate) fn reject(&self, key: &str, message: impl Into<String>, hint: impl Into<String>) {
         self.problems.push(Problem::error(self.span_of(key), message).hint(hint));
     }
 
     /// Reports an error at the key itself.
-    pub fn reject_key(&self, key: &str, message: impl Into<String>, hint: impl Into<String>) {
+    pub(crate) fn reject_key(&self, key: &str, message: impl Into<String>, hint: impl Into<String>) {
         self.problems.push(Problem::error(self.key_span(key), message).hint(hint));
     }
 

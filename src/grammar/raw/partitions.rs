@@ -10,14 +10,14 @@ use crate::grammar::PARTITION;
 
 /// Replicas of one partition, or of each.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum OneOrEach {
+pub(crate) enum OneOrEach {
     One(At<Vec<At<u64>>>),
     Each(Vec<At<Vec<At<u64>>>>),
 }
 
 impl Fields<'_> {
     /// A partition index, or `Some(None)` for all partitions.
-    pub fn partition_or_all(&self, key: &str) -> Option<Option<At<u64>>> {
+    pub(crate) fn partition_or_all(&self, key: &str) -> Option<Option<At<u64>>> {
         let (rule, value) = self.lookup(key)?;
         let Some(value) = value else { return Some(None) };
         match value.get_ref() {
@@ -27,7 +27,7 @@ impl Fields<'_> {
         }
     }
 
-    pub fn one_or_each(&self, key: &str) -> Option<OneOrEach> {
+    pub(crate) fn one_or_each(&self, key: &str) -> Option<OneOrEach> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         let items = self.items(rule, value)?;

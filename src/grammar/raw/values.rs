@@ -15,20 +15,20 @@ use crate::model::units::{self, UnitError};
 pub(super) const ID: Kind = Kind::Integer { min: 0, max: u32::MAX as u64 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum IdOrText<'p> {
+pub(crate) enum IdOrText<'p> {
     Id(u64),
     Text(&'p str),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum TextsOrText<'p> {
+pub(crate) enum TextsOrText<'p> {
     Text(At<&'p str>),
     Texts(Vec<At<&'p str>>),
 }
 
 impl<'p> Fields<'p> {
     /// A string, or its default.
-    pub fn text(&self, key: &str) -> Option<At<&'p str>> {
+    pub(crate) fn text(&self, key: &str) -> Option<At<&'p str>> {
         let (rule, value) = self.lookup(key)?;
         match value {
             Some(value) => self.string(rule, value),
@@ -50,26 +50,26 @@ impl<'p> Fields<'p> {
     }
 
     /// A duration, or its default.
-    pub fn duration(&self, key: &str) -> Option<Duration> {
+    pub(crate) fn duration(&self, key: &str) -> Option<Duration> {
         self.unit(key, units::duration).map(|found| found.value)
     }
 
-    pub fn rate(&self, key: &str) -> Option<At<units::Rate>> {
+    pub(crate) fn rate(&self, key: &str) -> Option<At<units::Rate>> {
         self.unit(key, units::rate)
     }
 
     /// Bytes per second.
-    pub fn byte_rate(&self, key: &str) -> Option<NonZeroU64> {
+    pub(crate) fn byte_rate(&self, key: &str) -> Option<NonZeroU64> {
         self.unit(key, units::byte_rate).map(|found| found.value)
     }
 
     /// `Some(None)` for "none".
-    pub fn byte_rate_or_none(&self, key: &str) -> Option<Option<u64>> {
+    pub(crate) fn byte_rate_or_none(&self, key: &str) -> Option<Option<u64>> {
         if self.text(key)?.value == "none" { Some(None) } else { self.byte_rate(key).map(|rate| Some(rate.get())) }
     }
 
     /// A size within the grammar's bounds, or its default.
-    pub fn size(&self, key: &str) -> Option<u64> {
+    pub(crate) fn size(&self, key: &str) -> Option<u64> {
         let size = self.unit(key, units::size)?;
         let Some(Key { kind: Kind::Size { min, max }, .. }) = self.grammar.key(key) else { return Some(size.value) };
         self.bounded_size(key, size, *min, *max)
@@ -83,7 +83,7 @@ impl<'p> Fields<'p> {
     }
 
     /// One of the grammar's keywords, ignoring case, or the default.
-    pub fn choice(&self, key: &str) -> Option<&'static str> {
+    pub(crate) fn choice(&self, key: &str) -> Option<&'static str> {
         let At { value, span } = self.text(key)?;
         let Some(Key { kind: Kind::Choice { words }, .. }) = self.grammar.key(key) else { return None };
         if let Some(word) = words.iter().find(|word| word.eq_ignore_ascii_case(value)) {
@@ -94,7 +94,7 @@ impl<'p> Fields<'p> {
     }
 
     /// A whole number within the grammar's bounds, or its default.
-    pub fn integer(&self, key: &str) -> Option<u64> {
+    pub(crate) fn integer(&self, key: &str) -> Option<u64> {
         let (rule, value) = self.lookup(key)?;
         match value {
             Some(value) => self.bounded_integer(rule.name, &rule.kind, value),
@@ -102,7 +102,7 @@ impl<'p> Fields<'p> {
         }
     }
 
-    pub fn target(&self, key: &str) -> Option<At<IdOrText<'p>>> {
+    pub(crate) fn target(&self, key: &str) -> Option<At<IdOrText<'p>>> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         let found = match value.get_ref() {
@@ -113,7 +113,7 @@ impl<'p> Fields<'p> {
     }
 
     /// A list of ids; `None` for `"all"` or an absent key.
-    pub fn ids_or_all(&self, key: &str) -> Option<Vec<At<u64>>> {
+    pub(crate) fn ids_or_all(&self, key: &str) -> Option<Vec<At<u64>>> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         match value.get_ref() {
@@ -124,21 +124,21 @@ impl<'p> Fields<'p> {
     }
 
     /// The unparsed items of a list.
-    pub fn items(&self, rule: &Key, value: &'p Value<'p>) -> Option<&'p [Value<'p>]> {
+    pub(crate) fn items(&self, rule: &Key, value: &'p Value<'p>) -> Option<&'p [Value<'p>]> {
         match value.get_ref() {
             DeValue::Array(items) => Some(items),
             _ => self.wrong_type(rule.name, &rule.kind, value),
         }
     }
 
-    pub fn texts(&self, key: &str) -> Option<Vec<At<&'p str>>> {
+    pub(crate) fn texts(&self, key: &str) -> Option<Vec<At<&'p str>>> {
         let (rule, value) = self.lookup(key)?;
         let Kind::List(kind) = &rule.kind else { return None };
         let items = self.items(rule, value?)?;
         Some(items.iter().filter_map(|item| self.string_of(rule.name, kind, item)).collect())
     }
 
-    pub fn texts_or_text(&self, key: &str) -> Option<TextsOrText<'p>> {
+    pub(crate) fn texts_or_text(&self, key: &str) -> Option<TextsOrText<'p>> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         match value.get_ref() {
@@ -148,7 +148,7 @@ impl<'p> Fields<'p> {
     }
 
     /// A list of lists of integers, with the span of each inner list.
-    pub fn integer_lists(&self, key: &str) -> Option<Vec<At<Vec<At<u64>>>>> {
+    pub(crate) fn integer_lists(&self, key: &str) -> Option<Vec<At<Vec<At<u64>>>>> {
         let (rule, value) = self.lookup(key)?;
         let Kind::List(Kind::List(number)) = &rule.kind else { return None };
         self.items(rule, value?)?.iter().map(|row| self.integers(rule, number, row)).collect()
@@ -164,14 +164,14 @@ impl<'p> Fields<'p> {
         Some(At { value: self.bounded_integer(key, kind, value)?, span: value.span() })
     }
 
-    pub fn table(&self, key: &str) -> Option<Self> {
+    pub(crate) fn table(&self, key: &str) -> Option<Self> {
         let (rule, value) = self.lookup(key)?;
         let Kind::Table(grammar) = rule.kind else { return None };
         self.table_of(rule, grammar, value?)
     }
 
     /// A list of nested tables. Items that are not tables are reported and skipped.
-    pub fn tables(&self, key: &str) -> Vec<Self> {
+    pub(crate) fn tables(&self, key: &str) -> Vec<Self> {
         let Some((rule, Some(value))) = self.lookup(key) else { return Vec::new() };
         let Kind::Tables(grammar) = rule.kind else { return Vec::new() };
         match value.get_ref() {
@@ -190,7 +190,7 @@ impl<'p> Fields<'p> {
     }
 
     /// A number from 0 to 1.
-    pub fn ratio(&self, key: &str) -> Option<f64> {
+    pub(crate) fn ratio(&self, key: &str) -> Option<f64> {
         let value = self.lookup(key)?.1?;
         let number = value.get_ref().as_float().map(ToString::to_string).or_else(|| value.get_ref().as_integer().map(ToString::to_string));
         let ratio = number.and_then(|number| number.parse().ok()).filter(|ratio| (0.0..=1.0).contains(ratio));
@@ -219,7 +219,7 @@ impl<'p> Fields<'p> {
         }
     }
 
-    pub fn bounded_integer(&self, key: &str, kind: &Kind, value: &'p Value<'p>) -> Option<u64> {
+    pub(crate) fn bounded_integer(&self, key: &str, kind: &Kind, value: &'p Value<'p>) -> Option<u64> {
         let DeValue::Integer(number) = value.get_ref() else { return self.wrong_type(key, kind, value) };
         let Kind::Integer { min, max } = kind else { return None };
         let read = i128::from_str_radix(number.as_str(), number.radix()).ok().and_then(|number| u64::try_from(number).ok());

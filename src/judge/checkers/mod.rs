@@ -78,43 +78,43 @@ const CHECKERS: &[Checker] = &[
 
 /// Requests for a partition to a broker that the instance knew not to be its leader.
 #[derive(Clone, Debug)]
-pub struct Misrouted {
-    pub instance: u32,
-    pub partition: TopicPartition,
-    pub node: BrokerId,
-    pub leader: BrokerId,
-    pub known_since_us: i64,
-    pub during: Range<i64>,
-    pub requests: u64,
+pub(crate) struct Misrouted {
+    pub(crate) instance: u32,
+    pub(crate) partition: TopicPartition,
+    pub(crate) node: BrokerId,
+    pub(crate) leader: BrokerId,
+    pub(crate) known_since_us: i64,
+    pub(crate) during: Range<i64>,
+    pub(crate) requests: u64,
 }
 
 /// A part of an outage.
-pub struct StallSegment {
+pub(crate) struct StallSegment {
     /// `None` for a read outage, which belongs to no single instance.
-    pub instance: Option<u32>,
-    pub partition: String,
+    pub(crate) instance: Option<u32>,
+    pub(crate) partition: String,
     /// The start of the whole outage.
-    pub began_us: i64,
-    pub segment: OutageSegment,
+    pub(crate) began_us: i64,
+    pub(crate) segment: OutageSegment,
 }
 
-pub struct BugEvidence<'a> {
-    pub app: &'a str,
+pub(crate) struct BugEvidence<'a> {
+    pub(crate) app: &'a str,
     /// The number of client IDs it uses. A framework such as Kafka Streams has several clients in one process.
-    pub clients: u64,
-    pub seconds: &'a [AppSecond],
-    pub misrouted: &'a [Misrouted],
-    pub stalls: &'a [StallSegment],
-    pub loops: &'a [RequestLoop],
+    pub(crate) clients: u64,
+    pub(crate) seconds: &'a [AppSecond],
+    pub(crate) misrouted: &'a [Misrouted],
+    pub(crate) stalls: &'a [StallSegment],
+    pub(crate) loops: &'a [RequestLoop],
     /// When each step was requested.
-    pub steps_us: &'a [i64],
+    pub(crate) steps_us: &'a [i64],
     /// From the first step to the end of the load.
-    pub faults: Option<Range<i64>>,
-    pub processes: &'a ProcessFacts,
+    pub(crate) faults: Option<Range<i64>>,
+    pub(crate) processes: &'a ProcessFacts,
 }
 
 /// The first finding of each kind.
-pub fn of(evidence: &BugEvidence<'_>) -> Vec<Bug> {
+pub(crate) fn of(evidence: &BugEvidence<'_>) -> Vec<Bug> {
     // Skip the first second, which also includes the whole start-up.
     let first = evidence.seconds.first().map(|one| one.second);
     let by_instance = by_instance(evidence.seconds.iter().filter(|second| Some(second.second) != first));
@@ -127,16 +127,16 @@ pub fn of(evidence: &BugEvidence<'_>) -> Vec<Bug> {
     CHECKERS.iter().filter_map(first_finding).collect()
 }
 
-pub fn unseen_recoveries(evidence: &BugEvidence<'_>) -> Vec<String> {
+pub(crate) fn unseen_recoveries(evidence: &BugEvidence<'_>) -> Vec<String> {
     CHECKERS.iter().filter_map(|checker| if let Checker::UnseenRecovery(check) = checker { check(evidence) } else { None }).collect()
 }
 
-pub fn warnings(app: &str, processes: &ProcessFacts, faults: &Range<i64>) -> Vec<String> {
+pub(crate) fn warnings(app: &str, processes: &ProcessFacts, faults: &Range<i64>) -> Vec<String> {
     CHECKERS.iter().filter_map(|checker| if let Checker::Warning(check) = checker { check(app, processes, faults) } else { None }).collect()
 }
 
 /// The bug that one event proves.
-pub fn of_event(app: &str, at_us: i64, event: &AppEvent) -> Option<Bug> {
+pub(crate) fn of_event(app: &str, at_us: i64, event: &AppEvent) -> Option<Bug> {
     let second = at_us / SECOND_US;
     CHECKERS.iter().find_map(|checker| {
         let Checker::Requests(kind, evidence) = checker else { return None };

@@ -11,7 +11,7 @@ const REQUESTS_MIN: u64 = 3;
 const MISROUTED_FOR: Duration = Duration::from_secs(3);
 
 impl Misrouted {
-    pub fn is_repeated(&self) -> bool {
+    pub(crate) fn is_repeated(&self) -> bool {
         self.requests >= REQUESTS_MIN
     }
 }

@@ -17,43 +17,43 @@ const ANY_HOST: &str = "*";
 
 /// The discriminants of this and the next two enums are Kafka's codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AclResource {
+pub(crate) enum AclResource {
     Topic = 2,
     Group = 3,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AclOperation {
+pub(crate) enum AclOperation {
     All = 2,
     Read = 3,
     Write = 4,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AclPermission {
+pub(crate) enum AclPermission {
     Deny = 2,
     Allow = 3,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Acl {
-    pub resource: AclResource,
-    pub name: String,
-    pub principal: String,
-    pub operation: AclOperation,
-    pub permission: AclPermission,
+pub(crate) struct Acl {
+    pub(crate) resource: AclResource,
+    pub(crate) name: String,
+    pub(crate) principal: String,
+    pub(crate) operation: AclOperation,
+    pub(crate) permission: AclPermission,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AclState {
-    pub exists: bool,
+pub(crate) struct AclState {
+    pub(crate) exists: bool,
     /// Whether any ACL applies to the resource.
-    pub is_restricted: bool,
+    pub(crate) is_restricted: bool,
 }
 
 impl Admin {
     /// Creates ACLs in order. One that exists is left as it is.
-    pub async fn create_acls(&self, acls: &[Acl]) -> Result<(), AdminError> {
+    pub(crate) async fn create_acls(&self, acls: &[Acl]) -> Result<(), AdminError> {
         let creation = |acl: &Acl| {
             AclCreation::default()
                 .with_resource_type(acl.resource as i8)
@@ -73,7 +73,7 @@ impl Admin {
         .await
     }
 
-    pub async fn delete_acl(&self, acl: &Acl) -> Result<(), AdminError> {
+    pub(crate) async fn delete_acl(&self, acl: &Acl) -> Result<(), AdminError> {
         let filter = DeleteAclsFilter::default()
             .with_resource_type_filter(acl.resource as i8)
             .with_resource_name_filter(Some(text(&acl.name)))
@@ -95,7 +95,7 @@ impl Admin {
     }
 
     /// Queries one broker, without retries.
-    pub async fn acl_state(&self, broker: &HostPort, acl: &Acl) -> Result<AclState, AdminError> {
+    pub(crate) async fn acl_state(&self, broker: &HostPort, acl: &Acl) -> Result<AclState, AdminError> {
         let request = DescribeAclsRequest::default()
             .with_resource_type_filter(acl.resource as i8)
             .with_resource_name_filter(Some(text(&acl.name)))

@@ -23,7 +23,7 @@ use crate::kafka::wire::frame::decode_response;
 
 /// A client for a single listener.
 #[derive(Debug)]
-pub struct Caller {
+pub(crate) struct Caller {
     listener: HostPort,
     identity: Identity,
     /// Timeout for one request, and for connecting.
@@ -35,8 +35,7 @@ pub struct Caller {
 
 impl Caller {
     /// Creates an unconnected caller whose connections are counted in `traffic`.
-    #[must_use]
-    pub fn new(listener: HostPort, client: impl Into<Identity>, timeout: Duration, clock: Clock, traffic: Traffic) -> Self {
+    pub(crate) fn new(listener: HostPort, client: impl Into<Identity>, timeout: Duration, clock: Clock, traffic: Traffic) -> Self {
         Self { listener, identity: client.into(), timeout, clock, traffic, connection: None }
     }
 
@@ -44,14 +43,14 @@ impl Caller {
     ///
     /// # Errors
     /// No connection could be established in time.
-    pub async fn connect(&mut self) -> Result<(), AdminError> {
+    pub(crate) async fn connect(&mut self) -> Result<(), AdminError> {
         let connection = self.connected().await?;
         self.connection = Some(connection);
         Ok(())
     }
 
     /// Fetches the OAuth token, if a new connection needs one. Returns false if there is none.
-    pub async fn prefetch_token(&mut self) -> bool {
+    pub(crate) async fn prefetch_token(&mut self) -> bool {
         self.connection.as_mut().is_some_and(Rpc::is_usable) || self.identity.security.prefetch_token().await
     }
 
@@ -59,7 +58,7 @@ impl Caller {
     ///
     /// # Errors
     /// The node did not respond.
-    pub async fn metadata(&mut self, topics: &[TopicName]) -> Result<MetadataResult, AdminError> {
+    pub(crate) async fn metadata(&mut self, topics: &[TopicName]) -> Result<MetadataResult, AdminError> {
         let mut connection = self.connected().await?;
         let response = connection.call_undecoded(&metadata_request(Some(topics)), self.timeout).await;
         self.connection = Some(connection);
@@ -71,7 +70,7 @@ impl Caller {
     ///
     /// # Errors
     /// The node did not respond, or it is not the active controller and cannot reach it.
-    pub async fn quorum(&mut self) -> Result<QuorumView, AdminError> {
+    pub(crate) async fn quorum(&mut self) -> Result<QuorumView, AdminError> {
         read_quorum(self.send(&quorum_request()).await?).map_err(AttemptError::into_error)
     }
 
@@ -79,12 +78,16 @@ impl Caller {
     ///
     /// # Errors
     /// The node did not respond.
-    pub async fn ends(&mut self, end: End, partitions: &[InEpoch]) -> Result<BTreeMap<TopicPartition, Result<i64, ErrorCode>>, AdminError> {
+    pub(crate) async fn ends(
+        &mut self,
+        end: End,
+        partitions: &[InEpoch],
+    ) -> Result<BTreeMap<TopicPartition, Result<i64, ErrorCode>>, AdminError> {
         Ok(read_ends(self.send(&ends_request(end, partitions)).await?))
     }
 
     /// Sends a request of about this size that costs the broker no work, and waits for its response.
-    pub async fn send_padding(&mut self, bytes: usize) -> Result<(), RpcError> {
+    pub(crate) async fn send_padding(&mut self, bytes: usize) -> Result<(), RpcError> {
         /// Brokers skip a tagged field that they do not know.
         const UNKNOWN_TAG: i32 = 10_000;
         let request = versions_request().with_unknown_tagged_field(UNKNOWN_TAG, vec![0; bytes].into());
@@ -113,7 +116,7 @@ impl Caller {
 
 /// An undecoded Metadata response. Comparing it with the previous one is much cheaper than decoding it.
 #[derive(Clone, Debug)]
-pub struct MetadataResult {
+pub(crate) struct MetadataResult {
     listener: HostPort,
     frame: Bytes,
     version: i16,
@@ -124,8 +127,7 @@ const CORRELATION_ID_BYTES: usize = 4;
 
 impl MetadataResult {
     /// Whether both responses have the same bytes. Equivalent responses may differ, because a broker names a random controller.
-    #[must_use]
-    pub fn is_same(&self, other: &Self) -> bool {
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
         self.version == other.version && self.frame.get(CORRELATION_ID_BYTES..) == other.frame.get(CORRELATION_ID_BYTES..)
     }
 
@@ -133,7 +135,7 @@ impl MetadataResult {
     ///
     /// # Errors
     /// It has a top-level error code or is malformed.
-    pub fn read(&self) -> Result<ClusterView, AdminError> {
+    pub(crate) fn read(&self) -> Result<ClusterView, AdminError> {
         let malformed = |source| RpcError::Malformed { address: self.listener.clone(), source };
         let response = decode_response::<MetadataRequest>(self.frame.clone(), self.version).map_err(malformed)?;
         read_metadata(response).map_err(AttemptError::into_error)

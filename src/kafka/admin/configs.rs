@@ -78,7 +78,11 @@ impl Admin {
     ///
     /// # Errors
     /// [`AdminError::Refused`] if the topic does not exist; another error if no broker responded in time.
-    pub async fn topic_configs(&self, topic: &TopicName, names: Option<&[&str]>) -> Result<BTreeMap<String, ConfigValue>, AdminError> {
+    pub(crate) async fn topic_configs(
+        &self,
+        topic: &TopicName,
+        names: Option<&[&str]>,
+    ) -> Result<BTreeMap<String, ConfigValue>, AdminError> {
         self.send_any(&describe_request(&ConfigResource::Topic(topic.clone()), names), read_configs).await
     }
 
@@ -108,13 +112,13 @@ impl Admin {
     }
 
     /// Returns the error that an empty change of a broker's properties would, and changes nothing.
-    pub async fn validate_broker_change(&self, broker: BrokerId, listener: &HostPort) -> Result<(), AdminError> {
+    pub(crate) async fn validate_broker_change(&self, broker: BrokerId, listener: &HostPort) -> Result<(), AdminError> {
         let request = alter_request(&ConfigResource::Broker(broker), &ConfigChange::default()).with_validate_only(true);
         read_altered(self.send(listener, &request).await?).map_err(AttemptError::into_error)
     }
 
     /// One property of many topics. A topic that lacks it is left out.
-    pub async fn property_of_topics(
+    pub(crate) async fn property_of_topics(
         &self,
         topics: &[TopicName],
         name: &str,
@@ -135,7 +139,7 @@ impl Admin {
 
     /// AlterConfigs replaces all properties, so it needs no DescribeConfigs ACL. A broker that denies it, or that has no configurations
     /// for groups, has rejected every change by this user too.
-    pub async fn remove_group_config(&self, group: &str) -> Result<(), AdminError> {
+    pub(crate) async fn remove_group_config(&self, group: &str) -> Result<(), AdminError> {
         const INVALID_REQUEST: ErrorCode = ErrorCode(42);
         let resource = alter_configs_request::AlterConfigsResource::default().with_resource_type(GROUP).with_resource_name(text(group));
         self.send_any(&AlterConfigsRequest::default().with_resources(vec![resource]), |response| {
@@ -148,7 +152,12 @@ impl Admin {
     }
 
     /// Undoes a change of a broker's properties. A broker that rejected the change can reject this too, and then has nothing to undo.
-    pub async fn restore_broker_configs(&self, broker: BrokerId, listener: &HostPort, original: &ConfigChange) -> Result<(), AdminError> {
+    pub(crate) async fn restore_broker_configs(
+        &self,
+        broker: BrokerId,
+        listener: &HostPort,
+        original: &ConfigChange,
+    ) -> Result<(), AdminError> {
         let rejection = match self.alter_broker_configs(broker, listener, original).await {
             Err(rejection @ AdminError::Refused { .. }) => rejection,
             other => return other,

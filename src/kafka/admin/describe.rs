@@ -31,7 +31,7 @@ impl Admin {
     }
 
     /// The operations that the ACLs allow on each topic, which need not exist, as bits numbered by Kafka's `AclOperation`.
-    pub async fn authorized_operations(&self, topics: &[TopicName]) -> Result<Vec<(TopicName, i32)>, AdminError> {
+    pub(crate) async fn authorized_operations(&self, topics: &[TopicName]) -> Result<Vec<(TopicName, i32)>, AdminError> {
         let operations = |topic: MetadataResponseTopic| {
             let is_hidden = topic.error_code == ErrorCode::TOPIC_AUTHORIZATION_FAILED.0;
             // The lowest value means that the broker did not report them.
@@ -47,7 +47,7 @@ impl Admin {
     }
 
     /// The same for the cluster, which reports none to a user without Describe. `None`: it does not report them at all.
-    pub async fn cluster_operations(&self) -> Option<i32> {
+    pub(crate) async fn cluster_operations(&self) -> Option<i32> {
         let request = DescribeClusterRequest::default().with_include_cluster_authorized_operations(true);
         let response = self.send_any(&request, Ok).await.ok().filter(|response| response.error_code == 0)?;
         Some(response.cluster_authorized_operations).filter(|bits| *bits != i32::MIN)
@@ -63,7 +63,7 @@ impl Admin {
     }
 
     /// One broker's Metadata without topics. It fails if the client has a cluster ID, and that broker has another one.
-    pub async fn own_brokers_at(&self, broker: &HostPort) -> Result<ClusterView, AdminError> {
+    pub(crate) async fn own_brokers_at(&self, broker: &HostPort) -> Result<ClusterView, AdminError> {
         self.of_own_cluster(self.metadata_of(broker, Some(&[])).await?)
     }
 
@@ -94,7 +94,7 @@ impl Admin {
     ///
     /// # Errors
     /// No response within the call timeout, or a top-level error code.
-    pub async fn cluster_of(&self, broker: &HostPort) -> Result<ClusterDescription, AdminError> {
+    pub(crate) async fn cluster_of(&self, broker: &HostPort) -> Result<ClusterDescription, AdminError> {
         let (response, includes_fenced) = match self.send(broker, &cluster_request(true)).await {
             Err(RpcError::Unsendable { .. }) => (self.send(broker, &cluster_request(false)).await?, false),
             other => (other?, true),
@@ -114,7 +114,7 @@ impl Admin {
     ///
     /// # Errors
     /// No response within the call timeout, or the node did not reach the active controller.
-    pub async fn quorum_of(&self, listener: &HostPort) -> Result<QuorumView, AdminError> {
+    pub(crate) async fn quorum_of(&self, listener: &HostPort) -> Result<QuorumView, AdminError> {
         read_quorum(self.send(listener, &quorum_request()).await?).map_err(AttemptError::into_error)
     }
 
@@ -122,7 +122,7 @@ impl Admin {
     ///
     /// A KRaft broker names a random broker as the controller in Metadata, so that is used only if DescribeQuorum is unsupported, as in
     /// ZooKeeper mode.
-    pub async fn controller_of(&self, listener: &HostPort) -> Result<BrokerId, AdminError> {
+    pub(crate) async fn controller_of(&self, listener: &HostPort) -> Result<BrokerId, AdminError> {
         match self.quorum_of(listener).await {
             Err(AdminError::Rpc(RpcError::Unsupported { .. })) => {
                 let controller = self.metadata_of(listener, Some(&[])).await?.controller;

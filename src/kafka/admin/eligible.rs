@@ -20,7 +20,7 @@ impl Admin {
     ///
     /// # Errors
     /// No response within the call timeout, or the broker is too old to support the request.
-    pub async fn eligible_of(
+    pub(crate) async fn eligible_of(
         &self,
         broker: &HostPort,
         topics: &[TopicName],

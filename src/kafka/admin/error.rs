@@ -69,14 +69,13 @@ pub enum AdminError {
 
 impl AdminError {
     /// Whether an ACL is missing: for a topic, a group, the cluster or a transactional ID.
-    pub fn is_authorization(&self) -> bool {
+    pub(crate) fn is_authorization(&self) -> bool {
         self.code().is_some_and(ErrorCode::is_authorization)
     }
 
     /// The error code of the request, or the one shared by all failed topics or partitions. `None` if no broker responded or the codes
     /// differ.
-    #[must_use]
-    pub fn code(&self) -> Option<ErrorCode> {
+    pub(crate) fn code(&self) -> Option<ErrorCode> {
         match self {
             Self::Refused { code, .. } => Some(*code),
             Self::Topics { failed } => common_code(failed.iter().map(|failure| failure.code)),
@@ -97,11 +96,11 @@ fn common_code(mut codes: impl Iterator<Item = ErrorCode>) -> Option<ErrorCode> 
 #[display("partition {partition}: {code}{}", reported(message.as_deref()))]
 pub struct PartitionFailure {
     /// The partition that failed.
-    pub partition: TopicPartition,
+    pub(crate) partition: TopicPartition,
     /// Kafka's error code.
-    pub code: ErrorCode,
+    pub(crate) code: ErrorCode,
     /// The broker's error message, if any.
-    pub message: Option<String>,
+    pub(crate) message: Option<String>,
 }
 
 /// The error for one topic of a request.
@@ -109,11 +108,11 @@ pub struct PartitionFailure {
 #[display("topic {topic}: {code}{}", reported(message.as_deref()))]
 pub struct TopicFailure {
     /// The topic that failed.
-    pub topic: TopicName,
+    pub(crate) topic: TopicName,
     /// Kafka's error code.
-    pub code: ErrorCode,
+    pub(crate) code: ErrorCode,
     /// The broker's error message, if any.
-    pub message: Option<String>,
+    pub(crate) message: Option<String>,
 }
 
 /// The names that a message lists for each error.

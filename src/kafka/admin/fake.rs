@@ -34,67 +34,67 @@ use crate::kafka::wire::fake_broker::messages::{self, text};
 use crate::kafka::wire::fake_broker::{Call, Handler, Listener, Reply};
 
 #[derive(Debug, Default)]
-pub struct FakeState {
+pub(crate) struct FakeState {
     /// `None`: "fake".
-    pub cluster_id: Option<&'static str>,
-    pub brokers: BTreeMap<i32, u16>,
+    pub(crate) cluster_id: Option<&'static str>,
+    pub(crate) brokers: BTreeMap<i32, u16>,
     /// Replicas per partition; the first leads unless `leaders` says otherwise. The ISR is all of them but `out_of_sync`.
-    pub topics: BTreeMap<String, Vec<Vec<i32>>>,
+    pub(crate) topics: BTreeMap<String, Vec<Vec<i32>>>,
     /// Ids of the topics created by requests, numbered in creation order.
-    pub topic_ids: BTreeMap<String, u128>,
-    pub topics_created: u128,
+    pub(crate) topic_ids: BTreeMap<String, u128>,
+    pub(crate) topics_created: u128,
     /// Leaders of partitions that are not led by their first replica; -1 for none.
-    pub leaders: BTreeMap<(String, i32), i32>,
+    pub(crate) leaders: BTreeMap<(String, i32), i32>,
     /// Partitions being reassigned, with the number of responses that will still list them.
-    pub reassigning: BTreeMap<(String, i32), u32>,
+    pub(crate) reassigning: BTreeMap<(String, i32), u32>,
     /// Number of responses for which a reassignment stays in progress.
-    pub reassignment_polls: u32,
+    pub(crate) reassignment_polls: u32,
     /// Properties by resource type and name.
-    pub configs: BTreeMap<(i8, String), BTreeMap<String, String>>,
+    pub(crate) configs: BTreeMap<(i8, String), BTreeMap<String, String>>,
     /// Brokers that report only default properties, with the number of responses for which they still will.
-    pub stale_configs: BTreeMap<i32, u32>,
+    pub(crate) stale_configs: BTreeMap<i32, u32>,
     /// High watermark and log end of partitions, by topic and index.
-    pub ends: BTreeMap<(String, i32), (i64, i64)>,
+    pub(crate) ends: BTreeMap<(String, i32), (i64, i64)>,
     /// Leader epochs of partitions, by topic and index; -1 if absent.
-    pub epochs: BTreeMap<(String, i32), i32>,
-    pub out_of_sync: BTreeSet<i32>,
+    pub(crate) epochs: BTreeMap<(String, i32), i32>,
+    pub(crate) out_of_sync: BTreeSet<i32>,
     /// Eligible leader replicas of partitions, by topic and index.
-    pub eligible: BTreeMap<(String, i32), Vec<i32>>,
-    pub without_topics: BTreeSet<i32>,
-    pub controller: Option<i32>,
+    pub(crate) eligible: BTreeMap<(String, i32), Vec<i32>>,
+    pub(crate) without_topics: BTreeSet<i32>,
+    pub(crate) controller: Option<i32>,
     /// The highest `metadata.version` of each broker that has one.
-    pub supported: BTreeMap<i32, i16>,
+    pub(crate) supported: BTreeMap<i32, i16>,
     /// The finalized `metadata.version`.
-    pub level: i16,
-    pub acls: Vec<AclCreation>,
+    pub(crate) level: i16,
+    pub(crate) acls: Vec<AclCreation>,
     /// Error codes for the next changes.
-    pub errors: VecDeque<i16>,
+    pub(crate) errors: VecDeque<i16>,
     /// Whether the next change is applied but its response is lost.
-    pub loses_response: bool,
+    pub(crate) loses_response: bool,
     /// Whether the next CreateTopics is applied but its response omits the last topic.
-    pub omits_topic: bool,
+    pub(crate) omits_topic: bool,
     /// Only the `controller` accepts CreateTopics, and Metadata names it.
-    pub uses_zookeeper: bool,
+    pub(crate) uses_zookeeper: bool,
     /// A topic policy requires this replication factor, and so rejects assignments.
-    pub required_factor: Option<i16>,
-    pub ignores_validate_only: bool,
-    pub is_deletion_disabled: bool,
+    pub(crate) required_factor: Option<i16>,
+    pub(crate) ignores_validate_only: bool,
+    pub(crate) is_deletion_disabled: bool,
     /// The highest version of DescribeLogDirs, whose response is always empty. `None`: it is not supported.
-    pub log_dirs_version: Option<i16>,
-    pub api_versions_max: i16,
-    pub connections: usize,
+    pub(crate) log_dirs_version: Option<i16>,
+    pub(crate) api_versions_max: i16,
+    pub(crate) connections: usize,
     /// Client id, API key and version of each request.
-    pub requests: Vec<(String, ApiKey, i16)>,
+    pub(crate) requests: Vec<(String, ApiKey, i16)>,
 }
 
-pub type Shared = Arc<Mutex<FakeState>>;
+pub(crate) type Shared = Arc<Mutex<FakeState>>;
 
 /// State of a cluster with this controller, without brokers or topics.
-pub fn shared(controller: i32) -> Shared {
+pub(crate) fn shared(controller: i32) -> Shared {
     Arc::new(Mutex::new(FakeState { controller: Some(controller), api_versions_max: 4, ..FakeState::default() }))
 }
 
-pub async fn one_broker() -> (Shared, FakeBroker) {
+pub(crate) async fn one_broker() -> (Shared, FakeBroker) {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
     (state, broker)
@@ -102,7 +102,7 @@ pub async fn one_broker() -> (Shared, FakeBroker) {
 
 /// A fake broker. Dropping it closes its listener and connections.
 #[derive(Debug)]
-pub struct FakeBroker {
+pub(crate) struct FakeBroker {
     node: FakeNode,
     listener: Listener,
 }
@@ -116,7 +116,7 @@ struct FakeNode {
 
 impl FakeBroker {
     /// Listens on `port` (0: any) and adds the broker to the metadata.
-    pub async fn start(id: i32, port: u16, state: &Shared) -> Self {
+    pub(crate) async fn start(id: i32, port: u16, state: &Shared) -> Self {
         crate::clock::loopback::pace_time();
         let node = FakeNode { id, state: Arc::clone(state), is_frozen: Arc::default() };
         let handler = node.clone();
@@ -129,16 +129,16 @@ impl FakeBroker {
         Self { node, listener }
     }
 
-    pub fn host_port(&self) -> HostPort {
+    pub(crate) fn host_port(&self) -> HostPort {
         self.listener.address.into()
     }
 
     /// A frozen broker accepts connections and requests, but does not respond until it is unfrozen.
-    pub fn freeze(&self, is_frozen: bool) {
+    pub(crate) fn freeze(&self, is_frozen: bool) {
         self.node.is_frozen.store(is_frozen, Ordering::Relaxed);
     }
 
-    pub fn freeze_for(&self, span: Duration) {
+    pub(crate) fn freeze_for(&self, span: Duration) {
         self.freeze(true);
         let is_frozen = Arc::clone(&self.node.is_frozen);
         tokio::spawn(async move {
@@ -147,13 +147,13 @@ impl FakeBroker {
         });
     }
 
-    pub async fn restart(self) -> Self {
+    pub(crate) async fn restart(self) -> Self {
         let port = self.listener.address.port();
         self.listener.stop().await;
         Self::start(self.node.id, port, &self.node.state).await
     }
 
-    pub async fn stop(self) {
+    pub(crate) async fn stop(self) {
         self.listener.stop().await;
     }
 }

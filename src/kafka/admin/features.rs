@@ -11,7 +11,7 @@ use crate::ids::HostPort;
 use crate::ordering::CollectTree;
 
 /// The feature that versions the metadata log and the protocol between nodes.
-pub const METADATA_VERSION: &str = "metadata.version";
+pub(crate) const METADATA_VERSION: &str = "metadata.version";
 
 /// The highest stable `metadata.version` of each release series.
 const SERIES: [((u32, u32), i16); 6] = [((3, 9), 21), ((4, 0), 25), ((4, 1), 27), ((4, 2), 29), ((4, 3), 30), ((4, 4), 33)];
@@ -21,20 +21,20 @@ const UPGRADE: i8 = 1;
 const SAFE_DOWNGRADE: i8 = 2;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Features {
+pub(crate) struct Features {
     /// The highest level of each feature that the node supports.
-    pub supported: BTreeMap<String, i16>,
-    pub finalized: BTreeMap<String, i16>,
+    pub(crate) supported: BTreeMap<String, i16>,
+    pub(crate) finalized: BTreeMap<String, i16>,
 }
 
 impl Features {
     /// The cluster's level. Kafka omits a feature at level 0, which means disabled.
-    pub fn level(&self, feature: &str) -> i16 {
+    pub(crate) fn level(&self, feature: &str) -> i16 {
         self.finalized.get(feature).copied().unwrap_or(0)
     }
 
     /// Checks whether the node can be running this Kafka version. Both texts describe what it supports, and are meant to follow its name.
-    pub fn check_release(&self, kafka: &str) -> Result<String, String> {
+    pub(crate) fn check_release(&self, kafka: &str) -> Result<String, String> {
         let Some(&highest) = self.supported.get(METADATA_VERSION) else { return Ok(format!("reports no {METADATA_VERSION}")) };
         let mut parts = kafka.split('.').map(|part| part.parse::<u32>().unwrap_or(0));
         let series = (parts.next().unwrap_or(0), parts.next().unwrap_or(0));
@@ -46,22 +46,22 @@ impl Features {
 }
 
 impl Admin {
-    pub async fn features(&self) -> Result<Features, AdminError> {
+    pub(crate) async fn features(&self) -> Result<Features, AdminError> {
         self.send_any(&versions_request(), |response| read(&response)).await
     }
 
-    pub async fn features_of(&self, listener: &HostPort) -> Result<Features, AdminError> {
+    pub(crate) async fn features_of(&self, listener: &HostPort) -> Result<Features, AdminError> {
         read(&self.send(listener, &versions_request()).await?).map_err(AttemptError::into_error)
     }
 
     /// The lowest and the highest version of each API that a node supports.
-    pub async fn versions_of(&self, listener: &HostPort) -> Result<Vec<(i16, i16, i16)>, AdminError> {
+    pub(crate) async fn versions_of(&self, listener: &HostPort) -> Result<Vec<(i16, i16, i16)>, AdminError> {
         let response = self.send(listener, &versions_request()).await?;
         Ok(response.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version)).collect())
     }
 
     /// Finalizes a level. The controller rejects one that a registered node does not support.
-    pub async fn update_feature(&self, feature: &str, level: i16, is_downgrade: bool) -> Result<(), AdminError> {
+    pub(crate) async fn update_feature(&self, feature: &str, level: i16, is_downgrade: bool) -> Result<(), AdminError> {
         const API: &str = "UpdateFeatures";
         let update = FeatureUpdateKey::default()
             .with_feature(StrBytes::from_string(feature.to_owned()))

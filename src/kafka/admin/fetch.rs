@@ -14,7 +14,7 @@ use crate::ids::{LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition
 use crate::kafka::wire::error::ErrorCode;
 
 /// Placeholder ID for a topic whose brokers report none.
-pub const NO_TOPIC_ID: TopicId = TopicId(Uuid::nil());
+pub(crate) const NO_TOPIC_ID: TopicId = TopicId(Uuid::nil());
 
 /// The last version that names topics, and the first that validates a position.
 const LAST_BY_NAME: i16 = 12;
@@ -24,65 +24,65 @@ const THROTTLE_MAX: Duration = Duration::from_secs(60);
 
 /// The position from which to read a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FetchFrom {
+pub(crate) struct FetchFrom {
     /// The topic's ID.
-    pub topic: TopicId,
+    pub(crate) topic: TopicId,
     /// The partition's index.
-    pub partition: PartitionIndex,
+    pub(crate) partition: PartitionIndex,
     /// The current leader epoch, if known. A broker with a different epoch rejects the fetch.
-    pub leader_epoch: Option<LeaderEpoch>,
+    pub(crate) leader_epoch: Option<LeaderEpoch>,
     /// The first offset to read.
-    pub offset: i64,
+    pub(crate) offset: i64,
 }
 
 /// Size and time limits of a Fetch request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FetchBounds {
+pub(crate) struct FetchBounds {
     /// Maximum bytes per partition.
-    pub partition_bytes: i32,
+    pub(crate) partition_bytes: i32,
     /// Maximum bytes per response; a single larger batch may exceed it.
-    pub bytes: i32,
+    pub(crate) bytes: i32,
     /// How long the broker may wait for records.
-    pub wait: Duration,
+    pub(crate) wait: Duration,
 }
 
 /// The fetch result for one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Fetched {
+pub(crate) struct Fetched {
     /// The partition's error code, if any.
-    pub error: Option<ErrorCode>,
+    pub(crate) error: Option<ErrorCode>,
     /// The first offset in the log.
-    pub log_start_offset: i64,
+    pub(crate) log_start_offset: i64,
     /// First offset that consumers cannot read yet.
-    pub high_watermark: i64,
+    pub(crate) high_watermark: i64,
     /// Record batches. The first may begin before the requested offset, and the last may be truncated.
-    pub records: Bytes,
+    pub(crate) records: Bytes,
 }
 
 /// The leader's log differs from what the consumer has read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Divergence {
+pub(crate) struct Divergence {
     /// The leader's latest epoch that is not after the last one read.
-    pub epoch: LeaderEpoch,
+    pub(crate) epoch: LeaderEpoch,
     /// Where that epoch ends in the leader's log.
-    pub end_offset: i64,
+    pub(crate) end_offset: i64,
 }
 
 /// A fetch position that the leader validates against its log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FetchPosition {
+pub(crate) struct FetchPosition {
     /// It identifies the topic if the broker's Fetch version has no topic IDs, or if the ID is [`NO_TOPIC_ID`].
-    pub name: TopicName,
-    pub from: FetchFrom,
+    pub(crate) name: TopicName,
+    pub(crate) from: FetchFrom,
     /// The leader epoch of the last batch read. `None` skips the validation.
-    pub last_epoch: Option<LeaderEpoch>,
+    pub(crate) last_epoch: Option<LeaderEpoch>,
 }
 
 #[derive(Debug)]
-pub struct FetchedBatches {
-    pub log: Bytes,
+pub(crate) struct FetchedBatches {
+    pub(crate) log: Bytes,
     /// The first offset and the producer ID of each aborted transaction in them.
-    pub aborted: Vec<(i64, i64)>,
+    pub(crate) aborted: Vec<(i64, i64)>,
 }
 
 impl Caller {
@@ -91,7 +91,8 @@ impl Caller {
     ///
     /// # Errors
     /// No response, or a top-level error code.
-    pub async fn fetch(&mut self, from: &[FetchFrom], bounds: FetchBounds) -> Result<Vec<Fetched>, AdminError> {
+    #[cfg(test)]
+    pub(crate) async fn fetch(&mut self, from: &[FetchFrom], bounds: FetchBounds) -> Result<Vec<Fetched>, AdminError> {
         let positions: Vec<_> = from.iter().map(|from| FetchPosition { name: "".into(), from: *from, last_epoch: None }).collect();
         let response = self.send_within_quota(&request(&positions, bounds, false), version_max(&positions)).await?;
         Ok(read(response, &positions).map_err(AttemptError::into_error)?.into_iter().map(|(fetched, _)| fetched).collect())
@@ -118,7 +119,7 @@ impl Caller {
 
     /// Like [`Caller::fetch`], but the broker waits for `min_bytes`, and a partition that was truncated below its position returns a
     /// divergence. The caller must wait for the returned throttle time. Over a quota, there are no results.
-    pub async fn fetch_at_least(
+    pub(crate) async fn fetch_at_least(
         &mut self,
         min_bytes: i32,
         from: &[FetchPosition],
@@ -138,7 +139,12 @@ impl Caller {
     }
 
     /// Reads one partition; with `is_committed`, only up to its last stable offset. An error of the partition is an error here.
-    pub async fn fetch_one(&mut self, from: &FetchPosition, bounds: FetchBounds, is_committed: bool) -> Result<FetchedBatches, AdminError> {
+    pub(crate) async fn fetch_one(
+        &mut self,
+        from: &FetchPosition,
+        bounds: FetchBounds,
+        is_committed: bool,
+    ) -> Result<FetchedBatches, AdminError> {
         let from = std::slice::from_ref(from);
         let response =
             self.send_within_quota(&request(from, bounds, false).with_isolation_level(is_committed.into()), version_max(from)).await?;
@@ -150,7 +156,7 @@ impl Caller {
         Ok(FetchedBatches { log: partition.records.unwrap_or_default(), aborted })
     }
 
-    pub async fn end_of(&mut self, end: End, partition: &TopicPartition) -> Result<i64, AdminError> {
+    pub(crate) async fn end_of(&mut self, end: End, partition: &TopicPartition) -> Result<i64, AdminError> {
         let offset = self.ends(end, &[(partition.clone(), None)]).await?.remove(partition);
         let offset = offset.ok_or(AdminError::Incomplete { asked: "ListOffsets", missing: "partition" })?;
         offset.map_err(|code| AdminError::Refused { asked: "ListOffsets", code, message: None })

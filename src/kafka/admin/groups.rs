@@ -25,21 +25,21 @@ const GROUP_ID_NOT_FOUND: i16 = 69;
 
 /// The values are those of the protocol.
 #[derive(Clone, Copy, Debug)]
-pub enum KeyType {
+pub(crate) enum KeyType {
     Group = 0,
     Transaction = 1,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GroupView {
-    pub state: String,
+pub(crate) struct GroupView {
+    pub(crate) state: String,
     /// Only the consumer protocol reports one.
-    pub epoch: Option<i32>,
+    pub(crate) epoch: Option<i32>,
     /// Client IDs by member ID.
-    pub members: BTreeMap<String, String>,
+    pub(crate) members: BTreeMap<String, String>,
     /// By member ID. A classic group reports them only while it is stable, and with the topic names that its leader used.
     #[serde(default)]
-    pub assignments: BTreeMap<String, Vec<TopicPartition>>,
+    pub(crate) assignments: BTreeMap<String, Vec<TopicPartition>>,
 }
 
 fn id(group: &str) -> GroupId {
@@ -57,7 +57,7 @@ fn only<T>(request: &'static str, mut entries: Vec<T>) -> Result<T, AdminError> 
 
 impl Admin {
     /// The first request for a key type makes the cluster create its internal topic.
-    pub async fn coordinator_of(&self, broker: &HostPort, key_type: KeyType, key: &str) -> Result<BrokerId, AdminError> {
+    pub(crate) async fn coordinator_of(&self, broker: &HostPort, key_type: KeyType, key: &str) -> Result<BrokerId, AdminError> {
         let request = || FindCoordinatorRequest::default().with_key_type(key_type as i8);
         let (code, node) = match self.send(broker, &request().with_coordinator_keys(vec![key.to_owned().into()])).await {
             // Before version 4, a request has one key.
@@ -70,7 +70,7 @@ impl Admin {
     }
 
     /// A group that has only committed offsets is a classic group, whichever protocol its members will use.
-    pub async fn describe_group(&self, coordinator: &HostPort, group: &str, is_kip_848: bool) -> Result<GroupView, AdminError> {
+    pub(crate) async fn describe_group(&self, coordinator: &HostPort, group: &str, is_kip_848: bool) -> Result<GroupView, AdminError> {
         if is_kip_848 && let Some(view) = self.describe_consumer_group(coordinator, group).await? {
             return Ok(view);
         }
@@ -89,7 +89,7 @@ impl Admin {
     }
 
     /// The group of a classic member becomes a consumer group when a KIP-848 member joins it. DescribeGroups then calls it dead.
-    pub async fn describe_group_of_classic_member(&self, coordinator: &HostPort, group: &str) -> Result<GroupView, AdminError> {
+    pub(crate) async fn describe_group_of_classic_member(&self, coordinator: &HostPort, group: &str) -> Result<GroupView, AdminError> {
         let classic = self.describe_group(coordinator, group, false).await?;
         // A broker without the consumer protocol rejects the second request.
         if classic.state == "Dead"
@@ -120,33 +120,39 @@ impl Admin {
         Ok(Some(GroupView { state: found.group_state.to_string(), epoch: Some(found.group_epoch), members, assignments }))
     }
 
-    pub async fn groups_of(&self, broker: &HostPort) -> Result<Vec<String>, AdminError> {
+    pub(crate) async fn groups_of(&self, broker: &HostPort) -> Result<Vec<String>, AdminError> {
         let response = self.send(broker, &ListGroupsRequest::default()).await?;
         check("ListGroups", response.error_code).map(|()| response.groups.iter().map(|group| group.group_id.to_string()).collect())
     }
 
     /// Deletes a group that has no members. One that does not exist counts as deleted.
-    pub async fn delete_group(&self, coordinator: &HostPort, group: &str) -> Result<(), AdminError> {
+    pub(crate) async fn delete_group(&self, coordinator: &HostPort, group: &str) -> Result<(), AdminError> {
         let request = DeleteGroupsRequest::default().with_groups_names(vec![id(group)]);
         let code = only("DeleteGroups", self.send(coordinator, &request).await?.results)?.error_code;
         if code == GROUP_ID_NOT_FOUND { Ok(()) } else { check("DeleteGroups", code) }
     }
 
     /// The heartbeat of a member that does not exist. It changes nothing, and its error shows whether the user may read the group.
-    pub async fn probe_heartbeat(&self, broker: &HostPort, group: &str) -> Result<(), AdminError> {
+    pub(crate) async fn probe_heartbeat(&self, broker: &HostPort, group: &str) -> Result<(), AdminError> {
         let request = HeartbeatRequest::default().with_group_id(id(group)).with_member_id(StrBytes::from_static_str("absent"));
         check("Heartbeat", self.send(broker, &request).await?.error_code)
     }
 
     /// Aborts the transaction of a producer that does not exist. It changes nothing, and its error shows whether the user may write with
     /// this ID. FindCoordinator would check only Describe, and could create the transaction log.
-    pub async fn probe_transaction(&self, broker: &HostPort, transactional_id: &str) -> Result<(), AdminError> {
+    pub(crate) async fn probe_transaction(&self, broker: &HostPort, transactional_id: &str) -> Result<(), AdminError> {
         let request = EndTxnRequest::default().with_transactional_id(StrBytes::from(transactional_id.to_owned()).into());
         check("EndTxn", self.send(broker, &request.with_producer_id((-1).into())).await?.error_code)
     }
 
     /// Ends a member's session, as its timeout would. One that is gone counts as removed.
-    pub async fn remove_member(&self, coordinator: &HostPort, group: &str, member: &str, is_kip_848: bool) -> Result<(), AdminError> {
+    pub(crate) async fn remove_member(
+        &self,
+        coordinator: &HostPort,
+        group: &str,
+        member: &str,
+        is_kip_848: bool,
+    ) -> Result<(), AdminError> {
         let member = StrBytes::from(member.to_owned());
         let (api, code) = if is_kip_848 {
             let request = ConsumerGroupHeartbeatRequest::default().with_group_id(id(group)).with_member_id(member).with_member_epoch(-1);
@@ -160,7 +166,7 @@ impl Admin {
     }
 
     /// Partitions without a committed offset are left out.
-    pub async fn committed(&self, coordinator: &HostPort, group: &str) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
+    pub(crate) async fn committed(&self, coordinator: &HostPort, group: &str) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
         let all_topics = OffsetFetchRequestGroup::default().with_group_id(id(group)).with_topics(None);
         // The topic, partition, error code and offset of each entry.
         let mut entries = Vec::new();
@@ -197,7 +203,7 @@ impl Admin {
     }
 
     /// Commits offset 0 for a group without members. The partitions are sorted.
-    pub async fn commit_start(&self, coordinator: &HostPort, group: &str, partitions: &[TopicPartition]) -> Result<(), AdminError> {
+    pub(crate) async fn commit_start(&self, coordinator: &HostPort, group: &str, partitions: &[TopicPartition]) -> Result<(), AdminError> {
         let topics = partitions.chunk_by(|one, next| one.topic == next.topic).map(|of_topic| {
             let entry = |partition: &TopicPartition| OffsetCommitRequestPartition::default().with_partition_index(partition.partition.0);
             OffsetCommitRequestTopic::default()

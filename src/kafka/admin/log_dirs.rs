@@ -13,20 +13,20 @@ use crate::ordering::{CollectTree, Tree};
 const API: &str = "DescribeLogDirs";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LogDir {
-    pub path: String,
+pub(crate) struct LogDir {
+    pub(crate) path: String,
     /// Listed regardless of the topics' ACLs.
-    pub topics: BTreeSet<TopicName>,
+    pub(crate) topics: BTreeSet<TopicName>,
     /// The free space of its volume. Reported since Kafka 3.3.
-    pub usable_bytes: Option<u64>,
-    pub total_bytes: Option<u64>,
+    pub(crate) usable_bytes: Option<u64>,
+    pub(crate) total_bytes: Option<u64>,
     /// The bytes of each replica, by topic and partition.
-    pub sizes: BTreeMap<(TopicName, i32), u64>,
+    pub(crate) sizes: BTreeMap<(TopicName, i32), u64>,
 }
 
 impl LogDir {
     /// A replica is listed twice while it moves between directories. Redpanda also lists what it has uploaded, under `remote://`.
-    pub fn largest_local_sizes(directories: Vec<Self>) -> BTreeMap<(TopicName, i32), u64> {
+    pub(crate) fn largest_local_sizes(directories: Vec<Self>) -> BTreeMap<(TopicName, i32), u64> {
         let mut largest = BTreeMap::new();
         for (replica, size) in
             directories.into_iter().filter(|directory| !directory.path.starts_with("remote://")).flat_map(|directory| directory.sizes)
@@ -39,12 +39,12 @@ impl LogDir {
 
 impl Admin {
     /// Requires the Describe permission on the cluster.
-    pub async fn log_dirs_of(&self, broker: &HostPort, with_topics: bool) -> Result<Vec<LogDir>, AdminError> {
+    pub(crate) async fn log_dirs_of(&self, broker: &HostPort, with_topics: bool) -> Result<Vec<LogDir>, AdminError> {
         self.log_dirs_with(broker, (!with_topics).then_some(&[])).await
     }
 
     /// Lists only these topics, each with its number of partitions. `None`: all.
-    pub async fn log_dirs_with(&self, broker: &HostPort, topics: Option<&[(TopicName, u32)]>) -> Result<Vec<LogDir>, AdminError> {
+    pub(crate) async fn log_dirs_with(&self, broker: &HostPort, topics: Option<&[(TopicName, u32)]>) -> Result<Vec<LogDir>, AdminError> {
         let topic = |(name, partitions): &(TopicName, u32)| {
             DescribableLogDirTopic::default().with_topic(wire_name(name)).with_partitions((0..partitions.cast_signed()).collect())
         };

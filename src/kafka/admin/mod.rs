@@ -15,7 +15,7 @@ mod describe;
 mod eligible;
 mod error;
 #[cfg(test)]
-pub mod fake;
+pub(crate) mod fake;
 mod features;
 mod fetch;
 mod groups;
@@ -42,33 +42,39 @@ use std::time::Duration;
 use kafka_protocol::protocol::Request;
 use parking_lot::Mutex;
 
-pub use acls::{Acl, AclOperation, AclPermission, AclResource, AclState};
-pub use caller::{Caller, MetadataResult};
-pub use configs::{ConfigChange, ConfigResource, ConfigValue};
-pub use error::{AdminError, PartitionFailure, TopicFailure};
-pub use features::{Features, METADATA_VERSION};
-pub use fetch::{Divergence, FetchPosition, FetchedBatches, NO_TOPIC_ID};
-pub use fetch::{FetchBounds, FetchFrom, Fetched};
-pub use groups::{GroupView, KeyType};
-pub use log_dirs::LogDir;
-pub use offsets::{End, InEpoch};
-pub use partitions::{Election, Replicas};
+pub(crate) use acls::{Acl, AclOperation, AclPermission, AclResource, AclState};
+pub(crate) use caller::{Caller, MetadataResult};
+pub(crate) use configs::ConfigValue;
+pub use configs::{ConfigChange, ConfigResource};
+pub use error::AdminError;
+pub(crate) use error::{PartitionFailure, TopicFailure};
+pub(crate) use features::{Features, METADATA_VERSION};
+pub(crate) use fetch::{Divergence, FetchPosition, FetchedBatches, NO_TOPIC_ID};
+pub(crate) use fetch::{FetchBounds, FetchFrom, Fetched};
+pub(crate) use groups::{GroupView, KeyType};
+pub(crate) use log_dirs::LogDir;
+pub use offsets::End;
+pub(crate) use offsets::InEpoch;
+pub(crate) use partitions::{Election, Replicas};
 pub use placement::Placement;
-pub use placement::rejects_placement;
-pub use quotas::Quotas;
-pub use records::{LedPartition, MarkedBatches};
-pub use requester::{MetadataQuery, MetadataRequester, ResponseCounts};
+pub(crate) use placement::rejects_placement;
+pub(crate) use quotas::Quotas;
+pub(crate) use records::{LedPartition, MarkedBatches};
+pub(crate) use requester::{MetadataQuery, MetadataRequester, ResponseCounts};
 pub use topics::NewTopic;
-pub use topics::THROTTLE_MAX;
-pub use validation::ValidatedTopics;
-pub use view::{BrokerView, ClusterDescription, ClusterView, EligibleReplicas, PartitionView, QuorumView, ReplicaView, TopicView};
+pub(crate) use topics::THROTTLE_MAX;
+pub(crate) use validation::ValidatedTopics;
+pub(crate) use view::{BrokerView, ClusterDescription, EligibleReplicas, QuorumView, ReplicaView, TopicView};
+pub use view::{ClusterView, PartitionView};
 
 use self::attempts::Attempts;
 use super::net::rpc::Rpc;
 pub use super::net::rpc::RpcError;
-pub use super::net::security::{Identity, Security};
-pub use super::net::traffic::{Traffic, TrafficCounts};
-pub use super::wire::error::ErrorCode;
+pub(crate) use super::net::security::Identity;
+pub use super::net::security::Security;
+pub use super::net::traffic::Traffic;
+pub(crate) use super::net::traffic::TrafficCounts;
+pub(crate) use super::wire::error::ErrorCode;
 use crate::clock::{Clock, Moment};
 use crate::ids::HostPort;
 
@@ -136,21 +142,19 @@ impl Admin {
     }
 
     /// Makes [`Admin::metadata`] skip the servers of other clusters. A broker that has left may have passed its address on to one.
-    #[must_use]
-    pub fn in_cluster(mut self, cluster_id: &str) -> Self {
+    pub(crate) fn in_cluster(mut self, cluster_id: &str) -> Self {
         self.cluster_id = Some(cluster_id.to_owned());
         self
     }
 
     /// Counts the client's network traffic in `traffic`.
-    #[must_use]
-    pub fn with_traffic(mut self, traffic: Traffic) -> Self {
+    pub(crate) fn with_traffic(mut self, traffic: Traffic) -> Self {
         self.traffic = traffic;
         self
     }
 
     /// Sends one request to one broker. A pooled connection that turns out to be closed is replaced, because the broker may be up again.
-    pub async fn send<R: Request>(&self, broker: &HostPort, request: &R) -> Result<R::Response, RpcError> {
+    pub(crate) async fn send<R: Request>(&self, broker: &HostPort, request: &R) -> Result<R::Response, RpcError> {
         if let Some(mut pooled) = self.take_idle(broker) {
             match pooled.call(request, self.call_timeout).await {
                 Err(RpcError::Closed { .. }) => {}

@@ -33,11 +33,15 @@ pub enum End {
 }
 
 /// A partition and its expected leader epoch. A broker with a different epoch returns no offset.
-pub type InEpoch = (TopicPartition, Option<LeaderEpoch>);
+pub(crate) type InEpoch = (TopicPartition, Option<LeaderEpoch>);
 
 impl Admin {
     /// The last stable offsets: where `read_committed` consumers must stop. Partitions with an error are left out.
-    pub async fn stable_ends_of(&self, broker: &HostPort, partitions: &[InEpoch]) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
+    pub(crate) async fn stable_ends_of(
+        &self,
+        broker: &HostPort,
+        partitions: &[InEpoch],
+    ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
         let ends = read_ends(self.send(broker, &ends_request(End::HighWatermark, partitions).with_isolation_level(1)).await?);
         Ok(ends.into_iter().filter_map(|(partition, end)| Some((partition, end.ok()?))).collect_tree())
     }
@@ -56,7 +60,7 @@ impl Admin {
     ///
     /// # Errors
     /// No response within the call timeout.
-    pub async fn served_by(
+    pub(crate) async fn served_by(
         &self,
         broker: &HostPort,
         partitions: &[InEpoch],

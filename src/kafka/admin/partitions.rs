@@ -21,7 +21,7 @@ const NOT_NEEDED: ErrorCode = ErrorCode(84);
 
 /// How a leader is chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Election {
+pub(crate) enum Election {
     /// The first replica, if it is in sync.
     Preferred,
     /// Any live replica of a partition that has no leader, at the risk of losing records.
@@ -29,7 +29,7 @@ pub enum Election {
 }
 
 /// Replicas of one partition, preferred leader first.
-pub type Replicas = (PartitionIndex, Vec<BrokerId>);
+pub(crate) type Replicas = (PartitionIndex, Vec<BrokerId>);
 
 type PartitionOutcome = (i32, i16, Option<StrBytes>);
 
@@ -48,7 +48,7 @@ impl Admin {
     ///
     /// # Errors
     /// [`AdminError::Partitions`] for partitions without a suitable candidate; another error if no broker responded in time.
-    pub async fn elect_leaders(
+    pub(crate) async fn elect_leaders(
         &self,
         election: Election,
         topic: &TopicName,
@@ -70,7 +70,7 @@ impl Admin {
     ///
     /// # Errors
     /// No response within the call timeout, or the broker did not reach the active controller.
-    pub async fn reassigning(
+    pub(crate) async fn reassigning(
         &self,
         broker: &HostPort,
         topic: &TopicName,
@@ -86,7 +86,7 @@ impl Admin {
     }
 
     /// The replicas that all running reassignments are adding.
-    pub async fn adding_replicas(&self) -> Result<Vec<(TopicPartition, BrokerId)>, AdminError> {
+    pub(crate) async fn adding_replicas(&self) -> Result<Vec<(TopicPartition, BrokerId)>, AdminError> {
         let request = ListPartitionReassignmentsRequest::default().with_topics(None).with_timeout_ms(to_wire_ms(self.call_timeout));
         let ongoing = self.send_any(&request, read_ongoing).await?;
         Ok(ongoing.iter().flat_map(|(partition, adding)| adding.iter().map(|replica| (partition.clone(), BrokerId(replica.0)))).collect())

@@ -26,7 +26,7 @@ pub enum Placement {
 impl Placement {
     /// Prefers these brokers as leaders in turn, after skipping `skipped` turns. Each is followed by its successors in an order that
     /// alternates between racks. With too few brokers, the placement is left to Kafka.
-    pub fn spread(brokers: &[BrokerView], skipped: usize, partitions: u32, replication_factor: u16) -> Self {
+    pub(crate) fn spread(brokers: &[BrokerView], skipped: usize, partitions: u32, replication_factor: u16) -> Self {
         if brokers.is_empty() || brokers.len() < replication_factor.into() {
             return Self::Counted { partitions, replication_factor };
         }
@@ -44,7 +44,7 @@ impl Placement {
     }
 
     /// The number of partitions, and the replication factor.
-    pub fn counts(&self) -> (u32, u16) {
+    pub(crate) fn counts(&self) -> (u32, u16) {
         match self {
             Self::Counted { partitions, replication_factor } => (*partitions, *replication_factor),
             Self::Assigned(replicas) | Self::Preferred(replicas) => {
@@ -57,7 +57,7 @@ impl Placement {
 
 /// Whether the error can be about a topic's replicas: INVALID_REPLICATION_FACTOR, INVALID_REPLICA_ASSIGNMENT, INVALID_REQUEST or
 /// POLICY_VIOLATION. Only a request with other replicas shows whether it is.
-pub fn rejects_placement(code: ErrorCode) -> bool {
+pub(crate) fn rejects_placement(code: ErrorCode) -> bool {
     matches!(code.0, 38 | 39 | 42 | 44)
 }
 

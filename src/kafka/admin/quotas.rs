@@ -17,10 +17,10 @@ const KEYS: [&str; 2] = ["producer_byte_rate", "consumer_byte_rate"];
 const DEFAULT: i8 = 1;
 
 /// The bytes per second that a client may produce and fetch. `None`: no limit.
-pub type Quotas = [Option<u64>; 2];
+pub(crate) type Quotas = [Option<u64>; 2];
 
 impl Admin {
-    pub async fn set_default_quotas(&self, quotas: Quotas) -> Result<(), AdminError> {
+    pub(crate) async fn set_default_quotas(&self, quotas: Quotas) -> Result<(), AdminError> {
         let change = |(key, quota): (&'static str, Option<u64>)| {
             OpData::default().with_key(StrBytes::from_static_str(key)).with_value(quota.unwrap_or(0) as f64).with_remove(quota.is_none())
         };
@@ -34,7 +34,7 @@ impl Admin {
     }
 
     /// The names and values of the quotas that can apply to these client IDs of this client's user.
-    pub async fn quotas_of_clients(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<(String, f64)>, AdminError> {
+    pub(crate) async fn quotas_of_clients(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<(String, f64)>, AdminError> {
         let entries = self
             .send_any(&DescribeClientQuotasRequest::default(), |response| {
                 AttemptError::check("DescribeClientQuotas", response.error_code, response.error_message.as_ref())?;
@@ -45,7 +45,7 @@ impl Admin {
     }
 
     /// Queries one broker, without retries.
-    pub async fn default_quotas(&self, broker: &HostPort) -> Result<Quotas, AdminError> {
+    pub(crate) async fn default_quotas(&self, broker: &HostPort) -> Result<Quotas, AdminError> {
         let component = ComponentData::default().with_entity_type(ENTITY).with_match_type(DEFAULT).with_match(None);
         let response =
             self.send(broker, &DescribeClientQuotasRequest::default().with_components(vec![component]).with_strict(true)).await?;

@@ -23,16 +23,16 @@ const FETCH_LIMITS: FetchBounds = FetchBounds { partition_bytes: 4 << 20, bytes:
 const TIMEOUT_MS: i32 = 4_000;
 
 #[derive(Clone, Debug)]
-pub struct LedPartition {
-    pub partition: TopicPartition,
-    pub topic_id: TopicId,
-    pub leader: HostPort,
+pub(crate) struct LedPartition {
+    pub(crate) partition: TopicPartition,
+    pub(crate) topic_id: TopicId,
+    pub(crate) leader: HostPort,
 }
 
 #[derive(Debug, Default)]
-pub struct MarkedBatches {
+pub(crate) struct MarkedBatches {
     builders: Vec<BatchBuilder>,
-    pub records: u64,
+    pub(crate) records: u64,
 }
 
 impl MarkedBatches {
@@ -52,7 +52,7 @@ impl MarkedBatches {
         self.records += 1;
     }
 
-    pub fn finish(self) -> Vec<Bytes> {
+    pub(crate) fn finish(self) -> Vec<Bytes> {
         self.builders.into_iter().map(|batch| batch.finish(None)).collect()
     }
 }
@@ -63,14 +63,14 @@ impl Admin {
     }
 
     /// `None` is a tombstone.
-    pub fn poison(&self, value: Option<&[u8]>) -> MarkedBatches {
+    pub(crate) fn poison(&self, value: Option<&[u8]>) -> MarkedBatches {
         let mut batches = MarkedBatches::default();
         batches.push(StepMarker::Poison, self.unix_ms(), None, value, Headers::default());
         batches
     }
 
     /// Copies of the records at the partition's last offsets. Those of steps, and those of transactions, which may be aborted, are left out.
-    pub async fn copies(
+    pub(crate) async fn copies(
         &self,
         LedPartition { partition, topic_id, leader }: &LedPartition,
         offsets: i64,
@@ -103,7 +103,11 @@ impl Admin {
     }
 
     /// Returns the offset of the batch, once every in-sync replica has it.
-    pub async fn produce(&self, LedPartition { partition, topic_id, leader }: &LedPartition, batch: &Bytes) -> Result<i64, AdminError> {
+    pub(crate) async fn produce(
+        &self,
+        LedPartition { partition, topic_id, leader }: &LedPartition,
+        batch: &Bytes,
+    ) -> Result<i64, AdminError> {
         let request = |version| {
             let data = PartitionProduceData::default().with_index(partition.partition.0).with_records(Some(batch.clone()));
             let topic = TopicProduceData::default().with_partition_data(vec![data]);

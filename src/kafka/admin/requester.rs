@@ -18,30 +18,29 @@ use crate::ordering::CollectTree;
 
 /// A prepared Metadata request.
 #[derive(Clone, Debug)]
-pub struct MetadataQuery(MetadataRequest);
+pub(crate) struct MetadataQuery(MetadataRequest);
 
 impl MetadataQuery {
     /// `None` requests all topics, and an empty list only the brokers. Does not auto-create topics.
-    #[must_use]
-    pub fn new(topics: Option<&[TopicName]>) -> Self {
+    pub(crate) fn new(topics: Option<&[TopicName]>) -> Self {
         Self(metadata_request(topics))
     }
 }
 
 /// Counts of the contents of a Metadata response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ResponseCounts {
+pub(crate) struct ResponseCounts {
     /// The distinct top-level and topic error codes.
-    pub codes: Vec<ErrorCode>,
+    pub(crate) codes: Vec<ErrorCode>,
     /// Number of topics, with or without an error.
-    pub topics: u32,
+    pub(crate) topics: u32,
     /// Total number of partitions.
-    pub partitions: u32,
+    pub(crate) partitions: u32,
 }
 
 /// A connection to one broker.
 #[derive(Debug)]
-pub struct MetadataRequester {
+pub(crate) struct MetadataRequester {
     rpc: Rpc,
     traffic: Traffic,
 }
@@ -51,7 +50,7 @@ impl MetadataRequester {
     ///
     /// # Errors
     /// As [`Rpc::connect`].
-    pub async fn connect(broker: &HostPort, identity: &Identity, timeout: Duration, clock: &Clock) -> Result<Self, RpcError> {
+    pub(crate) async fn connect(broker: &HostPort, identity: &Identity, timeout: Duration, clock: &Clock) -> Result<Self, RpcError> {
         let traffic = Traffic::default();
         let rpc = Rpc::connect(broker, identity, timeout, clock, &traffic).await?;
         // Do not count the handshake as Metadata traffic.
@@ -60,7 +59,7 @@ impl MetadataRequester {
     }
 
     /// Sends one request. Returns its traffic even on failure. After an error the connection is unusable.
-    pub async fn ask(&mut self, request: &MetadataQuery, timeout: Duration) -> (Result<ResponseCounts, RpcError>, TrafficCounts) {
+    pub(crate) async fn ask(&mut self, request: &MetadataQuery, timeout: Duration) -> (Result<ResponseCounts, RpcError>, TrafficCounts) {
         let result = self.rpc.call(&request.0, timeout).await;
         (result.map(|response| counted(&response)), self.traffic.take())
     }

@@ -15,7 +15,7 @@ impl Admin {
     ///
     /// # Errors
     /// The request was rejected or timed out, or the mechanism is not SCRAM.
-    pub async fn enrol(&self, credentials: &Credentials) -> Result<(), AdminError> {
+    pub(crate) async fn enrol(&self, credentials: &Credentials) -> Result<(), AdminError> {
         let verifier = ScramVerifier::of(credentials).map_err(AdminError::Scram)?;
         let upsertion = ScramCredentialUpsertion::default()
             .with_name(StrBytes::from_string(credentials.user.clone()))

@@ -30,7 +30,7 @@ use crate::kafka::wire::error::ErrorCode;
 const RECORDS_PER_REQUEST: usize = 1_000;
 
 /// The longest wait for the controller's quota (KIP-599): twice the period of MSK Serverless's limit on partition changes.
-pub const THROTTLE_MAX: Duration = Duration::from_secs(600);
+pub(crate) const THROTTLE_MAX: Duration = Duration::from_secs(600);
 
 /// A topic to create.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,7 +106,7 @@ impl Admin {
     ///
     /// # Errors
     /// As [`Self::delete_topics`].
-    pub async fn delete_topic(&self, topic: &TopicName) -> Result<Option<TopicId>, AdminError> {
+    pub(crate) async fn delete_topic(&self, topic: &TopicName) -> Result<Option<TopicId>, AdminError> {
         Ok(self.change(std::slice::from_ref(topic)).await?.pop())
     }
 
@@ -120,12 +120,12 @@ impl Admin {
     }
 
     /// How long the controller's quota has delayed this client's changes of topics, including the rest of a current wait.
-    pub fn throttled(&self) -> Duration {
+    pub(crate) fn throttled(&self) -> Duration {
         Duration::from_millis(self.throttled_ms.load(Ordering::Relaxed))
     }
 
     /// Runs `work`, and describes each of this client's waits for the controller's quota within a second of its start.
-    pub async fn reporting_throttling<T>(&self, work: impl Future<Output = T>, mut report: impl FnMut(String)) -> T {
+    pub(crate) async fn reporting_throttling<T>(&self, work: impl Future<Output = T>, mut report: impl FnMut(String)) -> T {
         let mut work = std::pin::pin!(work);
         let mut reported = self.throttled();
         loop {

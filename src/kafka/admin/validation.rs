@@ -51,7 +51,7 @@ impl Admin {
     /// Returns the error that creating the topic would, and leaves no topic behind.
     ///
     /// Invariant: no other process creates a topic of this name. Some services ignore `validateOnly`, so one that appears is deleted.
-    pub async fn validate_topic(&self, topic: &NewTopic) -> Result<(), AdminError> {
+    pub(crate) async fn validate_topic(&self, topic: &NewTopic) -> Result<(), AdminError> {
         let existed = self.lists(&topic.name).await?;
         let outcome = self.change_or_count(std::slice::from_ref(topic), Validation).await;
         let is_rejected = outcome.as_ref().is_err_and(|error| error.code().is_some_and(|code| code != ErrorCode::REQUEST_TIMED_OUT));
@@ -63,7 +63,7 @@ impl Admin {
     }
 
     /// For a topic that was rejected: a replication factor with which the controller would create it, if there is one.
-    pub async fn accepted_replication(&self, topic: &NewTopic, brokers: usize) -> Option<u16> {
+    pub(crate) async fn accepted_replication(&self, topic: &NewTopic, brokers: usize) -> Option<u16> {
         let (partitions, own_factor) = topic.placement.counts();
         let mut factors = REPLICATION_FACTORS.to_vec();
         factors.retain(|factor| *factor != own_factor && usize::from(*factor) <= brokers);
@@ -90,12 +90,12 @@ impl Admin {
 
 /// The topics that have passed a validation, by their names without the run's ID. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct ValidatedTopics(Arc<Mutex<Vec<NewTopic>>>);
+pub(crate) struct ValidatedTopics(Arc<Mutex<Vec<NewTopic>>>);
 
 impl ValidatedTopics {
     /// As [`Admin::validate_topic`], unless the same topic has passed already, for this run or another. A policy can be about names, but
     /// one of the topics that differ only in a final number stands for all.
-    pub async fn validate(&self, admin: &Admin, run: &str, topic: &NewTopic) -> Result<(), AdminError> {
+    pub(crate) async fn validate(&self, admin: &Admin, run: &str, topic: &NewTopic) -> Result<(), AdminError> {
         let name = topic.name.as_str().replace(run, "");
         let key = NewTopic { name: name.trim_end_matches(|letter: char| letter.is_ascii_digit()).into(), ..topic.clone() };
         if self.passed().contains(&key) {

@@ -7,10 +7,10 @@ use crate::kafka::wire::error::ErrorCode;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterView {
     /// The cluster's id.
-    pub cluster_id: Option<String>,
+    pub(crate) cluster_id: Option<String>,
     /// The controller id in the response. In KRaft this is **a random live broker** that forwards requests; [`QuorumView::leader`] is the
     /// active controller.
-    pub controller: Option<BrokerId>,
+    pub(crate) controller: Option<BrokerId>,
     /// The unfenced brokers, sorted by id.
     pub brokers: Vec<BrokerView>,
     /// The topics, sorted by name. Requested topics that the broker does not know carry an error.
@@ -25,8 +25,7 @@ impl ClusterView {
     }
 
     /// A partition that the broker knows.
-    #[must_use]
-    pub fn partition(&self, partition: &TopicPartition) -> Option<&PartitionView> {
+    pub(crate) fn partition(&self, partition: &TopicPartition) -> Option<&PartitionView> {
         self.topic(&partition.topic)?.partition(partition.partition)
     }
 
@@ -41,13 +40,13 @@ impl ClusterView {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerView {
     /// Its id.
-    pub id: BrokerId,
+    pub(crate) id: BrokerId,
     /// Its advertised listener.
-    pub listener: HostPort,
+    pub(crate) listener: HostPort,
     /// Its rack.
-    pub rack: Option<String>,
+    pub(crate) rack: Option<String>,
     /// Whether the controller has fenced it; only `DescribeCluster` lists fenced brokers.
-    pub is_fenced: bool,
+    pub(crate) is_fenced: bool,
 }
 
 /// A topic as one broker sees it.
@@ -60,15 +59,14 @@ pub struct TopicView {
     /// Whether it is an internal topic.
     pub is_internal: bool,
     /// The topic's error code (3: unknown topic).
-    pub error: Option<ErrorCode>,
+    pub(crate) error: Option<ErrorCode>,
     /// Its partitions, by index.
     pub partitions: Vec<PartitionView>,
 }
 
 impl TopicView {
     /// One of its partitions.
-    #[must_use]
-    pub fn partition(&self, partition: PartitionIndex) -> Option<&PartitionView> {
+    pub(crate) fn partition(&self, partition: PartitionIndex) -> Option<&PartitionView> {
         self.partitions.iter().find(|view| view.partition == partition)
     }
 }
@@ -79,7 +77,7 @@ pub struct PartitionView {
     /// Its index.
     pub partition: PartitionIndex,
     /// The partition's error code (5: no leader).
-    pub error: Option<ErrorCode>,
+    pub(crate) error: Option<ErrorCode>,
     /// Its leader, if any.
     pub leader: Option<BrokerId>,
     /// The leader epoch; `None` if not reported.
@@ -89,13 +87,13 @@ pub struct PartitionView {
     /// In-sync replicas.
     pub isr: Vec<BrokerId>,
     /// Replicas that are down.
-    pub offline: Vec<BrokerId>,
+    pub(crate) offline: Vec<BrokerId>,
 }
 
 impl PartitionView {
     /// A partition without errors, led by the first replica of its ISR.
     #[cfg(test)]
-    pub fn sample(index: i32, epoch: Option<i32>, replicas: &[i32], isr: &[i32]) -> Self {
+    pub(crate) fn sample(index: i32, epoch: Option<i32>, replicas: &[i32], isr: &[i32]) -> Self {
         let [replicas, isr] = [replicas, isr].map(|ids| ids.iter().copied().map(BrokerId).collect::<Vec<_>>());
         let leader = isr.first().copied();
         let leader_epoch = epoch.map(LeaderEpoch);
@@ -113,22 +111,22 @@ impl PartitionView {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterDescription {
     /// The cluster's id.
-    pub cluster_id: String,
+    pub(crate) cluster_id: String,
     /// As [`ClusterView::controller`].
-    pub controller: Option<BrokerId>,
+    pub(crate) controller: Option<BrokerId>,
     /// Registered brokers, sorted by id.
-    pub brokers: Vec<BrokerView>,
+    pub(crate) brokers: Vec<BrokerView>,
     /// Whether `brokers` includes fenced brokers (Kafka 4.0 and later).
-    pub includes_fenced: bool,
+    pub(crate) includes_fenced: bool,
 }
 
 /// The replicas outside the ISR that may lead a partition (KIP-966), as one broker sees them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct EligibleReplicas {
+pub(crate) struct EligibleReplicas {
     /// Eligible leader replicas: outside the ISR, but with all committed records.
-    pub elr: Vec<BrokerId>,
+    pub(crate) elr: Vec<BrokerId>,
     /// The last known leader or formerly eligible replicas. They can be elected only uncleanly.
-    pub last_known: Vec<BrokerId>,
+    pub(crate) last_known: Vec<BrokerId>,
 }
 
 /// The metadata quorum as its leader sees it.
@@ -137,45 +135,44 @@ pub struct QuorumView {
     /// The active controller.
     pub leader: BrokerId,
     /// Its epoch.
-    pub leader_epoch: LeaderEpoch,
+    pub(crate) leader_epoch: LeaderEpoch,
     /// The first uncommitted offset of the metadata log.
-    pub high_watermark: i64,
+    pub(crate) high_watermark: i64,
     /// The voters, sorted by id.
-    pub voters: Vec<ReplicaView>,
+    pub(crate) voters: Vec<ReplicaView>,
     /// The observers (brokers that are not controllers), sorted by id.
-    pub observers: Vec<ReplicaView>,
+    pub(crate) observers: Vec<ReplicaView>,
 }
 
 impl QuorumView {
     /// The active controller's clock at the time of the response, which it reports as its own last fetch. `None` if it reports no
     /// timestamps.
-    #[must_use]
-    pub fn leader_time_ms(&self) -> Option<i64> {
+    pub(crate) fn leader_time_ms(&self) -> Option<i64> {
         self.replicas().find(|replica| replica.id == self.leader)?.last_fetch_ms
     }
 
     /// Voters and observers.
-    pub fn replicas(&self) -> impl Iterator<Item = &ReplicaView> {
+    pub(crate) fn replicas(&self) -> impl Iterator<Item = &ReplicaView> {
         self.voters.iter().chain(&self.observers)
     }
 }
 
 /// How far one node has replicated the metadata log, according to the active controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ReplicaView {
+pub(crate) struct ReplicaView {
     /// The node id.
-    pub id: BrokerId,
+    pub(crate) id: BrokerId,
     /// Its next fetch offset; `None` if unknown.
-    pub log_end_offset: Option<i64>,
+    pub(crate) log_end_offset: Option<i64>,
     /// Wall-clock time of its last fetch in ms, by the controller's clock; `None`: unknown.
-    pub last_fetch_ms: Option<i64>,
+    pub(crate) last_fetch_ms: Option<i64>,
     /// Wall-clock time when it was last caught up in ms, by the controller's clock; `None`: unknown.
-    pub last_caught_up_ms: Option<i64>,
+    pub(crate) last_caught_up_ms: Option<i64>,
 }
 
 #[cfg(test)]
 impl TopicView {
-    pub fn orders(partitions: Vec<PartitionView>) -> Self {
+    pub(crate) fn orders(partitions: Vec<PartitionView>) -> Self {
         Self { name: "orders".into(), id: None, is_internal: false, error: None, partitions }
     }
 }
@@ -183,7 +180,7 @@ impl TopicView {
 #[cfg(test)]
 impl ReplicaView {
     /// A negative log end is unknown.
-    pub fn sample(id: i32, end: i64, last_fetch_ms: Option<i64>) -> Self {
+    pub(crate) fn sample(id: i32, end: i64, last_fetch_ms: Option<i64>) -> Self {
         Self { id: BrokerId(id), log_end_offset: (end >= 0).then_some(end), last_fetch_ms, last_caught_up_ms: None }
     }
 }

@@ -88,22 +88,22 @@ pub enum Appended {
 
 /// Which nodes have something to send.
 #[derive(Debug, Default)]
-pub struct ReadyNodes {
+pub(crate) struct ReadyNodes {
     /// Nodes with at least one sendable batch, each with all its non-empty partitions.
-    pub nodes: BTreeMap<BrokerId, Vec<QueueSlot>>,
+    pub(crate) nodes: BTreeMap<BrokerId, Vec<QueueSlot>>,
     /// The time until the next batch becomes sendable.
-    pub next_check: Option<Duration>,
+    pub(crate) next_check: Option<Duration>,
     /// Topics with batches whose partition has no known leader.
-    pub unknown_leaders: Vec<TopicName>,
+    pub(crate) unknown_leaders: Vec<TopicName>,
 }
 
 /// The result of draining a node.
 #[derive(Debug, Default)]
-pub struct Drained {
+pub(crate) struct Drained {
     /// At most one per partition, closed.
-    pub batches: Vec<Batch>,
+    pub(crate) batches: Vec<Batch>,
     /// Whether draining stopped at a partition whose first batch must wait for batches in flight. Only a response unblocks it.
-    pub is_blocked: bool,
+    pub(crate) is_blocked: bool,
 }
 
 impl Accumulator {
@@ -220,7 +220,7 @@ impl Accumulator {
     }
 
     /// Finds the nodes with sendable batches, using the leaders in `snapshot`.
-    pub fn ready(&mut self, snapshot: &Snapshot, now: Moment, is_closing: bool, random: &mut impl Rng) -> ReadyNodes {
+    pub(crate) fn ready(&mut self, snapshot: &Snapshot, now: Moment, is_closing: bool, random: &mut impl Rng) -> ReadyNodes {
         let mut ready = ReadyNodes::default();
         let mut sendable: BTreeMap<BrokerId, bool> = BTreeMap::new();
         let skip_linger = is_closing || self.memory.is_exhausted();
@@ -279,7 +279,7 @@ impl Accumulator {
     /// With idempotence, assigns sequence numbers for `producer`, and stops at a partition whose first batch must wait for batches in
     /// flight, as Java does.
     #[allow(clippy::too_many_arguments, reason = "what a request may hold, and under whose number")]
-    pub fn drain(
+    pub(crate) fn drain(
         &mut self,
         node: BrokerId,
         slots: &[QueueSlot],
@@ -328,13 +328,13 @@ impl Accumulator {
     }
 
     /// Puts a batch back, to be sent again.
-    pub fn reenqueue(&mut self, mut batch: Batch, now: Moment) {
+    pub(crate) fn reenqueue(&mut self, mut batch: Batch, now: Moment) {
         batch.reenqueued(now);
         self.put_back(batch);
     }
 
     /// Requeues a batch ahead of all batches without a sequence number, and in sequence order among the others.
-    pub fn put_back(&mut self, batch: Batch) {
+    pub(crate) fn put_back(&mut self, batch: Batch) {
         let slot = self.slot_of(&batch.topic);
         let (queue, batches) = self.topics[slot].open(batch.partition);
         let index_of = |ticket: Option<Ticket>| ticket.and_then(|ticket| queue.sequences.place_of(ticket));
@@ -375,7 +375,7 @@ impl Accumulator {
     }
 
     /// Allows sending to the partition again after its request has completed.
-    pub fn unmute(&mut self, topic: &TopicName, partition: PartitionIndex) {
+    pub(crate) fn unmute(&mut self, topic: &TopicName, partition: PartitionIndex) {
         let slot = self.slot_of(topic);
         if let Some(queue) = self.queue_at((slot, partition)) {
             queue.muted = false;
@@ -383,7 +383,7 @@ impl Accumulator {
     }
 
     /// Takes all queued batches whose delivery timeout has expired.
-    pub fn take_expired(&mut self, now: Moment, delivery_timeout: Duration) -> Vec<Batch> {
+    pub(crate) fn take_expired(&mut self, now: Moment, delivery_timeout: Duration) -> Vec<Batch> {
         let mut expired = Vec::new();
         for topic in &mut self.topics {
             topic.waiting.retain(|batches| {
@@ -401,12 +401,12 @@ impl Accumulator {
     }
 
     /// The first batch of every queue.
-    pub fn heads(&self) -> impl Iterator<Item = &Batch> {
+    pub(crate) fn heads(&self) -> impl Iterator<Item = &Batch> {
         self.waiting().filter_map(VecDeque::front)
     }
 
     /// All queued batches.
-    pub fn batches(&self) -> impl Iterator<Item = &Batch> {
+    pub(crate) fn batches(&self) -> impl Iterator<Item = &Batch> {
         self.waiting().flatten()
     }
 }

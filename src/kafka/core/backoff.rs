@@ -6,7 +6,7 @@ use rand::{Rng, RngExt};
 
 /// A backoff that doubles from `initial` up to `max`, with 20% jitter.
 #[derive(Clone, Copy, Debug)]
-pub struct ExponentialBackoff {
+pub(crate) struct ExponentialBackoff {
     initial_ms: f64,
     max_ms: f64,
     exponent_max: f64,
@@ -17,8 +17,7 @@ const JITTER: f64 = 0.2;
 
 impl ExponentialBackoff {
     /// Waits from `initial` to `max`; a `max` that is not greater makes every wait `max`, without jitter.
-    #[must_use]
-    pub fn new(initial: Duration, max: Duration) -> Self {
+    pub(crate) fn new(initial: Duration, max: Duration) -> Self {
         let max_ms = max.as_millis() as f64;
         let initial_ms = (initial.as_millis() as f64).min(max_ms);
         let exponent_max = if max > initial { (max_ms / initial_ms.max(1.0)).log2() } else { 0.0 };
@@ -26,7 +25,7 @@ impl ExponentialBackoff {
     }
 
     /// The wait after `failures` failures (0 for the first wait). Each call draws new jitter.
-    pub fn wait(&self, failures: u32, random: &mut impl Rng) -> Duration {
+    pub(crate) fn wait(&self, failures: u32, random: &mut impl Rng) -> Duration {
         if self.is_constant {
             return Duration::from_millis(self.max_ms as u64);
         }

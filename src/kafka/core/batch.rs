@@ -19,25 +19,25 @@ use crate::kafka::wire::headers::Headers;
 #[derive(Debug)]
 pub struct Batch {
     /// Its topic.
-    pub topic: TopicName,
+    pub(crate) topic: TopicName,
     /// Its partition.
-    pub partition: PartitionIndex,
+    pub(crate) partition: PartitionIndex,
     /// One tag per record, in order.
-    pub tags: Vec<RecordTag>,
+    pub(crate) tags: Vec<RecordTag>,
     /// When its first record was appended; `delivery.timeout.ms` counts from here.
-    pub created_at: Moment,
+    pub(crate) created_at: Moment,
     /// Bytes of `buffer.memory` reserved for it.
     pub reserved_bytes: usize,
     /// Number of times that it was requeued for a retry.
-    pub attempts: u32,
+    pub(crate) attempts: u32,
     /// Number of times that it was sent.
-    pub sends: u32,
+    pub(crate) sends: u32,
     /// Whether a failed attempt may have been written: after a disconnect, a timeout or an "after append" error.
-    pub may_be_written: bool,
+    pub(crate) may_be_written: bool,
     /// Its place in the partition's sequence, from its first send on; `None` without idempotence.
-    pub ticket: Option<Ticket>,
+    pub(crate) ticket: Option<Ticket>,
     /// Whether it results from splitting a batch that was too large.
-    pub is_part: bool,
+    pub(crate) is_part: bool,
     content: BatchContent,
     last_attempt: Moment,
     leader_epoch: Option<LeaderEpoch>,
@@ -47,11 +47,11 @@ pub struct Batch {
 
 /// The size of a batch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct BatchSize {
+pub(crate) struct BatchSize {
     /// Encoded bytes.
-    pub bytes: usize,
+    pub(crate) bytes: usize,
     /// Number of records.
-    pub records: usize,
+    pub(crate) records: usize,
 }
 
 #[derive(Debug)]
@@ -62,8 +62,7 @@ enum BatchContent {
 
 impl Batch {
     /// Creates an empty batch of up to `limit_bytes`, with capacity preallocated for `expected`.
-    #[must_use]
-    pub fn new(
+    pub(crate) fn new(
         topic: TopicName,
         partition: PartitionIndex,
         limit_bytes: usize,
@@ -91,7 +90,7 @@ impl Batch {
 
     /// Appends a record unless the batch is closed or has no room.
     #[inline(always)]
-    pub fn try_append(
+    pub(crate) fn try_append(
         &mut self,
         timestamp_ms: i64,
         key: Option<&[u8]>,
@@ -113,22 +112,21 @@ impl Batch {
     }
 
     /// Stops accepting records, although the batch is not sent yet.
-    pub fn close_for_appends(&mut self) {
+    pub(crate) fn close_for_appends(&mut self) {
         if let BatchContent::Open(builder) = &mut self.content {
             builder.close_for_appends();
         }
     }
 
     /// Enables compression.
-    pub fn pack_with(&mut self, packing: Packing) {
+    pub(crate) fn pack_with(&mut self, packing: Packing) {
         if let BatchContent::Open(builder) = &mut self.content {
             builder.pack_with(packing);
         }
     }
 
     /// Its bytes before compression, if it is still to be compressed.
-    #[must_use]
-    pub fn bytes_to_pack(&self) -> Option<usize> {
+    pub(crate) fn bytes_to_pack(&self) -> Option<usize> {
         match &self.content {
             BatchContent::Open(builder) if builder.is_packed() => Some(builder.plain_bytes()),
             _ => None,
@@ -136,9 +134,8 @@ impl Batch {
     }
 
     /// Its current encoded size; an estimate until it is compressed.
-    #[must_use]
     #[inline]
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         match &self.content {
             BatchContent::Open(builder) => builder.bytes(),
             BatchContent::Closed { bytes, .. } => bytes.len(),
@@ -146,15 +143,13 @@ impl Batch {
     }
 
     /// Its current size before compression.
-    #[must_use]
-    pub fn size(&self) -> BatchSize {
+    pub(crate) fn size(&self) -> BatchSize {
         BatchSize { bytes: self.bytes_to_pack().unwrap_or_else(|| self.bytes()), records: self.tags.len() }
     }
 
     /// Whether it accepts no more records.
-    #[must_use]
     #[inline]
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         match &self.content {
             BatchContent::Open(builder) => builder.is_full(),
             BatchContent::Closed { .. } => true,
@@ -162,7 +157,7 @@ impl Batch {
     }
 
     /// Closes the batch with this stamp in its header. If it is already closed, replaces the stamp.
-    pub fn close(&mut self, stamp: Option<Stamp>) {
+    pub(crate) fn close(&mut self, stamp: Option<Stamp>) {
         self.content = match std::mem::replace(&mut self.content, BatchContent::Closed { bytes: Bytes::new(), stamp: None }) {
             BatchContent::Open(builder) => BatchContent::Closed { bytes: builder.finish(stamp), stamp },
             BatchContent::Closed { bytes, stamp: old } => match stamp.filter(|_| stamp != old) {
@@ -173,8 +168,7 @@ impl Batch {
     }
 
     /// Its bytes, once it is closed; empty before.
-    #[must_use]
-    pub fn content(&self) -> Bytes {
+    pub(crate) fn content(&self) -> Bytes {
         match &self.content {
             BatchContent::Closed { bytes, .. } => bytes.clone(),
             BatchContent::Open(_) => Bytes::new(),
@@ -182,13 +176,12 @@ impl Batch {
     }
 
     /// Time since it was created or last requeued.
-    #[must_use]
-    pub fn waited(&self, now: Moment) -> Duration {
+    pub(crate) fn waited(&self, now: Moment) -> Duration {
         now.since(self.last_attempt)
     }
 
     /// Notes the epoch of the partition's leader as the client knows it now.
-    pub fn see_leader_epoch(&mut self, epoch: Option<LeaderEpoch>) {
+    pub(crate) fn see_leader_epoch(&mut self, epoch: Option<LeaderEpoch>) {
         if let Some(epoch) = epoch
             && self.leader_epoch.is_none_or(|known| known < epoch)
         {
@@ -198,7 +191,7 @@ impl Batch {
     }
 
     /// How long it must still wait before it may be sent again; zero at its first send, and once after a change of leader (KIP-951).
-    pub fn retry_wait(&self, now: Moment, backoff: &ExponentialBackoff, random: &mut impl Rng) -> Duration {
+    pub(crate) fn retry_wait(&self, now: Moment, backoff: &ExponentialBackoff, random: &mut impl Rng) -> Duration {
         if self.attempts == 0 || self.attempts_at_leader_change == Some(self.attempts) {
             return Duration::ZERO;
         }
@@ -206,14 +199,13 @@ impl Batch {
     }
 
     /// Records that it was requeued for a retry.
-    pub fn reenqueued(&mut self, now: Moment) {
+    pub(crate) fn reenqueued(&mut self, now: Moment) {
         self.attempts += 1;
         self.last_attempt = now;
     }
 
     /// Whether `delivery.timeout.ms` has passed since its creation.
-    #[must_use]
-    pub fn is_expired(&self, now: Moment, delivery_timeout: Duration) -> bool {
+    pub(crate) fn is_expired(&self, now: Moment, delivery_timeout: Duration) -> bool {
         self.created_at + delivery_timeout <= now
     }
 }

@@ -45,7 +45,7 @@ pub(super) enum RequestKind {
 
 /// The state of a producer.
 #[derive(Debug)]
-pub struct ProducerCore {
+pub(crate) struct ProducerCore {
     pub(super) config: ProducerConfig,
     pub(super) client_id: StrBytes,
     pub(super) machine: MetadataMachine,
@@ -71,8 +71,7 @@ pub struct ProducerCore {
 
 impl ProducerCore {
     /// Creates a producer with no connections and a full metadata update due.
-    #[must_use]
-    pub fn new(config: ProducerConfig, bootstrap: Vec<HostPort>, client_id: &str, seed: u64) -> Self {
+    pub(crate) fn new(config: ProducerConfig, bootstrap: Vec<HostPort>, client_id: &str, seed: u64) -> Self {
         Self {
             client_id: StrBytes::from_string(client_id.to_owned()),
             machine: MetadataMachine::new(&config, bootstrap),
@@ -94,31 +93,29 @@ impl ProducerCore {
     }
 
     /// Shares equal metadata with the pool's other clients from the next update on.
-    pub fn share_views(&mut self, views: ViewPool) {
+    pub(crate) fn share_views(&mut self, views: ViewPool) {
         self.machine.views = views;
     }
 
     /// The settings in force.
-    #[must_use]
     #[inline]
-    pub fn config(&self) -> &ProducerConfig {
+    pub(crate) fn config(&self) -> &ProducerConfig {
         &self.config
     }
 
     /// The client's current metadata.
-    #[must_use]
-    pub fn snapshot(&self) -> &std::sync::Arc<Snapshot> {
+    pub(crate) fn snapshot(&self) -> &std::sync::Arc<Snapshot> {
         self.machine.snapshot()
     }
 
     /// Takes the accumulated actions and events.
-    pub fn take_output(&mut self) -> Output {
+    pub(crate) fn take_output(&mut self) -> Output {
         std::mem::take(&mut self.output)
     }
 
     /// Appends a record to a topic that the caller found in a snapshot.
     #[inline(always)]
-    pub fn append(&mut self, record: &Append<'_>, view: &TopicView, granted_bytes: Option<usize>, now: Moment) -> Appended {
+    pub(crate) fn append(&mut self, record: &Append<'_>, view: &TopicView, granted_bytes: Option<usize>, now: Moment) -> Appended {
         self.use_topic(record.topic, now);
         let appended = self.accumulator.append(record, view, granted_bytes, now, &mut self.random);
         if self.expiry_check_at.is_none() {
@@ -129,77 +126,72 @@ impl ProducerCore {
 
     /// Notes the use of a topic, and requests metadata if it is new.
     #[inline]
-    pub fn use_topic(&mut self, topic: &TopicName, now: Moment) {
+    pub(crate) fn use_topic(&mut self, topic: &TopicName, now: Moment) {
         if self.machine.add_topic(topic, now) {
             self.emit(now, ClientEvent::UpdateRequested { reason: UpdateReason::NewTopic });
         }
     }
 
     /// Requests an update because a `send` lacks metadata for the topic or a partition. Returns the version that the update will exceed.
-    pub fn request_topic(&mut self, topic: &TopicName, now: Moment) -> UpdateVersion {
+    pub(crate) fn request_topic(&mut self, topic: &TopicName, now: Moment) -> UpdateVersion {
         self.use_topic(topic, now);
         self.machine.request_update_for_topic(topic)
     }
 
     /// The error from a Metadata response that a `send` to this topic must fail with. Clears all such errors.
-    pub fn take_topic_error(&mut self, topic: &TopicName) -> Option<ErrorCode> {
+    pub(crate) fn take_topic_error(&mut self, topic: &TopicName) -> Option<ErrorCode> {
         self.machine.take_recoverable_error(topic)
     }
 
     /// Whether the last Metadata response reported the topic's name as invalid.
-    #[must_use]
-    pub fn is_invalid_topic(&self, topic: &TopicName) -> bool {
+    pub(crate) fn is_invalid_topic(&self, topic: &TopicName) -> bool {
         self.machine.is_invalid(topic)
     }
 
     /// The topic's error in the last Metadata response.
-    #[must_use]
-    pub fn topic_error(&self, topic: &TopicName) -> Option<ErrorCode> {
+    pub(crate) fn topic_error(&self, topic: &TopicName) -> Option<ErrorCode> {
         self.machine.error_of(topic)
     }
 
     /// Queues for memory.
-    pub fn queue_for_memory(&mut self, bytes: usize) -> MemoryTicket {
+    pub(crate) fn queue_for_memory(&mut self, bytes: usize) -> MemoryTicket {
         self.has_lacked_memory = true;
         self.accumulator.memory.queue(bytes)
     }
 
     /// The memory that a ticket was granted, if it was.
-    pub fn redeem_memory(&mut self, ticket: MemoryTicket) -> Option<usize> {
+    pub(crate) fn redeem_memory(&mut self, ticket: MemoryTicket) -> Option<usize> {
         self.accumulator.memory.redeem(ticket)
     }
 
     /// Leaves the queue for memory.
-    pub fn abandon_memory(&mut self, ticket: MemoryTicket) {
+    pub(crate) fn abandon_memory(&mut self, ticket: MemoryTicket) {
         self.accumulator.memory.abandon(ticket);
     }
 
     /// Total and free `buffer.memory`.
-    #[must_use]
-    pub fn memory_bytes(&self) -> (usize, usize) {
+    pub(crate) fn memory_bytes(&self) -> (usize, usize) {
         (self.accumulator.memory.total_bytes(), self.accumulator.memory.free_bytes())
     }
 
     /// Starts closing: no more records arrive, and queued ones are sent without lingering.
-    pub fn begin_close(&mut self) {
+    pub(crate) fn begin_close(&mut self) {
         self.is_closing = true;
     }
 
     /// Whether `begin_close` was called.
-    #[must_use]
     #[inline]
-    pub fn is_closing(&self) -> bool {
+    pub(crate) fn is_closing(&self) -> bool {
         self.is_closing
     }
 
     /// The time of the last accepted full Metadata response.
-    #[must_use]
-    pub fn last_successful_refresh(&self) -> Option<Moment> {
+    pub(crate) fn last_successful_refresh(&self) -> Option<Moment> {
         self.machine.last_successful_refresh()
     }
 
     /// Performs all work that is due. Returns the latest time for the next call; any event requires an earlier one.
-    pub fn turn(&mut self, now: Moment) -> Option<Moment> {
+    pub(crate) fn turn(&mut self, now: Moment) -> Option<Moment> {
         // Same order as in Java: an overdue batch fails as expired instead of being retried after a request timeout.
         self.expire_batches(now);
         self.close_overdue(now);
@@ -241,7 +233,7 @@ impl ProducerCore {
     }
 
     /// Handles an established connection.
-    pub fn on_connected(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
+    pub(crate) fn on_connected(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
         let Some(connection) = self.connections.current_mut(node, id) else { return };
         let took = now.since(connection.last_attempt);
         self.connections.established(node, now, &mut self.random);
@@ -273,7 +265,7 @@ impl ProducerCore {
     }
 
     /// Handles a failed connection attempt.
-    pub fn on_connect_failed(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
+    pub(crate) fn on_connect_failed(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
         if self.connections.current_mut(node, id).is_some() {
             self.drop_connection(node, DisconnectCause::Refused, now);
         }
@@ -281,7 +273,7 @@ impl ProducerCore {
 
     /// Handles a TLS or SASL failure. As in Java, senders waiting for metadata fail immediately, while records that are already appended
     /// wait for the next attempt after the backoff.
-    pub fn on_refused(&mut self, node: BrokerId, id: ConnectionId, failure: Failure, now: Moment) {
+    pub(crate) fn on_refused(&mut self, node: BrokerId, id: ConnectionId, failure: Failure, now: Moment) {
         if self.connections.current_mut(node, id).is_some() {
             self.output.refusal = Some(failure);
             self.close_connection(node, DisconnectCause::Authentication, now);
@@ -289,14 +281,14 @@ impl ProducerCore {
     }
 
     /// Handles a connection that the broker closed or the network broke.
-    pub fn on_disconnected(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
+    pub(crate) fn on_disconnected(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
         if self.connections.current_mut(node, id).is_some() {
             self.drop_connection(node, DisconnectCause::Lost, now);
         }
     }
 
     /// Handles a frame that was completely written to the socket.
-    pub fn on_written(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
+    pub(crate) fn on_written(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
         let Some(connection) = self.connections.current_mut(node, id) else { return };
         connection.unwritten = connection.unwritten.saturating_sub(1);
         connection.last_active = now;
@@ -304,14 +296,14 @@ impl ProducerCore {
     }
 
     /// Handles received bytes that are not a valid frame.
-    pub fn on_malformed(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
+    pub(crate) fn on_malformed(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
         if self.connections.current_mut(node, id).is_some() {
             self.close_connection(node, DisconnectCause::Protocol, now);
         }
     }
 
     /// Handles a response frame, given without its length prefix.
-    pub fn on_frame(&mut self, node: BrokerId, id: ConnectionId, frame: Bytes, now: Moment) {
+    pub(crate) fn on_frame(&mut self, node: BrokerId, id: ConnectionId, frame: Bytes, now: Moment) {
         let Some(connection) = self.connections.current_mut(node, id) else { return };
         connection.last_active = now;
         let expected = connection.in_flight.front().map(|request| request.correlation_id);
@@ -350,7 +342,7 @@ impl ProducerCore {
         }
     }
 
-    pub fn throttle_ms_since(&self, since: Moment) -> u32 {
+    pub(crate) fn throttle_ms_since(&self, since: Moment) -> u32 {
         let (until, throttle_ms) = self.last_throttle;
         if until > since { throttle_ms } else { 0 }
     }
@@ -411,7 +403,7 @@ impl ProducerCore {
     }
 
     /// Closes all connections and fails all remaining records. Afterwards only the output may be taken.
-    pub fn shut_down(&mut self, now: Moment) {
+    pub(crate) fn shut_down(&mut self, now: Moment) {
         self.is_closing = true;
         self.fail_all(&forced_close(), now);
         let nodes: Vec<BrokerId> = self.connections.iter().map(|(node, _)| node).collect();
@@ -422,8 +414,7 @@ impl ProducerCore {
     }
 
     /// For each partition with queued or in-flight records: the mark of the oldest, and their number.
-    #[must_use]
-    pub fn unserved(&self) -> Vec<(TopicName, PartitionIndex, u64, usize)> {
+    pub(crate) fn unserved(&self) -> Vec<(TopicName, PartitionIndex, u64, usize)> {
         let mut unserved: BTreeMap<(TopicName, PartitionIndex), (RecordTag, usize)> = BTreeMap::new();
         for batch in self.accumulator.batches().chain(self.batches_in_flight()) {
             let Some(oldest) = batch.tags.iter().min_by_key(|tag| tag.sent_at).copied() else { continue };

@@ -6,7 +6,7 @@ use crate::kafka::wire::batch::HEADER_BYTES;
 
 /// Estimated compressed bytes per uncompressed byte for one topic (a client has one codec).
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct CompressionRatio(f32);
+pub(crate) struct CompressionRatio(f32);
 
 impl Default for CompressionRatio {
     fn default() -> Self {
@@ -19,14 +19,13 @@ impl CompressionRatio {
     const DECREASE_STEP: f32 = 0.005;
 
     /// The current estimate.
-    #[must_use]
-    pub fn estimate(self) -> f32 {
+    pub(crate) fn estimate(self) -> f32 {
         self.0
     }
 
     /// Updates the estimate from a batch's sizes before and after compression, including the header. It rises immediately, by at least one
     /// step, and falls in small steps.
-    pub fn observe(&mut self, plain_bytes: usize, compressed_bytes: usize) {
+    pub(crate) fn observe(&mut self, plain_bytes: usize, compressed_bytes: usize) {
         let ratio = compressed_bytes.saturating_sub(HEADER_BYTES) as f32 / plain_bytes.saturating_sub(HEADER_BYTES).max(1) as f32;
         if ratio > self.0 {
             self.0 = ratio.max(self.0 + Self::INCREASE_STEP);

@@ -14,7 +14,7 @@ const TIMEOUT_MAX: Duration = Duration::from_millis(i32::MAX as u64);
 
 /// How many replicas must have a record before it counts as written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Acks {
+pub(crate) enum Acks {
     /// No acknowledgement: a record is complete once it is written to the socket.
     None,
     /// The leader.
@@ -25,8 +25,7 @@ pub enum Acks {
 
 impl Acks {
     /// The number on the wire.
-    #[must_use]
-    pub fn on_the_wire(self) -> i16 {
+    pub(crate) fn on_the_wire(self) -> i16 {
         match self {
             Self::None => 0,
             Self::Leader => 1,
@@ -37,7 +36,7 @@ impl Acks {
 
 /// What a client does when it can reach none of the brokers it knows (KIP-899).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RecoveryStrategy {
+pub(crate) enum RecoveryStrategy {
     /// Keeps retrying them.
     None,
     /// Goes back to its bootstrap list.
@@ -48,61 +47,61 @@ pub enum RecoveryStrategy {
 #[derive(Clone, Debug)]
 pub struct ProducerConfig {
     /// `acks`
-    pub acks: Acks,
+    pub(crate) acks: Acks,
     /// `linger.ms`
-    pub linger: Duration,
+    pub(crate) linger: Duration,
     /// `batch.size`, at least 1
     pub batch_bytes: usize,
     /// `buffer.memory`
-    pub buffer_bytes: usize,
+    pub(crate) buffer_bytes: usize,
     /// `max.request.size`
-    pub request_bytes_max: usize,
+    pub(crate) request_bytes_max: usize,
     /// `max.block.ms`
-    pub block_max: Duration,
+    pub(crate) block_max: Duration,
     /// `delivery.timeout.ms`
-    pub delivery_timeout: Duration,
+    pub(crate) delivery_timeout: Duration,
     /// `request.timeout.ms`
-    pub request_timeout: Duration,
+    pub(crate) request_timeout: Duration,
     /// `retries`
-    pub retries: u32,
+    pub(crate) retries: u32,
     /// `retry.backoff.ms`
-    pub retry_backoff: Duration,
+    pub(crate) retry_backoff: Duration,
     /// `retry.backoff.max.ms`
-    pub retry_backoff_max: Duration,
+    pub(crate) retry_backoff_max: Duration,
     /// `reconnect.backoff.ms`
-    pub reconnect_backoff: Duration,
+    pub(crate) reconnect_backoff: Duration,
     /// `reconnect.backoff.max.ms`
-    pub reconnect_backoff_max: Duration,
+    pub(crate) reconnect_backoff_max: Duration,
     /// `socket.connection.setup.timeout.ms`
-    pub setup_timeout: Duration,
+    pub(crate) setup_timeout: Duration,
     /// `socket.connection.setup.timeout.max.ms`
-    pub setup_timeout_max: Duration,
+    pub(crate) setup_timeout_max: Duration,
     /// `connections.max.idle.ms`
-    pub idle_max: Option<Duration>,
+    pub(crate) idle_max: Option<Duration>,
     /// `metadata.max.age.ms`
-    pub metadata_age_max: Duration,
+    pub(crate) metadata_age_max: Duration,
     /// `metadata.max.idle.ms`
-    pub metadata_idle_max: Duration,
+    pub(crate) metadata_idle_max: Duration,
     /// `metadata.recovery.strategy`
-    pub recovery_strategy: RecoveryStrategy,
+    pub(crate) recovery_strategy: RecoveryStrategy,
     /// `metadata.recovery.rebootstrap.trigger.ms`
-    pub rebootstrap_trigger: Duration,
+    pub(crate) rebootstrap_trigger: Duration,
     /// `max.in.flight.requests.per.connection`
-    pub in_flight_max: usize,
+    pub(crate) in_flight_max: usize,
     /// The effective `enable.idempotence`: conflicting settings disable it unless it was set explicitly
-    pub idempotence: bool,
+    pub(crate) idempotence: bool,
     /// `partitioner.ignore.keys`
-    pub ignore_keys: bool,
+    pub(crate) ignore_keys: bool,
     /// `partitioner.adaptive.partitioning.enable`
-    pub adaptive_partitioning: bool,
+    pub(crate) adaptive_partitioning: bool,
     /// `partitioner.availability.timeout.ms`; zero: off
-    pub availability_timeout: Duration,
+    pub(crate) availability_timeout: Duration,
     /// `compression.type` with its level; `None`: none
     pub compression: Option<Codec>,
     /// `send.buffer.bytes`; `None`: the operating system's default
-    pub send_buffer_bytes: Option<u32>,
+    pub(crate) send_buffer_bytes: Option<u32>,
     /// `receive.buffer.bytes`; `None`: the operating system's default
-    pub receive_buffer_bytes: Option<u32>,
+    pub(crate) receive_buffer_bytes: Option<u32>,
     /// Keys that were given and have no effect.
     pub unused: Vec<String>,
 }

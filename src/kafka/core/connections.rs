@@ -17,11 +17,11 @@ use crate::sorted_map::SortedMap;
 
 /// Identifies a connection attempt and the resulting connection. Never reused, so that stale events can be recognized.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ConnectionId(pub u64);
+pub(crate) struct ConnectionId(pub(crate) u64);
 
 /// The state of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ConnectionState {
+pub(crate) enum ConnectionState {
     /// No connection.
     Disconnected,
     /// TCP (and TLS) is being set up.
@@ -34,36 +34,36 @@ pub enum ConnectionState {
 
 /// A request of kind `K` that awaits its response.
 #[derive(Debug)]
-pub struct InFlightRequest<K> {
+pub(crate) struct InFlightRequest<K> {
     /// Matches the response; responses arrive in order.
-    pub correlation_id: i32,
+    pub(crate) correlation_id: i32,
     /// When it was passed to the driver.
-    pub sent_at: Moment,
+    pub(crate) sent_at: Moment,
     /// How long the broker has throttled the connection since then. Extends the request timeout.
-    pub throttled: Duration,
+    pub(crate) throttled: Duration,
     /// The caller's data for the request.
-    pub kind: K,
+    pub(crate) kind: K,
 }
 
 /// A node's connection.
 #[derive(Debug)]
-pub struct Connection<K> {
+pub(crate) struct Connection<K> {
     /// Its state.
-    pub state: ConnectionState,
+    pub(crate) state: ConnectionState,
     /// The current attempt.
-    pub id: ConnectionId,
+    pub(crate) id: ConnectionId,
     /// The broker's address.
-    pub address: HostPort,
+    pub(crate) address: HostPort,
     /// The broker's supported API versions; `Some` once `Ready`.
-    pub versions: Option<BrokerVersions>,
+    pub(crate) versions: Option<BrokerVersions>,
     /// Requests without a response, oldest first.
-    pub in_flight: VecDeque<InFlightRequest<K>>,
+    pub(crate) in_flight: VecDeque<InFlightRequest<K>>,
     /// Number of frames passed to the driver and not yet written to the socket.
-    pub unwritten: usize,
+    pub(crate) unwritten: usize,
     /// Start of the last attempt, or the last disconnect.
-    pub last_attempt: Moment,
+    pub(crate) last_attempt: Moment,
     /// The time of the last state change, read or write.
-    pub last_active: Moment,
+    pub(crate) last_active: Moment,
     attempts: u32,
     failures: u32,
     reconnect_wait: Duration,
@@ -74,7 +74,7 @@ pub struct Connection<K> {
 
 /// All connections of a client.
 #[derive(Debug)]
-pub struct Connections<K> {
+pub(crate) struct Connections<K> {
     nodes: SortedMap<BrokerId, Connection<K>>,
     next_id: u64,
     reconnect_backoff: ExponentialBackoff,
@@ -84,30 +84,29 @@ pub struct Connections<K> {
 
 /// A connection attempt that the caller must make.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConnectAttempt {
+pub(crate) struct ConnectAttempt {
     /// Its id.
-    pub id: ConnectionId,
+    pub(crate) id: ConnectionId,
     /// The node to connect to.
-    pub node: BrokerId,
+    pub(crate) node: BrokerId,
     /// The node's address.
-    pub address: HostPort,
+    pub(crate) address: HostPort,
     /// Number of earlier attempts to this node. Each attempt uses the host's next IP address.
-    pub attempt: u32,
+    pub(crate) attempt: u32,
 }
 
 /// The result of choosing the least loaded node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LeastLoaded {
+pub(crate) struct LeastLoaded {
     /// A node that is usable, connecting or connectable, if any.
-    pub node: Option<BrokerId>,
+    pub(crate) node: Option<BrokerId>,
     /// Whether any node has a ready connection, full or not.
-    pub any_ready: bool,
+    pub(crate) any_ready: bool,
 }
 
 impl<K> Connections<K> {
     /// Creates the state without any connections.
-    #[must_use]
-    pub fn new(config: &ProducerConfig) -> Self {
+    pub(crate) fn new(config: &ProducerConfig) -> Self {
         Self {
             nodes: SortedMap::default(),
             next_id: 0,
@@ -118,48 +117,44 @@ impl<K> Connections<K> {
     }
 
     /// A node's connection, if there ever was one.
-    #[must_use]
-    pub fn get(&self, node: BrokerId) -> Option<&Connection<K>> {
+    pub(crate) fn get(&self, node: BrokerId) -> Option<&Connection<K>> {
         self.nodes.get(&node)
     }
 
     /// Mutable access to a node's connection.
-    pub fn get_mut(&mut self, node: BrokerId) -> Option<&mut Connection<K>> {
+    pub(crate) fn get_mut(&mut self, node: BrokerId) -> Option<&mut Connection<K>> {
         self.nodes.get_mut(&node)
     }
 
     /// A node's connection, if `id` is its current attempt and it is not disconnected.
-    pub fn current_mut(&mut self, node: BrokerId, id: ConnectionId) -> Option<&mut Connection<K>> {
+    pub(crate) fn current_mut(&mut self, node: BrokerId, id: ConnectionId) -> Option<&mut Connection<K>> {
         self.nodes.get_mut(&node).filter(|connection| connection.id == id && connection.state != ConnectionState::Disconnected)
     }
 
     /// All nodes with their connections.
-    pub fn iter(&self) -> impl Iterator<Item = (BrokerId, &Connection<K>)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (BrokerId, &Connection<K>)> {
         self.nodes.iter().map(|(node, connection)| (*node, connection))
     }
 
     /// All requests that await their responses.
-    pub fn in_flight_mut(&mut self) -> impl Iterator<Item = &mut InFlightRequest<K>> {
+    pub(crate) fn in_flight_mut(&mut self) -> impl Iterator<Item = &mut InFlightRequest<K>> {
         self.nodes.values_mut().flat_map(|connection| &mut connection.in_flight)
     }
 
     /// Whether a request can be sent now.
-    #[must_use]
-    pub fn can_send(&self, node: BrokerId, now: Moment) -> bool {
+    pub(crate) fn can_send(&self, node: BrokerId, now: Moment) -> bool {
         self.nodes.get(&node).is_some_and(|connection| connection.is_ready(now) && connection.has_room(self.in_flight_max))
     }
 
     /// Whether an attempt to connect may begin now.
-    #[must_use]
-    pub fn can_connect(&self, node: BrokerId, now: Moment) -> bool {
+    pub(crate) fn can_connect(&self, node: BrokerId, now: Moment) -> bool {
         self.nodes.get(&node).is_none_or(|connection| {
             connection.state == ConnectionState::Disconnected && now >= connection.last_attempt + connection.reconnect_wait
         })
     }
 
     /// The remaining backoff or throttle time of a node that cannot take a request. `None`: wait for an event.
-    #[must_use]
-    pub fn poll_delay(&self, node: BrokerId, now: Moment) -> Option<Duration> {
+    pub(crate) fn poll_delay(&self, node: BrokerId, now: Moment) -> Option<Duration> {
         let Some(connection) = self.nodes.get(&node) else { return Some(Duration::ZERO) };
         match connection.state {
             ConnectionState::Disconnected => Some((connection.last_attempt + connection.reconnect_wait).since(now)),
@@ -169,13 +164,12 @@ impl<K> Connections<K> {
     }
 
     /// The highest version of this request that both sides support.
-    #[must_use]
-    pub fn version_for<R: Request>(&self, node: BrokerId) -> Option<i16> {
+    pub(crate) fn version_for<R: Request>(&self, node: BrokerId) -> Option<i16> {
         self.get(node)?.versions.as_ref()?.highest_common::<R>()
     }
 
     /// Begins a connection attempt.
-    pub fn begin(&mut self, node: BrokerId, address: &HostPort, now: Moment, random: &mut impl Rng) -> ConnectAttempt {
+    pub(crate) fn begin(&mut self, node: BrokerId, address: &HostPort, now: Moment, random: &mut impl Rng) -> ConnectAttempt {
         self.next_id += 1;
         let id = ConnectionId(self.next_id);
         let setup_backoff = self.setup_backoff;
@@ -195,7 +189,7 @@ impl<K> Connections<K> {
     }
 
     /// TCP (and TLS) is up.
-    pub fn established(&mut self, node: BrokerId, now: Moment, random: &mut impl Rng) {
+    pub(crate) fn established(&mut self, node: BrokerId, now: Moment, random: &mut impl Rng) {
         let setup_timeout = self.setup_backoff.wait(0, random);
         if let Some(connection) = self.nodes.get_mut(&node) {
             connection.state = ConnectionState::CheckingApiVersions;
@@ -206,7 +200,7 @@ impl<K> Connections<K> {
     }
 
     /// Records the ApiVersions response.
-    pub fn ready(&mut self, node: BrokerId, versions: BrokerVersions, now: Moment) {
+    pub(crate) fn ready(&mut self, node: BrokerId, versions: BrokerVersions, now: Moment) {
         if let Some(connection) = self.nodes.get_mut(&node) {
             connection.state = ConnectionState::Ready;
             connection.versions = Some(versions);
@@ -217,7 +211,7 @@ impl<K> Connections<K> {
     }
 
     /// Records a lost connection or a failed attempt. Returns the requests that were in flight, oldest first.
-    pub fn disconnected(&mut self, node: BrokerId, now: Moment, random: &mut impl Rng) -> VecDeque<InFlightRequest<K>> {
+    pub(crate) fn disconnected(&mut self, node: BrokerId, now: Moment, random: &mut impl Rng) -> VecDeque<InFlightRequest<K>> {
         let Some(connection) = self.nodes.get_mut(&node) else { return VecDeque::new() };
         if connection.state == ConnectionState::Connecting {
             connection.setup_failures += 1;
@@ -236,7 +230,7 @@ impl<K> Connections<K> {
     }
 
     /// Applies a throttle time from the broker.
-    pub fn throttle(&mut self, node: BrokerId, throttle_time: Duration, now: Moment) {
+    pub(crate) fn throttle(&mut self, node: BrokerId, throttle_time: Duration, now: Moment) {
         if let Some(connection) = self.nodes.get_mut(&node) {
             // The end never moves back, and outlives a disconnect.
             connection.throttled_until = connection.throttled_until.max(Some(now + throttle_time));
@@ -247,7 +241,7 @@ impl<K> Connections<K> {
     }
 
     /// The nodes whose connection setup has timed out, and those with a request older than `request_timeout` plus its throttle time.
-    pub fn overdue(&self, now: Moment, request_timeout: Duration) -> (Vec<BrokerId>, Vec<BrokerId>) {
+    pub(crate) fn overdue(&self, now: Moment, request_timeout: Duration) -> (Vec<BrokerId>, Vec<BrokerId>) {
         let nodes_where = |is_overdue: &dyn Fn(&Connection<K>) -> bool| {
             let mut nodes: Vec<_> = self.iter().filter(|(_, connection)| is_overdue(connection)).map(|(node, _)| node).collect();
             nodes.sort_unstable();
@@ -259,8 +253,7 @@ impl<K> Connections<K> {
     }
 
     /// The earliest time at which [`Connections::overdue`] or [`Connections::idle`] would return a node.
-    #[must_use]
-    pub fn next_deadline(&self, request_timeout: Duration, idle_max: Option<Duration>) -> Option<Moment> {
+    pub(crate) fn next_deadline(&self, request_timeout: Duration, idle_max: Option<Duration>) -> Option<Moment> {
         self.nodes
             .values()
             .flat_map(|connection| {
@@ -271,8 +264,7 @@ impl<K> Connections<K> {
     }
 
     /// A node whose connection has had no traffic for `idle_max`, even if it is connecting or has requests in flight.
-    #[must_use]
-    pub fn idle(&self, now: Moment, idle_max: Option<Duration>) -> Option<BrokerId> {
+    pub(crate) fn idle(&self, now: Moment, idle_max: Option<Duration>) -> Option<BrokerId> {
         self.iter()
             .filter(|(_, connection)| connection.idle_deadline(idle_max).is_some_and(|deadline| now >= deadline))
             .min_by_key(|(node, connection)| (connection.last_active, *node))
@@ -280,15 +272,14 @@ impl<K> Connections<K> {
     }
 
     /// Whether any of these nodes is connecting. As in Java, nodes that have left the snapshot do not count.
-    #[must_use]
-    pub fn is_any_connecting(&self, nodes: &[(BrokerId, HostPort)]) -> bool {
+    pub(crate) fn is_any_connecting(&self, nodes: &[(BrokerId, HostPort)]) -> bool {
         let is_connecting = |node| self.nodes.get(node).is_some_and(|connection| connection.state == ConnectionState::Connecting);
         nodes.iter().any(|(node, _)| is_connecting(node))
     }
 
     /// Prefers the usable node with the fewest requests in flight, then a connecting node, then the connectable node with the oldest
     /// attempt.
-    pub fn least_loaded(&self, nodes: &[(BrokerId, HostPort)], now: Moment, random: &mut impl Rng) -> LeastLoaded {
+    pub(crate) fn least_loaded(&self, nodes: &[(BrokerId, HostPort)], now: Moment, random: &mut impl Rng) -> LeastLoaded {
         let mut any_ready = false;
         let mut usable: Option<(usize, BrokerId)> = None;
         let mut connecting = None;

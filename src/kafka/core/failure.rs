@@ -13,14 +13,12 @@ fn failure(kind: &str, code: Option<ErrorCode>, text: String) -> Failure {
 }
 
 /// A topic is not in the snapshot at the end of `max.block.ms`.
-#[must_use]
-pub fn topic_not_present(topic: &TopicName, block_max: Duration, cause: Option<ErrorCode>) -> Failure {
+pub(crate) fn topic_not_present(topic: &TopicName, block_max: Duration, cause: Option<ErrorCode>) -> Failure {
     failure("TimeoutException", cause, format!("Topic {topic} not present in metadata after {} ms.", block_max.as_millis()))
 }
 
 /// A topic has too few partitions at the end of `max.block.ms`.
-#[must_use]
-pub fn partition_not_present(
+pub(crate) fn partition_not_present(
     topic: &TopicName,
     partition: PartitionIndex,
     count: u32,
@@ -35,8 +33,7 @@ pub fn partition_not_present(
 }
 
 /// No memory within `max.block.ms`.
-#[must_use]
-pub fn buffer_exhausted(bytes: usize, block_max: Duration, total: usize, free: usize, poolable: usize) -> Failure {
+pub(crate) fn buffer_exhausted(bytes: usize, block_max: Duration, total: usize, free: usize, poolable: usize) -> Failure {
     let text = format!(
         "Failed to allocate {bytes} bytes within the configured max blocking time {} ms. Total memory: {total} bytes. Available memory: {free} \
          bytes. Poolable size: {poolable} bytes",
@@ -46,8 +43,7 @@ pub fn buffer_exhausted(bytes: usize, block_max: Duration, total: usize, free: u
 }
 
 /// A record larger than `max.request.size`.
-#[must_use]
-pub fn larger_than_request(bytes: usize, request_bytes_max: usize) -> Failure {
+pub(crate) fn larger_than_request(bytes: usize, request_bytes_max: usize) -> Failure {
     let text = format!(
         "The message is {bytes} bytes when serialized which is larger than {request_bytes_max}, which is the value of the max.request.size \
          configuration."
@@ -56,8 +52,7 @@ pub fn larger_than_request(bytes: usize, request_bytes_max: usize) -> Failure {
 }
 
 /// A record larger than `buffer.memory`.
-#[must_use]
-pub fn larger_than_buffer(bytes: usize) -> Failure {
+pub(crate) fn larger_than_buffer(bytes: usize) -> Failure {
     let text = format!(
         "The message is {bytes} bytes when serialized which is larger than the total memory buffer you have configured with the \
          buffer.memory configuration."
@@ -66,53 +61,45 @@ pub fn larger_than_buffer(bytes: usize) -> Failure {
 }
 
 /// A batch larger than `buffer.memory`.
-#[must_use]
-pub fn more_than_buffer(bytes: usize, total: usize) -> Failure {
+pub(crate) fn more_than_buffer(bytes: usize, total: usize) -> Failure {
     let text = format!("Attempt to allocate {bytes} bytes, but there is a hard limit of {total} on memory allocations.");
     failure("IllegalArgumentException", None, text)
 }
 
 /// Closed while a `send` waited for metadata.
-#[must_use]
-pub fn closed_while_sending() -> Failure {
+pub(crate) fn closed_while_sending() -> Failure {
     failure("KafkaException", None, "Producer closed while send in progress".to_owned())
 }
 
 /// Closed while a `send` waited for memory.
-#[must_use]
-pub fn closed_while_allocating() -> Failure {
+pub(crate) fn closed_while_allocating() -> Failure {
     failure("KafkaException", None, "Producer closed while allocating memory".to_owned())
 }
 
 /// A negative partition index.
-#[must_use]
-pub fn negative_partition(partition: PartitionIndex) -> Failure {
+pub(crate) fn negative_partition(partition: PartitionIndex) -> Failure {
     let text = format!("Invalid partition: {partition}. Partition number should always be non-negative or null.");
     failure("IllegalArgumentException", None, text)
 }
 
 /// Used after close.
-#[must_use]
-pub fn used_after_close() -> Failure {
+pub(crate) fn used_after_close() -> Failure {
     failure("IllegalStateException", None, "Cannot perform operation after producer has been closed".to_owned())
 }
 
 /// Closed with records left.
-#[must_use]
-pub fn forced_close() -> Failure {
+pub(crate) fn forced_close() -> Failure {
     failure("KafkaException", None, "Producer is closed forcefully.".to_owned())
 }
 
 /// A broker that does not support InitProducerId.
-#[must_use]
-pub fn no_idempotence(node: BrokerId) -> Failure {
+pub(crate) fn no_idempotence(node: BrokerId) -> Failure {
     let text = format!("The node {node} does not support INIT_PRODUCER_ID; set enable.idempotence=false to produce to it.");
     failure("UnsupportedVersionException", Some(ErrorCode::UNSUPPORTED_VERSION), text)
 }
 
 /// InitProducerId failed with a fatal error.
-#[must_use]
-pub fn producer_id_refused(code: ErrorCode) -> Failure {
+pub(crate) fn producer_id_refused(code: ErrorCode) -> Failure {
     match code {
         ErrorCode::INVALID_PRODUCER_EPOCH | ErrorCode::PRODUCER_FENCED => exception(ErrorCode::PRODUCER_FENCED, None),
         _ => {
@@ -123,8 +110,7 @@ pub fn producer_id_refused(code: ErrorCode) -> Failure {
 }
 
 /// A batch's `delivery.timeout.ms` has expired.
-#[must_use]
-pub fn expired(batch: &Batch, now: Moment) -> Failure {
+pub(crate) fn expired(batch: &Batch, now: Moment) -> Failure {
     let text = format!(
         "Expiring {} record(s) for {}-{}:{} ms has passed since batch creation. The request has not been sent, or no server response has been \
          received yet.",
@@ -137,15 +123,13 @@ pub fn expired(batch: &Batch, now: Moment) -> Failure {
 }
 
 /// A topic that the last Metadata response reported as invalid. The message is just its name.
-#[must_use]
-pub fn invalid_topic(topic: &TopicName) -> Failure {
+pub(crate) fn invalid_topic(topic: &TopicName) -> Failure {
     let code = ErrorCode::INVALID_TOPIC_EXCEPTION;
     failure(code.exception_class(), Some(code), topic.to_string())
 }
 
 /// A non-retriable topic error (17, 29).
-#[must_use]
-pub fn topic_error(topic: &TopicName, code: ErrorCode) -> Failure {
+pub(crate) fn topic_error(topic: &TopicName, code: ErrorCode) -> Failure {
     let text = match code {
         ErrorCode::TOPIC_AUTHORIZATION_FAILED => format!("Not authorized to access topics: [{topic}]"),
         _ => format!("Invalid topics: [{topic}]"),
@@ -154,15 +138,13 @@ pub fn topic_error(topic: &TopicName, code: ErrorCode) -> Failure {
 }
 
 /// The exception that Java's `Errors` creates for a code, with the broker's message or else the default one.
-#[must_use]
-pub fn exception(code: ErrorCode, message: Option<String>) -> Failure {
+pub(crate) fn exception(code: ErrorCode, message: Option<String>) -> Failure {
     let text = message.unwrap_or_else(|| code.default_message().to_owned());
     failure(code.exception_class(), Some(code), text)
 }
 
 /// A batch for this topic failed permanently. `message` is the broker's error message, if any.
-#[must_use]
-pub fn batch_error(topic: &TopicName, code: ErrorCode, message: Option<String>) -> Failure {
+pub(crate) fn batch_error(topic: &TopicName, code: ErrorCode, message: Option<String>) -> Failure {
     match code {
         ErrorCode::TOPIC_AUTHORIZATION_FAILED => topic_error(topic, code),
         ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {

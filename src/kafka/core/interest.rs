@@ -12,7 +12,7 @@ use crate::ids::TopicName;
 
 /// Topics by name, with the time at which each expires.
 #[derive(Debug)]
-pub struct TopicInterest {
+pub(crate) struct TopicInterest {
     expiry: FxHashMap<TopicName, Moment>,
     /// Topics that no response has included yet.
     new: FxHashSet<TopicName>,
@@ -23,14 +23,13 @@ pub struct TopicInterest {
 
 impl TopicInterest {
     /// Creates an empty set. Each topic is kept for `idle_max` (`metadata.max.idle.ms`) after its last use.
-    #[must_use]
-    pub fn new(idle_max: Duration) -> Self {
+    pub(crate) fn new(idle_max: Duration) -> Self {
         Self { expiry: FxHashMap::default(), new: FxHashSet::default(), idle_max, latest: None }
     }
 
     /// Notes a use. Returns whether the topic is new.
     #[inline]
-    pub fn add(&mut self, topic: &TopicName, now: Moment) -> bool {
+    pub(crate) fn add(&mut self, topic: &TopicName, now: Moment) -> bool {
         if let Some((latest, at)) = &mut self.latest
             && Arc::ptr_eq(&latest.0, &topic.0)
         {
@@ -60,19 +59,17 @@ impl TopicInterest {
     }
 
     /// The stored copy of the name. Equal names then share their allocation and are cheap to compare.
-    #[must_use]
-    pub fn interned(&self, topic: &TopicName) -> Option<TopicName> {
+    pub(crate) fn interned(&self, topic: &TopicName) -> Option<TopicName> {
         self.expiry.get_key_value(topic).map(|(stored, _)| stored.clone())
     }
 
     /// Whether no response has included the topic yet.
-    #[must_use]
-    pub fn is_new(&self, topic: &TopicName) -> bool {
+    pub(crate) fn is_new(&self, topic: &TopicName) -> bool {
         self.new.contains(topic)
     }
 
     /// Whether to keep the topic while a response is processed. Removes it if it has expired.
-    pub fn retain(&mut self, topic: &TopicName, now: Moment) -> bool {
+    pub(crate) fn retain(&mut self, topic: &TopicName, now: Moment) -> bool {
         self.flush_latest();
         let Some(expiry) = self.expiry.get(topic) else { return false };
         if self.new.contains(topic) || *expiry > now {
@@ -83,19 +80,17 @@ impl TopicInterest {
     }
 
     /// Notes that a response included the topic, with or without an error.
-    pub fn answered(&mut self, topic: &TopicName) {
+    pub(crate) fn answered(&mut self, topic: &TopicName) {
         self.new.remove(topic);
     }
 
     /// All topics, in no particular order.
-    #[must_use]
-    pub fn all(&self) -> Vec<TopicName> {
+    pub(crate) fn all(&self) -> Vec<TopicName> {
         self.expiry.keys().cloned().collect()
     }
 
     /// The topics that no response has included yet.
-    #[must_use]
-    pub fn unanswered(&self) -> Vec<TopicName> {
+    pub(crate) fn unanswered(&self) -> Vec<TopicName> {
         self.new.iter().cloned().collect()
     }
 }

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 
 /// A position in the queue for memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct MemoryTicket(u64);
+pub(crate) struct MemoryTicket(u64);
 
 /// The memory budget of one producer.
 #[derive(Debug)]
@@ -20,20 +20,17 @@ pub struct Memory {
 
 impl Memory {
     /// Creates a budget with all memory free.
-    #[must_use]
-    pub fn new(total_bytes: usize) -> Self {
+    pub(crate) fn new(total_bytes: usize) -> Self {
         Self { total_bytes, free_bytes: total_bytes, waiting: VecDeque::new(), granted: Vec::new(), next_ticket: 0 }
     }
 
     /// The size of the budget.
-    #[must_use]
-    pub fn total_bytes(&self) -> usize {
+    pub(crate) fn total_bytes(&self) -> usize {
         self.total_bytes
     }
 
     /// The bytes that are not reserved.
-    #[must_use]
-    pub fn free_bytes(&self) -> usize {
+    pub(crate) fn free_bytes(&self) -> usize {
         self.free_bytes
     }
 
@@ -43,13 +40,12 @@ impl Memory {
     }
 
     /// Whether any sender is waiting for memory. Batches are then sent without lingering.
-    #[must_use]
-    pub fn is_exhausted(&self) -> bool {
+    pub(crate) fn is_exhausted(&self) -> bool {
         !self.waiting.is_empty()
     }
 
     /// Reserves memory immediately, unless too little is free or other senders are waiting.
-    pub fn try_take(&mut self, bytes: usize) -> bool {
+    pub(crate) fn try_take(&mut self, bytes: usize) -> bool {
         let is_available = self.waiting.is_empty() && self.free_bytes >= bytes;
         if is_available {
             self.free_bytes -= bytes;
@@ -58,7 +54,7 @@ impl Memory {
     }
 
     /// Queues for memory.
-    pub fn queue(&mut self, bytes: usize) -> MemoryTicket {
+    pub(crate) fn queue(&mut self, bytes: usize) -> MemoryTicket {
         self.next_ticket += 1;
         let ticket = MemoryTicket(self.next_ticket);
         self.waiting.push_back((ticket, bytes));
@@ -67,13 +63,13 @@ impl Memory {
     }
 
     /// Transfers the memory granted to a ticket to the caller. `None` if it is still waiting.
-    pub fn redeem(&mut self, ticket: MemoryTicket) -> Option<usize> {
+    pub(crate) fn redeem(&mut self, ticket: MemoryTicket) -> Option<usize> {
         let position = self.granted.iter().position(|(granted, _)| *granted == ticket)?;
         Some(self.granted.swap_remove(position).1)
     }
 
     /// Leaves the queue and releases any memory granted to the ticket.
-    pub fn abandon(&mut self, ticket: MemoryTicket) {
+    pub(crate) fn abandon(&mut self, ticket: MemoryTicket) {
         self.waiting.retain(|(waiting, _)| *waiting != ticket);
         if let Some(bytes) = self.redeem(ticket) {
             self.free_bytes += bytes;

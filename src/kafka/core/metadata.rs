@@ -56,11 +56,11 @@ pub struct MetadataMachine {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateRequest {
     /// The topics to request; if empty, only the brokers.
-    pub topics: Vec<TopicName>,
+    pub(crate) topics: Vec<TopicName>,
     /// Whether it covers all topics of interest rather than only new ones.
     pub full: bool,
     /// Why the update is needed.
-    pub reason: UpdateReason,
+    pub(crate) reason: UpdateReason,
     request_version: u64,
 }
 
@@ -116,30 +116,27 @@ impl MetadataMachine {
     }
 
     /// Forgets the cluster and goes back to the bootstrap list (KIP-899). Topics of interest, epochs and backoff stay.
-    pub fn rebootstrap(&mut self) {
+    pub(crate) fn rebootstrap(&mut self) {
         self.reset_to_bootstrap(UpdateReason::Rebootstrap);
     }
 
     /// The current metadata.
-    #[must_use]
-    pub fn snapshot(&self) -> &Arc<Snapshot> {
+    pub(crate) fn snapshot(&self) -> &Arc<Snapshot> {
         &self.snapshot
     }
 
     /// The client's count of updates.
-    #[must_use]
-    pub fn update_version(&self) -> UpdateVersion {
+    pub(crate) fn update_version(&self) -> UpdateVersion {
         self.update_version
     }
 
     /// The time of the last accepted full response, from which `metadata-age` counts.
-    #[must_use]
-    pub fn last_successful_refresh(&self) -> Option<Moment> {
+    pub(crate) fn last_successful_refresh(&self) -> Option<Moment> {
         self.last_successful_refresh
     }
 
     /// Requests a full update without shortening the backoff. Returns the version that the update will exceed.
-    pub fn request_update(&mut self, reason: UpdateReason) -> UpdateVersion {
+    pub(crate) fn request_update(&mut self, reason: UpdateReason) -> UpdateVersion {
         self.need_full.get_or_insert(reason);
         self.update_version
     }
@@ -153,7 +150,7 @@ impl MetadataMachine {
     }
 
     /// Requests an update for this topic: a partial one if no response has included it yet, otherwise a full one.
-    pub fn request_update_for_topic(&mut self, topic: &TopicName) -> UpdateVersion {
+    pub(crate) fn request_update_for_topic(&mut self, topic: &TopicName) -> UpdateVersion {
         if self.interest.is_new(topic) { self.request_update_for_new_topics() } else { self.request_update(UpdateReason::NewTopic) }
     }
 
@@ -175,7 +172,7 @@ impl MetadataMachine {
     /// Time until the next request is due; zero means now. Java: `timeToNextUpdate`.
     ///
     /// As in Java, each call draws new jitter, so the wait ends with the first draw that returns zero.
-    pub fn time_to_next_update(&mut self, now: Moment, random: &mut impl Rng) -> Duration {
+    pub(crate) fn time_to_next_update(&mut self, now: Moment, random: &mut impl Rng) -> Duration {
         let to_expire = if self.need_full.is_some() || self.need_partial {
             Duration::ZERO
         } else {
@@ -211,7 +208,7 @@ impl MetadataMachine {
     }
 
     /// Records a failed attempt: no response, or one without brokers.
-    pub fn failed_update(&mut self, now: Moment) {
+    pub(crate) fn failed_update(&mut self, now: Moment) {
         self.last_refresh = Some(now);
         self.failed_attempts += 1;
         self.equivalent_responses = 0;
@@ -349,21 +346,19 @@ impl MetadataMachine {
     }
 
     /// The topic's error in the last response, used as the cause of a timeout.
-    #[must_use]
-    pub fn error_of(&self, topic: &TopicName) -> Option<ErrorCode> {
+    pub(crate) fn error_of(&self, topic: &TopicName) -> Option<ErrorCode> {
         self.errors.get(topic).copied()
     }
 
     /// The error (17 or 29) that a `send` to this topic must fail with. Clears the errors of all topics, as in Java.
-    pub fn take_recoverable_error(&mut self, topic: &TopicName) -> Option<ErrorCode> {
+    pub(crate) fn take_recoverable_error(&mut self, topic: &TopicName) -> Option<ErrorCode> {
         let error = self.recoverable.get(topic).copied();
         self.recoverable.clear();
         error
     }
 
     /// Whether the topic's name is known to be invalid; does not clear anything.
-    #[must_use]
-    pub fn is_invalid(&self, topic: &TopicName) -> bool {
+    pub(crate) fn is_invalid(&self, topic: &TopicName) -> bool {
         self.rejected.get(topic) == Some(&ErrorCode::INVALID_TOPIC_EXCEPTION)
     }
 
@@ -382,8 +377,7 @@ impl MetadataMachine {
     }
 
     /// The id that the snapshot holds for a topic.
-    #[must_use]
-    pub fn topic_id(&self, topic: &TopicName) -> Option<TopicId> {
+    pub(crate) fn topic_id(&self, topic: &TopicName) -> Option<TopicId> {
         self.snapshot.topic(topic).and_then(|topic| topic.id)
     }
 }

@@ -14,7 +14,7 @@ use crate::kafka::wire::error::ErrorCode;
 
 /// Partitions whose sequences are unresolved or must restart.
 #[derive(Debug, Default)]
-pub struct Unsettled {
+pub(crate) struct Unsettled {
     /// Partitions with an expired batch that may or may not have been written.
     unresolved: BTreeSet<QueueSlot>,
     /// Partitions whose sequences restart with the next epoch.
@@ -23,7 +23,7 @@ pub struct Unsettled {
 
 impl Accumulator {
     /// Records that a batch was acknowledged.
-    pub fn sequence_acked(&mut self, batch: &Batch) {
+    pub(crate) fn sequence_acked(&mut self, batch: &Batch) {
         if let Some(ticket) = batch.ticket {
             self.queue_of(batch).1.sequences.acked(ticket);
         }
@@ -31,7 +31,7 @@ impl Accumulator {
 
     /// Records that a batch failed permanently. `leaves_gap`: its sequence number may be missing from the log, so the sequence must
     /// restart.
-    pub fn sequence_failed(&mut self, batch: &Batch, leaves_gap: bool) {
+    pub(crate) fn sequence_failed(&mut self, batch: &Batch, leaves_gap: bool) {
         let Some(ticket) = batch.ticket else { return };
         let (slot, queue) = self.queue_of(batch);
         queue.sequences.failed(ticket);
@@ -64,7 +64,7 @@ impl Accumulator {
 
     /// Whether this is a sequence error (45 or 59), which is always safe to retry because a broker never accepts a sequence number twice.
     /// Also notes whether the sequence must restart first.
-    pub fn is_repaired_by_sequence(&mut self, batch: &Batch, code: ErrorCode, log_start_offset: Option<i64>) -> bool {
+    pub(crate) fn is_repaired_by_sequence(&mut self, batch: &Batch, code: ErrorCode, log_start_offset: Option<i64>) -> bool {
         let Some(ticket) = batch.ticket else { return false };
         let (slot, queue) = self.queue_of(batch);
         let restarts = match code {
@@ -79,7 +79,7 @@ impl Accumulator {
     }
 
     /// Checks whether the expired batches are now known to be written or missing. A missing batch makes its sequence restart.
-    pub fn resolve_sequences(&mut self) {
+    pub(crate) fn resolve_sequences(&mut self) {
         for slot in std::mem::take(&mut self.unsettled.unresolved) {
             match self.queue_at(slot).map(|queue| queue.sequences.resolve()) {
                 Some(Resolution::Pending) => {
@@ -94,13 +94,12 @@ impl Accumulator {
     }
 
     /// Whether any sequence must restart.
-    #[must_use]
-    pub fn needs_restart(&self) -> bool {
+    pub(crate) fn needs_restart(&self) -> bool {
         !self.unsettled.to_restart.is_empty()
     }
 
     /// Discards all sequence state. Only valid once the batches in flight no longer matter.
-    pub fn forget_sequences(&mut self) {
+    pub(crate) fn forget_sequences(&mut self) {
         self.unsettled = Unsettled::default();
         for queue in self.queues_mut() {
             queue.sequences = Sequences::default();
@@ -108,7 +107,7 @@ impl Accumulator {
     }
 
     /// Restarts the marked sequences. The others keep their id and epoch until their batches in flight complete.
-    pub fn restart_sequences(&mut self, producer: ProducerIdAndEpoch) {
+    pub(crate) fn restart_sequences(&mut self, producer: ProducerIdAndEpoch) {
         for slot in std::mem::take(&mut self.unsettled.to_restart) {
             if let Some(queue) = self.queue_at(slot) {
                 queue.sequences.restart(producer);

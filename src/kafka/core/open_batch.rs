@@ -10,6 +10,7 @@ use crate::kafka::wire::batch::{BatchBuilder, value_record_bytes_max};
 use crate::kafka::wire::headers::Headers;
 
 /// It takes only records that neither fill the batch nor change the partition, so the result is that of appending them one by one.
+#[derive(Debug)]
 pub struct OpenBatch<'a> {
     builder: &'a mut BatchBuilder,
     tags: &'a mut Vec<RecordTag>,
@@ -51,7 +52,7 @@ impl TopicQueues {
 
 impl ProducerCore {
     /// For values of up to `value_bytes`. `None`: the next record needs [`Self::append`], and the checks before it.
-    pub fn open_batch(&mut self, topic: &TopicName, value_bytes: usize, now: Moment) -> Option<OpenBatch<'_>> {
+    pub(crate) fn open_batch(&mut self, topic: &TopicName, value_bytes: usize, now: Moment) -> Option<OpenBatch<'_>> {
         let record_bytes = value_record_bytes_max(value_bytes);
         let is_too_large = record_bytes > self.config.request_bytes_max.min(self.config.buffer_bytes);
         if is_too_large || self.is_closing() || self.snapshot().topic(topic)?.partition_count() == 0 {

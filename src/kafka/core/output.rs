@@ -11,7 +11,7 @@ use crate::kafka::wire::outgoing::OutgoingFrame;
 
 /// Work for the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Action {
+pub(crate) enum Action {
     /// Open a connection.
     Connect(ConnectAttempt),
     /// Write a frame after those queued earlier.
@@ -30,9 +30,9 @@ pub enum Action {
 
 /// Records whose outcome is known.
 #[derive(Debug)]
-pub struct Delivery {
+pub(crate) struct Delivery {
     /// When it became known.
-    pub at: Moment,
+    pub(crate) at: Moment,
     topic: TopicName,
     partition: PartitionIndex,
     tags: Vec<RecordTag>,
@@ -42,48 +42,46 @@ pub struct Delivery {
 
 impl Delivery {
     /// A delivery from its parts.
-    #[must_use]
-    pub fn new(at: Moment, topic: TopicName, partition: PartitionIndex, tags: Vec<RecordTag>, outcome: Outcome, sends: u32) -> Self {
+    pub(crate) fn new(at: Moment, topic: TopicName, partition: PartitionIndex, tags: Vec<RecordTag>, outcome: Outcome, sends: u32) -> Self {
         Self { at, topic, partition, tags, outcome, sends }
     }
 
     /// The form that observers receive.
-    #[must_use]
-    pub fn as_seen(&self) -> BatchDelivery<'_> {
+    pub(crate) fn as_seen(&self) -> BatchDelivery<'_> {
         BatchDelivery { topic: &self.topic, partition: self.partition, records: &self.tags, outcome: &self.outcome, sends: self.sends }
     }
 }
 
 /// A snapshot to publish.
 #[derive(Clone, Debug)]
-pub struct Publication {
+pub(crate) struct Publication {
     /// The new metadata.
-    pub snapshot: Arc<Snapshot>,
+    pub(crate) snapshot: Arc<Snapshot>,
     /// Whether to wake waiters. A rebootstrap does not.
-    pub wake: bool,
+    pub(crate) wake: bool,
 }
 
 /// The output accumulated since it was last taken.
 #[derive(Debug, Default)]
-pub struct Output {
+pub(crate) struct Output {
     /// A TLS or SASL failure. Every `send` that is waiting for metadata fails with it.
-    pub refusal: Option<Failure>,
+    pub(crate) refusal: Option<Failure>,
     /// Work for the driver, in order.
-    pub actions: Vec<Action>,
+    pub(crate) actions: Vec<Action>,
     /// Client events with their times, in order.
-    pub events: Vec<(Moment, ClientEvent)>,
+    pub(crate) events: Vec<(Moment, ClientEvent)>,
     /// Record outcomes, in order.
-    pub deliveries: Vec<Delivery>,
+    pub(crate) deliveries: Vec<Delivery>,
     /// New snapshots, in order; each replaces the previous one.
-    pub publications: Vec<Publication>,
+    pub(crate) publications: Vec<Publication>,
     /// Whether a waiting sender was granted memory.
-    pub memory_granted: bool,
+    pub(crate) memory_granted: bool,
 }
 
 impl Output {
     /// Whether there is no output.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
+    #[cfg(test)]
+    pub(crate) fn is_empty(&self) -> bool {
         self.actions.is_empty()
             && self.events.is_empty()
             && self.deliveries.is_empty()

@@ -9,8 +9,7 @@ use crate::kafka::core::adaptive::LoadStats;
 use crate::kafka::metadata::TopicView;
 
 /// Java's murmur2 of a key: 32 bits, little-endian words.
-#[must_use]
-pub fn murmur2(key: &[u8]) -> i32 {
+pub(crate) fn murmur2(key: &[u8]) -> i32 {
     const SEED: u32 = 0x9747_b28c;
     const M: u32 = 0x5bd1_e995;
     let mut hash = SEED ^ (key.len() as u32);
@@ -40,11 +39,11 @@ pub fn partition_of_key(key: &[u8], count: u32) -> PartitionIndex {
 
 /// The current partition for records without a key, and the bytes appended to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Sticky {
+pub(crate) struct Sticky {
     /// The partition.
-    pub partition: PartitionIndex,
+    pub(crate) partition: PartitionIndex,
     /// Bytes appended to it since it was chosen.
-    pub produced_bytes: usize,
+    pub(crate) produced_bytes: usize,
 }
 
 impl Sticky {
@@ -55,9 +54,8 @@ impl Sticky {
     }
 
     /// Whether to switch partitions: after `batch_bytes` if the queue's last batch is closed, and always after twice that.
-    #[must_use]
     #[inline]
-    pub fn is_spent(self, batch_bytes: usize, all_batches_full: bool) -> bool {
+    pub(crate) fn is_spent(self, batch_bytes: usize, all_batches_full: bool) -> bool {
         self.produced_bytes >= 2 * batch_bytes || (self.produced_bytes >= batch_bytes && all_batches_full)
     }
 }

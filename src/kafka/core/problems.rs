@@ -18,7 +18,7 @@ use crate::kafka::wire::producer_messages::DecodedMetadata;
 
 /// Where a connection failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FailedAt {
+pub(crate) enum FailedAt {
     Lookup,
     Connect,
     Tls,
@@ -28,7 +28,7 @@ pub enum FailedAt {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ProblemKind {
+pub(crate) enum ProblemKind {
     Error(ApiKey, ErrorCode),
     Throttled(ApiKey),
     Failed(FailedAt),
@@ -36,17 +36,17 @@ pub enum ProblemKind {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
-    pub kind: ProblemKind,
-    pub node: BrokerId,
-    pub count: u64,
-    pub longest: Duration,
+pub(crate) struct Problem {
+    pub(crate) kind: ProblemKind,
+    pub(crate) node: BrokerId,
+    pub(crate) count: u64,
+    pub(crate) longest: Duration,
     /// The first message, which can be empty.
-    pub message: String,
+    pub(crate) message: String,
 }
 
 #[derive(Debug, Default)]
-pub struct Problems(pub Vec<Problem>);
+pub(crate) struct Problems(pub(crate) Vec<Problem>);
 
 impl Problems {
     pub(super) fn add(&mut self, kind: ProblemKind, node: BrokerId, length: Duration, message: impl FnOnce() -> String) {
@@ -74,7 +74,7 @@ impl Problems {
 
 impl ProducerCore {
     /// Notes why the network ended a connection. Call it before the core handles that.
-    pub fn note_failure(&mut self, node: BrokerId, id: ConnectionId, at: FailedAt, message: &str) {
+    pub(crate) fn note_failure(&mut self, node: BrokerId, id: ConnectionId, at: FailedAt, message: &str) {
         let Some(connection) = self.connections.current_mut(node, id) else { return };
         let at = if at == FailedAt::Established && connection.state != ConnectionState::Ready { FailedAt::Connect } else { at };
         self.problems.add(ProblemKind::Failed(at), node, Duration::ZERO, || format!("{}: {message}", connection.address));
@@ -92,12 +92,12 @@ impl ProducerCore {
         self.note_failure(node, connection.id, at, message);
     }
 
-    pub fn take_problems(&mut self) -> Problems {
+    pub(crate) fn take_problems(&mut self) -> Problems {
         std::mem::take(&mut self.problems)
     }
 
     /// The requests that have had no response for `after`.
-    pub fn waiting_requests(&self, now: Moment, after: Duration) -> Problems {
+    pub(crate) fn waiting_requests(&self, now: Moment, after: Duration) -> Problems {
         let mut waiting = Problems::default();
         for (node, connection) in self.connections.iter() {
             for request in connection.in_flight.iter().filter(|request| now.since(request.sent_at) >= after) {
@@ -115,7 +115,7 @@ impl ProducerCore {
     }
 
     /// The buffer memory that the batches for each leader hold. Empty unless a `send` has waited for memory since the last call.
-    pub fn take_memory_by_leader(&mut self) -> BTreeMap<Option<BrokerId>, u64> {
+    pub(crate) fn take_memory_by_leader(&mut self) -> BTreeMap<Option<BrokerId>, u64> {
         let mut held = BTreeMap::new();
         if std::mem::take(&mut self.has_lacked_memory) || self.accumulator.memory.is_exhausted() {
             for batch in self.accumulator.batches().chain(self.batches_in_flight()) {

@@ -310,8 +310,7 @@ impl ProducerCore {
     }
 
     /// Whether no record waits for its outcome.
-    #[must_use]
-    pub fn is_drained(&self) -> bool {
+    pub(crate) fn is_drained(&self) -> bool {
         self.accumulator.batches().chain(self.batches_in_flight()).next().is_none()
     }
 

@@ -11,15 +11,15 @@ use crate::kafka::event::Failure;
 
 /// The current producer id and the state of obtaining a new one.
 #[derive(Debug)]
-pub struct ProducerIdState {
+pub(crate) struct ProducerIdState {
     current: Option<ProducerIdAndEpoch>,
     /// The progress of obtaining an id.
-    pub phase: Phase,
+    pub(crate) phase: Phase,
 }
 
 /// The phases of obtaining a producer id.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Phase {
+pub(crate) enum Phase {
     /// No id is needed: the producer has one, or idempotence is off.
     Settled,
     /// A node must be chosen, after a backoff if the last attempt failed.
@@ -44,7 +44,7 @@ pub enum Phase {
 
 /// The result of an epoch bump.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Bumped {
+pub(crate) enum Bumped {
     /// The new id and epoch.
     To(ProducerIdAndEpoch),
     /// The epochs are exhausted, so a new id is needed.
@@ -57,26 +57,23 @@ pub enum Bumped {
 
 impl ProducerIdState {
     /// The state of a new producer.
-    #[must_use]
-    pub fn new(is_idempotent: bool) -> Self {
+    pub(crate) fn new(is_idempotent: bool) -> Self {
         let phase = if is_idempotent { Phase::Wanted { not_before: None, refresh_first: false } } else { Phase::Settled };
         Self { current: None, phase }
     }
 
     /// The current id and epoch.
-    #[must_use]
-    pub fn current(&self) -> Option<ProducerIdAndEpoch> {
+    pub(crate) fn current(&self) -> Option<ProducerIdAndEpoch> {
         self.current
     }
 
     /// Whether batches may be sent.
-    #[must_use]
-    pub fn lets_produce(&self) -> bool {
+    pub(crate) fn lets_produce(&self) -> bool {
         self.phase == Phase::Settled
     }
 
     /// Records the id that a broker assigned.
-    pub fn given(&mut self, producer: ProducerIdAndEpoch) {
+    pub(crate) fn given(&mut self, producer: ProducerIdAndEpoch) {
         if !self.is_fatal() {
             self.current = Some(producer);
             self.phase = Phase::Settled;
@@ -84,14 +81,14 @@ impl ProducerIdState {
     }
 
     /// Records a failed attempt. The next one starts after `backoff`.
-    pub fn try_again(&mut self, backoff: Duration, refresh_first: bool, now: Moment) {
+    pub(crate) fn try_again(&mut self, backoff: Duration, refresh_first: bool, now: Moment) {
         if !self.is_fatal() {
             self.phase = Phase::Wanted { not_before: Some(now + backoff), refresh_first };
         }
     }
 
     /// Enters the fatal state. It is final: later responses and failures do not change it.
-    pub fn refuse(&mut self, failure: Failure) {
+    pub(crate) fn refuse(&mut self, failure: Failure) {
         if !self.is_fatal() {
             self.phase = Phase::Refused(failure);
         }
@@ -103,7 +100,7 @@ impl ProducerIdState {
 
     /// Bumps the epoch so that sequences can restart, which needs no request (KIP-360). If the epochs are exhausted, starts obtaining a new
     /// id.
-    pub fn bump(&mut self) -> Bumped {
+    pub(crate) fn bump(&mut self) -> Bumped {
         match self.current {
             _ if self.is_fatal() => Bumped::Refused,
             None => Bumped::NotYet,

@@ -10,11 +10,11 @@ use crate::kafka::wire::batch::Stamp;
 
 /// Identifies a batch within its partition's sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Ticket(u64);
+pub(crate) struct Ticket(u64);
 
 /// The sequence state of one partition.
 #[derive(Debug, Default)]
-pub struct Sequences {
+pub(crate) struct Sequences {
     /// The producer id and epoch of all batches in flight.
     producer: Option<ProducerIdAndEpoch>,
     /// Sequence number of the next record.
@@ -38,14 +38,14 @@ struct NumberedBatch {
 
 /// The sequence number with which a batch was sent, kept after the batch is abandoned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SentNumber {
+pub(crate) struct SentNumber {
     producer: ProducerIdAndEpoch,
     last: i32,
 }
 
 /// The state of a partition that had an unresolved batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Resolution {
+pub(crate) enum Resolution {
     /// It depends on the batches in flight.
     Pending,
     /// Nothing is missing.
@@ -55,8 +55,7 @@ pub enum Resolution {
 }
 
 /// The number `count` records further on; 0 follows 2^31-1 (Java: `DefaultRecordBatch.incrementSequence`).
-#[must_use]
-pub fn advanced(sequence: i32, count: i32) -> i32 {
+pub(crate) fn advanced(sequence: i32, count: i32) -> i32 {
     sequence.wrapping_add(count) & i32::MAX
 }
 
@@ -76,8 +75,7 @@ impl NumberedBatch {
 impl Sequences {
     /// Whether the head of the queue must wait. An unnumbered batch waits while others are in flight under an older id or epoch, or while a
     /// sequence is unresolved. A numbered batch is retried only when all earlier ones have their outcome.
-    #[must_use]
-    pub fn blocks(&self, head: Option<Ticket>, current: ProducerIdAndEpoch) -> bool {
+    pub(crate) fn blocks(&self, head: Option<Ticket>, current: ProducerIdAndEpoch) -> bool {
         match head {
             None => (!self.in_flight.is_empty() && self.producer != Some(current)) || self.unresolved.is_some(),
             Some(ticket) => self.in_flight.first().is_some_and(|first| first.ticket != ticket),
@@ -85,7 +83,7 @@ impl Sequences {
     }
 
     /// Numbers a batch that is sent for the first time.
-    pub fn assign(&mut self, records: usize, current: ProducerIdAndEpoch) -> Ticket {
+    pub(crate) fn assign(&mut self, records: usize, current: ProducerIdAndEpoch) -> Ticket {
         if self.producer != Some(current) && self.in_flight.is_empty() {
             self.restart(current);
         }
@@ -98,7 +96,7 @@ impl Sequences {
     }
 
     /// Numbers an outgoing batch unless it already has a number. Returns the stamp for its header.
-    pub fn number(&mut self, batch: &mut Batch, current: ProducerIdAndEpoch) -> Option<Stamp> {
+    pub(crate) fn number(&mut self, batch: &mut Batch, current: ProducerIdAndEpoch) -> Option<Stamp> {
         let ticket = *batch.ticket.get_or_insert_with(|| self.assign(batch.tags.len(), current));
         self.stamp(ticket)
     }
@@ -109,7 +107,7 @@ impl Sequences {
     }
 
     /// The stamp for the header of a batch that is being sent now.
-    pub fn stamp(&mut self, ticket: Ticket) -> Option<Stamp> {
+    pub(crate) fn stamp(&mut self, ticket: Ticket) -> Option<Stamp> {
         let producer = self.producer?;
         let numbered = self.in_flight.iter_mut().find(|numbered| numbered.ticket == ticket)?;
         numbered.is_renumbered = false;
@@ -117,13 +115,12 @@ impl Sequences {
     }
 
     /// How many batches in flight come before this one.
-    #[must_use]
-    pub fn place_of(&self, ticket: Ticket) -> Option<usize> {
+    pub(crate) fn place_of(&self, ticket: Ticket) -> Option<usize> {
         self.in_flight.iter().position(|numbered| numbered.ticket == ticket)
     }
 
     /// Records that the batch was acknowledged.
-    pub fn acked(&mut self, ticket: Ticket) {
+    pub(crate) fn acked(&mut self, ticket: Ticket) {
         if let Some(numbered) = self.forget(ticket) {
             self.raise_acked(numbered.last());
         }
@@ -136,26 +133,25 @@ impl Sequences {
     }
 
     /// The number with which a batch in flight was sent; `None` if it has been renumbered since.
-    #[must_use]
-    pub fn sent_number(&self, ticket: Ticket) -> Option<SentNumber> {
+    pub(crate) fn sent_number(&self, ticket: Ticket) -> Option<SentNumber> {
         let numbered = self.in_flight.iter().find(|numbered| numbered.ticket == ticket && !numbered.is_renumbered)?;
         self.producer.map(|producer| SentNumber { producer, last: numbered.last() })
     }
 
     /// Records the acknowledgement of an abandoned batch. Ignored if the sequence has restarted since.
-    pub fn acked_late(&mut self, number: SentNumber) {
+    pub(crate) fn acked_late(&mut self, number: SentNumber) {
         if self.producer == Some(number.producer) {
             self.raise_acked(number.last);
         }
     }
 
     /// Removes a batch that has failed, or whose records continue under other tickets.
-    pub fn failed(&mut self, ticket: Ticket) {
+    pub(crate) fn failed(&mut self, ticket: Ticket) {
         self.forget(ticket);
     }
 
     /// Records an expired batch that the broker may have. No new batch is numbered until those sent after it have their outcome.
-    pub fn lost(&mut self, ticket: Ticket) {
+    pub(crate) fn lost(&mut self, ticket: Ticket) {
         let Some(numbered) = self.forget(ticket) else { return };
         let after = advanced(numbered.base, numbered.records);
         if self.unresolved.is_none_or(|unresolved| is_later(after, unresolved)) {
@@ -173,7 +169,7 @@ impl Sequences {
     }
 
     /// Replaces the batch with smaller ones of the given record counts, which take over its sequence numbers.
-    pub fn split(&mut self, ticket: Ticket, records: &[usize]) -> Vec<Ticket> {
+    pub(crate) fn split(&mut self, ticket: Ticket, records: &[usize]) -> Vec<Ticket> {
         let Some(position) = self.place_of(ticket) else { return Vec::new() };
         let mut base = self.in_flight.remove(position).base;
         let mut tickets = Vec::with_capacity(records.len());
@@ -188,8 +184,7 @@ impl Sequences {
 
     /// Whether OUT_OF_ORDER_SEQUENCE_NUMBER (45) for this batch means a gap, so that the sequence must restart. Otherwise an earlier batch
     /// has failed and a retry is enough.
-    #[must_use]
-    pub fn out_of_order_is_a_gap(&self, ticket: Ticket) -> bool {
+    pub(crate) fn out_of_order_is_a_gap(&self, ticket: Ticket) -> bool {
         let Some(numbered) = self.in_flight.iter().find(|numbered| numbered.ticket == ticket) else { return false };
         match self.unresolved {
             Some(unresolved) => unresolved == numbered.base,
@@ -199,8 +194,7 @@ impl Sequences {
 
     /// Whether UNKNOWN_PRODUCER_ID (59) for this batch requires a restart. It does not if the sequence has restarted since the batch was
     /// sent, or if the response has no log start offset.
-    #[must_use]
-    pub fn unknown_producer_needs_restart(&self, ticket: Ticket, log_start_offset: Option<i64>) -> bool {
+    pub(crate) fn unknown_producer_needs_restart(&self, ticket: Ticket, log_start_offset: Option<i64>) -> bool {
         let numbered = self.in_flight.iter().find(|numbered| numbered.ticket == ticket);
         log_start_offset.is_some() && numbered.is_some_and(|numbered| !numbered.is_renumbered)
     }
@@ -210,7 +204,7 @@ impl Sequences {
     }
 
     /// Resolves the unresolved batch if the outcomes are known by now.
-    pub fn resolve(&mut self) -> Resolution {
+    pub(crate) fn resolve(&mut self) -> Resolution {
         if self.unresolved.is_none() {
             return Resolution::Resolved;
         }
@@ -222,7 +216,7 @@ impl Sequences {
     }
 
     /// Restarts at 0 under a new id or epoch, and renumbers the batches in flight in order.
-    pub fn restart(&mut self, producer: ProducerIdAndEpoch) {
+    pub(crate) fn restart(&mut self, producer: ProducerIdAndEpoch) {
         let mut next = 0;
         for numbered in &mut self.in_flight {
             numbered.base = next;

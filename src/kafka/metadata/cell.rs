@@ -47,13 +47,12 @@ impl SnapshotCell {
     }
 
     /// Replaces the snapshot without waking waiters, as the Java client does on a rebootstrap.
-    pub fn publish_silently(&self, snapshot: Arc<Snapshot>) {
+    pub(crate) fn publish_silently(&self, snapshot: Arc<Snapshot>) {
         self.current.store(snapshot);
     }
 
     /// Watches the version.
-    #[must_use]
-    pub fn watch(&self) -> watch::Receiver<UpdateVersion> {
+    pub(crate) fn watch(&self) -> watch::Receiver<UpdateVersion> {
         self.version.subscribe()
     }
 }

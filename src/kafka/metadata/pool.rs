@@ -15,11 +15,11 @@ const VIEWS_MAX: usize = 8;
 
 /// The most recent views of each topic, newest first. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct ViewPool(Arc<Mutex<FxHashMap<TopicName, Vec<Weak<TopicView>>>>>);
+pub(crate) struct ViewPool(Arc<Mutex<FxHashMap<TopicName, Vec<Weak<TopicView>>>>>);
 
 impl ViewPool {
     /// Returns an equal snapshot.
-    pub fn share(&self, mut snapshot: Snapshot) -> Arc<Snapshot> {
+    pub(crate) fn share(&self, mut snapshot: Snapshot) -> Arc<Snapshot> {
         let mut pool = self.0.lock();
         for (name, view) in &mut snapshot.topics {
             let known = pool.entry(name.clone()).or_default();

@@ -28,15 +28,14 @@ pub trait Connector: Clone + Debug + Send + Sync + 'static {
 
 /// Plain TCP, without Nagle's delay and with keep-alive probes.
 #[derive(Clone, Copy, Debug)]
-pub struct TcpConnector {
+pub(crate) struct TcpConnector {
     send_buffer_bytes: Option<u32>,
     receive_buffer_bytes: Option<u32>,
 }
 
 impl TcpConnector {
     /// Creates a connector with these socket buffer sizes (`send.buffer.bytes`, `receive.buffer.bytes`). `None`: the system default.
-    #[must_use]
-    pub fn new(send_buffer_bytes: Option<u32>, receive_buffer_bytes: Option<u32>) -> Self {
+    pub(crate) fn new(send_buffer_bytes: Option<u32>, receive_buffer_bytes: Option<u32>) -> Self {
         Self { send_buffer_bytes, receive_buffer_bytes }
     }
 
@@ -72,15 +71,14 @@ impl Connector for TcpConnector {
 
 /// TCP with TLS and SASL as configured. Yields a stream only after authentication has succeeded.
 #[derive(Clone, Debug)]
-pub struct BrokerConnector {
+pub(crate) struct BrokerConnector {
     tcp: TcpConnector,
     identity: Identity,
 }
 
 impl BrokerConnector {
     /// Creates a connector that authenticates as `identity`.
-    #[must_use]
-    pub fn new(tcp: TcpConnector, identity: Identity) -> Self {
+    pub(crate) fn new(tcp: TcpConnector, identity: Identity) -> Self {
         Self { tcp, identity }
     }
 

@@ -33,8 +33,7 @@ fn is_reserved(number: i32, limit: Option<u64>) -> bool {
 }
 
 /// The number of connections that have failed for lack of file descriptors.
-#[must_use]
-pub fn refused() -> u64 {
+pub(crate) fn refused() -> u64 {
     FAILURES.load(Ordering::Relaxed)
 }
 

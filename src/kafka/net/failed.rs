@@ -4,7 +4,7 @@ use std::io;
 
 use kafka_protocol::messages::ApiKey;
 
-pub use crate::kafka::core::problems::FailedAt;
+pub(crate) use crate::kafka::core::problems::FailedAt;
 use crate::kafka::net::rpc::RpcError;
 use crate::kafka::net::security::HandshakeError;
 use crate::kafka::net::traffic::api_name;
@@ -41,7 +41,7 @@ pub(super) fn of_io(error: &io::Error) -> (FailedAt, String) {
 }
 
 /// `None` if the error is not a failure of the connection. `was_connected`: the broker had responded to ApiVersions.
-pub fn of_rpc(error: &RpcError, was_connected: bool) -> Option<FailedAt> {
+pub(crate) fn of_rpc(error: &RpcError, was_connected: bool) -> Option<FailedAt> {
     match error {
         RpcError::Connect { source, .. } if source.kind() == io::ErrorKind::NotFound => Some(FailedAt::Lookup),
         RpcError::Handshake { source, .. } => Some(of_handshake(source)),

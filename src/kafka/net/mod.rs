@@ -7,17 +7,17 @@ mod appender;
 pub mod connector;
 mod doorbell;
 mod driver;
-pub mod exhausted;
-pub mod failed;
+pub(crate) mod exhausted;
+pub(crate) mod failed;
 mod link;
 #[cfg(test)]
 mod loom_tests;
 pub mod producer;
-pub mod resolver;
+pub(crate) mod resolver;
 pub mod rpc;
 pub mod security;
 mod shared;
-pub mod tcp;
+pub(crate) mod tcp;
 pub mod traffic;
 
 /// The doorbell's synchronization primitives. The loom test in `loom_tests` substitutes its own.
@@ -28,4 +28,4 @@ mod parts {
 }
 
 #[cfg(test)]
-pub mod tests;
+pub(crate) mod tests;

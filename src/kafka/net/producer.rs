@@ -60,27 +60,27 @@ pub enum TrySendError {
 
 /// A snapshot of a client's state. Taking it locks the client, so do not take one per record.
 #[derive(Clone, Debug, Default)]
-pub struct ClientView {
+pub(crate) struct ClientView {
     /// Time since the last accepted full Metadata response; `None` if there was none.
-    pub metadata_age: Option<Duration>,
+    pub(crate) metadata_age: Option<Duration>,
     /// Partition count of every topic in the cache.
-    pub partition_counts: Vec<(TopicName, u32)>,
+    pub(crate) partition_counts: Vec<(TopicName, u32)>,
     /// Free `buffer.memory`.
-    pub buffer_free_bytes: usize,
+    pub(crate) buffer_free_bytes: usize,
     /// For each partition with waiting records: topic, partition, mark of the oldest record, and record count.
-    pub unserved: Vec<(TopicName, PartitionIndex, u64, usize)>,
+    pub(crate) unserved: Vec<(TopicName, PartitionIndex, u64, usize)>,
 }
 
 /// What keeps a client from sending.
 #[derive(Debug)]
-pub struct Obstacles {
+pub(crate) struct Obstacles {
     /// The throttle time of a broker that has throttled this client within the last second; otherwise 0.
-    pub throttle_ms: u32,
+    pub(crate) throttle_ms: u32,
     /// Since they were last taken.
-    pub problems: Problems,
-    pub waiting_requests: Problems,
+    pub(crate) problems: Problems,
+    pub(crate) waiting_requests: Problems,
     /// Empty unless a `send` has waited for memory.
-    pub memory_by_leader: BTreeMap<Option<BrokerId>, u64>,
+    pub(crate) memory_by_leader: BTreeMap<Option<BrokerId>, u64>,
 }
 
 /// A handle to a producer; clones share the client. If the last handle is dropped without [`Producer::close`], the client ends and its
@@ -118,7 +118,7 @@ impl Producer {
         Self::start_resolving(Arc::new(NameCache::new(clock.clone(), None, None)), config, bootstrap, client.into(), clock, seed, observer)
     }
 
-    pub fn start_resolving(
+    pub(crate) fn start_resolving(
         names: Arc<NameCache>,
         config: ProducerConfig,
         bootstrap: Vec<HostPort>,
@@ -162,7 +162,7 @@ impl Producer {
     }
 
     /// See [`ViewPool`].
-    pub fn sharing(self, views: ViewPool) -> Self {
+    pub(crate) fn sharing(self, views: ViewPool) -> Self {
         self.shared.core().share_views(views);
         self
     }
@@ -328,8 +328,7 @@ impl Producer {
     }
 
     /// The client's current state.
-    #[must_use]
-    pub fn view(&self) -> ClientView {
+    pub(crate) fn view(&self) -> ClientView {
         let now = self.shared.clock.now();
         let snapshot = self.shared.cell.load_full();
         let partition_counts = snapshot.topics().iter().map(|(name, topic)| (name.clone(), topic.partition_count())).collect();
@@ -343,12 +342,12 @@ impl Producer {
     }
 
     /// The time that it has spent on requests and responses since the last call.
-    pub fn take_busy_us(&self) -> u64 {
+    pub(crate) fn take_busy_us(&self) -> u64 {
         self.shared.busy_us.swap(0, std::sync::atomic::Ordering::Relaxed)
     }
 
     /// A request counts as waiting after `waiting_after`.
-    pub fn take_obstacles(&self, waiting_after: Duration) -> Obstacles {
+    pub(crate) fn take_obstacles(&self, waiting_after: Duration) -> Obstacles {
         let now = self.shared.clock.now();
         let mut core = self.shared.core();
         Obstacles {

@@ -24,7 +24,7 @@ const NEGATIVE_TTL: Duration = Duration::from_secs(10);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The plan check has accepted the value.
-pub fn cache_ttl(config: &BTreeMap<String, String>) -> Option<i64> {
+pub(crate) fn cache_ttl(config: &BTreeMap<String, String>) -> Option<i64> {
     config.get(DNS_CACHE_TTL)?.trim().parse().ok()
 }
 
@@ -33,7 +33,7 @@ type CacheEntry = Arc<tokio::sync::Mutex<Option<(Moment, Vec<SocketAddr>)>>>;
 
 /// The producers of a group share one, like those of one JVM.
 #[derive(Debug)]
-pub struct NameCache {
+pub(crate) struct NameCache {
     clock: Clock,
     ttl: Duration,
     /// Replaces the system's resolver.
@@ -42,7 +42,7 @@ pub struct NameCache {
 }
 
 impl NameCache {
-    pub fn new(clock: Clock, ttl_seconds: Option<i64>, name_server: Option<SocketAddr>) -> Self {
+    pub(crate) fn new(clock: Clock, ttl_seconds: Option<i64>, name_server: Option<SocketAddr>) -> Self {
         let ttl = ttl_seconds.map_or(DEFAULT_TTL, |seconds| u64::try_from(seconds).map_or(Duration::MAX, Duration::from_secs));
         Self { clock, ttl, name_server, hosts: Mutex::default() }
     }
@@ -140,7 +140,7 @@ fn ipv4_first(found: impl Iterator<Item = SocketAddr>) -> Vec<SocketAddr> {
 }
 
 /// Sends one DNS message over UDP, and returns the response.
-pub async fn exchange(source: IpAddr, server: SocketAddr, message: &[u8]) -> io::Result<Vec<u8>> {
+pub(crate) async fn exchange(source: IpAddr, server: SocketAddr, message: &[u8]) -> io::Result<Vec<u8>> {
     let socket = UdpSocket::bind((source, 0)).await?;
     socket.connect(server).await?;
     socket.send(message).await?;
@@ -150,7 +150,7 @@ pub async fn exchange(source: IpAddr, server: SocketAddr, message: &[u8]) -> io:
 }
 
 /// The A records of a host. Empty if the server returns an error.
-pub async fn query(source: IpAddr, server: SocketAddr, host: &str) -> io::Result<Vec<IpAddr>> {
+pub(crate) async fn query(source: IpAddr, server: SocketAddr, host: &str) -> io::Result<Vec<IpAddr>> {
     let mut packet = Packet::new_query(0);
     packet.questions.push(Question::new(Name::new(host).map_err(io::Error::other)?, TYPE::A.into(), CLASS::IN.into(), false));
     let response = exchange(source, server, &packet.build_bytes_vec().map_err(io::Error::other)?).await?;

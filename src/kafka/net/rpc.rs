@@ -113,8 +113,7 @@ pub enum RpcError {
 
 impl RpcError {
     /// A short label for tables.
-    #[must_use]
-    pub fn kind(&self) -> &'static str {
+    pub(crate) fn kind(&self) -> &'static str {
         match self {
             Self::Connect { .. } => "connect",
             Self::Handshake { .. } => "handshake",
@@ -127,8 +126,7 @@ impl RpcError {
     }
 
     /// Whether the connection failed or closed, as opposed to an error response or a timeout.
-    #[must_use]
-    pub fn is_cut_off(&self) -> bool {
+    pub(crate) fn is_cut_off(&self) -> bool {
         match self {
             Self::Connect { .. } | Self::Closed { .. } => true,
             Self::Handshake { source, .. } => !source.is_authentication(),
@@ -137,8 +135,7 @@ impl RpcError {
     }
 
     /// Whether the request may have been applied although no response arrived.
-    #[must_use]
-    pub fn is_ambiguous(&self) -> bool {
+    pub(crate) fn is_ambiguous(&self) -> bool {
         matches!(self, Self::TimedOut { .. } | Self::Closed { .. } | Self::Malformed { .. } | Self::OutOfOrder { .. })
     }
 }
@@ -223,14 +220,12 @@ impl Rpc {
     }
 
     /// The broker's supported API versions.
-    #[must_use]
-    pub fn versions(&self) -> &BrokerVersions {
+    pub(crate) fn versions(&self) -> &BrokerVersions {
         &self.versions
     }
 
     /// Whether another call can be made: none has failed midway, the SASL session is still valid, and the peer is not known to have closed.
-    #[must_use]
-    pub fn is_usable(&mut self) -> bool {
+    pub(crate) fn is_usable(&mut self) -> bool {
         let mut byte = [0];
         let mut context = Context::from_waker(Waker::noop());
         !self.is_broken
@@ -270,7 +265,7 @@ impl Rpc {
         })
     }
 
-    pub fn highest_version<R: Request>(&self) -> Result<i16, RpcError> {
+    pub(crate) fn highest_version<R: Request>(&self) -> Result<i16, RpcError> {
         let unsupported = || RpcError::Unsupported { address: self.address.clone(), api: api_name(R::KEY) };
         self.versions.highest_common::<R>().ok_or_else(unsupported)
     }

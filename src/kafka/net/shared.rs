@@ -17,25 +17,25 @@ use crate::kafka::metadata::SnapshotCell;
 use crate::kafka::net::doorbell::Doorbell;
 
 #[derive(Debug)]
-pub struct ProducerShared {
+pub(crate) struct ProducerShared {
     core: Mutex<ProducerCore>,
-    pub cell: SnapshotCell,
-    pub clock: Clock,
-    pub observer: Arc<dyn ClientObserver>,
-    pub memory_granted: Notify,
-    pub auth_failures: watch::Sender<Option<Failure>>,
+    pub(crate) cell: SnapshotCell,
+    pub(crate) clock: Clock,
+    pub(crate) observer: Arc<dyn ClientObserver>,
+    pub(crate) memory_granted: Notify,
+    pub(crate) auth_failures: watch::Sender<Option<Failure>>,
     /// Cancelled when the client starts to close, which ends every blocked `send`.
-    pub closing: CancellationToken,
-    pub finished: CancellationToken,
+    pub(crate) closing: CancellationToken,
+    pub(crate) finished: CancellationToken,
     /// The deadline for closing, or 0 if the client is not closing.
     close_deadline: AtomicU64,
     /// The time that the driver has spent in its passes since this was last taken.
-    pub busy_us: AtomicU64,
+    pub(crate) busy_us: AtomicU64,
     pub(super) bell: Doorbell,
 }
 
 impl ProducerShared {
-    pub fn new(core: ProducerCore, clock: Clock, observer: Arc<dyn ClientObserver>) -> Self {
+    pub(crate) fn new(core: ProducerCore, clock: Clock, observer: Arc<dyn ClientObserver>) -> Self {
         Self {
             cell: SnapshotCell::new((**core.snapshot()).clone()),
             core: Mutex::new(core),
@@ -51,17 +51,17 @@ impl ProducerShared {
         }
     }
 
-    pub fn core(&self) -> MutexGuard<'_, ProducerCore> {
+    pub(crate) fn core(&self) -> MutexGuard<'_, ProducerCore> {
         self.core.lock()
     }
 
-    pub fn wake(&self) {
+    pub(crate) fn wake(&self) {
         self.bell.ring();
     }
 
     /// Dispatches the core's output. The core must be unlocked. Snapshots go first, so that observers see the metadata that an event refers
     /// to.
-    pub fn dispatch(&self, output: Output, perform: impl FnOnce(Vec<Action>)) {
+    pub(crate) fn dispatch(&self, output: Output, perform: impl FnOnce(Vec<Action>)) {
         for publication in output.publications {
             if publication.wake {
                 self.cell.publish(publication.snapshot);
@@ -84,7 +84,7 @@ impl ProducerShared {
         }
     }
 
-    pub fn begin_close(&self, timeout: Duration) {
+    pub(crate) fn begin_close(&self, timeout: Duration) {
         self.close_deadline.store((self.clock.now() + timeout).0, Ordering::Release);
         self.core().begin_close();
         self.closing.cancel();
@@ -93,11 +93,11 @@ impl ProducerShared {
 
     /// Whether `begin_close` was called. A single atomic load, whereas checking `closing` takes a lock.
     #[inline]
-    pub fn is_closing(&self) -> bool {
+    pub(crate) fn is_closing(&self) -> bool {
         self.close_deadline.load(Ordering::Acquire) > 0
     }
 
-    pub fn close_deadline(&self) -> Option<Moment> {
+    pub(crate) fn close_deadline(&self) -> Option<Moment> {
         Some(Moment(self.close_deadline.load(Ordering::Acquire))).filter(|deadline| deadline.0 > 0)
     }
 }

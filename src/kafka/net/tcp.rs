@@ -17,7 +17,7 @@ use super::resolver::look_up;
 const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(500);
 
 /// The caller must apply a timeout.
-pub async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
+pub(crate) async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
     match look_up(host, port).await?[..] {
         [address] => TcpStream::connect(address).await,
         ref addresses => first_success(addresses, TcpStream::connect).await,

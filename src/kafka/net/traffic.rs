@@ -25,11 +25,11 @@ struct Counts {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TrafficCounts {
     /// Request counts by API name, such as `Metadata`, including requests sent during connection setup.
-    pub requests: BTreeMap<String, u64>,
+    pub(crate) requests: BTreeMap<String, u64>,
     /// Bytes sent, with their length prefixes.
-    pub request_bytes: u64,
+    pub(crate) request_bytes: u64,
     /// Bytes received, including length prefixes and incomplete responses.
-    pub response_bytes: u64,
+    pub(crate) response_bytes: u64,
 }
 
 impl Traffic {

@@ -9,14 +9,14 @@ use self::Reaction::{FindCoordinator, MayStop, NewSession, Refresh, Rejoin, Retr
 use crate::ids::Precondition::{self, *};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effect {
+pub(crate) enum Effect {
     NotApplied,
     /// It may have taken effect.
     Unknown,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reaction {
+pub(crate) enum Reaction {
     Retry,
     Refresh,
     FindCoordinator,
@@ -28,19 +28,19 @@ pub enum Reaction {
 
 /// How a hunt causes the error. If an injected error would contradict the brokers' state, the hunt changes the real state instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Origin {
+pub(crate) enum Origin {
     Injected,
     LeaderMove,
     Eviction,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BrokerError {
-    pub name: &'static str,
-    pub effect: Effect,
-    pub reaction: Reaction,
-    pub origin: Origin,
-    pub precondition: Option<Precondition>,
+pub(crate) struct BrokerError {
+    pub(crate) name: &'static str,
+    pub(crate) effect: Effect,
+    pub(crate) reaction: Reaction,
+    pub(crate) origin: Origin,
+    pub(crate) precondition: Option<Precondition>,
 }
 
 impl BrokerError {
@@ -49,7 +49,7 @@ impl BrokerError {
     }
 
     /// Its cause, such as an election or a coordinator that is loading, outlasts one request.
-    pub fn duration(&self) -> bool {
+    pub(crate) fn duration(&self) -> bool {
         matches!(self.reaction, Retry | Refresh | FindCoordinator)
     }
 }
@@ -187,14 +187,14 @@ const TABLE: &[(&str, &[BrokerError])] = &[
     ("CreateTopics", &[row("REQUEST_TIMED_OUT", Unknown, MayStop)]),
 ];
 
-pub fn error_apis() -> impl Iterator<Item = &'static str> {
+pub(crate) fn error_apis() -> impl Iterator<Item = &'static str> {
     TABLE.iter().map(|(api, _)| *api)
 }
 
-pub fn errors_of(api: &str) -> &'static [BrokerError] {
+pub(crate) fn errors_of(api: &str) -> &'static [BrokerError] {
     TABLE.iter().find(|(name, _)| *name == api).map_or(&[], |(_, errors)| errors)
 }
 
-pub fn broker_error(api: &str, error: &str) -> Option<&'static BrokerError> {
+pub(crate) fn broker_error(api: &str, error: &str) -> Option<&'static BrokerError> {
     errors_of(api).iter().find(|one| one.name == error)
 }

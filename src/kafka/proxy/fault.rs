@@ -24,7 +24,7 @@ use crate::kafka::wire::names::api_key;
 const HINTS_SINCE: i16 = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fault {
+pub(crate) enum Fault {
     Error {
         api: i16,
         code: ErrorCode,

@@ -8,7 +8,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 const PREFIX_BYTES: usize = 4;
 
 #[derive(Debug)]
-pub struct Framer {
+pub(crate) struct Framer {
     bytes_max: usize,
     partial: BytesMut,
     /// The full length of the partial frame, once its prefix is complete.
@@ -16,22 +16,22 @@ pub struct Framer {
 }
 
 impl Framer {
-    pub fn new(bytes_max: usize) -> Self {
+    pub(crate) fn new(bytes_max: usize) -> Self {
         Self { bytes_max, partial: BytesMut::new(), length: None }
     }
 
-    pub fn is_between_frames(&self) -> bool {
+    pub(crate) fn is_between_frames(&self) -> bool {
         self.partial.is_empty()
     }
 
     /// Room for the rest of an incomplete frame. Call [`Self::push`] after filling it.
-    pub fn rest(&mut self) -> Option<Limit<&mut BytesMut>> {
+    pub(crate) fn rest(&mut self) -> Option<Limit<&mut BytesMut>> {
         let missing = self.length? - self.partial.len();
         Some((&mut self.partial).limit(missing))
     }
 
     /// Appends the frames that these bytes complete. After an error the stream cannot be read any further.
-    pub fn push(&mut self, mut bytes: Bytes, frames: &mut Vec<Bytes>) -> Result<(), String> {
+    pub(crate) fn push(&mut self, mut bytes: Bytes, frames: &mut Vec<Bytes>) -> Result<(), String> {
         loop {
             if self.length == Some(self.partial.len()) {
                 self.length = None;

@@ -40,7 +40,7 @@ const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 
 /// By default, clients need not authenticate, and cannot use SCRAM.
 #[derive(Debug, Default)]
-pub struct LoginPolicy {
+pub(crate) struct LoginPolicy {
     is_required: bool,
     /// As `connections.max.reauth.ms`.
     session: Option<Duration>,
@@ -50,26 +50,26 @@ pub struct LoginPolicy {
 /// The part of the policy that steps change.
 #[derive(Default, derive_more::Debug)]
 #[debug("LoginChecks")]
-pub struct LoginChecks {
+pub(crate) struct LoginChecks {
     /// Each with its keys for the mechanisms of [`SCRAM`].
     passwords: Vec<(String, [ScramKeys; 2])>,
     has_revoked_password: bool,
     /// Every login fails.
-    pub is_failing: bool,
+    pub(crate) is_failing: bool,
     /// When it began to enforce the expiry of tokens, with the Unix time of that moment.
-    pub checks_tokens_since: Option<(Moment, Duration)>,
+    pub(crate) checks_tokens_since: Option<(Moment, Duration)>,
     /// The tokens whose expiry was checked.
-    pub tokens: u64,
+    pub(crate) tokens: u64,
 }
 
 impl LoginChecks {
-    pub fn add_password(&mut self, password: &str) {
+    pub(crate) fn add_password(&mut self, password: &str) {
         let keys = SCRAM.map(|(_, hash)| ScramKeys::new(hash, &hash.salted(password, SALT.as_bytes(), ITERATIONS)));
         self.passwords.push((password.to_owned(), keys));
     }
 
     /// Revokes the passwords that are older than this one.
-    pub fn revoke_before(&mut self, password: &str) {
+    pub(crate) fn revoke_before(&mut self, password: &str) {
         let older = self.passwords.iter().position(|(known, _)| known == password).unwrap_or(0);
         self.passwords.drain(..older);
         self.has_revoked_password = true;
@@ -91,17 +91,17 @@ impl LoginChecks {
 }
 
 impl LoginPolicy {
-    pub fn required(password: &str, session: Option<Duration>) -> Self {
+    pub(crate) fn required(password: &str, session: Option<Duration>) -> Self {
         let this = Self { is_required: true, session, ..Self::default() };
         this.checks().add_password(password);
         this
     }
 
-    pub fn checks(&self) -> MutexGuard<'_, LoginChecks> {
+    pub(crate) fn checks(&self) -> MutexGuard<'_, LoginChecks> {
         self.checks.lock()
     }
 
-    pub fn optional(self) -> Self {
+    pub(crate) fn optional(self) -> Self {
         Self { is_required: false, ..self }
     }
 }
@@ -124,7 +124,7 @@ enum LoginStage {
 
 /// The authentication of one connection.
 #[derive(Debug)]
-pub struct Login {
+pub(crate) struct Login {
     policy: Arc<LoginPolicy>,
     stage: LoginStage,
     /// Why the last message was rejected, if a step is the reason.
@@ -132,7 +132,7 @@ pub struct Login {
 }
 
 impl Login {
-    pub fn new(policy: Arc<LoginPolicy>) -> Self {
+    pub(crate) fn new(policy: Arc<LoginPolicy>) -> Self {
         Self { policy, stage: LoginStage::Anonymous, rejection: None }
     }
 

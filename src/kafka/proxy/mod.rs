@@ -10,7 +10,7 @@
 
 mod aborted;
 mod coordination;
-pub mod errors;
+pub(crate) mod errors;
 mod fault;
 mod framer;
 mod login;
@@ -22,19 +22,19 @@ mod response;
 mod rules;
 mod tap;
 #[cfg(test)]
-pub mod tests;
+pub(crate) mod tests;
 
 use bytes::Bytes;
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::SeedableRng;
 
-pub use self::fault::Fault;
-pub use self::framer::Framer;
-pub use self::login::{Login, LoginPolicy};
-pub use self::model::*;
-pub use self::namespace::{Denial, NamespaceSpec};
-pub use self::rules::{Rule, Rules};
-pub use self::tap::{CloseReason, Tap, TapContext};
+pub(crate) use self::fault::Fault;
+pub(crate) use self::framer::Framer;
+pub(crate) use self::login::{Login, LoginPolicy};
+pub(crate) use self::model::*;
+pub(crate) use self::namespace::{Denial, NamespaceSpec};
+pub(crate) use self::rules::{Rule, Rules};
+pub(crate) use self::tap::{CloseReason, Tap, TapContext};
 use crate::clock::Moment;
 use crate::ids::ClientPhase;
 

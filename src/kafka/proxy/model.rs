@@ -18,21 +18,21 @@ use super::fault::Fault;
 use super::namespace::{Denial, Namespace, NamespaceSpec};
 use crate::clock::{Moment, as_micros};
 use crate::ids::{AccessEvent, BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, Precondition, TopicId, TopicName, TopicPartition};
-pub use crate::kafka::wire::batch_header::BatchHeader;
+pub(crate) use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::error::ErrorCode;
 use crate::masking::Masked;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ConnectionSource {
+pub(crate) struct ConnectionSource {
     /// `None`: the clients of a group share their listeners.
-    pub instance: Option<u32>,
-    pub connection: u64,
-    pub node: BrokerId,
-    pub is_bootstrap: bool,
+    pub(crate) instance: Option<u32>,
+    pub(crate) connection: u64,
+    pub(crate) node: BrokerId,
+    pub(crate) is_bootstrap: bool,
 }
 
 /// The run in which a user's program has a proxy. Called on the proxy's thread.
-pub trait ProxyOwner: std::fmt::Debug + Send + Sync {
+pub(crate) trait ProxyOwner: std::fmt::Debug + Send + Sync {
     fn denied(&self, _denial: &Denial) {}
 
     /// A broker has returned this authorization error.
@@ -50,7 +50,7 @@ pub trait ProxyOwner: std::fmt::Debug + Send + Sync {
 impl ProxyOwner for () {}
 
 #[derive(Clone, Copy, Debug)]
-pub enum ProxyEvent<'a> {
+pub(crate) enum ProxyEvent<'a> {
     Opened,
     Request(&'a Call),
     /// Passed on to the client.
@@ -84,33 +84,33 @@ pub enum ProxyEvent<'a> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Handshake {
+pub(crate) enum Handshake {
     Tls,
     Sasl,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Call {
-    pub api: i16,
-    pub version: i16,
-    pub correlation_id: i32,
+pub(crate) struct Call {
+    pub(crate) api: i16,
+    pub(crate) version: i16,
+    pub(crate) correlation_id: i32,
     /// Only on the first request of a connection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub client_id: Option<String>,
-    pub bytes: usize,
+    pub(crate) client_id: Option<String>,
+    pub(crate) bytes: usize,
     #[serde(with = "as_micros")]
-    pub sent_at: Moment,
+    pub(crate) sent_at: Moment,
     /// Produce with `acks=0` has none.
-    pub expects_response: bool,
-    pub body: Body,
+    pub(crate) expects_response: bool,
+    pub(crate) body: Body,
     /// Empty unless the application has rules, or is in a hunt.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub preconditions: Vec<Precondition>,
+    pub(crate) preconditions: Vec<Precondition>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Body {
+pub(crate) enum Body {
     /// An API or version that the proxy does not decode.
     Other,
     /// Holds the client's software name and version.
@@ -135,49 +135,49 @@ pub enum Body {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Produce {
-    pub acks: i16,
+pub(crate) struct Produce {
+    pub(crate) acks: i16,
     #[serde(with = "as_micros")]
-    pub timeout: Duration,
-    pub transaction: Option<String>,
-    pub batches: Vec<(TopicPartition, BatchHeader)>,
+    pub(crate) timeout: Duration,
+    pub(crate) transaction: Option<String>,
+    pub(crate) batches: Vec<(TopicPartition, BatchHeader)>,
     /// For each batch, a hash of each record's key and value. Empty unless the [`ProxyView`] needs them.
     #[serde(skip)]
-    pub records: Vec<Vec<u64>>,
+    pub(crate) records: Vec<Vec<u64>>,
     /// The hashes of its records that a broker had rejected: see [`PartitionReply::rejected`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub resent: Vec<u64>,
+    pub(crate) resent: Vec<u64>,
 }
 
 /// OffsetCommit, or TxnOffsetCommit with its transactional ID.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Commit {
-    pub group: String,
-    pub offsets: Vec<(TopicPartition, i64)>,
-    pub transaction: Option<String>,
+pub(crate) struct Commit {
+    pub(crate) group: String,
+    pub(crate) offsets: Vec<(TopicPartition, i64)>,
+    pub(crate) transaction: Option<String>,
 }
 
 /// The group member fields of a request. Each API fills in those that it has.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Membership {
-    pub protocol: GroupProtocol,
-    pub group: String,
+pub(crate) struct Membership {
+    pub(crate) protocol: GroupProtocol,
+    pub(crate) group: String,
     /// Empty until the coordinator has chosen it.
-    pub member: String,
-    pub epoch: Option<i32>,
-    pub is_leaving: bool,
-    pub is_static: bool,
+    pub(crate) member: String,
+    pub(crate) epoch: Option<i32>,
+    pub(crate) is_leaving: bool,
+    pub(crate) is_static: bool,
     #[serde(with = "as_micros")]
-    pub session_timeout: Option<Duration>,
+    pub(crate) session_timeout: Option<Duration>,
     #[serde(with = "as_micros")]
-    pub rebalance_timeout: Option<Duration>,
+    pub(crate) rebalance_timeout: Option<Duration>,
     /// The subscription, if the request repeats it.
-    pub topics: Vec<TopicName>,
-    pub owned: Option<Vec<TopicPartition>>,
+    pub(crate) topics: Vec<TopicName>,
+    pub(crate) owned: Option<Vec<TopicPartition>>,
 }
 
 impl Membership {
-    pub fn new(protocol: GroupProtocol, group: String, member: String) -> Self {
+    pub(crate) fn new(protocol: GroupProtocol, group: String, member: String) -> Self {
         Self {
             protocol,
             group,
@@ -194,35 +194,35 @@ impl Membership {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Fetch {
+pub(crate) struct Fetch {
     #[serde(with = "as_micros")]
-    pub max_wait: Duration,
+    pub(crate) max_wait: Duration,
     /// It changes the partitions of a fetch session instead of replacing them.
-    pub is_incremental: bool,
-    pub reads_committed: bool,
+    pub(crate) is_incremental: bool,
+    pub(crate) reads_committed: bool,
     /// A share consumer has no offsets.
-    pub offsets: Vec<(TopicPartition, Option<i64>)>,
-    pub forgotten: Vec<TopicPartition>,
+    pub(crate) offsets: Vec<(TopicPartition, Option<i64>)>,
+    pub(crate) forgotten: Vec<TopicPartition>,
 }
 
 /// A response, as the client receives it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Reply {
+pub(crate) struct Reply {
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub error: Option<ErrorCode>,
-    pub content: Content,
+    pub(crate) error: Option<ErrorCode>,
+    pub(crate) content: Content,
     /// Of a Produce, Fetch or ShareFetch response that exceeds a quota.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub throttle_ms: Option<u32>,
+    pub(crate) throttle_ms: Option<u32>,
     /// The broker's first message for each error, if the API has messages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub messages: Vec<(ErrorCode, Masked)>,
+    pub(crate) messages: Vec<(ErrorCode, Masked)>,
 }
 
 const MESSAGE_CHARS_MAX: usize = 300;
 
 impl Reply {
-    pub fn message(&self, code: ErrorCode) -> Option<&str> {
+    pub(crate) fn message(&self, code: ErrorCode) -> Option<&str> {
         self.messages.iter().find(|(known, _)| *known == code).map(|(_, message)| &**message)
     }
 
@@ -249,7 +249,7 @@ impl Reply {
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Content {
+pub(crate) enum Content {
     #[default]
     Other,
     /// The APIs whose versions were capped: key, the broker's highest version, the proxy's.
@@ -271,23 +271,23 @@ pub enum Content {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct TopicMetadata {
-    pub name: TopicName,
-    pub id: Option<TopicId>,
-    pub error: Option<ErrorCode>,
-    pub leaders: Vec<(PartitionIndex, PartitionLeader)>,
+pub(crate) struct TopicMetadata {
+    pub(crate) name: TopicName,
+    pub(crate) id: Option<TopicId>,
+    pub(crate) error: Option<ErrorCode>,
+    pub(crate) leaders: Vec<(PartitionIndex, PartitionLeader)>,
 }
 
 impl TopicMetadata {
-    pub fn lacks_leader(&self) -> bool {
+    pub(crate) fn lacks_leader(&self) -> bool {
         self.leaders.iter().any(|(_, leader)| leader.node.is_none())
     }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionLeader {
-    pub node: Option<BrokerId>,
-    pub epoch: Option<LeaderEpoch>,
+pub(crate) struct PartitionLeader {
+    pub(crate) node: Option<BrokerId>,
+    pub(crate) epoch: Option<LeaderEpoch>,
 }
 
 impl PartitionLeader {
@@ -301,31 +301,31 @@ impl PartitionLeader {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct PartitionReply {
-    pub partition: TopicPartition,
+pub(crate) struct PartitionReply {
+    pub(crate) partition: TopicPartition,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub error: Option<ErrorCode>,
+    pub(crate) error: Option<ErrorCode>,
     /// The base offset of a produced batch, the offset after the fetched batches, or the committed offset.
-    pub offset: Option<i64>,
-    pub records: u64,
+    pub(crate) offset: Option<i64>,
+    pub(crate) records: u64,
     /// The offset after the last fetched record that the consumer must process: neither a marker nor aborted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub data_end: Option<i64>,
+    pub(crate) data_end: Option<i64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub hint: Option<PartitionLeader>,
+    pub(crate) hint: Option<PartitionLeader>,
     /// A hash of the key and value of each record of a batch that was not written, or not replicated: see [`Self::appended_at`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub rejected: Vec<u64>,
+    pub(crate) rejected: Vec<u64>,
 }
 
 impl PartitionReply {
     /// The rejected records that the client must send again.
-    pub fn to_resend(&self) -> &[u64] {
+    pub(crate) fn to_resend(&self) -> &[u64] {
         if !self.rejected.is_empty() && self.error.is_some_and(must_be_retried) { &self.rejected } else { &[] }
     }
 
     /// The base offset of a batch that a leader appended, and then rejected because it could not replicate it. A follower may have it.
-    pub fn appended_at(&self) -> Option<i64> {
+    pub(crate) fn appended_at(&self) -> Option<i64> {
         match self.error? {
             ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::REQUEST_TIMED_OUT | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND => self.offset,
             _ => None,
@@ -342,7 +342,7 @@ pub(super) fn must_be_retried(code: ErrorCode) -> bool {
 
 /// The metadata that the proxy has forwarded to the clients of one application.
 #[derive(Debug, Default)]
-pub struct ProxyView {
+pub(crate) struct ProxyView {
     pub(super) names: HashMap<Uuid, TopicName>,
     pub(super) leaders: HashMap<TopicName, BTreeMap<PartitionIndex, PartitionLeader>>,
     /// As the brokers advertise themselves.
@@ -359,11 +359,11 @@ pub struct ProxyView {
 }
 
 /// `.test` is reserved, so no real host has such a name.
-pub const DOMAIN: &str = "chaos.test";
+pub(crate) const DOMAIN: &str = "chaos.test";
 
 /// How the proxy advertises its listeners.
 #[derive(Clone, Copy, Debug)]
-pub enum ProxyHost {
+pub(crate) enum ProxyHost {
     Address(Ipv4Addr),
     Names,
 }
@@ -375,7 +375,7 @@ impl Default for ProxyHost {
 }
 
 impl ProxyHost {
-    pub fn of(self, broker: BrokerId) -> String {
+    pub(crate) fn of(self, broker: BrokerId) -> String {
         match self {
             Self::Address(address) => address.to_string(),
             Self::Names => format!("broker-{broker}.{DOMAIN}"),
@@ -384,7 +384,7 @@ impl ProxyHost {
 }
 
 impl ProxyView {
-    pub fn new(host: ProxyHost, namespace: Option<NamespaceSpec>, owner: Option<Arc<dyn ProxyOwner>>, follows_rules: bool) -> Self {
+    pub(crate) fn new(host: ProxyHost, namespace: Option<NamespaceSpec>, owner: Option<Arc<dyn ProxyOwner>>, follows_rules: bool) -> Self {
         let namespace = namespace.map(|spec| Namespace::new(spec, owner.clone().unwrap_or_else(|| Arc::new(()))));
         Self { host, namespace, owner, follows_rules, ..Self::default() }
     }

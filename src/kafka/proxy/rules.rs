@@ -11,29 +11,29 @@ use crate::clock::Moment;
 use crate::ids::{BrokerId, ClientPhase, Precondition};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Rule {
-    pub fault: Fault,
+pub(crate) struct Rule {
+    pub(crate) fault: Fault,
     /// The connection's responses wait this long first.
-    pub wait: Duration,
+    pub(crate) wait: Duration,
     /// `None`: every API that the fault applies to.
-    pub api: Option<i16>,
-    pub phase: Option<ClientPhase>,
-    pub precondition: Option<Precondition>,
+    pub(crate) api: Option<i16>,
+    pub(crate) phase: Option<ClientPhase>,
+    pub(crate) precondition: Option<Precondition>,
     /// For this long after a firing, the fault hits every request that it applies to. A reset hits every request to that broker.
-    pub duration: Duration,
+    pub(crate) duration: Duration,
     /// Requests match only once the rule at this position has fired, and `after_for` has passed.
-    pub after: Option<usize>,
-    pub after_for: Duration,
+    pub(crate) after: Option<usize>,
+    pub(crate) after_for: Duration,
     /// The first matching request on which it fires, from 1.
-    pub nth: u64,
-    pub times: u64,
+    pub(crate) nth: u64,
+    pub(crate) times: u64,
     /// The probability with which it fires on such a request.
-    pub share: f64,
+    pub(crate) share: f64,
 }
 
 impl Rule {
     /// It fires on every request that the fault applies to.
-    pub fn always(fault: Fault) -> Self {
+    pub(crate) fn always(fault: Fault) -> Self {
         Self {
             fault,
             wait: Duration::ZERO,
@@ -86,25 +86,25 @@ fn batches(call: &Call) -> &[Vec<u64>] {
 
 /// The plan's rules in their order, and after them the rule of the last `protocol` step.
 #[derive(Debug, Default)]
-pub struct Rules {
+pub(crate) struct Rules {
     all: Vec<CountedRule>,
     planned: usize,
 }
 
 impl Rules {
-    pub fn new(planned: &[Rule]) -> Self {
+    pub(crate) fn new(planned: &[Rule]) -> Self {
         Self { all: planned.iter().copied().map(CountedRule::new).collect(), planned: planned.len() }
     }
 
     /// If a step's rule was in force, returns how often it fired.
-    pub fn replace_step_rule(&mut self, rule: Option<Rule>) -> Option<u64> {
+    pub(crate) fn replace_step_rule(&mut self, rule: Option<Rule>) -> Option<u64> {
         let fired = self.all.get(self.planned).map(|former| former.fired);
         self.all.truncate(self.planned);
         self.all.extend(rule.map(CountedRule::new));
         fired
     }
 
-    pub fn has_step_rule(&self) -> bool {
+    pub(crate) fn has_step_rule(&self) -> bool {
         self.all.len() > self.planned
     }
 

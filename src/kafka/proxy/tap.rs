@@ -35,21 +35,21 @@ const FAILED_LOGIN_DELAY: Duration = Duration::from_millis(100);
 /// After about this time, Linux gives up a connection whose data is not acknowledged.
 const RETRANSMISSION_TIME: Duration = Duration::from_secs(900);
 
-pub struct TapContext<'a> {
-    pub now: Moment,
-    pub broker: BrokerId,
-    pub view: &'a mut ProxyView,
-    pub rules: &'a mut Rules,
+pub(crate) struct TapContext<'a> {
+    pub(crate) now: Moment,
+    pub(crate) broker: BrokerId,
+    pub(crate) view: &'a mut ProxyView,
+    pub(crate) rules: &'a mut Rules,
     /// The phase of the client process, after the request has been observed.
-    pub phase: &'a dyn Fn() -> ClientPhase,
-    pub rng: &'a mut ChaCha12Rng,
+    pub(crate) phase: &'a dyn Fn() -> ClientPhase,
+    pub(crate) rng: &'a mut ChaCha12Rng,
     /// Returns the local port that proxies a broker's advertised address.
-    pub listener: &'a mut dyn FnMut(BrokerId, HostPort) -> io::Result<u16>,
-    pub observe: &'a mut dyn FnMut(ProxyEvent<'_>),
+    pub(crate) listener: &'a mut dyn FnMut(BrokerId, HostPort) -> io::Result<u16>,
+    pub(crate) observe: &'a mut dyn FnMut(ProxyEvent<'_>),
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum CloseReason {
+pub(crate) enum CloseReason {
     Injected,
     Violation(String),
 }
@@ -71,7 +71,7 @@ struct PendingRequest {
 }
 
 #[derive(Debug, Default)]
-pub struct Tap {
+pub(crate) struct Tap {
     pending: VecDeque<PendingRequest>,
     has_begun: bool,
     /// Bare tokens that follow a SaslHandshake of version 0.
@@ -91,20 +91,20 @@ pub struct Tap {
 }
 
 impl Tap {
-    pub fn new(login: Option<Login>) -> Self {
+    pub(crate) fn new(login: Option<Login>) -> Self {
         Self { login, ..Self::default() }
     }
 
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.pending.len() >= IN_FLIGHT_MAX
     }
 
-    pub fn has_begun(&self) -> bool {
+    pub(crate) fn has_begun(&self) -> bool {
         self.has_begun
     }
 
     /// The broker's address is gone. Requests are still observed, but nothing passes in either direction.
-    pub fn fall_silent(&mut self, now: Moment) {
+    pub(crate) fn fall_silent(&mut self, now: Moment) {
         self.is_cut = true;
         self.is_lost = true;
         self.not_before = now + RETRANSMISSION_TIME;
@@ -118,17 +118,17 @@ impl Tap {
         true
     }
 
-    pub fn next_at(&self, now: Moment) -> Option<Moment> {
+    pub(crate) fn next_at(&self, now: Moment) -> Option<Moment> {
         Some(self.not_before).filter(|at| *at > now)
     }
 
     /// A request to forward after the given delay, although the client's connection has closed.
-    pub fn take_held(&mut self) -> Option<(Bytes, Duration)> {
+    pub(crate) fn take_held(&mut self) -> Option<(Bytes, Duration)> {
         self.held.take()
     }
 
     /// Handles a request frame and returns the frame to forward now, if any.
-    pub fn request(&mut self, mut frame: Bytes, context: &mut TapContext<'_>) -> Result<Option<Bytes>, CloseReason> {
+    pub(crate) fn request(&mut self, mut frame: Bytes, context: &mut TapContext<'_>) -> Result<Option<Bytes>, CloseReason> {
         if self.tokens > 0 {
             // A broker that rejects the handshake would take this frame for a request.
             if context.view.namespace.is_some() && self.in_flight().any(|call| call.api == ApiKey::SaslHandshake as i16) {
@@ -246,7 +246,7 @@ impl Tap {
     }
 
     /// The next frame for the client, if one is due. `arrived` yields the broker's frames.
-    pub fn next_response(
+    pub(crate) fn next_response(
         &mut self,
         mut arrived: impl FnMut() -> Option<Bytes>,
         context: &mut TapContext<'_>,
@@ -327,7 +327,7 @@ impl Tap {
         Ok(Some(frame))
     }
 
-    pub fn in_flight(&self) -> impl Iterator<Item = &Call> {
+    pub(crate) fn in_flight(&self) -> impl Iterator<Item = &Call> {
         self.pending.iter().filter_map(|pending| pending.call.as_ref())
     }
 }

@@ -23,9 +23,9 @@ pub(super) struct OffsetAndEpoch {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Skipped {
     /// Records that the image does not need, by Kafka's record type ID.
-    pub by_kind: BTreeMap<i16, u64>,
+    pub(crate) by_kind: BTreeMap<i16, u64>,
     /// Records that could not be decoded or applied.
-    pub refused: u64,
+    pub(crate) refused: u64,
 }
 
 #[derive(Debug, Default)]

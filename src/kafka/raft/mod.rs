@@ -17,13 +17,12 @@ mod local_log;
 mod machine;
 pub mod record;
 #[cfg(test)]
-pub mod sample;
+pub(crate) mod sample;
 mod search;
 mod snapshot;
 mod tail;
 
 pub use event::{ImageReason, LogEntry, TailEvent, TailObserver, TailRecord};
-pub use local_log::Skipped;
 #[cfg(test)]
-pub use tail::fake;
+pub(crate) use tail::fake;
 pub use tail::{Tail, TailConfig};

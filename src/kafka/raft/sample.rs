@@ -14,7 +14,7 @@ use crate::kafka::wire::batch::BatchBuilder;
 use crate::kafka::wire::headers::Headers;
 
 /// The tagged fields that `version` lacks must have their defaults.
-pub fn value_of(record: &MetadataRecord, version: i16) -> Vec<u8> {
+pub(crate) fn value_of(record: &MetadataRecord, version: i16) -> Vec<u8> {
     let mut out = Writer::default();
     let mut body = Writer::default();
     let kind = body.body_of(record, version);
@@ -230,7 +230,7 @@ impl Writer {
 }
 
 /// Key and value of a control record.
-pub fn control_of(record: &ControlRecord) -> (Vec<u8>, Vec<u8>) {
+pub(crate) fn control_of(record: &ControlRecord) -> (Vec<u8>, Vec<u8>) {
     let (kind, mut value) = match record {
         ControlRecord::LeaderChange { leader } => (2_i16, [&[0, 0][..], &leader.0.to_be_bytes()].concat()),
         ControlRecord::SnapshotHeader { last_contained_timestamp_ms: at } => (3, [&[0, 0][..], &at.to_be_bytes()].concat()),
@@ -243,17 +243,17 @@ pub fn control_of(record: &ControlRecord) -> (Vec<u8>, Vec<u8>) {
     ([&[0, 0][..], &kind.to_be_bytes()].concat(), value)
 }
 
-pub fn batch(base_offset: i64, epoch: i32, records: &[MetadataRecord]) -> Bytes {
+pub(crate) fn batch(base_offset: i64, epoch: i32, records: &[MetadataRecord]) -> Bytes {
     let records: Vec<_> = records.iter().map(|record| (None, value_of(record, newest(record)))).collect();
     batch_of(base_offset, epoch, false, &records)
 }
 
-pub fn control_batch(base_offset: i64, epoch: i32, record: &ControlRecord) -> Bytes {
+pub(crate) fn control_batch(base_offset: i64, epoch: i32, record: &ControlRecord) -> Bytes {
     let (key, value) = control_of(record);
     batch_of(base_offset, epoch, true, &[(Some(key), value)])
 }
 
-pub const TIMESTAMP_MS: i64 = 1_700_000_000_000;
+pub(crate) const TIMESTAMP_MS: i64 = 1_700_000_000_000;
 
 /// A producer's batch, with the header fields that only a controller sets.
 fn batch_of(base_offset: i64, epoch: i32, is_control: bool, records: &[(Option<Vec<u8>>, Vec<u8>)]) -> Bytes {
@@ -269,7 +269,7 @@ fn batch_of(base_offset: i64, epoch: i32, is_control: bool, records: &[(Option<V
     batch.into()
 }
 
-pub fn newest(record: &MetadataRecord) -> i16 {
+pub(crate) fn newest(record: &MetadataRecord) -> i16 {
     match record {
         MetadataRecord::RegisterBroker(_) => 4,
         MetadataRecord::BrokerRegistrationChange(_) => 3,
@@ -278,20 +278,20 @@ pub fn newest(record: &MetadataRecord) -> i16 {
     }
 }
 
-pub fn topic_id(number: u128) -> TopicId {
+pub(crate) fn topic_id(number: u128) -> TopicId {
     TopicId(Uuid::from_u128(number))
 }
 
-pub fn brokers<const COUNT: usize>(ids: [i32; COUNT]) -> Vec<BrokerId> {
+pub(crate) fn brokers<const COUNT: usize>(ids: [i32; COUNT]) -> Vec<BrokerId> {
     ids.map(BrokerId).to_vec()
 }
 
-pub fn topic(name: &str, number: u128) -> MetadataRecord {
+pub(crate) fn topic(name: &str, number: u128) -> MetadataRecord {
     MetadataRecord::Topic { name: name.into(), id: topic_id(number) }
 }
 
 /// A partition on brokers 1 to 3, led by broker 1.
-pub fn partition_record(number: u128, partition: i32) -> PartitionRecord {
+pub(crate) fn partition_record(number: u128, partition: i32) -> PartitionRecord {
     PartitionRecord {
         partition: PartitionIndex(partition),
         topic: topic_id(number),
@@ -310,13 +310,13 @@ pub fn partition_record(number: u128, partition: i32) -> PartitionRecord {
 }
 
 /// A record that changes a partition's leader.
-pub fn leads(number: u128, partition: i32, leader: i32) -> MetadataRecord {
+pub(crate) fn leads(number: u128, partition: i32, leader: i32) -> MetadataRecord {
     let none = PartitionChangeRecord::of(topic_id(number), PartitionIndex(partition));
     MetadataRecord::PartitionChange(PartitionChangeRecord { leader: Some(BrokerId(leader)), ..none })
 }
 
 /// A broker's registration, fenced.
-pub fn registration(broker: i32, broker_epoch: i64) -> BrokerRegistration {
+pub(crate) fn registration(broker: i32, broker_epoch: i64) -> BrokerRegistration {
     BrokerRegistration {
         broker: BrokerId(broker),
         is_migrating: false,

@@ -3,7 +3,7 @@
 //! It uses only the configured controller addresses, because the advertised ones are often unreachable from here.
 
 #[cfg(test)]
-pub mod fake;
+pub(crate) mod fake;
 #[cfg(test)]
 mod tests;
 

@@ -6,11 +6,11 @@
 use bytes::{Bytes, BytesMut};
 
 use crate::ids::ProducerIdAndEpoch;
-use crate::kafka::wire::compression::{BlockCodec, Codec, decompress};
+use crate::kafka::wire::compression::{BlockCodec, Codec};
 use crate::kafka::wire::headers::Headers;
 
 /// Bytes before the first record.
-pub const HEADER_BYTES: usize = 61;
+pub(crate) const HEADER_BYTES: usize = 61;
 
 /// The Java client's upper bound on a record's framing: length, timestamp and offset deltas, attributes.
 const RECORD_OVERHEAD_BYTES_MAX: usize = 21;
@@ -39,9 +39,9 @@ const FIRST_BUFFER_BYTES_MIN: usize = 256;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stamp {
     /// The producer ID and epoch.
-    pub producer: ProducerIdAndEpoch,
+    pub(crate) producer: ProducerIdAndEpoch,
     /// Sequence number of the first record.
-    pub base_sequence: i32,
+    pub(crate) base_sequence: i32,
 }
 
 impl Stamp {
@@ -53,8 +53,7 @@ impl Stamp {
 }
 
 /// Replaces the stamp of a closed batch.
-#[must_use]
-pub fn restamped(batch: Bytes, stamp: Stamp) -> Bytes {
+pub(crate) fn restamped(batch: Bytes, stamp: Stamp) -> Bytes {
     // Copy the bytes if an earlier send still holds them.
     let mut buffer = batch.try_into_mut().unwrap_or_else(|shared| BytesMut::from(&shared[..]));
     stamp.write(&mut buffer);
@@ -68,9 +67,8 @@ fn write_crc(batch: &mut [u8]) {
 }
 
 /// An upper bound on the size of a batch with only this record. It is compared with `buffer.memory` and `max.request.size`.
-#[must_use]
 #[inline]
-pub fn single_record_bytes_max(key: Option<&[u8]>, value: Option<&[u8]>, headers: Headers<'_>) -> usize {
+pub(crate) fn single_record_bytes_max(key: Option<&[u8]>, value: Option<&[u8]>, headers: Headers<'_>) -> usize {
     let value = value.unwrap_or_default();
     let key_bytes = key.map_or(1, |key| varint_bytes(key.len()) + key.len());
     HEADER_BYTES + RECORD_OVERHEAD_BYTES_MAX + key_bytes + varint_bytes(value.len()) + value.len() + headers.encoded().len()
@@ -78,7 +76,7 @@ pub fn single_record_bytes_max(key: Option<&[u8]>, value: Option<&[u8]>, headers
 
 /// The same for a record that has only a value.
 #[inline]
-pub fn value_record_bytes_max(value_bytes: usize) -> usize {
+pub(crate) fn value_record_bytes_max(value_bytes: usize) -> usize {
     single_record_bytes_max(None, None, Headers::default()) - varint_bytes(0) + varint_bytes(value_bytes) + value_bytes
 }
 
@@ -153,7 +151,7 @@ impl BatchBuilder {
     }
 
     /// Like [`Self::pack_with`], for an empty batch that is expected to get this many bytes before compression.
-    pub fn pack_expecting(&mut self, packing: Packing, expected_bytes: usize) {
+    pub(crate) fn pack_expecting(&mut self, packing: Packing, expected_bytes: usize) {
         self.pack_with(packing);
         let mut plain_bytes = expected_bytes;
         if let Some(codec) = packing.codec.in_blocks().filter(|codec| expected_bytes > codec.block_bytes()) {
@@ -166,8 +164,7 @@ impl BatchBuilder {
     }
 
     /// Whether its records will be compressed.
-    #[must_use]
-    pub fn is_packed(&self) -> bool {
+    pub(crate) fn is_packed(&self) -> bool {
         self.packing.is_some()
     }
 
@@ -186,19 +183,18 @@ impl BatchBuilder {
     }
 
     #[inline]
-    pub fn free_bytes(&self) -> usize {
+    pub(crate) fn free_bytes(&self) -> usize {
         self.limit_bytes.saturating_sub(self.bytes())
     }
 
     /// Whether nothing more fits.
-    #[must_use]
     #[inline]
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.count > 0 && self.bytes() >= self.limit_bytes
     }
 
     /// Rejects further records, even if there is room.
-    pub fn close_for_appends(&mut self) {
+    pub(crate) fn close_for_appends(&mut self) {
         self.limit_bytes = 0;
     }
 
@@ -278,13 +274,14 @@ impl BatchBuilder {
 }
 
 /// Decompresses the records of a closed batch. Returns `None` on failure.
+#[cfg(test)]
 pub(super) fn decompressed(batch: Bytes) -> Option<Bytes> {
     const CODEC_BITS: u8 = 0b111;
     let codec_id = batch.get(at::ATTRIBUTES + 1)? & CODEC_BITS;
     if codec_id == 0 {
         return Some(batch);
     }
-    let records = decompress(codec_id, batch.get(HEADER_BYTES..)?, i32::MAX as usize).ok()?;
+    let records = super::compression::decompress(codec_id, batch.get(HEADER_BYTES..)?, i32::MAX as usize).ok()?;
     let mut plain = BytesMut::from(&batch[..HEADER_BYTES]);
     plain.extend_from_slice(&records);
     plain[at::ATTRIBUTES + 1] &= !CODEC_BITS;

@@ -17,18 +17,18 @@ pub(super) const TRANSACTIONAL_BIT: i16 = 1 << 4;
 pub(super) const CONTROL_BIT: i16 = 1 << 5;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BatchHeader {
-    pub bytes: usize,
-    pub next_offset: i64,
+pub(crate) struct BatchHeader {
+    pub(crate) bytes: usize,
+    pub(crate) next_offset: i64,
     /// 0 for a control batch.
-    pub records: u32,
-    pub timestamp_ms: i64,
-    pub fingerprint: u64,
+    pub(crate) records: u32,
+    pub(crate) timestamp_ms: i64,
+    pub(crate) fingerprint: u64,
     /// The producer ID, if the batch is part of a transaction or ends one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub txn_producer_id: Option<i64>,
+    pub(crate) txn_producer_id: Option<i64>,
     /// A checksum of the records of an idempotent batch in a Produce request, whose fingerprint covers only their sequence numbers.
-    pub records_crc: u32,
+    pub(crate) records_crc: u32,
 }
 
 /// Identifies a batch by fields that a broker never changes. The checksum is not among them: brokers correct the maximum timestamp.
@@ -39,7 +39,7 @@ pub(super) fn fingerprint(header: &[u8]) -> u64 {
 }
 
 /// The complete batches at the start of `log`.
-pub fn batch_headers(mut log: &[u8]) -> impl Iterator<Item = BatchHeader> {
+pub(crate) fn batch_headers(mut log: &[u8]) -> impl Iterator<Item = BatchHeader> {
     std::iter::from_fn(move || {
         let header = log.get(..HEADER_BYTES).filter(|header| header[MAGIC_AT] == MAGIC)?;
         let bytes = PREFIX_BYTES + usize::try_from(i32_at(header, at::LENGTH)).ok()?;
@@ -59,7 +59,7 @@ pub fn batch_headers(mut log: &[u8]) -> impl Iterator<Item = BatchHeader> {
 }
 
 /// The batch of one partition in a Produce request. Brokers accept exactly one.
-pub fn produced_batch(records: &[u8]) -> Option<BatchHeader> {
+pub(crate) fn produced_batch(records: &[u8]) -> Option<BatchHeader> {
     let header = batch_headers(records).next()?;
     let is_idempotent = i64_at(records, at::PRODUCER_ID) >= 0;
     Some(BatchHeader { records_crc: if is_idempotent { crc32c::crc32c(&records[HEADER_BYTES..header.bytes]) } else { 0 }, ..header })

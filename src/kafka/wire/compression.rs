@@ -70,7 +70,7 @@ impl Codec {
 ///
 /// # Errors
 /// The input is invalid or decompresses to more than `bytes_max` bytes.
-pub fn decompress(id: u8, compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
+pub(crate) fn decompress(id: u8, compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
     match id {
         0 => limited(compressed, bytes_max),
         1 => limited(flate2::read::GzDecoder::new(compressed), bytes_max),

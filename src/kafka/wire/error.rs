@@ -16,79 +16,77 @@ pub struct ErrorCode(pub i16);
 
 impl ErrorCode {
     /// -1. Unknown codes are also mapped to it.
-    pub const UNKNOWN_SERVER_ERROR: Self = Self(-1);
-    pub const OFFSET_OUT_OF_RANGE: Self = Self(1);
-    /// 2
-    pub const CORRUPT_MESSAGE: Self = Self(2);
+    pub(crate) const UNKNOWN_SERVER_ERROR: Self = Self(-1);
+    pub(crate) const OFFSET_OUT_OF_RANGE: Self = Self(1);
+
     /// 3
-    pub const UNKNOWN_TOPIC_OR_PARTITION: Self = Self(3);
+    pub(crate) const UNKNOWN_TOPIC_OR_PARTITION: Self = Self(3);
     /// 5
-    pub const LEADER_NOT_AVAILABLE: Self = Self(5);
+    pub(crate) const LEADER_NOT_AVAILABLE: Self = Self(5);
     /// 6
-    pub const NOT_LEADER_OR_FOLLOWER: Self = Self(6);
-    pub const NOT_ENOUGH_REPLICAS: Self = Self(19);
-    pub const GROUP_AUTHORIZATION_FAILED: Self = Self(30);
-    pub const CONCURRENT_TRANSACTIONS: Self = Self(51);
-    pub const TOPIC_DELETION_DISABLED: Self = Self(73);
-    pub const THROTTLING_QUOTA_EXCEEDED: Self = Self(89);
+    pub(crate) const NOT_LEADER_OR_FOLLOWER: Self = Self(6);
+    pub(crate) const NOT_ENOUGH_REPLICAS: Self = Self(19);
+    pub(crate) const GROUP_AUTHORIZATION_FAILED: Self = Self(30);
+    pub(crate) const CONCURRENT_TRANSACTIONS: Self = Self(51);
+    pub(crate) const TOPIC_DELETION_DISABLED: Self = Self(73);
+    pub(crate) const THROTTLING_QUOTA_EXCEEDED: Self = Self(89);
     /// 7. The client also uses it for requests that time out.
-    pub const REQUEST_TIMED_OUT: Self = Self(7);
+    pub(crate) const REQUEST_TIMED_OUT: Self = Self(7);
     /// 10
-    pub const MESSAGE_TOO_LARGE: Self = Self(10);
+    pub(crate) const MESSAGE_TOO_LARGE: Self = Self(10);
     /// 13. The client uses it for requests in flight at a disconnect.
-    pub const NETWORK_EXCEPTION: Self = Self(13);
+    pub(crate) const NETWORK_EXCEPTION: Self = Self(13);
     /// 17
-    pub const INVALID_TOPIC_EXCEPTION: Self = Self(17);
+    pub(crate) const INVALID_TOPIC_EXCEPTION: Self = Self(17);
     /// 29
-    pub const TOPIC_AUTHORIZATION_FAILED: Self = Self(29);
+    pub(crate) const TOPIC_AUTHORIZATION_FAILED: Self = Self(29);
     /// 20
-    pub const NOT_ENOUGH_REPLICAS_AFTER_APPEND: Self = Self(20);
+    pub(crate) const NOT_ENOUGH_REPLICAS_AFTER_APPEND: Self = Self(20);
     /// 31
-    pub const CLUSTER_AUTHORIZATION_FAILED: Self = Self(31);
+    pub(crate) const CLUSTER_AUTHORIZATION_FAILED: Self = Self(31);
     /// 33
-    pub const UNSUPPORTED_SASL_MECHANISM: Self = Self(33);
+    pub(crate) const UNSUPPORTED_SASL_MECHANISM: Self = Self(33);
     /// 34. The client uses it for an unexpected SASL response.
-    pub const ILLEGAL_SASL_STATE: Self = Self(34);
+    pub(crate) const ILLEGAL_SASL_STATE: Self = Self(34);
     /// 35
-    pub const UNSUPPORTED_VERSION: Self = Self(35);
+    pub(crate) const UNSUPPORTED_VERSION: Self = Self(35);
     /// 36
-    pub const TOPIC_ALREADY_EXISTS: Self = Self(36);
+    pub(crate) const TOPIC_ALREADY_EXISTS: Self = Self(36);
     /// 37
-    pub const INVALID_PARTITIONS: Self = Self(37);
+    pub(crate) const INVALID_PARTITIONS: Self = Self(37);
     /// 45
-    pub const OUT_OF_ORDER_SEQUENCE_NUMBER: Self = Self(45);
+    pub(crate) const OUT_OF_ORDER_SEQUENCE_NUMBER: Self = Self(45);
     /// 46
-    pub const DUPLICATE_SEQUENCE_NUMBER: Self = Self(46);
+    pub(crate) const DUPLICATE_SEQUENCE_NUMBER: Self = Self(46);
     /// 47
-    pub const INVALID_PRODUCER_EPOCH: Self = Self(47);
+    pub(crate) const INVALID_PRODUCER_EPOCH: Self = Self(47);
     /// 49
-    pub const INVALID_PRODUCER_ID_MAPPING: Self = Self(49);
+    pub(crate) const INVALID_PRODUCER_ID_MAPPING: Self = Self(49);
     /// 53
-    pub const TRANSACTIONAL_ID_AUTHORIZATION_FAILED: Self = Self(53);
+    pub(crate) const TRANSACTIONAL_ID_AUTHORIZATION_FAILED: Self = Self(53);
     /// 56
-    pub const KAFKA_STORAGE_ERROR: Self = Self(56);
+    pub(crate) const KAFKA_STORAGE_ERROR: Self = Self(56);
     /// 58
-    pub const SASL_AUTHENTICATION_FAILED: Self = Self(58);
+    pub(crate) const SASL_AUTHENTICATION_FAILED: Self = Self(58);
     /// 59
-    pub const UNKNOWN_PRODUCER_ID: Self = Self(59);
+    pub(crate) const UNKNOWN_PRODUCER_ID: Self = Self(59);
     /// 72
-    pub const LISTENER_NOT_FOUND: Self = Self(72);
+    pub(crate) const LISTENER_NOT_FOUND: Self = Self(72);
     /// 74
-    pub const FENCED_LEADER_EPOCH: Self = Self(74);
+    pub(crate) const FENCED_LEADER_EPOCH: Self = Self(74);
     /// 75
-    pub const UNKNOWN_LEADER_EPOCH: Self = Self(75);
+    pub(crate) const UNKNOWN_LEADER_EPOCH: Self = Self(75);
     /// 78
-    pub const OFFSET_NOT_AVAILABLE: Self = Self(78);
+    pub(crate) const OFFSET_NOT_AVAILABLE: Self = Self(78);
     /// 90
-    pub const PRODUCER_FENCED: Self = Self(90);
+    pub(crate) const PRODUCER_FENCED: Self = Self(90);
     /// 100
-    pub const UNKNOWN_TOPIC_ID: Self = Self(100);
+    pub(crate) const UNKNOWN_TOPIC_ID: Self = Self(100);
     /// 129
-    pub const REBOOTSTRAP_REQUIRED: Self = Self(129);
+    pub(crate) const REBOOTSTRAP_REQUIRED: Self = Self(129);
 
     /// The code, or `None` for 0. A code that this client does not know becomes -1.
-    #[must_use]
-    pub fn from_wire(code: i16) -> Option<Self> {
+    pub(crate) fn from_wire(code: i16) -> Option<Self> {
         match ResponseError::try_from_code(code)? {
             ResponseError::Unknown(_) => Some(Self::UNKNOWN_SERVER_ERROR),
             _ => Some(Self(code)),
@@ -96,7 +94,7 @@ impl ErrorCode {
     }
 
     /// Whether a healthy client gets it in the ordinary course of the protocol. `api` is the response's API key, if that is known.
-    pub fn is_protocol_step(self, api: Option<i16>) -> bool {
+    pub(crate) fn is_protocol_step(self, api: Option<i16>) -> bool {
         match ResponseError::try_from_code(self.0) {
             Some(ResponseError::DuplicateSequenceNumber | ResponseError::MemberIdRequired) => true,
             Some(ResponseError::RebalanceInProgress) => api == Some(ApiKey::Heartbeat as i16),
@@ -106,37 +104,33 @@ impl ErrorCode {
     }
 
     /// Like [`Self::is_protocol_step`], but also for an error that is only a problem if it is more frequent than usual.
-    pub fn is_routine(self, api: Option<i16>) -> bool {
+    pub(crate) fn is_routine(self, api: Option<i16>) -> bool {
         self.is_protocol_step(api) || self == Self::CONCURRENT_TRANSACTIONS
     }
 
     /// Whether an ACL is missing on a topic, a group, the cluster or a transactional ID.
-    pub fn is_authorization(self) -> bool {
+    pub(crate) fn is_authorization(self) -> bool {
         matches!(self.0, 29..=31 | 53)
     }
 
     /// Whether the Java client's exception for it is an `InvalidMetadataException`: metadata is refreshed, and the request may be retried.
-    #[must_use]
-    pub fn invalidates_metadata(self) -> bool {
+    pub(crate) fn invalidates_metadata(self) -> bool {
         matches!(self.0, 3 | 5 | 6 | 9 | 13 | 56 | 72 | 74 | 80 | 83 | 84 | 100 | 103)
     }
 
     /// Whether the request may be retried.
-    #[must_use]
-    pub fn is_retriable(self) -> bool {
+    pub(crate) fn is_retriable(self) -> bool {
         self.invalidates_metadata()
             || matches!(self.0, 2 | 7 | 14 | 15 | 16 | 19 | 20 | 41 | 51 | 70 | 71 | 75 | 78 | 88 | 89 | 106 | 122 | 123 | 133)
     }
 
     /// The Java client's exception class, such as `NotLeaderOrFollowerException`. It does not always match the code's name.
-    #[must_use]
-    pub fn exception_class(self) -> &'static str {
+    pub(crate) fn exception_class(self) -> &'static str {
         self.row().0
     }
 
     /// The Java client's message for when the broker sends none.
-    #[must_use]
-    pub fn default_message(self) -> &'static str {
+    pub(crate) fn default_message(self) -> &'static str {
         self.row().1
     }
 
@@ -151,8 +145,7 @@ impl ErrorCode {
     }
 
     /// Kafka's name of the code, such as `NOT_LEADER_OR_FOLLOWER`.
-    #[must_use]
-    pub fn name(self) -> String {
+    pub(crate) fn name(self) -> String {
         let Some(known) = ResponseError::try_from_code(self.0) else { return "NONE".to_owned() };
         let mut name = String::new();
         for character in format!("{known:?}").chars() {

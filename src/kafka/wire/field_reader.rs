@@ -12,88 +12,88 @@ use crate::ids::{PartitionIndex, TopicName, TopicPartition};
 /// No client names this many topics and partitions in one message.
 const ELEMENTS_MAX: usize = 500_000;
 
-pub struct FieldReader {
+pub(crate) struct FieldReader {
     rest: Bytes,
     is_flexible: bool,
     elements_left: usize,
 }
 
-pub fn millis(ms: i32) -> Duration {
+pub(crate) fn millis(ms: i32) -> Duration {
     Duration::from_millis(ms.max(0).unsigned_abs().into())
 }
 
 /// The partitions in an assignment of the classic consumer protocol. `topic` converts its topic names.
-pub fn assignment(bytes: Bytes, topic: impl Fn(&str) -> TopicName) -> Option<Vec<TopicPartition>> {
+pub(crate) fn assignment(bytes: Bytes, topic: impl Fn(&str) -> TopicName) -> Option<Vec<TopicPartition>> {
     let mut reader = FieldReader::new(bytes, false)?;
     reader.skip(2).map_or(Some(Vec::new()), |()| reader.named_partitions(topic))
 }
 
 impl FieldReader {
     /// `rest` begins with the tagged fields of the header if the version is flexible, and else with the body.
-    pub fn new(rest: Bytes, is_flexible: bool) -> Option<Self> {
+    pub(crate) fn new(rest: Bytes, is_flexible: bool) -> Option<Self> {
         let mut reader = Self { rest, is_flexible, elements_left: ELEMENTS_MAX };
         reader.tags().map(|()| reader)
     }
 
-    pub fn skip(&mut self, bytes: usize) -> Option<()> {
+    pub(crate) fn skip(&mut self, bytes: usize) -> Option<()> {
         (bytes <= self.rest.len()).then(|| self.rest.advance(bytes))
     }
 
-    pub fn flag(&mut self) -> Option<bool> {
+    pub(crate) fn flag(&mut self) -> Option<bool> {
         self.rest.try_get_u8().ok().map(|byte| byte != 0)
     }
 
-    pub fn i16(&mut self) -> Option<i16> {
+    pub(crate) fn i16(&mut self) -> Option<i16> {
         self.rest.try_get_i16().ok()
     }
 
-    pub fn i32(&mut self) -> Option<i32> {
+    pub(crate) fn i32(&mut self) -> Option<i32> {
         self.rest.try_get_i32().ok()
     }
 
-    pub fn i64(&mut self) -> Option<i64> {
+    pub(crate) fn i64(&mut self) -> Option<i64> {
         self.rest.try_get_i64().ok()
     }
 
-    pub fn uuid(&mut self) -> Option<Uuid> {
+    pub(crate) fn uuid(&mut self) -> Option<Uuid> {
         self.rest.try_get_u128().ok().map(Uuid::from_u128)
     }
 
     /// Null is read as empty.
-    pub fn text(&mut self) -> Option<String> {
+    pub(crate) fn text(&mut self) -> Option<String> {
         let length = if self.is_flexible { self.varint()? - 1 } else { self.i16()?.into() };
         self.take(length).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
     }
 
     /// Null is read as empty.
-    pub fn bytes(&mut self) -> Option<Bytes> {
+    pub(crate) fn bytes(&mut self) -> Option<Bytes> {
         let length = self.length()?;
         self.take(length)
     }
 
     /// Null is read as empty.
-    pub fn array<T>(&mut self, element: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+    pub(crate) fn array<T>(&mut self, element: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
         let count = self.length()?;
         self.elements(count, element)
     }
 
     /// An array of structs, of which `fields` reads all but the tagged fields.
-    pub fn structs<T>(&mut self, mut fields: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+    pub(crate) fn structs<T>(&mut self, mut fields: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
         self.array(|reader| fields(reader).filter(|_| reader.tags().is_some()))
     }
 
     /// An array of partition indexes.
-    pub fn partitions_of(&mut self, topic: &TopicName) -> Option<Vec<TopicPartition>> {
+    pub(crate) fn partitions_of(&mut self, topic: &TopicName) -> Option<Vec<TopicPartition>> {
         self.array(|reader| Some(TopicPartition { topic: topic.clone(), partition: PartitionIndex(reader.i32()?) }))
     }
 
     /// An array of topic names, each with its partition indexes. `topic` converts the names.
-    pub fn named_partitions(&mut self, topic: impl Fn(&str) -> TopicName) -> Option<Vec<TopicPartition>> {
+    pub(crate) fn named_partitions(&mut self, topic: impl Fn(&str) -> TopicName) -> Option<Vec<TopicPartition>> {
         Some(self.array(|reader| reader.text().and_then(|name| reader.partitions_of(&topic(&name))))?.concat())
     }
 
     /// Whether the array that comes next is null. Only for flexible versions.
-    pub fn is_null(&self) -> bool {
+    pub(crate) fn is_null(&self) -> bool {
         self.rest.first() == Some(&0)
     }
 

@@ -41,7 +41,12 @@ pub enum WireError {
 ///
 /// # Errors
 /// [`WireError::Encode`] if a field that is set does not exist in this version.
-pub fn encode_request<R: Request>(correlation_id: i32, client_id: &StrBytes, version: i16, request: &R) -> Result<BytesMut, WireError> {
+pub(crate) fn encode_request<R: Request>(
+    correlation_id: i32,
+    client_id: &StrBytes,
+    version: i16,
+    request: &R,
+) -> Result<BytesMut, WireError> {
     let api = ApiKey::try_from(R::KEY).expect("the crate's own key");
     let failed = |error: anyhow::Error| WireError::Encode { api, version, reason: format!("{error:#}") };
     let header = RequestHeader::default()
@@ -59,8 +64,7 @@ pub fn encode_request<R: Request>(correlation_id: i32, client_id: &StrBytes, ver
 }
 
 /// Reads the correlation id of a response frame (without its length prefix); `None` if it is too short.
-#[must_use]
-pub fn correlation_id_of(frame: &[u8]) -> Option<i32> {
+pub(crate) fn correlation_id_of(frame: &[u8]) -> Option<i32> {
     Some(i32::from_be_bytes(frame.get(..4)?.try_into().ok()?))
 }
 
@@ -78,12 +82,12 @@ pub fn decode_response<R: Request>(mut frame: Bytes, version: i16) -> Result<R::
 }
 
 /// Validates the counts and lengths of a request frame (without its length prefix) and returns its body.
-pub fn request_body(frame: &Bytes, api: ApiKey, version: i16) -> Result<Bytes, String> {
+pub(crate) fn request_body(frame: &Bytes, api: ApiKey, version: i16) -> Result<Bytes, String> {
     check_request(frame, api, version).map(|header_bytes| frame.slice(header_bytes..))
 }
 
 /// Encodes a response: 4 bytes of length, header, body.
-pub fn encode_response<R: Encodable + HeaderVersion>(correlation_id: i32, version: i16, response: &R) -> Result<Bytes, String> {
+pub(crate) fn encode_response<R: Encodable + HeaderVersion>(correlation_id: i32, version: i16, response: &R) -> Result<Bytes, String> {
     let failed = |error: anyhow::Error| format!("cannot encode a response of version {version}: {error:#}");
     let mut frame = BytesMut::with_capacity(16 + response.compute_size(version).map_err(failed)?);
     frame.put_i32(0);
@@ -95,7 +99,7 @@ pub fn encode_response<R: Encodable + HeaderVersion>(correlation_id: i32, versio
 }
 
 /// Puts the 4 bytes of length before a frame's content.
-pub fn with_length(content: &[u8]) -> Bytes {
+pub(crate) fn with_length(content: &[u8]) -> Bytes {
     [&(content.len() as u32).to_be_bytes()[..], content].concat().into()
 }
 
@@ -112,7 +116,7 @@ impl FrameReader {
     }
 
     /// The buffer to receive into, with room for the rest of the frame. A declared length is trusted only up to `bytes_max`.
-    pub fn buffer(&mut self, bytes_min: usize, bytes_max: usize) -> &mut BytesMut {
+    pub(crate) fn buffer(&mut self, bytes_min: usize, bytes_max: usize) -> &mut BytesMut {
         let declared = self.pending.first_chunk().map(|prefix| 4 + u32::from_be_bytes(*prefix) as usize);
         let missing = declared.map_or(bytes_min, |bytes| bytes.saturating_sub(self.pending.len()).max(1));
         if self.pending.capacity() - self.pending.len() < missing.min(bytes_min) {

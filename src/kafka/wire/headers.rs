@@ -7,25 +7,25 @@ pub struct Headers<'a>(pub(super) &'a [u8]);
 impl<'a> Headers<'a> {
     /// Each name with its value, which may be null.
     #[inline]
-    pub fn iter(self) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> {
+    pub(crate) fn iter(self) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> {
         let mut rest = self.0;
         let count = varint(&mut rest).unwrap_or(0);
         (0..count).map_while(move |_| Some((nullable(&mut rest)??, nullable(&mut rest)?)))
     }
 
     #[inline]
-    pub fn is_empty(self) -> bool {
+    pub(crate) fn is_empty(self) -> bool {
         matches!(self.0, [] | [0])
     }
 
     /// The value of the last header with this name.
-    pub fn get(self, name: &str) -> Option<&'a [u8]> {
+    pub(crate) fn get(self, name: &str) -> Option<&'a [u8]> {
         self.iter().filter(|(own, _)| *own == name.as_bytes()).last()?.1
     }
 
     /// The wire format, including the count even if it is zero.
     #[inline]
-    pub fn encoded(self) -> &'a [u8] {
+    pub(crate) fn encoded(self) -> &'a [u8] {
         if self.0.is_empty() { &[0] } else { self.0 }
     }
 }
@@ -61,25 +61,25 @@ fn long_varint(rest: &mut &[u8]) -> Option<i64> {
 }
 
 #[derive(Debug, Default)]
-pub struct HeaderBuffer(Vec<u8>);
+pub(crate) struct HeaderBuffer(Vec<u8>);
 
 impl HeaderBuffer {
     /// Exactly `count` calls of [`Self::push`] must follow.
     #[inline]
-    pub fn begin(&mut self, count: usize) {
+    pub(crate) fn begin(&mut self, count: usize) {
         self.0.clear();
         self.put_length(Some(count));
     }
 
     #[inline]
-    pub fn push(&mut self, name: &[u8], value: Option<&[u8]>) {
+    pub(crate) fn push(&mut self, name: &[u8], value: Option<&[u8]>) {
         for part in [Some(name), value] {
             self.put_length(part.map(<[u8]>::len));
             self.0.extend_from_slice(part.unwrap_or_default());
         }
     }
 
-    pub fn headers(&self) -> Headers<'_> {
+    pub(crate) fn headers(&self) -> Headers<'_> {
         Headers(&self.0)
     }
 

@@ -10,18 +10,18 @@ use crate::kafka::wire::frame::{WireError, decode_response, encode_request};
 
 /// A decoded InitProducerId response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DecodedProducerId {
+pub(crate) struct DecodedProducerId {
     /// The assigned producer ID and epoch, or the error.
-    pub given: Result<ProducerIdAndEpoch, ErrorCode>,
+    pub(crate) given: Result<ProducerIdAndEpoch, ErrorCode>,
     /// The throttle time in milliseconds.
-    pub throttle_ms: u32,
+    pub(crate) throttle_ms: u32,
 }
 
 /// Encodes the request as a non-transactional Java producer does: no transactional ID, and a timeout of 2^31-1 ms.
 ///
 /// # Errors
 /// [`WireError::Encode`]
-pub fn encode_init_producer_id(correlation_id: i32, client_id: &StrBytes, version: i16) -> Result<BytesMut, WireError> {
+pub(crate) fn encode_init_producer_id(correlation_id: i32, client_id: &StrBytes, version: i16) -> Result<BytesMut, WireError> {
     let request = InitProducerIdRequest::default().with_transactional_id(None).with_transaction_timeout_ms(i32::MAX);
     encode_request(correlation_id, client_id, version, &request)
 }
@@ -30,7 +30,7 @@ pub fn encode_init_producer_id(correlation_id: i32, client_id: &StrBytes, versio
 ///
 /// # Errors
 /// [`WireError::Decode`]
-pub fn decode_init_producer_id(frame: Bytes, version: i16) -> Result<DecodedProducerId, WireError> {
+pub(crate) fn decode_init_producer_id(frame: Bytes, version: i16) -> Result<DecodedProducerId, WireError> {
     let response = decode_response::<InitProducerIdRequest>(frame, version)?;
     let given = match ErrorCode::from_wire(response.error_code) {
         Some(code) => Err(code),

@@ -86,17 +86,17 @@ pub enum LogError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogBatch {
     /// Offset of its first record.
-    pub base_offset: i64,
+    pub(crate) base_offset: i64,
     /// The first offset after the batch.
-    pub next_offset: i64,
+    pub(crate) next_offset: i64,
     /// Epoch of the leader that wrote it.
-    pub leader_epoch: i32,
+    pub(crate) leader_epoch: i32,
     /// Whether it holds control records.
-    pub is_control: bool,
+    pub(crate) is_control: bool,
     /// The producer ID, if the batch is part of a transaction or ends one.
-    pub txn_producer_id: Option<i64>,
+    pub(crate) txn_producer_id: Option<i64>,
     /// See [`BatchHeader`](super::header::BatchHeader).
-    pub fingerprint: u64,
+    pub(crate) fingerprint: u64,
     /// If set, the log append time, which replaces each record's timestamp.
     append_time_ms: Option<i64>,
     base_timestamp_ms: i64,
@@ -110,9 +110,9 @@ pub struct LogBatch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogRecord<'a> {
     /// Its offset.
-    pub offset: i64,
+    pub(crate) offset: i64,
     /// Its timestamp in Unix milliseconds.
-    pub timestamp_ms: i64,
+    pub(crate) timestamp_ms: i64,
     /// Its key, or `None` for null.
     pub key: Option<&'a [u8]>,
     /// Its value, or `None` for null.
@@ -121,22 +121,22 @@ pub struct LogRecord<'a> {
 
 /// A record with its headers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RecordEntry<'a> {
-    pub record: LogRecord<'a>,
-    pub headers: Headers<'a>,
+pub(crate) struct RecordEntry<'a> {
+    pub(crate) record: LogRecord<'a>,
+    pub(crate) headers: Headers<'a>,
 }
 
 impl<'a> RecordEntry<'a> {
     /// Empty for a tombstone.
     #[inline]
-    pub fn value(&self) -> &'a [u8] {
+    pub(crate) fn value(&self) -> &'a [u8] {
         self.record.value.unwrap_or_default()
     }
 }
 
 impl LogRecord<'_> {
     /// For a transaction marker, whether it commits. `None` for other control records.
-    pub fn commits(&self) -> Option<bool> {
+    pub(crate) fn commits(&self) -> Option<bool> {
         // The key holds a version and the type.
         match self.key?.get(2..4)? {
             [0, 0] => Some(false),
@@ -162,7 +162,7 @@ pub fn next_batch(log: &mut Bytes) -> Result<Option<LogBatch>, LogError> {
 ///
 /// # Errors
 /// The batch is invalid. The rest of the data is unusable.
-pub fn next_unpacked(log: &mut Bytes) -> Result<Option<LogBatch>, LogError> {
+pub(crate) fn next_unpacked(log: &mut Bytes) -> Result<Option<LogBatch>, LogError> {
     match next_raw(log)? {
         Some((mut batch, codec)) if codec != 0 => {
             // The codec ID has only three bits.
@@ -224,12 +224,12 @@ fn check(offset: i64, batch: &[u8]) -> Result<(), LogError> {
 
 impl LogBatch {
     /// Whether it has a record for each of its offsets.
-    pub fn is_whole(&self) -> bool {
+    pub(crate) fn is_whole(&self) -> bool {
         i64::from(self.record_count) == self.next_offset - self.base_offset
     }
 
     /// Equals the `records_crc` of the produced batch, unless the broker has compressed the records again.
-    pub fn records_crc(&self) -> u32 {
+    pub(crate) fn records_crc(&self) -> u32 {
         crc32c::crc32c(&self.stored)
     }
 
@@ -240,7 +240,7 @@ impl LogBatch {
 
     /// Like `records`, with the headers.
     #[inline]
-    pub fn entries(&self) -> impl Iterator<Item = Result<RecordEntry<'_>, LogError>> {
+    pub(crate) fn entries(&self) -> impl Iterator<Item = Result<RecordEntry<'_>, LogError>> {
         let mut rest = &self.records[..];
         let mut left = self.record_count;
         let malformed = |what| LogError::Record { offset: self.base_offset, what };

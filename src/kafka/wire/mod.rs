@@ -3,31 +3,32 @@
 //! Message types come from the `kafka-protocol` crate and are not visible outside `kafka`.
 
 pub mod batch;
-pub mod batch_header;
+pub(crate) mod batch_header;
 mod cluster_layouts;
 pub mod compression;
-pub mod error;
+pub(crate) mod error;
 pub(super) mod field_reader;
 pub mod frame;
 mod group_layouts;
 pub mod headers;
-pub mod init_producer_id;
+pub(crate) mod init_producer_id;
 mod layouts;
 pub mod log;
-pub mod names;
-pub mod outgoing;
-pub mod produce_request;
+pub(crate) mod names;
+pub(crate) mod outgoing;
+pub(crate) mod produce_request;
 pub mod producer_messages;
 mod proxy_layouts;
-pub mod records;
+#[cfg(test)]
+pub(crate) mod records;
 mod request_layouts;
-pub mod scram;
-pub mod step_marker;
-pub mod validate;
-pub mod versions;
+pub(crate) mod scram;
+pub(crate) mod step_marker;
+pub(crate) mod validate;
+pub(crate) mod versions;
 
 #[cfg(test)]
 #[path = "../../../tests/support/fake_broker/mod.rs"]
-pub mod fake_broker;
+pub(crate) mod fake_broker;
 #[cfg(test)]
 mod tests;

@@ -9,27 +9,26 @@ use bytes::{Buf, Bytes, BytesMut};
 
 /// A length-prefixed request. It is empty only once it has been written completely.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OutgoingFrame {
+pub(crate) struct OutgoingFrame {
     buffers: VecDeque<Bytes>,
     bytes: usize,
 }
 
 impl OutgoingFrame {
     /// Builds a frame from buffers, skipping empty ones.
-    pub fn new(buffers: impl IntoIterator<Item = Bytes>) -> Self {
+    pub(crate) fn new(buffers: impl IntoIterator<Item = Bytes>) -> Self {
         let buffers: VecDeque<Bytes> = buffers.into_iter().filter(|buffer| !buffer.is_empty()).collect();
         let bytes = buffers.iter().map(Bytes::len).sum();
         Self { buffers, bytes }
     }
 
     /// Bytes that are still to be written.
-    #[must_use]
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
     /// Fills `slices` for a vectored write, as far as they suffice. Returns the number filled.
-    pub fn fill<'a>(&'a self, slices: &mut [IoSlice<'a>]) -> usize {
+    pub(crate) fn fill<'a>(&'a self, slices: &mut [IoSlice<'a>]) -> usize {
         let mut filled = 0;
         for (slice, buffer) in slices.iter_mut().zip(&self.buffers) {
             *slice = IoSlice::new(buffer);
@@ -39,7 +38,7 @@ impl OutgoingFrame {
     }
 
     /// Drops `written` bytes from the front, at most [`OutgoingFrame::bytes`].
-    pub fn advance(&mut self, mut written: usize) {
+    pub(crate) fn advance(&mut self, mut written: usize) {
         self.bytes -= written.min(self.bytes);
         while let Some(buffer) = self.buffers.front_mut() {
             if written < buffer.len() {
@@ -52,8 +51,8 @@ impl OutgoingFrame {
     }
 
     /// Copies the remaining bytes into one buffer.
-    #[must_use]
-    pub fn to_bytes(&self) -> Bytes {
+    #[cfg(test)]
+    pub(crate) fn to_bytes(&self) -> Bytes {
         let mut whole = BytesMut::with_capacity(self.bytes);
         for buffer in &self.buffers {
             whole.extend_from_slice(buffer);

@@ -11,7 +11,7 @@ use crate::kafka::wire::frame::WireError;
 use crate::kafka::wire::outgoing::OutgoingFrame;
 
 /// From this version on Produce names topics by id (KIP-516).
-pub const FIRST_PRODUCE_VERSION_WITH_TOPIC_IDS: i16 = 13;
+pub(crate) const FIRST_PRODUCE_VERSION_WITH_TOPIC_IDS: i16 = 13;
 
 /// From this version on lengths are compact and structures end with tagged fields (KIP-482).
 const FIRST_FLEXIBLE_VERSION: i16 = 9;
@@ -21,22 +21,22 @@ const PIECE_BYTES_MIN: usize = 2_048;
 
 /// One batch of a Produce request.
 #[derive(Debug)]
-pub struct ProduceBatch<'a> {
+pub(crate) struct ProduceBatch<'a> {
     /// Its topic.
-    pub topic: &'a TopicName,
+    pub(crate) topic: &'a TopicName,
     /// The topic ID. If unknown, zero is sent and the broker responds with UNKNOWN_TOPIC_ID.
-    pub topic_id: Option<TopicId>,
+    pub(crate) topic_id: Option<TopicId>,
     /// Its partition.
-    pub partition: PartitionIndex,
+    pub(crate) partition: PartitionIndex,
     /// The encoded batch.
-    pub records: &'a Bytes,
+    pub(crate) records: &'a Bytes,
 }
 
 /// Encodes a Produce request. Batches of the same topic must be adjacent.
 ///
 /// # Errors
 /// [`WireError::Encode`] for a version that does not exist, [`WireError::FrameLength`] for more than a frame can hold.
-pub fn encode_produce(
+pub(crate) fn encode_produce(
     correlation_id: i32,
     client_id: &StrBytes,
     version: i16,

@@ -71,7 +71,12 @@ pub struct DecodedPartition {
 ///
 /// # Errors
 /// [`WireError::Encode`]
-pub fn encode_metadata(correlation_id: i32, client_id: &StrBytes, version: i16, topics: &[TopicName]) -> Result<BytesMut, WireError> {
+pub(crate) fn encode_metadata(
+    correlation_id: i32,
+    client_id: &StrBytes,
+    version: i16,
+    topics: &[TopicName],
+) -> Result<BytesMut, WireError> {
     let topics = topics.iter().map(|name| MetadataRequestTopic::default().with_name(Some(codec_name(name)))).collect();
     encode_request(
         correlation_id,
@@ -137,32 +142,32 @@ fn codec_name(name: &TopicName) -> kafka_protocol::messages::TopicName {
 #[derive(Debug, Default)]
 pub struct DecodedProduce {
     /// One entry per batch.
-    pub partitions: Vec<ProducePartition>,
+    pub(crate) partitions: Vec<ProducePartition>,
     /// The addresses of the leaders named in `partitions` (KIP-951, version 10 and later). Entries without an address are omitted.
-    pub endpoints: Vec<(BrokerId, HostPort)>,
+    pub(crate) endpoints: Vec<(BrokerId, HostPort)>,
     /// The throttle time in milliseconds.
-    pub throttle_ms: u32,
+    pub(crate) throttle_ms: u32,
 }
 
 /// The result for one batch.
 #[derive(Debug)]
-pub struct ProducePartition {
+pub(crate) struct ProducePartition {
     /// The topic's name; empty from version 13 on.
-    pub topic: String,
+    pub(crate) topic: String,
     /// The topic's id; `None` before version 13.
-    pub topic_id: Option<TopicId>,
+    pub(crate) topic_id: Option<TopicId>,
     /// Its partition.
-    pub partition: PartitionIndex,
+    pub(crate) partition: PartitionIndex,
     /// Its error.
-    pub error: Option<ErrorCode>,
+    pub(crate) error: Option<ErrorCode>,
     /// The broker's error message.
-    pub message: Option<String>,
+    pub(crate) message: Option<String>,
     /// Offset of the first record.
-    pub base_offset: i64,
+    pub(crate) base_offset: i64,
     /// The partition's leader and its epoch as the broker knows them (KIP-951); `None` unless both are given.
-    pub leader: Option<(BrokerId, LeaderEpoch)>,
+    pub(crate) leader: Option<(BrokerId, LeaderEpoch)>,
     /// The log start offset, or `None` for -1.
-    pub log_start_offset: Option<i64>,
+    pub(crate) log_start_offset: Option<i64>,
 }
 
 /// Decodes a Produce response.
@@ -203,13 +208,13 @@ fn leader_hint(leader: &LeaderIdAndEpoch) -> Option<(BrokerId, LeaderEpoch)> {
 }
 
 /// The highest ApiVersions version that this client supports. Every connection tries it first.
-pub const API_VERSIONS_VERSION_MAX: i16 = <ApiVersionsRequest as Message>::VERSIONS.max;
+pub(crate) const API_VERSIONS_VERSION_MAX: i16 = <ApiVersionsRequest as Message>::VERSIONS.max;
 
 /// Encodes an ApiVersions request.
 ///
 /// # Errors
 /// [`WireError::Encode`]
-pub fn encode_api_versions(correlation_id: i32, client_id: &StrBytes, version: i16) -> Result<BytesMut, WireError> {
+pub(crate) fn encode_api_versions(correlation_id: i32, client_id: &StrBytes, version: i16) -> Result<BytesMut, WireError> {
     let mut request = ApiVersionsRequest::default();
     if version >= 3 {
         request = request

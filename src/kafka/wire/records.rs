@@ -7,18 +7,17 @@ use crate::kafka::wire::batch::decompressed;
 
 /// A record of a closed batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WrittenRecord {
+pub(crate) struct WrittenRecord {
     /// Its timestamp in Unix milliseconds.
-    pub timestamp_ms: i64,
+    pub(crate) timestamp_ms: i64,
     /// Its key.
-    pub key: Option<Bytes>,
+    pub(crate) key: Option<Bytes>,
     /// Its value.
-    pub value: Bytes,
+    pub(crate) value: Bytes,
 }
 
 /// The records of one batch, in order; `None` if these bytes are not one.
-#[must_use]
-pub fn records_of(batch: Bytes) -> Option<Vec<WrittenRecord>> {
+pub(crate) fn records_of(batch: Bytes) -> Option<Vec<WrittenRecord>> {
     let mut batch = decompressed(batch)?;
     let set = RecordBatchDecoder::decode(&mut batch).ok().filter(|_| batch.is_empty())?;
     let records = set.records.into_iter();

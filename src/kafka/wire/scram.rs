@@ -5,13 +5,13 @@ use std::num::NonZeroU32;
 use ring::{digest, hmac, pbkdf2};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum ScramHash {
+pub(crate) enum ScramHash {
     Sha256,
     Sha512,
 }
 
 impl ScramHash {
-    pub fn salted(self, password: &str, salt: &[u8], iterations: NonZeroU32) -> Vec<u8> {
+    pub(crate) fn salted(self, password: &str, salt: &[u8], iterations: NonZeroU32) -> Vec<u8> {
         let derivation = match self {
             Self::Sha256 => pbkdf2::PBKDF2_HMAC_SHA256,
             Self::Sha512 => pbkdf2::PBKDF2_HMAC_SHA512,
@@ -31,14 +31,14 @@ impl ScramHash {
 
 #[derive(derive_more::Debug)]
 #[debug("[hidden]")]
-pub struct ScramKeys {
+pub(crate) struct ScramKeys {
     client: hmac::Tag,
     stored: hmac::Key,
     server: hmac::Key,
 }
 
 impl ScramKeys {
-    pub fn new(hash: ScramHash, salted_password: &[u8]) -> Self {
+    pub(crate) fn new(hash: ScramHash, salted_password: &[u8]) -> Self {
         let algorithm = hash.algorithm();
         let salted = hmac::Key::new(algorithm, salted_password);
         let client = hmac::sign(&salted, b"Client Key");
@@ -49,17 +49,17 @@ impl ScramKeys {
         }
     }
 
-    pub fn client_proof(&self, auth_message: &str) -> Vec<u8> {
+    pub(crate) fn client_proof(&self, auth_message: &str) -> Vec<u8> {
         let signature = hmac::sign(&self.stored, auth_message.as_bytes());
         self.client.as_ref().iter().zip(signature.as_ref()).map(|(key, byte)| key ^ byte).collect()
     }
 
-    pub fn server_signature(&self, auth_message: &str) -> hmac::Tag {
+    pub(crate) fn server_signature(&self, auth_message: &str) -> hmac::Tag {
         hmac::sign(&self.server, auth_message.as_bytes())
     }
 
     /// Compares in constant time.
-    pub fn is_server_signature(&self, auth_message: &str, signature: &[u8]) -> bool {
+    pub(crate) fn is_server_signature(&self, auth_message: &str, signature: &[u8]) -> bool {
         hmac::verify(&self.server, auth_message.as_bytes(), signature).is_ok()
     }
 }

@@ -15,7 +15,7 @@ const REQUEST_ELEMENTS_MAX: usize = 500_000;
 
 /// One field or run of fields.
 #[derive(Debug)]
-pub struct Field {
+pub(crate) struct Field {
     pub(super) since: i16,
     pub(super) until: i16,
     /// Set for a tagged field.
@@ -24,7 +24,7 @@ pub struct Field {
 }
 
 #[derive(Debug)]
-pub enum FieldKind {
+pub(crate) enum FieldKind {
     /// This number of bytes.
     Fixed(usize),
     /// A nullable string.
@@ -70,7 +70,7 @@ pub(super) const fn tagged(tag: u32, since: i16, kind: FieldKind) -> Field {
 }
 
 /// Whether the request and the response have compact lengths and tagged fields (KIP-482).
-pub fn is_flexible(api: ApiKey, version: i16) -> bool {
+pub(crate) fn is_flexible(api: ApiKey, version: i16) -> bool {
     api.request_header_version(version) > 1
 }
 
@@ -85,24 +85,24 @@ pub(super) fn check_request(frame: &[u8], api: ApiKey, version: i16) -> Result<u
 
 /// The location of a field that names a resource, or that has the error for one. Null names are excluded.
 #[derive(Clone, Debug)]
-pub struct Span {
-    pub kind: &'static FieldKind,
+pub(crate) struct Span {
+    pub(crate) kind: &'static FieldKind,
     /// The whole field, with any resource type and length.
-    pub field: Range<usize>,
-    pub value: Range<usize>,
+    pub(crate) field: Range<usize>,
+    pub(crate) value: Range<usize>,
     /// The innermost structure that has the field.
-    pub parent: Range<usize>,
-    pub is_compact: bool,
+    pub(crate) parent: Range<usize>,
+    pub(crate) is_compact: bool,
 }
 
 /// The spans of a request frame without its length prefix, in order.
-pub fn request_spans(frame: &[u8], api: ApiKey, version: i16) -> Result<Vec<Span>, String> {
+pub(crate) fn request_spans(frame: &[u8], api: ApiKey, version: i16) -> Result<Vec<Span>, String> {
     let mut validator = Validator::new(frame, version, Some(Vec::new()));
     validator.request(api).map(|_| validator.spans.unwrap_or_default())
 }
 
 /// The same for a response.
-pub fn response_spans(frame: &[u8], api: ApiKey, version: i16) -> Result<Vec<Span>, String> {
+pub(crate) fn response_spans(frame: &[u8], api: ApiKey, version: i16) -> Result<Vec<Span>, String> {
     let mut validator = Validator::new(frame, version, Some(Vec::new()));
     validator.response(api, api.response_header_version(version)).map(|()| validator.spans.unwrap_or_default())
 }
@@ -288,7 +288,7 @@ impl<'a> Validator<'a> {
 }
 
 /// Reads an unsigned varint byte by byte. Returns `None` if it exceeds 32 bits.
-pub fn varint<E>(mut next: impl FnMut() -> Result<[u8; 1], E>) -> Result<Option<u32>, E> {
+pub(crate) fn varint<E>(mut next: impl FnMut() -> Result<[u8; 1], E>) -> Result<Option<u32>, E> {
     let mut value = 0_u32;
     for shift in [0, 7, 14, 21, 28] {
         let [byte] = next()?;

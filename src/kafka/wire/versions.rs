@@ -9,29 +9,26 @@ pub struct BrokerVersions(Vec<(i16, i16, i16)>);
 
 impl BrokerVersions {
     /// Extracts the ranges from an ApiVersions response.
-    #[must_use]
-    pub fn from_response(response: &ApiVersionsResponse) -> Self {
+    pub(crate) fn from_response(response: &ApiVersionsResponse) -> Self {
         let mut ranges: Vec<_> = response.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version)).collect();
         ranges.sort_unstable();
         Self(ranges)
     }
 
     /// The ranges of these APIs alone. A broker lists about 80, and every connection keeps a copy.
-    pub fn only(&self, apis: &[ApiKey]) -> Self {
+    pub(crate) fn only(&self, apis: &[ApiKey]) -> Self {
         Self(self.0.iter().filter(|(key, ..)| apis.iter().any(|api| *api as i16 == *key)).copied().collect())
     }
 
     /// The highest version of request `R` that the broker and this client share, `None` if there is none.
-    #[must_use]
-    pub fn highest_common<R: Request>(&self) -> Option<i16> {
+    pub(crate) fn highest_common<R: Request>(&self) -> Option<i16> {
         let (_, lowest, highest) = self.range(R::KEY)?;
         let version = highest.min(<R as Message>::VERSIONS.max);
         (version >= lowest && version >= <R as Message>::VERSIONS.min).then_some(version)
     }
 
     /// The broker's own range for an API key.
-    #[must_use]
-    pub fn range(&self, key: i16) -> Option<(i16, i16, i16)> {
+    pub(crate) fn range(&self, key: i16) -> Option<(i16, i16, i16)> {
         self.0.binary_search_by_key(&key, |range| range.0).ok().map(|index| self.0[index])
     }
 }

@@ -9,10 +9,10 @@ use crate::kafka::raft::image::{Broker, Change, PartitionKey, PartitionStep};
 use crate::ordering::{CollectTree, Order};
 
 /// A change and the write that caused it. A deleted znode leaves no record of its deletion.
-pub type WrittenChange = (Option<ZnodeWrite>, Change);
+pub(crate) type WrittenChange = (Option<ZnodeWrite>, Change);
 
 /// The changes in the order of their writes. Deletions come first, because an expired session causes the elections.
-pub fn changes(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
+pub(crate) fn changes(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
     let mut changes = of_brokers(before, after);
     if let Some((node, write)) = after.controller
         && after.controller != before.controller

@@ -29,11 +29,11 @@ const BATCH_MAX: usize = 4_096;
 
 /// What to read in addition to the brokers and the controller.
 #[derive(Clone, Debug)]
-pub struct ZnodeScope {
+pub(crate) struct ZnodeScope {
     /// `None` means all topics.
-    pub topics: Option<BTreeSet<TopicName>>,
+    pub(crate) topics: Option<BTreeSet<TopicName>>,
     /// The dynamic properties of brokers and of those topics. A secured cluster may deny them.
-    pub configs: bool,
+    pub(crate) configs: bool,
 }
 
 impl ZnodeScope {
@@ -49,7 +49,7 @@ impl ZnodeScope {
 }
 
 /// Calls `observe` with the first reading, after every change, and after every failure. Runs until it is dropped.
-pub async fn follow(ensemble: Ensemble, scope: ZnodeScope, mut observe: impl FnMut(Result<&Metadata, ReadError>)) {
+pub(crate) async fn follow(ensemble: Ensemble, scope: ZnodeScope, mut observe: impl FnMut(Result<&Metadata, ReadError>)) {
     loop {
         let Err(error) = session(&ensemble, &scope, &mut observe).await;
         let is_transient = matches!(error, ReadError::Unreachable(_) | ReadError::NoQuorum | ReadError::Disconnected);

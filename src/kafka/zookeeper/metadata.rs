@@ -19,10 +19,10 @@ use crate::ordering::CollectTree;
 const SECRET_NAMES: [&str; 4] = ["password", "jaas", "secret", ".key"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ZnodeWrite {
-    pub zxid: i64,
+pub(crate) struct ZnodeWrite {
+    pub(crate) zxid: i64,
     /// By the clock of ZooKeeper's leader.
-    pub unix_ms: i64,
+    pub(crate) unix_ms: i64,
 }
 
 #[derive(Clone, Debug)]
@@ -38,10 +38,10 @@ type Config = (BTreeMap<String, String>, ZnodeWrite);
 
 /// A snapshot of the cluster's znodes. Clones share unchanged topics.
 #[derive(Clone, Debug, Default)]
-pub struct Metadata {
-    pub cluster_id: Option<String>,
+pub(crate) struct Metadata {
+    pub(crate) cluster_id: Option<String>,
     pub(super) controller: Option<(BrokerId, ZnodeWrite)>,
-    pub controller_epoch: Option<LeaderEpoch>,
+    pub(crate) controller_epoch: Option<LeaderEpoch>,
     /// The brokers that have a session. A broker's epoch is the zxid that created its znode.
     pub(super) brokers: BTreeMap<BrokerId, (Broker, ZnodeWrite)>,
     pub(super) topics: BTreeMap<TopicName, Arc<TopicZnodes>>,
@@ -139,11 +139,11 @@ impl TopicZnodes {
 
 impl Metadata {
     /// The broker that owns `/controller`. A dead one keeps it until its session expires.
-    pub fn controller(&self) -> Option<BrokerId> {
+    pub(crate) fn controller(&self) -> Option<BrokerId> {
         self.controller.map(|(id, _)| id)
     }
 
-    pub fn is_registered(&self, broker: BrokerId) -> bool {
+    pub(crate) fn is_registered(&self, broker: BrokerId) -> bool {
         self.brokers.contains_key(&broker)
     }
 
@@ -190,7 +190,7 @@ impl Metadata {
     }
 
     /// Brokers and topics as a metadata log would hold them. A broker that has replicas but no session is fenced, with epoch -1.
-    pub fn image(&self) -> Image {
+    pub(crate) fn image(&self) -> Image {
         let mut image = Image::default();
         let mut replicas = BTreeSet::new();
         for (name, topic) in &self.topics {

@@ -12,29 +12,29 @@ mod follow;
 mod metadata;
 mod path;
 #[cfg(test)]
-pub mod sample;
+pub(crate) mod sample;
 mod status;
 #[cfg(test)]
 mod tests;
 
-pub use changes::changes;
-pub use follow::{ZnodeScope, follow};
-pub use metadata::Metadata;
-pub use status::{ServerStatus, status};
+pub(crate) use changes::changes;
+pub(crate) use follow::{ZnodeScope, follow};
+pub(crate) use metadata::Metadata;
+pub(crate) use status::{ServerStatus, status};
 
 use crate::ids::HostPort;
 
 /// An ensemble, as in `zookeeper.connect`.
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 #[display("{}{chroot}", crate::digits::joined(servers, ","))]
-pub struct Ensemble {
-    pub servers: Vec<HostPort>,
+pub(crate) struct Ensemble {
+    pub(crate) servers: Vec<HostPort>,
     /// Empty, or a path such as `/kafka`.
-    pub chroot: String,
+    pub(crate) chroot: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ReadError {
+pub(crate) enum ReadError {
     #[error("no server accepts a session: {0}")]
     Unreachable(String),
     #[error("the servers are running but have no quorum")]

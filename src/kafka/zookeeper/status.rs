@@ -13,13 +13,13 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 const RESPONSE_BYTES_MAX: u64 = 4_096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ServerStatus {
+pub(crate) enum ServerStatus {
     Serving,
     /// It is starting, or is not part of a majority.
     NotServing,
 }
 
-pub async fn status(server: &HostPort) -> Result<ServerStatus, String> {
+pub(crate) async fn status(server: &HostPort) -> Result<ServerStatus, String> {
     let request = async {
         let mut stream = TcpStream::connect((&*server.host, server.port)).await?;
         stream.write_all(b"srvr").await?;

@@ -5,7 +5,7 @@ use super::{ContentError, PlanFiles, avro, json_schema, protobuf};
 use crate::model::{SchemaFormat, SchemaSpec};
 
 /// The length of the framing.
-pub const FRAMING_BYTES: usize = 5;
+pub(crate) const FRAMING_BYTES: usize = 5;
 
 #[derive(Debug)]
 pub(super) enum FormatEncoder {

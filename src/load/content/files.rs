@@ -18,13 +18,13 @@ pub(super) const TEXT_BYTES_MAX: u64 = 1 << 20;
 const COPY_BYTES_MAX: u64 = 64 << 20;
 
 #[derive(Clone, Debug, Default)]
-pub struct PlanFiles {
+pub(crate) struct PlanFiles {
     /// Relative paths start here.
-    pub directory: PathBuf,
+    pub(crate) directory: PathBuf,
     /// In-memory copies that replace the files, by their path in the plan.
-    pub copies: BTreeMap<String, Arc<[u8]>>,
+    pub(crate) copies: BTreeMap<String, Arc<[u8]>>,
     /// Another process has checked the records against their schemas.
-    pub are_records_valid: bool,
+    pub(crate) are_records_valid: bool,
 }
 
 /// The bytes of a file, without a byte order mark.
@@ -106,7 +106,7 @@ impl PlanFiles {
     }
 
     /// A template or a schema, with Unix line ends.
-    pub fn text(&self, name: &str) -> Result<String, ContentError> {
+    pub(crate) fn text(&self, name: &str) -> Result<String, ContentError> {
         let invalid = |problem: String| ContentError::new(name, problem, "a template or schema is a short text in UTF-8");
         let bytes = self.open(name)?.read_all(TEXT_BYTES_MAX).map_err(|error| invalid(error.to_string()))?;
         let text = String::from_utf8(bytes).map_err(|error| invalid(error.to_string()))?;
@@ -114,7 +114,7 @@ impl PlanFiles {
     }
 
     /// The file's content, for a worker that cannot read this machine's files.
-    pub fn copy(&self, name: &str) -> Result<Vec<u8>, ContentError> {
+    pub(crate) fn copy(&self, name: &str) -> Result<Vec<u8>, ContentError> {
         let hint = "workers in pods get a copy of the file; use a smaller one, or a template";
         self.open(name)?.read_all(COPY_BYTES_MAX).map_err(|error| ContentError::new(name, error, hint))
     }

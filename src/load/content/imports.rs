@@ -9,14 +9,14 @@ use crate::model::SchemaSpec;
 const FILES_MAX: usize = 100;
 
 #[derive(Clone, Debug)]
-pub struct SchemaFile {
+pub(crate) struct SchemaFile {
     /// As other files refer to it, which is also its subject in a registry.
-    pub name: String,
+    pub(crate) name: String,
     /// Relative to the plan.
-    pub path: String,
-    pub text: String,
+    pub(crate) path: String,
+    pub(crate) text: String,
     /// The names of the files that it refers to, except those that a registry has built in.
-    pub references: Vec<String>,
+    pub(crate) references: Vec<String>,
 }
 
 /// What the importer needs to know of a schema language.

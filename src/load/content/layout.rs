@@ -174,7 +174,7 @@ fn table(path: &str, head: &Head<'_>, is_stated: bool) -> Result<(Table, &'stati
 
 impl PlanFiles {
     /// Whether the file is a template, and not records that happen to contain a placeholder, such as the route `/orders/{id}`.
-    pub fn is_template(&self, name: &str) -> bool {
+    pub(crate) fn is_template(&self, name: &str) -> bool {
         let (Ok(text), Ok(source)) = (self.text(name), self.open(name)) else { return false };
         let head = Head::read(name, &source);
         let outside_paths = |text: &[u8]| Template::is_in(&String::from_utf8_lossy(text).replace("/{", "/"));

@@ -6,7 +6,7 @@ mod console;
 mod encoder;
 mod files;
 #[cfg(any(test, fuzzing))]
-pub mod fuzz;
+pub(crate) mod fuzz;
 mod imports;
 mod json;
 mod json_schema;
@@ -31,12 +31,12 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-pub use self::encoder::FRAMING_BYTES;
+pub(crate) use self::encoder::FRAMING_BYTES;
 use self::encoder::{Encoder, FormatEncoder};
-pub use self::files::PlanFiles;
-pub use self::imports::SchemaFile;
+pub(crate) use self::files::PlanFiles;
+pub(crate) use self::imports::SchemaFile;
 use self::replay::Replay;
-pub use self::writer::{Writer, Written};
+pub(crate) use self::writer::{Writer, Written};
 use crate::bounded::{allow_record, limited};
 use crate::ids::ProducerIndex;
 use crate::model::template::Template;
@@ -49,19 +49,19 @@ const SAMPLES: u64 = 1_000;
 const SAMPLE_BYTES_MAX: usize = 16 << 20;
 
 /// A time for samples: 2026-01-01.
-pub const SAMPLE_UNIX_MS: i64 = 1_767_225_600_000;
+pub(crate) const SAMPLE_UNIX_MS: i64 = 1_767_225_600_000;
 
 /// A problem with a group's record source, with its location and a hint.
 #[derive(Debug, thiserror::Error)]
 #[error("{place}: {problem}\n  {hint}")]
-pub struct ContentError {
+pub(crate) struct ContentError {
     place: String,
     problem: String,
     hint: &'static str,
 }
 
 impl ContentError {
-    pub fn problem(&self) -> &str {
+    pub(crate) fn problem(&self) -> &str {
         &self.problem
     }
 
@@ -71,7 +71,7 @@ impl ContentError {
 }
 
 /// By the name of the producer group.
-pub type Contents = BTreeMap<String, Arc<Content>>;
+pub(crate) type Contents = BTreeMap<String, Arc<Content>>;
 
 #[derive(Debug)]
 enum ValueSource {
@@ -93,7 +93,7 @@ pub struct Content {
 }
 
 impl Content {
-    pub fn load(group: &ProducerSpec, spec: &ContentSpec, files: &PlanFiles) -> Result<Self, ContentError> {
+    pub(crate) fn load(group: &ProducerSpec, spec: &ContentSpec, files: &PlanFiles) -> Result<Self, ContentError> {
         let encoder = spec.schema.as_ref().map(|schema| limited(|| Encoder::load(schema, files))).transpose()?;
         let template = |location: &str, text: &str| {
             let template = Template::parse(text).map_err(|error| {
@@ -122,40 +122,40 @@ impl Content {
     }
 
     #[inline]
-    pub fn schema_id(&self) -> u32 {
+    pub(crate) fn schema_id(&self) -> u32 {
         self.schema_id.load(Ordering::Relaxed)
     }
 
-    pub fn set_schema_id(&self, id: u32) {
+    pub(crate) fn set_schema_id(&self, id: u32) {
         self.schema_id.store(id, Ordering::Relaxed);
     }
 
     /// The format of its file, whether the plan states it or not.
-    pub fn format(&self) -> Option<FileFormat> {
+    pub(crate) fn format(&self) -> Option<FileFormat> {
         if let ValueSource::Replay(replay) = &self.values { Some(replay.layout.format) } else { None }
     }
 
     /// What was assumed about a file that can be read in two ways, and how to choose the other.
-    pub fn remark(&self) -> Option<&'static str> {
+    pub(crate) fn remark(&self) -> Option<&'static str> {
         if let ValueSource::Replay(replay) = &self.values { replay.layout.remark } else { None }
     }
 
     /// The files that the schema refers to, and then the schema. Empty without one.
-    pub fn schema_files(&self) -> &[SchemaFile] {
+    pub(crate) fn schema_files(&self) -> &[SchemaFile] {
         self.encoder.as_ref().map_or(&[], |encoder| &encoder.files)
     }
 
     /// Whether its values are encoded as Avro or Protobuf.
-    pub fn is_binary(&self) -> bool {
+    pub(crate) fn is_binary(&self) -> bool {
         self.encoder.as_ref().is_some_and(|encoder| !matches!(encoder.format, FormatEncoder::Json(_)))
     }
 
-    pub fn records(&self) -> Option<u64> {
+    pub(crate) fn records(&self) -> Option<u64> {
         if let ValueSource::Replay(replay) = &self.values { Some(replay.records) } else { None }
     }
 
     /// The size of the longest record in its file.
-    pub fn record_bytes_max(&self) -> Option<usize> {
+    pub(crate) fn record_bytes_max(&self) -> Option<usize> {
         if let ValueSource::Replay(replay) = &self.values { Some(replay.bytes_max) } else { None }
     }
 

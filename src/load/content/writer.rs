@@ -13,17 +13,17 @@ use crate::load::payload::mix;
 use crate::load::seed::{Purpose, group_hash, producer_seed_u64};
 
 #[derive(Clone, Copy, Debug)]
-pub struct Written<'a> {
-    pub key: Option<&'a [u8]>,
+pub(crate) struct Written<'a> {
+    pub(crate) key: Option<&'a [u8]>,
     /// `None` for a tombstone.
-    pub value: Option<&'a [u8]>,
-    pub headers: Headers<'a>,
+    pub(crate) value: Option<&'a [u8]>,
+    pub(crate) headers: Headers<'a>,
     /// `None` if the plan turns the ID header off.
-    pub id: Option<&'a [u8; ID_BYTES]>,
+    pub(crate) id: Option<&'a [u8; ID_BYTES]>,
 }
 
 #[derive(Debug)]
-pub struct Writer<C = Arc<Content>> {
+pub(crate) struct Writer<C = Arc<Content>> {
     content: C,
     author: ProducerKey,
     producer: ProducerIndex,
@@ -48,7 +48,7 @@ fn decoded<'a>(content: &'a Content, cursor: Option<&ReplayCursor>) -> Option<&'
 }
 
 impl<C: Deref<Target = Content>> Writer<C> {
-    pub fn new(content: C, plan_seed: u64, producer: ProducerIndex) -> Self {
+    pub(crate) fn new(content: C, plan_seed: u64, producer: ProducerIndex) -> Self {
         let seed = producer_seed_u64(plan_seed, &content.group, producer, Purpose::Payload);
         Self {
             author: ProducerKey::new(group_hash(&content.group), plan_seed, producer),
@@ -68,7 +68,7 @@ impl<C: Deref<Target = Content>> Writer<C> {
 
     /// Generates a record without encoding it, and returns its value. Sequence numbers must be consecutive from 0.
     #[inline]
-    pub fn text(&mut self, sequence: u64, unix_ms: i64) -> Result<&[u8], String> {
+    pub(crate) fn text(&mut self, sequence: u64, unix_ms: i64) -> Result<&[u8], String> {
         let Content { spec, producers, topics, values, .. } = &*self.content;
         if let ValueSource::Replay(replay) = values {
             self.cursor.get_or_insert_with(|| replay.cursor(self.producer.0, *producers)).next(replay, &mut self.own_record)?;
@@ -94,7 +94,7 @@ impl<C: Deref<Target = Content>> Writer<C> {
 
     /// Generates a complete record. Without `due_us`, the caller adds the ID header. The error never quotes the record.
     #[inline]
-    pub fn write(&mut self, sequence: u64, unix_ms: i64, due_us: Option<i64>) -> Result<(), String> {
+    pub(crate) fn write(&mut self, sequence: u64, unix_ms: i64, due_us: Option<i64>) -> Result<(), String> {
         self.text(sequence, unix_ms)?;
         let Content { spec, encoder, .. } = &*self.content;
         let shared = decoded(&self.content, self.cursor.as_ref());
@@ -124,7 +124,7 @@ impl<C: Deref<Target = Content>> Writer<C> {
     }
 
     #[inline]
-    pub fn written(&self) -> Written<'_> {
+    pub(crate) fn written(&self) -> Written<'_> {
         let shared = decoded(&self.content, self.cursor.as_ref());
         let FileRecord { key, value, is_tombstone, .. } = shared.map_or(&self.own_record, |(record, _)| record);
         let value = if self.content.encoder.is_some() && !is_tombstone { &self.encoded } else { value };

@@ -36,7 +36,7 @@ const POSITIONS_INTERVAL: Duration = Duration::from_millis(250);
 
 type Consumer = BaseConsumer<Callbacks>;
 
-pub fn consumer_config(properties: &BTreeMap<String, String>) -> ClientConfig {
+pub(crate) fn consumer_config(properties: &BTreeMap<String, String>) -> ClientConfig {
     let mut config = ClientConfig::new();
     // Only the debug log has the generation, and only the statistics show where and from which offset a partition is fetched.
     config.set("enable.auto.offset.store", "false").set("debug", "cgrp").set_log_level(RDKafkaLogLevel::Debug);
@@ -46,7 +46,7 @@ pub fn consumer_config(properties: &BTreeMap<String, String>) -> ClientConfig {
 }
 
 /// Runs until SIGTERM.
-pub fn run() -> Result<(), Box<dyn Error + Send + Sync>> {
+pub(crate) fn run() -> Result<(), Box<dyn Error + Send + Sync>> {
     let (host, settings) = Host::connect()?;
     let copier = settings.output.as_ref().map(|topic| Copier::new(topic, &settings, &host)).transpose()?;
     let consumer: Consumer = consumer_config(&settings.consumer).create_with_context(Callbacks::new(&host, &settings, copier))?;

@@ -16,12 +16,12 @@ const SINGLE_USE: (&str, &str) = ("chaos:single-use", "true");
 const ZOOKEEPER: (&str, &str) = ("chaos:metadata", "zookeeper");
 
 /// The prefix that keeps a plan from using this name for a broker property.
-pub fn reserved_prefix(name: &str) -> Option<&'static str> {
+pub(crate) fn reserved_prefix(name: &str) -> Option<&'static str> {
     name.starts_with(INTERNAL_PREFIX).then_some(INTERNAL_PREFIX)
 }
 
 /// The broker properties with the racks, as `chaos plan show` lists them.
-pub fn shown_properties(cluster: &ClusterConfig) -> BTreeMap<String, String> {
+pub(crate) fn shown_properties(cluster: &ClusterConfig) -> BTreeMap<String, String> {
     let mut config = cluster.config.clone();
     if !cluster.racks.is_empty() {
         config.insert(RACKS.to_owned(), cluster.racks.join(","));
@@ -30,7 +30,7 @@ pub fn shown_properties(cluster: &ClusterConfig) -> BTreeMap<String, String> {
 }
 
 /// The broker properties with all entries.
-pub fn encode(cluster: &ClusterConfig) -> BTreeMap<String, String> {
+pub(crate) fn encode(cluster: &ClusterConfig) -> BTreeMap<String, String> {
     let entry = |Release { kafka, image }: &Release| image.as_ref().map_or_else(|| kafka.clone(), |image| format!("{kafka}={image}"));
     let upgrades = cluster.upgrades.iter().map(entry).collect::<Vec<_>>().join(",");
     let entries = [
@@ -45,7 +45,7 @@ pub fn encode(cluster: &ClusterConfig) -> BTreeMap<String, String> {
 }
 
 /// The inverse of [`encode`]: replaces the broker properties, and every setting that can be an entry.
-pub fn decode(mut config: BTreeMap<String, String>, cluster: &mut ClusterConfig) {
+pub(crate) fn decode(mut config: BTreeMap<String, String>, cluster: &mut ClusterConfig) {
     let release = |entry: &str| match entry.split_once('=') {
         Some((kafka, image)) => Release { kafka: kafka.to_owned(), image: Some(image.to_owned()) },
         None => Release { kafka: entry.to_owned(), image: None },

@@ -7,7 +7,7 @@ use crate::model::Window;
 macro_rules! metrics {
     ($($variant:ident $name:literal $unit:ident $direction:ident $windows:ident $groups:ident $about:literal)*) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum GroupMetric { $($variant),* }
+        pub(crate) enum GroupMetric { $($variant),* }
 
         pub(super) static METRICS: &[MetricRow] = &[$(MetricRow {
             metric: MetricId::Group(GroupMetric::$variant),
@@ -59,7 +59,7 @@ metrics! {
 }
 
 impl GroupMetric {
-    pub fn needs_audit(self) -> bool {
+    pub(crate) fn needs_audit(self) -> bool {
         use GroupMetric::*;
         matches!(self, Reprocessed | Skipped | OutOfOrder | Truncated | AbortedSeen | Unread | OutputDuplicated | OutputLost | NotAtomic)
     }

@@ -19,14 +19,14 @@ use toml_edit::DocumentMut;
 
 use self::patch::Aliases;
 use self::path::KeyPath;
-pub use self::set::set;
+pub(crate) use self::set::set;
 use self::value::KeyValue;
 use super::{Parsed, Problems};
 use crate::masking;
 use crate::model::secret;
 
 /// The maximum number of variants in a comparison.
-pub const VARIANTS_MAX: usize = 100;
+pub(crate) const VARIANTS_MAX: usize = 100;
 
 /// A `--vary` or `--along` argument.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -50,11 +50,11 @@ impl fmt::Display for Change {
 
 /// A plan key and its value in one variant.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Setting {
+pub(crate) struct Setting {
     /// The key's path.
-    pub path: String,
+    pub(crate) path: String,
     /// Its value, as written on the command line.
-    pub value: String,
+    pub(crate) value: String,
 }
 
 #[derive(Clone, Debug)]
@@ -62,7 +62,7 @@ pub struct Variant {
     /// The values of the `--vary` keys, joined with `, `. Empty if it is the only variant.
     pub name: String,
     /// Every key that varies, in the order of the command line.
-    pub settings: Vec<Setting>,
+    pub(crate) settings: Vec<Setting>,
     pub checked: Parsed,
 }
 
@@ -146,12 +146,12 @@ pub fn variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<V
 }
 
 /// The variants of a stored comparison. Format 1 allowed secrets to vary, and such a comparison must still resume.
-pub fn stored_variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
+pub(crate) fn stored_variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
     variants_with(plan_path, text, changes, Aliases::Remove)
 }
 
 /// The variants with the texts that the first release gave them: it left other spellings of a varied property in place.
-pub fn released_variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
+pub(crate) fn released_variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
     variants_with(plan_path, text, changes, Aliases::Keep)
 }
 
@@ -181,7 +181,7 @@ fn variants_with(plan_path: &str, text: &str, changes: &[Change], aliases: Alias
 }
 
 /// The unchecked text of each variant. It has none for invalid changes, which [`variants`] reports.
-pub fn texts(text: &str, changes: &[Change]) -> Vec<String> {
+pub(crate) fn texts(text: &str, changes: &[Change]) -> Vec<String> {
     let axes = axes(changes).unwrap_or_default();
     (0..count(&axes).unwrap_or(0))
         .filter_map(|combination| patched(text, &axes, &chosen(&axes, combination), Aliases::Remove).ok())

@@ -9,7 +9,7 @@ use crate::plan::command::SET_MARK;
 /// The plan's text with the assignments applied in order, and the paths that they set.
 ///
 /// A comment at the end records each one as an argument of `--vary`, so that suggested comparisons can repeat it.
-pub fn set(text: &str, assignments: &[String]) -> Result<(String, Vec<String>), VaryError> {
+pub(crate) fn set(text: &str, assignments: &[String]) -> Result<(String, Vec<String>), VaryError> {
     let unparsed = |error: toml_edit::TomlError| VaryError::Nowhere { misses: vec![format!("cannot edit the plan: {}", error.message())] };
     let mut document: DocumentMut = text.parse().map_err(unparsed)?;
     let mut applied: Vec<(String, String)> = Vec::new();

@@ -23,7 +23,7 @@ const LISTED_MAX: usize = 50;
 /// The subject of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Subject {
+pub(crate) enum Subject {
     /// The active controller.
     Quorum,
     /// A node: whether it responds, is fenced or fetches.
@@ -42,19 +42,18 @@ pub enum Subject {
 
 /// One difference from the previous observation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Change {
+pub(crate) struct Change {
     /// What changed.
-    pub about: Subject,
+    pub(crate) about: Subject,
     /// The brokers that report it. Empty if the source is irrelevant.
-    pub shown_by: Vec<Responder>,
+    pub(crate) shown_by: Vec<Responder>,
     /// A description, without the reporting brokers.
-    pub text: String,
+    pub(crate) text: String,
 }
 
 impl Change {
     /// The change as a line of output.
-    #[must_use]
-    pub fn line(&self) -> String {
+    pub(crate) fn line(&self) -> String {
         if self.shown_by.is_empty() {
             return self.text.clone();
         }
@@ -64,8 +63,7 @@ impl Change {
 }
 
 /// The changes from one observation to the next.
-#[must_use]
-pub fn changes(before: (&TraceRound, &Diagnosis), after: (&TraceRound, &Diagnosis)) -> Vec<Change> {
+pub(crate) fn changes(before: (&TraceRound, &Diagnosis), after: (&TraceRound, &Diagnosis)) -> Vec<Change> {
     let diagnosed_before = before.1;
     let diagnosed = after.1;
     let before = before.0;

@@ -11,7 +11,7 @@ use crate::record::layer_events::Layer;
 /// Why a partition has no leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum NoLeader {
+pub(crate) enum NoLeader {
     /// Every replica is down.
     AllReplicasDown,
     /// The ISR is empty, and there are no eligible leader replicas.
@@ -26,7 +26,7 @@ pub enum NoLeader {
 
 /// The cause of a finding. Variants are in reporting order: root causes come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Cause {
+pub(crate) enum Cause {
     /// No address responds as a broker.
     NoResponse,
     /// The addresses lead to different clusters.
@@ -83,8 +83,7 @@ pub enum Cause {
 
 impl Cause {
     /// The layer that is stuck. `None` if the cluster has done all that it can.
-    #[must_use]
-    pub fn layer(self) -> Option<Layer> {
+    pub(crate) fn layer(self) -> Option<Layer> {
         match self {
             Self::NoResponse | Self::TwoClusters | Self::OutOfReachFromHere | Self::BootstrapSilent | Self::ListenerNotFound => {
                 Some(Layer::Route)
@@ -100,8 +99,7 @@ impl Cause {
     }
 
     /// A stable, machine-readable name.
-    #[must_use]
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::NoResponse => "nobody_answers",
             Self::TwoClusters => "two_clusters",
@@ -137,8 +135,7 @@ impl Cause {
     }
 
     /// Whether a change in progress can cause this, so that another round may give a different result.
-    #[must_use]
-    pub fn may_pass(self) -> bool {
+    pub(crate) fn may_pass(self) -> bool {
         matches!(
             self,
             Self::OutOfReachFromHere
@@ -160,19 +157,19 @@ impl Cause {
 
 /// A problem and its location.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub(crate) struct Finding {
     /// The kind of problem.
-    pub cause: Cause,
+    pub(crate) cause: Cause,
     /// The affected nodes, sorted by ID.
-    pub nodes: Vec<BrokerId>,
+    pub(crate) nodes: Vec<BrokerId>,
     /// The first few affected partitions.
-    pub partitions: Vec<TopicPartition>,
+    pub(crate) partitions: Vec<TopicPartition>,
     /// The total number of affected partitions.
-    pub partition_count: usize,
+    pub(crate) partition_count: usize,
     /// A description of the problem.
-    pub sentence: String,
+    pub(crate) sentence: String,
     /// Advice on what to check next.
-    pub next: String,
+    pub(crate) next: String,
 }
 
 impl Finding {
@@ -182,8 +179,7 @@ impl Finding {
     }
 
     /// Whether both have the same cause, nodes and partitions. The text is ignored, because it can contain durations.
-    #[must_use]
-    pub fn is_same(&self, other: &Self) -> bool {
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
         let key = |finding: &Self| (finding.cause, finding.partition_count);
         key(self) == key(other) && self.nodes == other.nodes && self.partitions == other.partitions
     }
@@ -192,7 +188,7 @@ impl Finding {
 /// The overall result of a diagnosis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Outcome {
+pub(crate) enum Outcome {
     /// Every layer agrees, and nothing is unhealthy.
     Healthy,
     /// Something is stuck, differs or is unhealthy.
@@ -205,35 +201,32 @@ pub enum Outcome {
 
 /// The interpretation of an observation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Diagnosis {
+pub(crate) struct Diagnosis {
     /// The overall result.
-    pub outcome: Outcome,
+    pub(crate) outcome: Outcome,
     /// A summary: the first finding's sentence, if there is one.
-    pub sentence: String,
+    pub(crate) sentence: String,
     /// Advice on what to check next.
-    pub next: String,
+    pub(crate) next: String,
     /// All problems, root causes first.
-    pub findings: Vec<Finding>,
+    pub(crate) findings: Vec<Finding>,
     /// Descriptions of the checks that could not be made.
-    pub unknown: Vec<String>,
+    pub(crate) unknown: Vec<String>,
 }
 
 impl Diagnosis {
     /// The first finding's layer. `None` if no layer is stuck, or it is unknown.
-    #[must_use]
-    pub fn layer(&self) -> Option<Layer> {
+    pub(crate) fn layer(&self) -> Option<Layer> {
         self.findings.first()?.cause.layer()
     }
 
     /// Whether any finding may be transient.
-    #[must_use]
-    pub fn may_pass(&self) -> bool {
+    pub(crate) fn may_pass(&self) -> bool {
         self.findings.iter().any(|finding| finding.cause.may_pass())
     }
 
     /// Whether both have the same outcome and findings, ignoring durations.
-    #[must_use]
-    pub fn is_same(&self, other: &Self) -> bool {
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
         self.outcome == other.outcome
             && self.findings.len() == other.findings.len()
             && self.findings.iter().zip(&other.findings).all(|(one, two)| one.is_same(two))

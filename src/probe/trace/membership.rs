@@ -23,7 +23,7 @@ pub(super) const CAUGHT_UP_AGE_MS_MAX: i64 = 10_000;
 /// The source of a response.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, derive_more::Display)]
 #[serde(untagged)]
-pub enum Responder {
+pub(crate) enum Responder {
     /// A broker at its own listener.
     Node(BrokerId),
     /// An address that no broker advertises, such as a load balancer's, or that several do.
@@ -33,7 +33,7 @@ pub enum Responder {
 /// A node's role in the metadata quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Role {
+pub(crate) enum Role {
     /// The active controller.
     Active,
     /// A standby controller.

@@ -18,17 +18,19 @@ mod rows;
 mod shared_topics;
 mod snapshot;
 #[cfg(test)]
-pub mod tests;
+pub(crate) mod tests;
 mod text;
 mod tracer;
 mod zookeeper;
 
-pub use changes::{Change, Subject, changes};
-pub use diagnose::diagnose;
-pub use diagnosis::{Cause, Diagnosis, Finding, NoLeader, Outcome};
-pub use membership::{Responder, Role};
-pub use observation::{AddressResponses, ControllerLog, FailureKind, HighWatermarks, ProbeFailure, ProbeResult, Scope, TraceRound, View};
-pub use rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
-pub use snapshot::ClusterSnapshot;
-pub use tracer::Tracer;
-pub use zookeeper::ZooKeeperRow;
+pub(crate) use changes::{Change, Subject, changes};
+pub(crate) use diagnose::diagnose;
+pub(crate) use diagnosis::{Diagnosis, Outcome};
+pub(crate) use membership::{Responder, Role};
+pub(crate) use observation::{Scope, TraceRound};
+pub(crate) use rows::{AddressRow, ControllerRow, LoggedRow, NodeRow, PartitionRow, VersionRow};
+pub(crate) use snapshot::ClusterSnapshot;
+pub(crate) use tracer::Tracer;
+pub(crate) use zookeeper::ZooKeeperRow;
+#[cfg(test)]
+pub(crate) use {diagnosis::NoLeader, observation::FailureKind};

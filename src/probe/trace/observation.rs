@@ -11,103 +11,103 @@ use crate::kafka::admin::{AdminError, BrokerView, ClusterDescription, EligibleRe
 use crate::kafka::raft::image::{Image, Partition};
 
 /// A response, or the reason that there is none.
-pub type ProbeResult<T> = Result<T, ProbeFailure>;
+pub(crate) type ProbeResult<T> = Result<T, ProbeFailure>;
 
 /// A leader's ListOffsets result for each partition: the high watermark or an error code.
-pub type HighWatermarks = BTreeMap<TopicPartition, Result<i64, ErrorCode>>;
+pub(crate) type HighWatermarks = BTreeMap<TopicPartition, Result<i64, ErrorCode>>;
 
 /// The topics and partitions to examine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Scope {
+pub(crate) struct Scope {
     /// Only this topic; `None`: all.
-    pub topic: Option<TopicName>,
+    pub(crate) topic: Option<TopicName>,
     /// Only this partition of it; `None`: all.
-    pub partition: Option<PartitionIndex>,
+    pub(crate) partition: Option<PartitionIndex>,
 }
 
 /// The results of one round of concurrent requests.
 #[derive(Clone, Debug)]
-pub struct TraceRound {
+pub(crate) struct TraceRound {
     /// The requested topic and partition.
-    pub scope: Scope,
+    pub(crate) scope: Scope,
     /// When the round ended, since 1970.
-    pub ended_at: Duration,
+    pub(crate) ended_at: Duration,
     /// The duration of the round.
-    pub took: Duration,
+    pub(crate) took: Duration,
     /// The bootstrap addresses.
-    pub bootstrap: Vec<HostPort>,
+    pub(crate) bootstrap: Vec<HostPort>,
     /// The responses of every address that was queried as a broker, sorted by address.
-    pub responses: Vec<AddressResponses>,
+    pub(crate) responses: Vec<AddressResponses>,
     /// The specified controller listeners, each with its DescribeQuorum result.
-    pub controllers: Vec<(HostPort, ProbeResult<QuorumView>)>,
+    pub(crate) controllers: Vec<(HostPort, ProbeResult<QuorumView>)>,
     /// The metadata log. It is read only if a controller listener was specified.
-    pub log: ProbeResult<ControllerLog>,
+    pub(crate) log: ProbeResult<ControllerLog>,
     /// The metadata log before any broker was queried. `None` if it had not been read by then.
-    pub log_before: Option<Arc<Image>>,
+    pub(crate) log_before: Option<Arc<Image>>,
     /// Each leader's ListOffsets results for the partitions that the metadata assigns to it.
-    pub served: BTreeMap<BrokerId, ProbeResult<HighWatermarks>>,
+    pub(crate) served: BTreeMap<BrokerId, ProbeResult<HighWatermarks>>,
     /// The eligible leader replicas of the partitions that needed them.
-    pub eligible: ProbeResult<BTreeMap<TopicPartition, EligibleReplicas>>,
+    pub(crate) eligible: ProbeResult<BTreeMap<TopicPartition, EligibleReplicas>>,
     /// The number of topics whose eligible leader replicas were not queried because of the limit.
-    pub topics_left_out: usize,
+    pub(crate) topics_left_out: usize,
     /// The number of brokers that were not queried because of the limit.
-    pub brokers_left_out: usize,
+    pub(crate) brokers_left_out: usize,
     /// The number of partitions whose leader was not queried because of the limit.
-    pub partitions_left_out: usize,
+    pub(crate) partitions_left_out: usize,
     /// `None` unless ZooKeeper was read.
-    pub znodes: Option<Znodes>,
+    pub(crate) znodes: Option<Znodes>,
 }
 
 /// The committed state of the KRaft metadata log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ControllerLog {
+pub(crate) struct ControllerLog {
     /// The cluster's metadata after replaying the records.
-    pub image: Arc<Image>,
+    pub(crate) image: Arc<Image>,
     /// The offset of the last record in the image.
-    pub offset: i64,
+    pub(crate) offset: i64,
     /// The active controller that it was read from.
-    pub controller: BrokerId,
+    pub(crate) controller: BrokerId,
     /// The number of later records not yet known to be committed. Brokers may already have applied them.
-    pub pending: usize,
+    pub(crate) pending: usize,
 }
 
 /// The responses from one address.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AddressResponses {
+pub(crate) struct AddressResponses {
     /// The queried address.
-    pub address: HostPort,
+    pub(crate) address: HostPort,
     /// Its own Metadata.
-    pub view: ProbeResult<View>,
+    pub(crate) view: ProbeResult<View>,
     /// Its own DescribeCluster.
-    pub cluster: ProbeResult<ClusterDescription>,
+    pub(crate) cluster: ProbeResult<ClusterDescription>,
     /// The active controller's DescribeQuorum response, forwarded through this address.
-    pub quorum: ProbeResult<QuorumView>,
+    pub(crate) quorum: ProbeResult<QuorumView>,
 }
 
 /// One broker's own Metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct View {
+pub(crate) struct View {
     /// The cluster ID.
-    pub cluster_id: Option<String>,
+    pub(crate) cluster_id: Option<String>,
     /// The brokers that it lists to clients, sorted by ID.
-    pub brokers: Vec<BrokerView>,
+    pub(crate) brokers: Vec<BrokerView>,
     /// The known or requested topics, sorted by name. Equal ones are shared between brokers and rounds.
-    pub topics: Vec<Arc<TopicView>>,
+    pub(crate) topics: Vec<Arc<TopicView>>,
 }
 
 /// Why a request has no usable response.
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 #[display("{detail}")]
-pub struct ProbeFailure {
+pub(crate) struct ProbeFailure {
     /// The kind of failure.
-    pub why: FailureKind,
+    pub(crate) why: FailureKind,
     /// A description of the failure.
-    pub detail: String,
+    pub(crate) detail: String,
 }
 
 /// The kinds of request failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FailureKind {
+pub(crate) enum FailureKind {
     /// The request was not sent.
     NotAsked,
     /// The request timed out.
@@ -133,14 +133,12 @@ const DENIAL_CODES: [i16; 4] = [29, 30, 31, 58];
 
 impl ProbeFailure {
     /// A request that was skipped, with the reason.
-    #[must_use]
-    pub fn not_asked(detail: &str) -> Self {
+    pub(crate) fn not_asked(detail: &str) -> Self {
         Self { why: FailureKind::NotAsked, detail: detail.to_owned() }
     }
 
     /// A request that timed out.
-    #[must_use]
-    pub fn silent(within: Duration) -> Self {
+    pub(crate) fn silent(within: Duration) -> Self {
         Self { why: FailureKind::Silent, detail: format!("no response within {:.1} s", within.as_secs_f64()) }
     }
 
@@ -160,8 +158,7 @@ impl ProbeFailure {
     }
 
     /// The failure in a word or two, as it appears in JSON.
-    #[must_use]
-    pub fn word(&self) -> String {
+    pub(crate) fn word(&self) -> String {
         match self.why {
             FailureKind::NotAsked => "not asked".to_owned(),
             FailureKind::Silent => "silent".to_owned(),
@@ -196,32 +193,28 @@ impl From<AdminError> for ProbeFailure {
 
 impl TraceRound {
     /// The successful Metadata responses, with their addresses.
-    pub fn views(&self) -> impl Iterator<Item = (&HostPort, &View)> {
+    pub(crate) fn views(&self) -> impl Iterator<Item = (&HostPort, &View)> {
         self.responses.iter().filter_map(|responses| Some((&responses.address, responses.view.as_ref().ok()?)))
     }
 
     /// The most recent DescribeQuorum response from any source.
-    #[must_use]
-    pub fn quorum(&self) -> Option<&QuorumView> {
+    pub(crate) fn quorum(&self) -> Option<&QuorumView> {
         let results = self.responses.iter().map(|responses| &responses.quorum).chain(self.controllers.iter().map(|(_, results)| results));
         results.filter_map(|result| result.as_ref().ok()).max_by_key(|view| (view.leader_epoch, view.leader_time_ms()))
     }
 
     /// A partition's state in the metadata log. `None` if it is absent, or the log was not read.
-    #[must_use]
-    pub fn logged(&self, partition: &TopicPartition) -> Option<(TopicId, &Partition)> {
+    pub(crate) fn logged(&self, partition: &TopicPartition) -> Option<(TopicId, &Partition)> {
         logged_in(&self.log.as_ref().ok()?.image, partition)
     }
 
     /// A partition's state in the metadata log before any broker was queried.
-    #[must_use]
-    pub fn logged_before(&self, partition: &TopicPartition) -> Option<(TopicId, &Partition)> {
+    pub(crate) fn logged_before(&self, partition: &TopicPartition) -> Option<(TopicId, &Partition)> {
         logged_in(self.log_before.as_ref()?, partition)
     }
 
     /// A partition's state in the log, if it did not change while brokers were queried. Only then is a broker that differs behind.
-    #[must_use]
-    pub fn logged_throughout(&self, partition: &TopicPartition) -> Option<(TopicId, &Partition)> {
+    pub(crate) fn logged_throughout(&self, partition: &TopicPartition) -> Option<(TopicId, &Partition)> {
         // A broker that has applied a pending record is ahead, not behind.
         self.log.as_ref().ok().filter(|log| log.pending == 0)?;
         let logged = self.logged(partition)?;
@@ -229,8 +222,7 @@ impl TraceRound {
     }
 
     /// A partition's eligible leader replicas, from a broker or else from the metadata log. `None` if unknown.
-    #[must_use]
-    pub fn eligible(&self, partition: &TopicPartition) -> Option<EligibleReplicas> {
+    pub(crate) fn eligible(&self, partition: &TopicPartition) -> Option<EligibleReplicas> {
         let reported = self.eligible.as_ref().ok().and_then(|eligible| eligible.get(partition).cloned());
         let logged =
             |(_, logged): (TopicId, &Partition)| EligibleReplicas { elr: logged.elr.clone(), last_known: logged.last_known_elr.clone() };
@@ -238,8 +230,7 @@ impl TraceRound {
     }
 
     /// A leader's ListOffsets result for a partition. `None` if it was not queried, or did not respond.
-    #[must_use]
-    pub fn served(&self, leader: BrokerId, partition: &TopicPartition) -> Option<Result<i64, ErrorCode>> {
+    pub(crate) fn served(&self, leader: BrokerId, partition: &TopicPartition) -> Option<Result<i64, ErrorCode>> {
         self.served.get(&leader)?.as_ref().ok()?.get(partition).copied()
     }
 }

@@ -22,55 +22,54 @@ const PARTITIONS_MAX: usize = 200;
 
 /// A cluster snapshot: the complete output for one observation.
 #[derive(Clone, Debug, Serialize)]
-pub struct ClusterSnapshot {
+pub(crate) struct ClusterSnapshot {
     /// When the round ended, in milliseconds since 1970.
-    pub time_ms: u64,
+    pub(crate) time_ms: u64,
     /// The duration of the round.
-    pub took_ms: u64,
+    pub(crate) took_ms: u64,
     /// The overall result.
-    pub outcome: Outcome,
+    pub(crate) outcome: Outcome,
     /// The layer that is stuck.
-    pub layer: Option<Layer>,
+    pub(crate) layer: Option<Layer>,
     /// A summary of the diagnosis.
-    pub sentence: String,
+    pub(crate) sentence: String,
     /// Advice on what to check next.
-    pub next: String,
+    pub(crate) next: String,
     /// All problems, root causes first.
-    pub findings: Vec<FindingRow>,
+    pub(crate) findings: Vec<FindingRow>,
     /// The checks that could not be made.
-    pub unknown: Vec<String>,
+    pub(crate) unknown: Vec<String>,
     /// The cluster ID.
-    pub cluster_id: Option<String>,
+    pub(crate) cluster_id: Option<String>,
     /// The metadata quorum; `None`: unknown.
-    pub quorum: Option<QuorumRow>,
+    pub(crate) quorum: Option<QuorumRow>,
     /// The offset of the last metadata log record that was read. `None` if the log was not read.
-    pub controller_log_offset: Option<i64>,
+    pub(crate) controller_log_offset: Option<i64>,
     /// The nodes, sorted by ID.
-    pub nodes: Vec<NodeRow>,
+    pub(crate) nodes: Vec<NodeRow>,
     /// Bootstrap addresses that no broker advertises.
-    pub addresses: Vec<AddressRow>,
+    pub(crate) addresses: Vec<AddressRow>,
     /// The specified controller listeners.
-    pub controllers: Vec<ControllerRow>,
+    pub(crate) controllers: Vec<ControllerRow>,
     /// The requested topic. `None` means all topics.
-    pub topic: Option<TopicName>,
+    pub(crate) topic: Option<TopicName>,
     /// The number of topics examined.
-    pub topics: usize,
+    pub(crate) topics: usize,
     /// The number of partitions examined.
-    pub partitions_seen: usize,
+    pub(crate) partitions_seen: usize,
     /// The number of those that are inconsistent or unhealthy.
-    pub partitions_notable: usize,
+    pub(crate) partitions_notable: usize,
     /// All partitions of the requested topic. Without one, the notable partitions, with unavailable or inconsistent ones first.
-    pub partitions: Vec<PartitionRow>,
+    pub(crate) partitions: Vec<PartitionRow>,
     /// The number of partitions omitted because of the limit.
-    pub partitions_left_out: usize,
+    pub(crate) partitions_left_out: usize,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub zookeeper: Option<ZooKeeperRow>,
+    pub(crate) zookeeper: Option<ZooKeeperRow>,
 }
 
 impl ClusterSnapshot {
     /// Builds the rows for an observation.
-    #[must_use]
-    pub fn of(observation: &TraceRound, diagnosis: &Diagnosis) -> Self {
+    pub(crate) fn of(observation: &TraceRound, diagnosis: &Diagnosis) -> Self {
         let members = ClusterMembers::of(observation);
         let table = PartitionTable::of(observation, &members);
         let node = |node: &TracedNode<'_>| node_row(node, observation, table.leads.get(&node.id).copied().unwrap_or(0), diagnosis);

@@ -26,7 +26,7 @@ const ELIGIBLE_TOPICS_MAX: usize = 100;
 
 /// Observes one cluster on demand. It keeps its connections and the discovered brokers between rounds.
 #[derive(Debug)]
-pub struct Tracer {
+pub(crate) struct Tracer {
     client: TraceClient,
     bootstrap: Vec<HostPort>,
     controllers: Vec<HostPort>,
@@ -41,8 +41,7 @@ pub struct Tracer {
 
 impl Tracer {
     /// Creates a tracer from bootstrap brokers and optional controller listeners, which share one security configuration.
-    #[must_use]
-    pub fn new(bootstrap: Vec<HostPort>, controllers: Vec<HostPort>, scope: Scope, security: Security, clock: Clock) -> Self {
+    pub(crate) fn new(bootstrap: Vec<HostPort>, controllers: Vec<HostPort>, scope: Scope, security: Security, clock: Clock) -> Self {
         let client = TraceClient::new(scope, &security, clock);
         Self {
             client,
@@ -57,18 +56,18 @@ impl Tracer {
     }
 
     /// Starts to read the controller's layers from ZooKeeper. Must be called on a Tokio runtime.
-    pub fn with_zookeeper(mut self, ensemble: Option<Ensemble>) -> Self {
+    pub(crate) fn with_zookeeper(mut self, ensemble: Option<Ensemble>) -> Self {
         self.zookeeper = ensemble.map(|ensemble| ZnodeReader::start(ensemble, &self.client.scope));
         self
     }
 
     /// Renews the OAuth token, if necessary, outside the time limit of a round.
-    pub async fn prefetch_token(&self) {
+    pub(crate) async fn prefetch_token(&self) {
         self.security.prefetch_token().await;
     }
 
     /// Runs one round, which ends in time even if nodes do not respond.
-    pub async fn observe(&mut self, within: Duration) -> TraceRound {
+    pub(crate) async fn observe(&mut self, within: Duration) -> TraceRound {
         let Self { client, bootstrap, controllers, security, known, topics, log, zookeeper } = self;
         let read_znodes = async |until| Some(zookeeper.as_ref()?.current(&client.clock, until).await);
         let began = client.clock.now();

@@ -15,7 +15,7 @@ use crate::kafka::zookeeper::{self, Ensemble, Metadata, ReadError};
 pub(super) type ZnodeResult = Result<Arc<Metadata>, ZnodeError>;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ZnodeError {
+pub(crate) enum ZnodeError {
     #[error(transparent)]
     Read(#[from] ReadError),
     #[error("not fully read within the time limit")]
@@ -55,7 +55,7 @@ impl ZnodeReader {
 
 /// The znodes before and after the brokers were queried.
 #[derive(Clone, Debug)]
-pub struct Znodes {
+pub(crate) struct Znodes {
     pub(super) ensemble: Ensemble,
     pub(super) before: Option<Arc<Metadata>>,
     pub(super) after: ZnodeResult,
@@ -69,12 +69,12 @@ impl Znodes {
 
 /// The field names are an interface (docs/reference/trace.md).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct ZooKeeperRow {
-    pub address: String,
-    pub controller: Option<BrokerId>,
-    pub controller_epoch: Option<i32>,
+pub(crate) struct ZooKeeperRow {
+    pub(crate) address: String,
+    pub(crate) controller: Option<BrokerId>,
+    pub(crate) controller_epoch: Option<i32>,
     /// Why it was not read.
-    pub why: Option<String>,
+    pub(crate) why: Option<String>,
 }
 
 impl TraceRound {
@@ -115,7 +115,7 @@ impl TraceRound {
 
 impl ZooKeeperRow {
     /// `2 in epoch 5`, `none` or `unknown`.
-    pub fn controller_state(&self) -> String {
+    pub(crate) fn controller_state(&self) -> String {
         match (self.controller, self.controller_epoch, &self.why) {
             (Some(controller), Some(epoch), _) => format!("{controller} in epoch {epoch}"),
             (Some(controller), None, _) => controller.to_string(),

@@ -59,17 +59,17 @@ const OWN: &[Setting] = &[
 ];
 
 /// The property, if the librdkafka engine takes it unchanged.
-pub fn own(name: &str) -> Option<&'static Setting> {
+pub(crate) fn own(name: &str) -> Option<&'static Setting> {
     OWN.iter().find(|setting| setting.name == name)
 }
 
 /// Every name that is librdkafka's alone.
-pub fn all() -> impl Iterator<Item = &'static str> {
+pub(crate) fn all() -> impl Iterator<Item = &'static str> {
     ALIASES.iter().map(|(alias, _)| *alias).chain(OWN.iter().map(|setting| setting.name))
 }
 
 /// An alias as Java's property, in Java's unit. Any other property is unchanged.
-pub fn to_java<'n>(name: &'n str, value: &str, engine: EngineKind) -> (&'n str, String) {
+pub(crate) fn to_java<'n>(name: &'n str, value: &str, engine: EngineKind) -> (&'n str, String) {
     let is_own = engine == EngineKind::Librdkafka && own(name).is_some();
     let Some((_, java)) = ALIASES.iter().find(|(alias, _)| *alias == name && !is_own) else { return (name, value.to_owned()) };
     let converted = match (name, value.parse::<i64>()) {

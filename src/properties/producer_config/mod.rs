@@ -4,13 +4,13 @@
 
 mod keys;
 pub mod librdkafka;
-pub mod librdkafka_names;
+pub(crate) mod librdkafka_names;
 mod reasons;
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-pub use reasons::reason;
+pub(crate) use reasons::reason;
 
 use crate::grammar::problem::{Severity, nearest};
 use crate::model::EngineKind;
@@ -79,17 +79,17 @@ pub struct Setting {
 
 /// A problem with one property of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub(crate) struct Finding {
     /// The property's name.
-    pub key: String,
+    pub(crate) key: String,
     /// Whether the caret belongs under the value rather than under the name.
-    pub about_value: bool,
+    pub(crate) about_value: bool,
     /// Whether it is an error or a warning.
-    pub severity: Severity,
+    pub(crate) severity: Severity,
     /// A description of the problem.
-    pub message: String,
+    pub(crate) message: String,
     /// Advice on how to fix it.
-    pub hint: String,
+    pub(crate) hint: String,
 }
 
 /// All properties of a producer, sorted by name.
@@ -101,25 +101,22 @@ pub fn settings() -> &'static [Setting] {
 }
 
 /// The same, and the one that a group's producers share.
-pub fn group_settings() -> &'static [Setting] {
+pub(crate) fn group_settings() -> &'static [Setting] {
     keys::SETTINGS
 }
 
 /// The property of this name.
-#[must_use]
-pub fn setting(name: &str) -> Option<&'static Setting> {
+pub(crate) fn setting(name: &str) -> Option<&'static Setting> {
     keys::SETTINGS.binary_search_by(|setting| setting.name.cmp(name)).ok().and_then(|index| keys::SETTINGS.get(index))
 }
 
 /// The level of support for the property with this name.
-#[must_use]
-pub fn classify(name: &str) -> Support {
+pub(crate) fn classify(name: &str) -> Support {
     setting(name).map_or(Support::Unknown, |setting| setting.support)
 }
 
 /// Checks a group's properties for this engine: each one alone, then their combinations.
-#[must_use]
-pub fn examine(config: &BTreeMap<String, String>, engine: EngineKind) -> Vec<Finding> {
+pub(crate) fn examine(config: &BTreeMap<String, String>, engine: EngineKind) -> Vec<Finding> {
     let mut findings: Vec<Finding> = config.iter().filter_map(|(key, value)| validate_one(key, value, engine)).collect();
     // librdkafka has no such rule.
     if engine != EngineKind::Librdkafka {

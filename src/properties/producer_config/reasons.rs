@@ -1,8 +1,7 @@
 //! Why the native producer ignores some Java properties.
 
 /// Why the native producer ignores a Java property, as a phrase that follows "the native producer".
-#[must_use]
-pub fn reason(name: &str) -> &'static str {
+pub(crate) fn reason(name: &str) -> &'static str {
     match name {
         "client.dns.lookup" => "tries a host's addresses in turn and does not resolve canonical names",
         "compression.lz4.level" => "supports only the fast LZ4 compressor, which Java uses at its default level of 9",

@@ -10,10 +10,10 @@ use crate::masking::MASK;
 use crate::model::is_script_setting;
 
 /// The releases in the catalog, oldest first.
-pub const RELEASES: [&str; 4] = ["3.9.2", "4.0.2", "4.3.0", "4.4.0"];
+pub(crate) const RELEASES: [&str; 4] = ["3.9.2", "4.0.2", "4.3.0", "4.4.0"];
 
 /// Read by the standard authorizer, so the broker does not define them.
-pub const AUTHORIZER_PROPERTIES: [&str; 2] = ["super.users", "allow.everyone.if.no.acl.found"];
+pub(crate) const AUTHORIZER_PROPERTIES: [&str; 2] = ["super.users", "allow.everyone.if.no.acl.found"];
 
 /// These can only be set on a running broker, so the catalog lacks them.
 const DYNAMIC_ONLY: [&str; 3] =
@@ -87,7 +87,7 @@ fn rows(scope: Scope, name: &str) -> impl Iterator<Item = &'static CatalogRow> {
 }
 
 /// Whether something other than the broker's own configuration reads this name, so that no definition of it exists.
-pub fn is_external(name: &str) -> bool {
+pub(crate) fn is_external(name: &str) -> bool {
     is_script_setting(name)
         || AUTHORIZER_PROPERTIES.contains(&name)
         || name.starts_with("listener.name.")
@@ -95,29 +95,29 @@ pub fn is_external(name: &str) -> bool {
 }
 
 /// Whether some release has this broker property and does not treat it as a password.
-pub fn is_public(name: &str) -> bool {
+pub(crate) fn is_public(name: &str) -> bool {
     rows(Scope::Broker, name).any(|row| row.kind != "password")
 }
 
 /// The value of a broker or topic property as it may be stored. Like Kafka, this treats a property without a definition as a secret.
-pub fn shown<'a>(name: &str, value: &'a str) -> &'a str {
+pub(crate) fn shown<'a>(name: &str, value: &'a str) -> &'a str {
     let name = name.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.')).map_or(name, |(_, name)| name);
     if is_public(name) || DYNAMIC_ONLY.contains(&name) || rows(Scope::Topic, name).next().is_some() { value } else { MASK }
 }
 
-pub fn is_password(name: &str) -> bool {
+pub(crate) fn is_password(name: &str) -> bool {
     rows(Scope::Broker, name).any(|row| row.kind == "password")
 }
 
 /// An enumerated value, or a list of them, in Kafka's letter case. Other values are unchanged.
-pub fn respelled(scope: Scope, name: &str, value: &str) -> String {
+pub(crate) fn respelled(scope: Scope, name: &str, value: &str) -> String {
     let words: Vec<&str> = rows(scope, name).flat_map(CatalogRow::words).collect();
     let word = |item: &str| words.iter().copied().find(|word| word.eq_ignore_ascii_case(item.trim()));
     value.split(',').map(word).collect::<Option<Vec<_>>>().map_or_else(|| value.to_owned(), |items| items.join(","))
 }
 
 /// A message and a hint if this Kafka version lacks the property.
-pub fn unavailable(scope: Scope, name: &str, kafka: &str) -> Option<(String, String)> {
+pub(crate) fn unavailable(scope: Scope, name: &str, kafka: &str) -> Option<(String, String)> {
     if rows(scope, name).any(|row| row.applies_to(kafka)) || scope == Scope::Broker && is_external(name) {
         return None;
     }
@@ -143,7 +143,7 @@ pub fn unavailable(scope: Scope, name: &str, kafka: &str) -> Option<(String, Str
 
 /// The severity, message and hint for a value that this version rejects. It is only a warning if another release accepts the value,
 /// because `--kafka` can replace the version after the plan is checked.
-pub fn invalid(scope: Scope, name: &str, value: &str, kafka: &str) -> Option<(Severity, String, &'static str)> {
+pub(crate) fn invalid(scope: Scope, name: &str, value: &str, kafka: &str) -> Option<(Severity, String, &'static str)> {
     // A config provider replaces `${...}` before Kafka reads the value.
     if value.contains("${") {
         return None;

@@ -8,58 +8,58 @@ use crate::record::counts::add_all;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct AppSecond {
-    pub instance: u32,
-    pub second: i64,
+pub(crate) struct AppSecond {
+    pub(crate) instance: u32,
+    pub(crate) second: i64,
     #[serde(flatten)]
-    pub counts: WireCounts,
+    pub(crate) counts: WireCounts,
     /// Open connections that have had a response, at the end of the second.
-    pub established: u64,
+    pub(crate) established: u64,
     /// The most connections to one broker that ended without any response.
-    pub failed_connections_max: u64,
+    pub(crate) failed_connections_max: u64,
     /// A listener refused connections, so the instance may have made attempts that are not counted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub is_refusing: bool,
+    pub(crate) is_refusing: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct WireCounts {
-    pub connections: u64,
-    pub bootstrap_connections: u64,
+pub(crate) struct WireCounts {
+    pub(crate) connections: u64,
+    pub(crate) bootstrap_connections: u64,
     /// Ended by the broker's side, or with requests in flight.
-    pub lost_connections: u64,
+    pub(crate) lost_connections: u64,
     /// By API.
-    pub requests: BTreeMap<String, u64>,
-    pub responses: u64,
+    pub(crate) requests: BTreeMap<String, u64>,
+    pub(crate) responses: u64,
     /// Produce and Fetch responses without any error.
-    pub served: u64,
+    pub(crate) served: u64,
     /// By API and error, such as `Produce NOT_LEADER_OR_FOLLOWER`.
-    pub errors: BTreeMap<String, u64>,
-    pub metadata_requests: u64,
-    pub metadata_request_bytes: u64,
-    pub metadata_response_bytes: u64,
+    pub(crate) errors: BTreeMap<String, u64>,
+    pub(crate) metadata_requests: u64,
+    pub(crate) metadata_request_bytes: u64,
+    pub(crate) metadata_response_bytes: u64,
     /// This and the next two fields count records.
-    pub acknowledged: u64,
-    pub sent_without_acks: u64,
-    pub fetched: u64,
-    pub rejected_batches: u64,
-    pub unanswered_batches: u64,
+    pub(crate) acknowledged: u64,
+    pub(crate) sent_without_acks: u64,
+    pub(crate) fetched: u64,
+    pub(crate) rejected_batches: u64,
+    pub(crate) unanswered_batches: u64,
     /// Sent again unchanged. A client that rebuilds its batches has none.
-    pub retried_batches: u64,
-    pub commits: u64,
-    pub failed_commits: u64,
-    pub injected_faults: u64,
+    pub(crate) retried_batches: u64,
+    pub(crate) commits: u64,
+    pub(crate) failed_commits: u64,
+    pub(crate) injected_faults: u64,
     /// Those of them that took no longer than a healthy broker may.
     #[serde(default, skip_serializing_if = "super::is_default")]
-    pub short_delays: u64,
+    pub(crate) short_delays: u64,
     /// Records, by the application's own verifiable-client output.
-    pub reported_acknowledged: u64,
-    pub reported_failed: u64,
+    pub(crate) reported_acknowledged: u64,
+    pub(crate) reported_failed: u64,
 }
 
 impl WireCounts {
-    pub fn add(&mut self, other: &Self) {
+    pub(crate) fn add(&mut self, other: &Self) {
         macro_rules! add {
             ($($field:ident)*) => { $(self.$field += other.$field;)* };
         }
@@ -73,24 +73,24 @@ impl WireCounts {
 
 /// Counts of records. `None`: unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AppAudit {
+pub(crate) struct AppAudit {
     /// Acknowledged, and in the log or deleted from its start.
-    pub found: Option<u64>,
-    pub lost: Option<u64>,
+    pub(crate) found: Option<u64>,
+    pub(crate) lost: Option<u64>,
     /// In the log although their response never reached the client, or was an error. Sending them again made duplicates.
-    pub written_without_ack: Option<u64>,
-    pub duplicated: Option<u64>,
+    pub(crate) written_without_ack: Option<u64>,
+    pub(crate) duplicated: Option<u64>,
     /// Committed records with the key and value of an earlier one. The wire does not show whether they are meant as copies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub identical: Option<u64>,
+    pub(crate) identical: Option<u64>,
     /// Lost, because their batch had the sequence numbers of another.
     #[serde(default, skip_serializing_if = "super::is_default")]
-    pub reused_sequence: u64,
-    pub out_of_order: Option<u64>,
+    pub(crate) reused_sequence: u64,
+    pub(crate) out_of_order: Option<u64>,
     /// Reported as failed, and in the log.
-    pub failed_found: Option<u64>,
+    pub(crate) failed_found: Option<u64>,
     /// Of a consumer that reports what it read.
-    pub skipped: Option<u64>,
-    pub reprocessed: Option<u64>,
-    pub not_audited: Option<String>,
+    pub(crate) skipped: Option<u64>,
+    pub(crate) reprocessed: Option<u64>,
+    pub(crate) not_audited: Option<String>,
 }

@@ -5,11 +5,11 @@ use super::{cell, millis};
 use crate::record::audit::{AuditPair, AuditPartition, EpochStart, LostPlace, LostRecords};
 
 /// Name of the table of producers and partitions.
-pub const AUDIT: &str = "audit.csv";
+pub(crate) const AUDIT: &str = "audit.csv";
 /// Name of the table of partitions.
-pub const AUDIT_PARTITIONS: &str = "audit-partitions.csv";
+pub(crate) const AUDIT_PARTITIONS: &str = "audit-partitions.csv";
 /// Name of the table of lost records, which exists only if records were lost.
-pub const LOST: &str = "lost.csv";
+pub(crate) const LOST: &str = "lost.csv";
 
 pub(super) const PAIR_COLUMNS: &str = "group,producer,topic,partition,acknowledged,found,lost,duplicated,out_of_order,failed,failed_found,\
 indeterminate,indeterminate_found,untold_found";

@@ -19,20 +19,20 @@ const LEGEND: &str = "\"StartTimestamp\",\"Interval_Length\",\"Interval_Max\",\"
 
 /// One line of the log.
 #[derive(Debug)]
-pub struct Interval<'a> {
+pub(crate) struct Interval<'a> {
     /// The series name, with `/` between its parts.
-    pub tag: &'a str,
+    pub(crate) tag: &'a str,
     /// The start, in seconds since the start of `steady`.
-    pub start_s: f64,
+    pub(crate) start_s: f64,
     /// The length, in seconds.
-    pub length_s: f64,
+    pub(crate) length_s: f64,
     /// Its values.
-    pub histogram: &'a LatencyHistogram,
+    pub(crate) histogram: &'a LatencyHistogram,
 }
 
 /// The log, open for appending.
 #[derive(Debug)]
-pub struct IntervalLog {
+pub(crate) struct IntervalLog {
     path: PathBuf,
     writer: BufWriter<File>,
     /// From the base time to the start of `steady`.

@@ -11,7 +11,7 @@ partition_count,offset,leader,leader_epoch,partition_epoch,isr,elr,what";
 
 /// Selects the observations that get a row, and assigns each to a step. The result depends only on the events and their order.
 #[derive(Debug, Default)]
-pub struct LayerRows {
+pub(crate) struct LayerRows {
     /// Steps without parts that change something, with the time of their request.
     steps: Vec<(i64, StepNumber)>,
     budget: RowBudget,
@@ -19,7 +19,7 @@ pub struct LayerRows {
 
 impl LayerRows {
     /// The rows for an event.
-    pub fn of(&mut self, timed: &TimedEvent) -> Vec<[String; 20]> {
+    pub(crate) fn of(&mut self, timed: &TimedEvent) -> Vec<[String; 20]> {
         if let Event::StepRequested { step, parent, effect, .. } = &timed.event {
             self.requested(timed.time_us, *step, *parent, *effect);
         }
@@ -33,8 +33,7 @@ impl LayerRows {
     }
 
     /// The number of observations omitted because of the per-second limit.
-    #[must_use]
-    pub fn left_out(&self) -> u64 {
+    pub(crate) fn left_out(&self) -> u64 {
         self.budget.left_out()
     }
 

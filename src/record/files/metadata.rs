@@ -10,11 +10,11 @@ pub(super) const COLUMNS: &str =
 
 /// The row limit per group and second. Further requests are counted in `seconds.csv` and recorded in full in `facts.jsonl`. The same limit
 /// applies per layer in `layers.csv`.
-pub const ROWS_PER_SECOND_MAX: u32 = 1_000;
+pub(crate) const ROWS_PER_SECOND_MAX: u32 = 1_000;
 
 /// Limits the rows for requests or layer observations. The result depends only on the events and their order.
 #[derive(Debug, Default)]
-pub struct RowBudget {
+pub(crate) struct RowBudget {
     /// The current second and its row count, per group or layer.
     seen: BTreeMap<String, (i64, u32)>,
     left_out: u64,
@@ -22,7 +22,7 @@ pub struct RowBudget {
 
 impl RowBudget {
     /// Whether a row of that group (or layer) is written.
-    pub fn admits(&mut self, group: &str, time_us: i64) -> bool {
+    pub(crate) fn admits(&mut self, group: &str, time_us: i64) -> bool {
         let second = time_us.div_euclid(1_000_000);
         let (at, rows) = self.seen.entry(group.to_owned()).or_default();
         *rows = if *at == second { *rows + 1 } else { 1 };
@@ -33,8 +33,7 @@ impl RowBudget {
     }
 
     /// The number of rows omitted.
-    #[must_use]
-    pub fn left_out(&self) -> u64 {
+    pub(crate) fn left_out(&self) -> u64 {
         self.left_out
     }
 }

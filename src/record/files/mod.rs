@@ -19,14 +19,14 @@ mod requesters;
 mod seconds;
 mod steps;
 
-pub use audit::{AUDIT, AUDIT_PARTITIONS, LOST};
-pub use hlog::{Interval, IntervalLog};
-pub use layers::LayerRows;
-pub use metadata::RowBudget;
-pub use recovery::write_recovery_rows;
-pub use recovery::{RecoveryRow, write_recovery};
+pub(crate) use audit::{AUDIT, AUDIT_PARTITIONS, LOST};
+pub(crate) use hlog::{Interval, IntervalLog};
+pub(crate) use layers::LayerRows;
+pub(crate) use metadata::RowBudget;
+pub(crate) use recovery::write_recovery_rows;
+pub(crate) use recovery::{RecoveryRow, write_recovery};
 pub use replace::replace;
-pub use replace::replace_table;
+pub(crate) use replace::replace_table;
 
 use self::append::CsvFile;
 use self::replace::ReplacedTable;
@@ -37,35 +37,35 @@ use crate::record::folder::RunFolder;
 use crate::record::step::StepLedger;
 
 /// Name of the event stream.
-pub const EVENTS: &str = "facts.jsonl";
+pub(crate) const EVENTS: &str = "facts.jsonl";
 /// Its name with `event-compression = "gzip"`.
-pub const EVENTS_GZIP: &str = "facts.jsonl.gz";
+pub(crate) const EVENTS_GZIP: &str = "facts.jsonl.gz";
 /// Name of the table of per-second producer metrics.
-pub const SECONDS: &str = "seconds.csv";
+pub(crate) const SECONDS: &str = "seconds.csv";
 /// Name of the table of steps.
-pub const STEPS: &str = "steps.csv";
+pub(crate) const STEPS: &str = "steps.csv";
 /// Name of the table of Metadata requests.
-pub const METADATA: &str = "metadata.csv";
+pub(crate) const METADATA: &str = "metadata.csv";
 /// Name of the table of layer observations.
-pub const LAYERS: &str = "layers.csv";
+pub(crate) const LAYERS: &str = "layers.csv";
 /// Name of the table of nodes.
-pub const BROKERS: &str = "brokers.csv";
+pub(crate) const BROKERS: &str = "brokers.csv";
 /// Name of the table of per-second requester metrics, which exists only if the run has requesters.
-pub const REQUESTERS: &str = "requesters.csv";
+pub(crate) const REQUESTERS: &str = "requesters.csv";
 /// Name of the table of per-second consumer metrics, which exists only if the run has consumers.
-pub const CONSUMERS: &str = "consumers.csv";
+pub(crate) const CONSUMERS: &str = "consumers.csv";
 /// Name of the table of errors.
-pub const ERRORS: &str = "errors.csv";
+pub(crate) const ERRORS: &str = "errors.csv";
 /// Name of the table of outages.
-pub const RECOVERY: &str = "recovery.csv";
+pub(crate) const RECOVERY: &str = "recovery.csv";
 /// Name of the HDR interval log.
-pub const LATENCY: &str = "latency.hlog";
+pub(crate) const LATENCY: &str = "latency.hlog";
 /// Name of the run's machine-readable summary.
-pub const RUN: &str = "run.json";
+pub(crate) const RUN: &str = "run.json";
 
 /// Writes events to the files that need no analysis.
 #[derive(Debug)]
-pub struct Files {
+pub(crate) struct Files {
     events: events::EventsFile,
     seconds: CsvFile,
     steps: ReplacedTable,
@@ -91,11 +91,7 @@ impl Files {
     ///
     /// # Errors
     /// If a file cannot be created.
-    pub fn create(folder: &RunFolder) -> Result<Self> {
-        Self::with_compression(folder, false)
-    }
-
-    pub fn with_compression(folder: &RunFolder, gzip_events: bool) -> Result<Self> {
+    pub(crate) fn create(folder: &RunFolder, gzip_events: bool) -> Result<Self> {
         Ok(Self {
             events: events::EventsFile::create(folder.file(if gzip_events { EVENTS_GZIP } else { EVENTS }), gzip_events)?,
             seconds: CsvFile::create(folder.file(SECONDS), seconds::COLUMNS)?,
@@ -122,7 +118,7 @@ impl Files {
     ///
     /// # Errors
     /// If a file cannot be written, or a histogram in the event cannot be decoded.
-    pub fn write(&mut self, timed: &TimedEvent) -> Result<()> {
+    pub(crate) fn write(&mut self, timed: &TimedEvent) -> Result<()> {
         self.events.write(timed)?;
         self.steps.has_changed |= self.step_ledger.fold(timed);
         self.errors.has_changed |= self.error_ledger.fold(timed);
@@ -150,7 +146,7 @@ impl Files {
     ///
     /// # Errors
     /// If a file cannot be written.
-    pub fn tick(&mut self) -> Result<()> {
+    pub(crate) fn tick(&mut self) -> Result<()> {
         self.events.flush()?;
         self.seconds.flush()?;
         self.metadata.flush()?;
@@ -170,28 +166,26 @@ impl Files {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn write_interval(&mut self, interval: &Interval<'_>) -> Result<()> {
+    pub(crate) fn write_interval(&mut self, interval: &Interval<'_>) -> Result<()> {
         self.latency.write(interval)
     }
 
     /// The number of Metadata requests omitted because of the per-second row limit.
-    #[must_use]
-    pub fn metadata_rows_left_out(&self) -> u64 {
+    pub(crate) fn metadata_rows_left_out(&self) -> u64 {
         self.metadata_budget.left_out()
     }
 
     /// The number of layer observations omitted because of the per-second row limit.
-    #[must_use]
-    pub fn layer_rows_left_out(&self) -> u64 {
+    pub(crate) fn layer_rows_left_out(&self) -> u64 {
         self.layer_rows.left_out()
     }
 }
 
-pub fn millis(time_us: i64) -> i64 {
+pub(crate) fn millis(time_us: i64) -> i64 {
     (time_us + 500).div_euclid(1000)
 }
 
-pub fn cell<T: ToString>(value: Option<T>) -> String {
+pub(crate) fn cell<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(String::new, |value| value.to_string())
 }
 

@@ -12,42 +12,42 @@ pub(super) const COLUMNS: &str =
 
 /// What a step did to one producer's partition. Times in microseconds since the start of `steady`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RecoveryRow {
+pub(crate) struct RecoveryRow {
     /// The step. `None` if no step was close in time.
-    pub step: Option<StepNumber>,
+    pub(crate) step: Option<StepNumber>,
     /// The load-generating process.
-    pub worker: u32,
+    pub(crate) worker: u32,
     /// The group.
-    pub group: String,
+    pub(crate) group: String,
     /// The producer.
-    pub producer: ProducerIndex,
+    pub(crate) producer: ProducerIndex,
     /// The topic.
-    pub topic: TopicName,
+    pub(crate) topic: TopicName,
     /// The partition.
-    pub partition: PartitionIndex,
+    pub(crate) partition: PartitionIndex,
     /// The last acknowledgement before the outage.
-    pub last_ok_us: Option<i64>,
+    pub(crate) last_ok_us: Option<i64>,
     /// The scheduled send time of the first record after it. `None` if there was no outage.
-    pub first_due_us: Option<i64>,
+    pub(crate) first_due_us: Option<i64>,
     /// The first batch error during the outage.
-    pub first_error_us: Option<i64>,
+    pub(crate) first_error_us: Option<i64>,
     /// The acknowledgement that ended it.
-    pub first_ok_us: Option<i64>,
+    pub(crate) first_ok_us: Option<i64>,
     /// The outage's duration, up to the end of the data if it did not end. 0 means no outage.
-    pub outage_us: i64,
+    pub(crate) outage_us: i64,
     /// Whether acknowledgements resumed.
-    pub recovered: bool,
+    pub(crate) recovered: bool,
 }
 
 /// Replaces the table.
 ///
 /// # Errors
 /// If it cannot be written.
-pub fn write_recovery(path: &Path, rows: &[RecoveryRow]) -> Result<()> {
+pub(crate) fn write_recovery(path: &Path, rows: &[RecoveryRow]) -> Result<()> {
     write_recovery_rows(path, rows.iter().cloned())
 }
 
-pub fn write_recovery_rows(path: &Path, rows: impl Iterator<Item = RecoveryRow>) -> Result<()> {
+pub(crate) fn write_recovery_rows(path: &Path, rows: impl Iterator<Item = RecoveryRow>) -> Result<()> {
     replace_table(path, COLUMNS, rows.map(|row| cells(&row)))
 }
 

@@ -13,7 +13,7 @@ pub fn replace(path: &Path, content: &[u8]) -> Result<()> {
     files::replace(path, content, WriteMode::Ordinary).map_err(RecordError::io("write", path))
 }
 
-pub fn replace_table<C: AsRef<[u8]>, R: IntoIterator<Item = C>>(
+pub(crate) fn replace_table<C: AsRef<[u8]>, R: IntoIterator<Item = C>>(
     path: &Path,
     columns: &str,
     rows: impl IntoIterator<Item = R>,

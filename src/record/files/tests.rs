@@ -233,7 +233,7 @@ fn requesters_and_consumers_have_a_row_per_second_and_no_file_without_any() {
 fn a_run_that_was_killed_before_its_first_second_leaves_headers() {
     let root = tempfile::tempdir().unwrap();
     let folder = RunFolder::exactly(root.path()).unwrap();
-    let files = Files::create(&folder).unwrap();
+    let files = Files::create(&folder, false).unwrap();
     for (name, columns) in [
         (SECONDS, seconds::COLUMNS),
         (STEPS, steps::COLUMNS),

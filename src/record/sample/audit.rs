@@ -7,7 +7,7 @@ use crate::record::event::Event;
 
 impl Sample {
     /// A partition that holds only the records of the group's first producer.
-    pub fn audited(self, at_ms: i64, partition: i32, group: &str, counts: AuditCounts) -> Self {
+    pub(crate) fn audited(self, at_ms: i64, partition: i32, group: &str, counts: AuditCounts) -> Self {
         let records = counts.found + counts.duplicated;
         let end_offset = (counts.found + counts.duplicated) as i64;
         let log = AuditPartition { records, end_offset, ..AuditPartition::empty(orders(partition), 0) };
@@ -16,13 +16,13 @@ impl Sample {
         self.at(at_ms, Event::AuditPartition(Box::new(log))).at(at_ms, Event::AuditPair(Box::new(pair)))
     }
 
-    pub fn unread(self, at_ms: i64, partition: i32, why: &str) -> Self {
+    pub(crate) fn unread(self, at_ms: i64, partition: i32, why: &str) -> Self {
         let log = AuditPartition { unread: Some(why.to_owned()), ..AuditPartition::empty(orders(partition), 0) };
         self.at(at_ms, Event::AuditPartition(Box::new(log)))
     }
 
     /// Lost records of the group's first producer. `due_ms` is the range of their due times.
-    pub fn lost(self, at_ms: i64, partition: i32, group: &str, records: u64, due_ms: (i64, i64), place: LostPlace) -> Self {
+    pub(crate) fn lost(self, at_ms: i64, partition: i32, group: &str, records: u64, due_ms: (i64, i64), place: LostPlace) -> Self {
         let TopicPartition { topic, partition } = orders(partition);
         let lost = LostRecords {
             group: group.to_owned(),
@@ -39,7 +39,7 @@ impl Sample {
         self.at(at_ms, Event::LostRecords(Box::new(lost)))
     }
 
-    pub fn audit_ended(self, at_ms: i64, change: impl FnOnce(&mut AuditEnded)) -> Self {
+    pub(crate) fn audit_ended(self, at_ms: i64, change: impl FnOnce(&mut AuditEnded)) -> Self {
         let mut ended = AuditEnded { took_us: 250_000, ..AuditEnded::default() };
         change(&mut ended);
         self.at(at_ms, Event::AuditEnded(Box::new(ended)))

@@ -10,14 +10,14 @@ use crate::record::layer_events::{
 };
 
 /// The time between the last observation of an old state and the first observation of the new one.
-pub const POLL_MS: i64 = 10;
+pub(crate) const POLL_MS: i64 = 10;
 
 /// A partition's state: index, leader (0: none), epoch, ISR.
 #[derive(Clone, Copy, Debug)]
-pub struct PartitionSpec(pub i32, pub i32, pub i32, pub &'static [i32]);
+pub(crate) struct PartitionSpec(pub(crate) i32, pub(crate) i32, pub(crate) i32, pub(crate) &'static [i32]);
 
 impl PartitionSpec {
-    pub fn state(self) -> PartitionState {
+    pub(crate) fn state(self) -> PartitionState {
         PartitionState {
             topic: TopicName::from("orders"),
             topic_id: topic_id(),
@@ -32,20 +32,20 @@ impl PartitionSpec {
         }
     }
 
-    pub fn created(self) -> ControllerChange {
+    pub(crate) fn created(self) -> ControllerChange {
         ControllerChange::PartitionCreated(self.state())
     }
 
-    pub fn changed(self) -> ControllerChange {
+    pub(crate) fn changed(self) -> ControllerChange {
         ControllerChange::PartitionChanged(self.state())
     }
 }
 
-pub fn topic_id() -> TopicId {
+pub(crate) fn topic_id() -> TopicId {
     TopicId(uuid::Uuid::from_u128(7))
 }
 
-pub fn nodes(ids: &[i32]) -> Vec<BrokerId> {
+pub(crate) fn nodes(ids: &[i32]) -> Vec<BrokerId> {
     ids.iter().copied().map(BrokerId).collect()
 }
 
@@ -57,27 +57,27 @@ fn broker_state(broker: i32, broker_epoch: i64, is_fenced: bool) -> BrokerState 
     BrokerState { broker: BrokerId(broker), broker_epoch, is_fenced, in_controlled_shutdown: false }
 }
 
-pub fn fenced(broker: i32) -> ControllerChange {
+pub(crate) fn fenced(broker: i32) -> ControllerChange {
     ControllerChange::BrokerChanged(broker_state(broker, 5, true))
 }
 
 /// A broker is unfenced after it has registered again.
-pub fn unfenced(broker: i32) -> ControllerChange {
+pub(crate) fn unfenced(broker: i32) -> ControllerChange {
     ControllerChange::BrokerChanged(broker_state(broker, 311, false))
 }
 
-pub fn stopping(broker: i32) -> ControllerChange {
+pub(crate) fn stopping(broker: i32) -> ControllerChange {
     ControllerChange::BrokerChanged(BrokerState { in_controlled_shutdown: true, ..broker_state(broker, 5, false) })
 }
 
 /// A broker has registered again.
-pub fn registered(broker: i32) -> ControllerChange {
+pub(crate) fn registered(broker: i32) -> ControllerChange {
     ControllerChange::BrokerRegistered(broker_state(broker, 311, true))
 }
 
 impl Sample {
     /// The initial image of the metadata log: brokers 1 to 3, these partitions, offset 500, controller 1.
-    pub fn image(self, specs: &[PartitionSpec], at_ms: i64) -> Self {
+    pub(crate) fn image(self, specs: &[PartitionSpec], at_ms: i64) -> Self {
         let image = ControllerImage {
             offset: 500,
             controller: Some(BrokerId(1)),
@@ -89,21 +89,21 @@ impl Sample {
     }
 
     /// A metadata record that arrives 5 ms after the controller wrote it.
-    pub fn record(self, offset: i64, change: ControllerChange, at_ms: i64) -> Self {
+    pub(crate) fn record(self, offset: i64, change: ControllerChange, at_ms: i64) -> Self {
         self.late_record(offset, change, at_ms - 5, at_ms)
     }
 
-    pub fn late_record(self, offset: i64, change: ControllerChange, written_ms: i64, at_ms: i64) -> Self {
+    pub(crate) fn late_record(self, offset: i64, change: ControllerChange, written_ms: i64, at_ms: i64) -> Self {
         let record = ControllerRecord { offset, controller_epoch: LeaderEpoch(3), controller_time_us: written_ms * 1000, change };
         self.at(at_ms, Event::ControllerRecord(Box::new(record)))
     }
 
     /// The record at this offset is committed.
-    pub fn committed(self, offset: i64, at_ms: i64) -> Self {
+    pub(crate) fn committed(self, offset: i64, at_ms: i64) -> Self {
         self.at(at_ms, Event::ControllerCommitted { high_watermark: offset + 1, not_before_us: Some((at_ms - POLL_MS) * 1000) })
     }
 
-    pub fn followed(self, node: Option<i32>, at_ms: i64) -> Self {
+    pub(crate) fn followed(self, node: Option<i32>, at_ms: i64) -> Self {
         let event = Event::ControllerFollowed {
             node: node.map(BrokerId),
             epoch: node.map(|_| LeaderEpoch(3)),
@@ -113,21 +113,21 @@ impl Sample {
     }
 
     /// A node has the record at this offset.
-    pub fn fetched(self, node: i32, offset: i64, at_ms: i64) -> Self {
+    pub(crate) fn fetched(self, node: i32, offset: i64, at_ms: i64) -> Self {
         let not_before_us = Some((at_ms - POLL_MS) * 1000);
         self.at(at_ms, Event::NodeFetched { node: BrokerId(node), is_voter: true, log_end_offset: offset + 1, not_before_us })
     }
 
-    pub fn report(self, node: i32, report: BrokerReport, at_ms: i64) -> Self {
+    pub(crate) fn report(self, node: i32, report: BrokerReport, at_ms: i64) -> Self {
         self.at(at_ms, Event::BrokerReported { node: BrokerId(node), not_before_us: Some((at_ms - POLL_MS) * 1000), report })
     }
 
     /// A broker stops responding to the probes.
-    pub fn silent(self, node: i32, at_ms: i64) -> Self {
+    pub(crate) fn silent(self, node: i32, at_ms: i64) -> Self {
         self.report(node, BrokerReport::Nothing { why: "timed out".to_owned(), is_timeout: false }, at_ms)
     }
 
-    pub fn reports_partition(self, node: i32, spec: PartitionSpec, at_ms: i64) -> Self {
+    pub(crate) fn reports_partition(self, node: i32, spec: PartitionSpec, at_ms: i64) -> Self {
         let state = spec.state();
         let report = BrokerReport::Partition {
             topic: state.topic,
@@ -142,12 +142,12 @@ impl Sample {
         self.report(node, report, at_ms)
     }
 
-    pub fn reports_count(self, node: i32, partition_count: u32, at_ms: i64) -> Self {
+    pub(crate) fn reports_count(self, node: i32, partition_count: u32, at_ms: i64) -> Self {
         let topic_id = Some(topic_id());
         self.report(node, BrokerReport::Topic { topic: TopicName::from("orders"), topic_id, partition_count, error: None }, at_ms)
     }
 
-    pub fn serves(self, node: i32, spec: PartitionSpec, error: Option<i16>, at_ms: i64) -> Self {
+    pub(crate) fn serves(self, node: i32, spec: PartitionSpec, error: Option<i16>, at_ms: i64) -> Self {
         let event = Event::Servable {
             node: BrokerId(node),
             topic: TopicName::from("orders"),
@@ -161,7 +161,7 @@ impl Sample {
     }
 
     /// A producer's cache shows this leader and epoch, received from `from_node`.
-    pub fn learned(self, pair: Pair, spec: PartitionSpec, from_node: i32, version: u64, at_ms: i64) -> Self {
+    pub(crate) fn learned(self, pair: Pair, spec: PartitionSpec, from_node: i32, version: u64, at_ms: i64) -> Self {
         let event = Event::LeaderSeen {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
@@ -178,7 +178,7 @@ impl Sample {
     }
 
     /// The partition count of `orders` in a producer's cache changes from `counts.0` to `counts.1`.
-    pub fn counted(self, pair: Pair, counts: (u32, u32), reason: &str, version: u64, at_ms: i64) -> Self {
+    pub(crate) fn counted(self, pair: Pair, counts: (u32, u32), reason: &str, version: u64, at_ms: i64) -> Self {
         let event = Event::PartitionCount {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
@@ -193,7 +193,7 @@ impl Sample {
         self.at(at_ms, event)
     }
 
-    pub fn requested(self, pair: Pair, requested: CompletedRequest, at_ms: i64) -> Self {
+    pub(crate) fn requested(self, pair: Pair, requested: CompletedRequest, at_ms: i64) -> Self {
         let mut stream = self.request(pair.0, pair.1, requested.reason, at_ms);
         if let Some(Event::MetadataRequest { node, outcome, round_trip_us, update_version, .. }) =
             stream.events.last_mut().map(|timed| &mut timed.event)
@@ -206,7 +206,7 @@ impl Sample {
         stream
     }
 
-    pub fn routed(self, pair: Pair, to: i32, at_ms: i64) -> Self {
+    pub(crate) fn routed(self, pair: Pair, to: i32, at_ms: i64) -> Self {
         let event = Event::RouteChanged {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
@@ -219,7 +219,7 @@ impl Sample {
     }
 
     /// A connection closes with `in_flight` requests outstanding.
-    pub fn disconnected(self, pair: Pair, node: i32, (cause, in_flight): (&str, u32), at_ms: i64) -> Self {
+    pub(crate) fn disconnected(self, pair: Pair, node: i32, (cause, in_flight): (&str, u32), at_ms: i64) -> Self {
         let event = Event::Disconnected {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
@@ -233,7 +233,7 @@ impl Sample {
     }
 
     /// A connection closes with its client, which had tried to use it for `for_ms`.
-    pub fn never_ready(self, pair: Pair, node: i32, for_ms: u64, at_ms: i64) -> Self {
+    pub(crate) fn never_ready(self, pair: Pair, node: i32, for_ms: u64, at_ms: i64) -> Self {
         let mut stream = self.disconnected(pair, node, ("closing", 1), at_ms);
         if let Some(Event::Disconnected { not_ready_us, .. }) = stream.events.last_mut().map(|timed| &mut timed.event) {
             *not_ready_us = Some(for_ms * 1000);
@@ -241,7 +241,7 @@ impl Sample {
         stream
     }
 
-    pub fn rejected(self, pair: Pair, node: i32, code: i16, at_ms: i64) -> Self {
+    pub(crate) fn rejected(self, pair: Pair, node: i32, code: i16, at_ms: i64) -> Self {
         let event = Event::BatchError {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
@@ -255,7 +255,7 @@ impl Sample {
         self.at(at_ms, event)
     }
 
-    pub fn delivered(self, pair: Pair, node: i32, due_ms: i64, at_ms: i64) -> Self {
+    pub(crate) fn delivered(self, pair: Pair, node: i32, due_ms: i64, at_ms: i64) -> Self {
         let event = Event::DeliveredAfterChange {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
@@ -268,7 +268,7 @@ impl Sample {
     }
 
     /// Seconds `from..until` of probing, each with this number of Metadata requests and this CPU time.
-    pub fn probes(mut self, from: i64, until: i64, requests: u64, cpu_us: u64, fast_ms: u64) -> Self {
+    pub(crate) fn probes(mut self, from: i64, until: i64, requests: u64, cpu_us: u64, fast_ms: u64) -> Self {
         for second in from..until {
             let metrics = ProbeSecond {
                 second,
@@ -286,22 +286,22 @@ impl Sample {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct CompletedRequest {
-    pub node: i32,
-    pub reason: &'static str,
-    pub outcome: &'static str,
-    pub took_ms: u64,
-    pub version: u64,
+pub(crate) struct CompletedRequest {
+    pub(crate) node: i32,
+    pub(crate) reason: &'static str,
+    pub(crate) outcome: &'static str,
+    pub(crate) took_ms: u64,
+    pub(crate) version: u64,
 }
 
 /// A request that succeeded in 1 ms.
-pub fn succeeded(node: i32, reason: &'static str, version: u64) -> CompletedRequest {
+pub(crate) fn succeeded(node: i32, reason: &'static str, version: u64) -> CompletedRequest {
     CompletedRequest { node, reason, outcome: "updated", took_ms: 1, version }
 }
 
 impl LogEnd {
     /// Of `orders`, without an epoch or a replica count.
-    pub fn sample(partition: i32, high_watermark: Option<i64>, log_end_offset: Option<i64>) -> Self {
+    pub(crate) fn sample(partition: i32, high_watermark: Option<i64>, log_end_offset: Option<i64>) -> Self {
         let topic = "orders".into();
         Self { topic, partition: PartitionIndex(partition), leader_epoch: None, replicas: None, high_watermark, log_end_offset }
     }

@@ -1,8 +1,8 @@
 //! Synthetic event streams for tests of the code that reads events.
 
 mod audit;
-pub mod layers;
-pub mod scenarios;
+pub(crate) mod layers;
+pub(crate) mod scenarios;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -22,20 +22,20 @@ use crate::record::step::StepLedger;
 
 /// A producer's partition in a sample; the topic is always `orders`.
 #[derive(Clone, Copy, Debug)]
-pub struct Pair(pub &'static str, pub u32, pub i32);
+pub(crate) struct Pair(pub(crate) &'static str, pub(crate) u32, pub(crate) i32);
 
 /// A signal, its broker, its count in each second, its longest duration in milliseconds, and its message.
-pub type SignalRow = (Signal, i32, u64, u64, &'static str);
+pub(crate) type SignalRow = (Signal, i32, u64, u64, &'static str);
 
 /// A builder of an event stream. Times are in milliseconds since the start of `steady`.
 #[derive(Debug)]
-pub struct Sample {
-    pub events: Vec<TimedEvent>,
+pub(crate) struct Sample {
+    pub(crate) events: Vec<TimedEvent>,
 }
 
 impl Sample {
     /// A run with 2 s of warm-up, 10 s of steady load and these groups.
-    pub fn new(groups: &[(&str, u32)]) -> Self {
+    pub(crate) fn new(groups: &[(&str, u32)]) -> Self {
         let groups = groups.iter().map(|(name, producers)| GroupInfo {
             name: (*name).to_owned(),
             engine: "native".to_owned(),
@@ -67,7 +67,7 @@ impl Sample {
     }
 
     /// The client `steady` reports these in each of the seconds.
-    pub fn observed(mut self, seconds: Range<i64>, signals: &[SignalRow]) -> Self {
+    pub(crate) fn observed(mut self, seconds: Range<i64>, signals: &[SignalRow]) -> Self {
         for second in seconds {
             let mut all = Observations::default();
             for (signal, node, count, ms, text) in signals {
@@ -80,13 +80,13 @@ impl Sample {
         self
     }
 
-    pub fn at(mut self, time_ms: i64, event: Event) -> Self {
+    pub(crate) fn at(mut self, time_ms: i64, event: Event) -> Self {
         self.events.push(TimedEvent { time_us: time_ms * 1000, worker: 0, event });
         self
     }
 
     /// Passes each event to `fold`, with the steps up to and including it, and returns all steps.
-    pub fn replay(&self, mut fold: impl FnMut(&TimedEvent, &StepLedger)) -> StepLedger {
+    pub(crate) fn replay(&self, mut fold: impl FnMut(&TimedEvent, &StepLedger)) -> StepLedger {
         let mut steps = StepLedger::default();
         for event in &self.events {
             steps.fold(event);
@@ -95,25 +95,25 @@ impl Sample {
         steps
     }
 
-    pub fn started(mut self, change: impl FnOnce(&mut RunStarted)) -> Self {
+    pub(crate) fn started(mut self, change: impl FnOnce(&mut RunStarted)) -> Self {
         let Event::RunStarted(run) = &mut self.events[0].event else { panic!("the first event is RunStarted") };
         change(run);
         self
     }
 
-    pub fn expect(self, metric: &str, comparison: &str, value: f64) -> Self {
+    pub(crate) fn expect(self, metric: &str, comparison: &str, value: f64) -> Self {
         let metric = metric.to_owned();
         let comparison = comparison.to_owned();
         self.at(-2_000, Event::Expected { metric, group: None, window: None, except: Vec::new(), comparison, value })
     }
 
     /// A top-level step that is acknowledged after 100 ms and observed after 200 ms.
-    pub fn step(self, step: u32, action: &str, target: &str, at_ms: i64) -> Self {
+    pub(crate) fn step(self, step: u32, action: &str, target: &str, at_ms: i64) -> Self {
         self.child(step, None, None, action, target, at_ms).done(step, at_ms + 100, StepOutcome::Done)
     }
 
     /// The request of a step; a container stays open until [`Self::done`].
-    pub fn child(self, step: u32, parent: Option<u32>, round: Option<u32>, action: &str, target: &str, at_ms: i64) -> Self {
+    pub(crate) fn child(self, step: u32, parent: Option<u32>, round: Option<u32>, action: &str, target: &str, at_ms: i64) -> Self {
         let (effect, subject) = super::migrate::step(action, target);
         let event = Event::StepRequested {
             effect,
@@ -129,7 +129,7 @@ impl Sample {
         self.at(at_ms, event)
     }
 
-    pub fn done(self, step: u32, at_ms: i64, outcome: StepOutcome) -> Self {
+    pub(crate) fn done(self, step: u32, at_ms: i64, outcome: StepOutcome) -> Self {
         let step = StepNumber(step);
         self.at(at_ms, Event::StepAcknowledged { step })
             .at(at_ms + 100, Event::StepObserved { step, detail: "seen".to_owned() })
@@ -137,7 +137,7 @@ impl Sample {
     }
 
     /// Producers `0..producers` use partitions `0..partitions` from -1 s on.
-    pub fn pairs(mut self, group: &'static str, producers: u32, partitions: i32) -> Self {
+    pub(crate) fn pairs(mut self, group: &'static str, producers: u32, partitions: i32) -> Self {
         for producer in 0..producers {
             for partition in 0..partitions {
                 self = self.first_used(Pair(group, producer, partition), -1_000);
@@ -146,7 +146,7 @@ impl Sample {
         self
     }
 
-    pub fn first_used(self, pair: Pair, due_ms: i64) -> Self {
+    pub(crate) fn first_used(self, pair: Pair, due_ms: i64) -> Self {
         let event = Event::PartitionFirstUsed {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
@@ -158,7 +158,7 @@ impl Sample {
     }
 
     /// An outage; `until_ms` is `None` if the run ended first.
-    pub fn gap(self, pair: Pair, from_ms: i64, until_ms: Option<i64>) -> Self {
+    pub(crate) fn gap(self, pair: Pair, from_ms: i64, until_ms: Option<i64>) -> Self {
         let event = Event::Gap {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
@@ -173,14 +173,14 @@ impl Sample {
     }
 
     /// Seconds `from..until`, each with 100 records due and acknowledged within 3 ms.
-    pub fn load(mut self, group: &str, from: i64, until: i64) -> Self {
+    pub(crate) fn load(mut self, group: &str, from: i64, until: i64) -> Self {
         for second in from..until {
             self = self.second(group, second, |_| {});
         }
         self
     }
 
-    pub fn second(self, group: &str, second: i64, change: impl FnOnce(&mut GroupSecond)) -> Self {
+    pub(crate) fn second(self, group: &str, second: i64, change: impl FnOnce(&mut GroupSecond)) -> Self {
         // Cached, because histograms are slow in debug builds.
         static LATENCY: OnceLock<String> = OnceLock::new();
         let latency = LATENCY.get_or_init(|| {
@@ -216,7 +216,7 @@ impl Sample {
     }
 
     /// A second of load with this number of Metadata requests. Each has 40 bytes and gets a 400-byte response in 5 ms.
-    pub fn metadata_second(self, group: &str, second: i64, requests: u32) -> Self {
+    pub(crate) fn metadata_second(self, group: &str, second: i64, requests: u32) -> Self {
         let mut round_trip = LatencyHistogram::new();
         round_trip.record_n(5_000, requests);
         self.second(group, second, |metrics| {
@@ -229,7 +229,7 @@ impl Sample {
     }
 
     /// A group of 20 requesters of all topics. Each second in `from..until` has 100 successful requests, before `change` is applied.
-    pub fn requesters(mut self, group: &str, from: i64, until: i64, change: impl Fn(&mut RequesterSecond)) -> Self {
+    pub(crate) fn requesters(mut self, group: &str, from: i64, until: i64, change: impl Fn(&mut RequesterSecond)) -> Self {
         let info = RequesterInfo { name: group.to_owned(), requesters: 20, list: "all".to_owned() };
         self = self.started(|run| run.requesters.push(info));
         let mut times = LatencyHistogram::new();
@@ -258,7 +258,7 @@ impl Sample {
     }
 
     /// A consumer. Each second in `from..until` has 100 records of 200 B, one without a timestamp, before `change` is applied.
-    pub fn consumer(mut self, group: &str, from: i64, until: i64, change: impl Fn(&mut ConsumerSecond)) -> Self {
+    pub(crate) fn consumer(mut self, group: &str, from: i64, until: i64, change: impl Fn(&mut ConsumerSecond)) -> Self {
         let info = ConsumerInfo { name: group.to_owned(), topics: vec!["orders".to_owned()] };
         self = self.started(|run| run.consumers.push(info));
         let mut times = LatencyHistogram::new();
@@ -277,7 +277,7 @@ impl Sample {
     }
 
     /// Seconds of a generator that is `lateness_us` late and uses a tenth of a core.
-    pub fn generator(mut self, from: i64, until: i64, lateness_us: u64) -> Self {
+    pub(crate) fn generator(mut self, from: i64, until: i64, lateness_us: u64) -> Self {
         let mut lateness = LatencyHistogram::new();
         lateness.record_n(lateness_us, 100);
         for second in from..until {
@@ -292,20 +292,20 @@ impl Sample {
     }
 
     /// A second of a generator with nothing due.
-    pub fn generator_second(self, second: i64, change: impl FnOnce(&mut GeneratorSecond)) -> Self {
+    pub(crate) fn generator_second(self, second: i64, change: impl FnOnce(&mut GeneratorSecond)) -> Self {
         let mut metrics = GeneratorSecond { second, ..GeneratorSecond::default() };
         change(&mut metrics);
         self.at((second + 1) * 1000, Event::Generator(Box::new(metrics)))
     }
 
     /// One second of a node, with every value unknown unless `change` sets it.
-    pub fn broker(self, node: i32, second: i64, change: impl FnOnce(&mut BrokerSecond)) -> Self {
+    pub(crate) fn broker(self, node: i32, second: i64, change: impl FnOnce(&mut BrokerSecond)) -> Self {
         let mut broker = BrokerSecond { second, node: BrokerId(node), state: None, usage: None, led: None };
         change(&mut broker);
         self.at((second + 1) * 1000, Event::Broker(Box::new(broker)))
     }
 
-    pub fn request(self, group: &str, producer: u32, reason: &str, at_ms: i64) -> Self {
+    pub(crate) fn request(self, group: &str, producer: u32, reason: &str, at_ms: i64) -> Self {
         let event = Event::MetadataRequest {
             group: group.to_owned(),
             producer: ProducerIndex(producer),
@@ -324,7 +324,7 @@ impl Sample {
     }
 
     /// A producer's final totals: records by outcome and Metadata requests by reason.
-    pub fn totals(self, group: &str, producer: u32, totals: Totals, requests: &[(&str, u64)], partitions: u32) -> Self {
+    pub(crate) fn totals(self, group: &str, producer: u32, totals: Totals, requests: &[(&str, u64)], partitions: u32) -> Self {
         let event = Event::ProducerTotals {
             group: group.to_owned(),
             producer: ProducerIndex(producer),
@@ -337,7 +337,7 @@ impl Sample {
         self.at(60_000, event)
     }
 
-    pub fn end(self, at_ms: i64) -> Self {
+    pub(crate) fn end(self, at_ms: i64) -> Self {
         self.at(at_ms, Event::PhaseStarted { phase: Phase::End })
             .at(at_ms, Event::RunEnded { interrupted: None, cause: Default::default() })
     }

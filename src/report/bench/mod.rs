@@ -20,16 +20,16 @@ const PAGE: &str = "bench.html";
 type Latency = fn(&LoadTest) -> Option<Quantiles>;
 const LATENCIES: [(&str, Latency); 2] = [("Produce", |test| test.latency), ("End to end", |test| test.end_to_end)];
 
-pub struct Report<'a> {
-    pub bench: &'a Bench,
-    pub results: Results<'a>,
-    pub first: &'a RunStarted,
+pub(crate) struct Report<'a> {
+    pub(crate) bench: &'a Bench,
+    pub(crate) results: Results<'a>,
+    pub(crate) first: &'a RunStarted,
     /// What the options or files asked for without effect.
-    pub warnings: &'a [String],
+    pub(crate) warnings: &'a [String],
     /// The processes that ran producers.
-    pub workers: u32,
+    pub(crate) workers: u32,
     /// The brokers that have a metrics endpoint.
-    pub scraped: Vec<BrokerId>,
+    pub(crate) scraped: Vec<BrokerId>,
 }
 
 fn p99_us(run: &BenchRun, latency: Latency) -> Option<u64> {
@@ -60,7 +60,7 @@ impl<'a> Report<'a> {
         both.into_iter().filter(|(_, levels)| !levels.is_empty()).collect()
     }
 
-    pub fn json(&self) -> String {
+    pub(crate) fn json(&self) -> String {
         let Self { bench, results, first, warnings, .. } = self;
         let level = |(percent, runs): Level<'_, '_>| {
             let spreads = LATENCIES.map(|(_, latency)| p99_spread_us(runs, latency));
@@ -100,7 +100,7 @@ impl<'a> Report<'a> {
     }
 
     /// Replaces both files.
-    pub fn write(&self, folder: &Path) -> Result<()> {
+    pub(crate) fn write(&self, folder: &Path) -> Result<()> {
         replace(&folder.join("bench.json"), self.json().as_bytes())?;
         replace(&folder.join(PAGE), self.page().as_bytes())
     }

@@ -229,7 +229,7 @@ impl Report<'_> {
         warnings
     }
 
-    pub fn text(&self, folder: &Path, style: Style) -> String {
+    pub(crate) fn text(&self, folder: &Path, style: Style) -> String {
         let mut lines = vec![style.heading(&format!("{}  {}", self.bench.plan, self.first.cluster().unwrap_or_default()))];
         for row in self.rows() {
             lines.extend(labelled(row.label, &row.text).map(|line| if row.is_alarming { style.bad(&line) } else { line }));

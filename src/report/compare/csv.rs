@@ -17,7 +17,7 @@ use crate::record::files::cell;
 ///
 /// # Errors
 /// If the CSV writer fails.
-pub fn compare_csv(findings: &ComparisonFindings) -> Result<String> {
+pub(crate) fn compare_csv(findings: &ComparisonFindings) -> Result<String> {
     let keys = keys(&findings.variants);
     let statistics = "runs,unknown,median,mean,standard_deviation,min,max,low,high,interval_of,also,trend,drift";
     let mut table = with_header("metric,group,window,unit,main,cell", &keys, statistics, &[])?;
@@ -42,7 +42,7 @@ pub fn compare_csv(findings: &ComparisonFindings) -> Result<String> {
 ///
 /// # Errors
 /// If the CSV writer fails.
-pub fn differences_csv(findings: &ComparisonFindings) -> Result<String> {
+pub(crate) fn differences_csv(findings: &ComparisonFindings) -> Result<String> {
     let keys = keys(&findings.variants);
     let test = "basis,difference,low,high,p,p_adjusted,p_permutation,judgement,smallest_detectable,runs_needed,apart,also,drift";
     let mut table = with_header("metric,group,window,unit,main,baseline,cell", &keys, test, &[])?;
@@ -66,7 +66,7 @@ pub fn differences_csv(findings: &ComparisonFindings) -> Result<String> {
 ///
 /// # Errors
 /// If the CSV writer fails.
-pub fn runs_csv(variants: &[VariantRuns]) -> Result<String> {
+pub(crate) fn runs_csv(variants: &[VariantRuns]) -> Result<String> {
     let mut seen = BTreeSet::new();
     let metrics = variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.metrics);
     let names: Vec<&MetricName> = metrics.map(|metric| &metric.name).filter(|name| seen.insert(*name)).collect();

@@ -40,7 +40,7 @@ pub(super) struct MedianEstimate {
 ///
 /// # Errors
 /// If serialization fails.
-pub fn compare_json(findings: &ComparisonFindings) -> Result<String, serde_json::Error> {
+pub(crate) fn compare_json(findings: &ComparisonFindings) -> Result<String, serde_json::Error> {
     Ok(serde_json::to_string_pretty(&CompareFile { findings, curve: curve(findings) })? + "\n")
 }
 

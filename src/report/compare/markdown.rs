@@ -6,7 +6,7 @@ use crate::analyze::compare::results::ComparisonFindings;
 use crate::report::markdown::{escape, table};
 
 /// The overview with every variant and warning; `details` appends the full tables.
-pub fn render(findings: &ComparisonFindings, alerts: &[String], details: bool) -> String {
+pub(crate) fn render(findings: &ComparisonFindings, alerts: &[String], details: bool) -> String {
     let overview = Overview::of(findings, alerts);
     let paragraph = |text: &String| escape(text) + "\n";
     let mut blocks = vec![format!("### {}\n", escape(&overview.headline()))];

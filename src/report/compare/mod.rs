@@ -2,13 +2,13 @@
 //!
 //! The output is deterministic. This module neither analyzes runs nor writes files.
 
-pub mod csv;
-pub mod html;
-pub mod json;
-pub mod markdown;
+pub(crate) mod csv;
+pub(crate) mod html;
+pub(crate) mod json;
+pub(crate) mod markdown;
 mod overview;
-pub mod screen;
-pub mod text;
+pub(crate) mod screen;
+pub(crate) mod text;
 
 #[cfg(test)]
 mod tests;

@@ -23,7 +23,7 @@ const TITLE_MAX: usize = 18;
 const COLUMNS_MAX: [usize; 2] = [10, 3];
 
 /// At most 29 lines of 100 columns.
-pub fn render(findings: &ComparisonFindings, alerts: &[String], colour: bool) -> String {
+pub(crate) fn render(findings: &ComparisonFindings, alerts: &[String], colour: bool) -> String {
     let overview = Overview::of(findings, alerts);
     let style = Style { colour };
     let mut lines = opening(findings, &overview, style);

@@ -39,14 +39,14 @@ const FAMILIES: [Family; 15] = [
 const ROWS_PER_SECOND: usize = 200_000;
 
 #[derive(Debug, Default)]
-pub struct GroupPage {
+pub(crate) struct GroupPage {
     text: String,
     seconds_left: usize,
 }
 
 impl GroupPage {
     /// Called every second.
-    pub fn update(&mut self, analysis: &Analysis) -> &str {
+    pub(crate) fn update(&mut self, analysis: &Analysis) -> &str {
         self.seconds_left = self.seconds_left.checked_sub(1).unwrap_or_else(|| {
             self.text = text(analysis);
             // Explaining a pause costs far more than adding a sample.

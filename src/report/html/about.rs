@@ -9,14 +9,14 @@ use crate::record::event::RunStarted;
 /// Maximum number of characters of the plan shown.
 const PLAN_MAX: usize = 100_000;
 
-pub fn section(content: Content<'_>) -> Markup {
+pub(crate) fn section(content: Content<'_>) -> Markup {
     let Some(ms) = content.findings.ended_ms else { return of_run(content.run, Some("not recorded: the run was aborted")) };
     let side = if ms < 0 { "before" } else { "after" };
     let ms = ms.unsigned_abs();
     of_run(content.run, Some(&format!("{}.{:03} s {side} the start of the steady phase", ms / 1_000, ms % 1_000)))
 }
 
-pub fn of_run(run: &RunStarted, ended: Option<&str>) -> Markup {
+pub(crate) fn of_run(run: &RunStarted, ended: Option<&str>) -> Markup {
     let machine = run.machine.iter().map(|(name, value)| (name.as_str(), machine_value(name, value)));
     let versions = run.versions.iter().map(|(name, value)| (name.as_str(), value.clone()));
     // Earlier releases stored node commands.

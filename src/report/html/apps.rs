@@ -15,7 +15,7 @@ use crate::report::headline::HeadlineRow;
 
 const APPS_MAX: usize = 10;
 
-pub fn overview(Input { content, headline, problems, .. }: Input<'_>) -> Markup {
+pub(crate) fn overview(Input { content, headline, problems, .. }: Input<'_>) -> Markup {
     let apps = Vec::from_iter(content.findings.apps.iter().filter(|app| app.is_process()).zip(&headline.apps));
     let others = Vec::from_iter(headline.commands.iter().chain(&headline.feeder));
     html! {
@@ -57,7 +57,7 @@ pub(super) fn progress(app: &App) -> Markup {
     time_chart(&format!("{}: {what}", truncated(&app.name)), Unit::Count, file, &lines)
 }
 
-pub fn section(findings: &Findings) -> Markup {
+pub(crate) fn section(findings: &Findings) -> Markup {
     let readers: Vec<&App> = findings.apps.iter().filter(|app| app.is_process() && !app.offsets.is_empty()).collect();
     let instances = findings.apps.iter().flat_map(|app| {
         let all = app.processes.samples.iter();

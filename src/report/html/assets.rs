@@ -5,11 +5,11 @@ use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
 /// Style sheets in order.
-pub const STYLES: [&str; 2] =
+pub(crate) const STYLES: [&str; 2] =
     [include_str!("assets/uplot.min.css"), concat!(include_str!("assets/report.css"), include_str!("assets/overview.css"))];
 
 /// A page's scripts in order: the chart library, then ours.
-pub type Scripts = [&'static str; 2];
+pub(crate) type Scripts = [&'static str; 2];
 
 pub(super) const RUN_SCRIPTS: Scripts = [
     UPLOT,
@@ -29,7 +29,7 @@ pub(super) const RUN_SCRIPTS: Scripts = [
     ),
 ];
 
-pub const COMPARE_SCRIPTS: Scripts = [
+pub(crate) const COMPARE_SCRIPTS: Scripts = [
     UPLOT,
     concat!(
         include_str!("assets/js/common.js"),

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 /// A chart placeholder. The script hides the note that JavaScript is required; `noscript` would not appear if the script were merely
 /// blocked.
-pub fn placeholder(name: &str, caption: &str, file: &str) -> Markup {
+pub(crate) fn placeholder(name: &str, caption: &str, file: &str) -> Markup {
     html! {
         figure class="chart" id={ "fig-" (name) } data-chart=(name) {
             figcaption { (caption) }

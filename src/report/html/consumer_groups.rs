@@ -29,7 +29,7 @@ const LANE: usize = 15;
 const LAG_HEIGHT: usize = 90;
 const GAP: usize = 16;
 
-pub fn section(Input { content, .. }: Input<'_>) -> Markup {
+pub(crate) fn section(Input { content, .. }: Input<'_>) -> Markup {
     let findings = content.findings;
     let shown = content.series.from_ms * 1_000..content.series.to_ms * 1_000;
     let faults = bands(&findings.incidents);

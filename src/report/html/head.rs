@@ -32,7 +32,7 @@ pub(super) fn footer(run: &RunStarted) -> Markup {
     }
 }
 
-pub fn badge(verdict: Verdict) -> Markup {
+pub(crate) fn badge(verdict: Verdict) -> Markup {
     html! { p class={ "verdict verdict-" (verdict.word().to_lowercase()) } { (verdict.word()) } }
 }
 
@@ -43,7 +43,7 @@ fn subtitle(run: &RunStarted) -> String {
 }
 
 /// Formats an RFC 3339 timestamp as `2026-11-29 10:00:02`.
-pub fn to_the_second(timestamp: &str) -> String {
+pub(crate) fn to_the_second(timestamp: &str) -> String {
     timestamp.get(..19).unwrap_or(timestamp).replace('T', " ")
 }
 

@@ -50,14 +50,14 @@ pub(super) fn overview(incidents: &[Incident]) -> Markup {
 }
 
 /// The explanations of the incidents in [`overview`].
-pub fn causes(incidents: &[Incident]) -> Markup {
+pub(crate) fn causes(incidents: &[Incident]) -> Markup {
     html! {
         @if !incidents.is_empty() { (explanations(&ranked(incidents, 0..FIRST_MAX))) }
     }
 }
 
 /// Bars and explanations of the incidents that [`overview`] omits.
-pub fn others(incidents: &[Incident]) -> Markup {
+pub(crate) fn others(incidents: &[Incident]) -> Markup {
     let others = ranked(incidents, FIRST_MAX..SHOWN_MAX);
     html! {
         @if !others.is_empty() {

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 /// Renders a sentence. Names are text between backticks, and partitions such as `orders/0`.
-pub fn with_code(text: &str) -> Markup {
+pub(crate) fn with_code(text: &str) -> Markup {
     let count = text.matches('`').count();
     // An unmatched backtick means that the text was truncated within a name.
     let (whole, cut) = if count.is_multiple_of(2) { (text, "") } else { text.split_at(text.rfind('`').unwrap_or(text.len())) };
@@ -46,7 +46,7 @@ fn partition(text: &str) -> Option<(usize, usize)> {
     None
 }
 
-pub fn list(class: &str, items: &[String]) -> Markup {
+pub(crate) fn list(class: &str, items: &[String]) -> Markup {
     html! { @if !items.is_empty() { ul class=(class) { @for item in items { li { (with_code(item)) } } } } }
 }
 

@@ -25,7 +25,7 @@ const ROWS_MAX: usize = 30;
 /// Index of the terminal table's bar column, which the chart replaces.
 const BARS: usize = 5;
 
-pub fn section(content: Content<'_>) -> Markup {
+pub(crate) fn section(content: Content<'_>) -> Markup {
     let findings = content.findings;
     let shown = shown(findings);
     html! {

@@ -15,7 +15,7 @@ const RATE: (&str, Scale) = ("records/s", Scale::Linear);
 const TIME: (&str, Scale) = ("s after the warm-up", Scale::Linear);
 
 /// The curves of one run, under a name. The name is empty if there is only one.
-pub type Named<'a> = (String, &'a Curves);
+pub(crate) type Named<'a> = (String, &'a Curves);
 
 /// A solid line for the producers and a dashed one for the consumers. Several runs get a colour each.
 fn pairs(runs: &[Named<'_>], names: [&str; 2], points: impl Fn(&Curves, usize) -> Vec<(f64, f64)>) -> Vec<Line> {
@@ -32,13 +32,13 @@ fn over_time(curves: &Curves, value: impl Fn(&TimePoint) -> Option<f64>) -> Vec<
     curves.timeline.iter().filter_map(|point| Some((point.second as f64, value(point)?))).collect()
 }
 
-pub fn percentiles(runs: &[Named<'_>]) -> Markup {
+pub(crate) fn percentiles(runs: &[Named<'_>]) -> Markup {
     let lines = pairs(runs, ["produce", "end to end"], |curves, side| [&curves.latency, &curves.end_to_end][side].clone());
     plot("Latency by percentile", ("percentile", Scale::Nines), MS, lines)
 }
 
 /// Each second after the warm-up is a point.
-pub fn latency_by_throughput(runs: &[Named<'_>]) -> Markup {
+pub(crate) fn latency_by_throughput(runs: &[Named<'_>]) -> Markup {
     let point = |point: &TimePoint| point.written_per_second.zip(point.latency_p99_ms).filter(|_| point.second >= 0);
     let line = |(colour, (name, curves)): (usize, &Named<'_>)| Line {
         name: format!("{name} produce, each second").trim().to_owned(),
@@ -49,12 +49,12 @@ pub fn latency_by_throughput(runs: &[Named<'_>]) -> Markup {
     by_throughput(runs.iter().enumerate().map(line).collect())
 }
 
-pub fn by_throughput(lines: Vec<Line>) -> Markup {
+pub(crate) fn by_throughput(lines: Vec<Line>) -> Markup {
     plot("p99 latency against throughput", RATE, MS, lines)
 }
 
 /// Throughput and latency over time, and the spread over the partitions.
-pub fn course(runs: &[Named<'_>]) -> Markup {
+pub(crate) fn course(runs: &[Named<'_>]) -> Markup {
     let rates = pairs(runs, ["written", "read"], |curves, side| over_time(curves, |at| [at.written_per_second, at.read_per_second][side]));
     let times =
         pairs(runs, ["produce", "end to end"], |curves, side| over_time(curves, |at| [at.latency_p99_ms, at.end_to_end_p99_ms][side]));
@@ -67,11 +67,11 @@ fn spread(runs: &[Named<'_>]) -> Markup {
     plot("Spread over partitions", partitions, ("% of the records", Scale::Linear), pairs(runs, ["acknowledged", ""], shares))
 }
 
-pub fn charts(runs: &[Named<'_>]) -> Markup {
+pub(crate) fn charts(runs: &[Named<'_>]) -> Markup {
     html! { @if !runs.is_empty() { div class="line-charts" { (percentiles(runs)) (latency_by_throughput(runs)) (course(runs)) } } }
 }
 
-pub fn limit(limit: Option<&Limit>) -> Markup {
+pub(crate) fn limit(limit: Option<&Limit>) -> Markup {
     html! {
         @if let Some(limit) = limit {
             p { strong { "Limit: " } (with_code(&limit.sentence())) "." }
@@ -80,7 +80,7 @@ pub fn limit(limit: Option<&Limit>) -> Markup {
     }
 }
 
-pub fn settings(test: &LoadTest) -> Markup {
+pub(crate) fn settings(test: &LoadTest) -> Markup {
     let mut rows = Table::new(&["<property", "<value"]);
     for (name, value) in &test.settings {
         rows.row([name.clone(), value.clone()]);
@@ -89,7 +89,7 @@ pub fn settings(test: &LoadTest) -> Markup {
 }
 
 /// On the page of a run, the charts over time share its axis.
-pub fn section(test: Option<&LoadTest>) -> Markup {
+pub(crate) fn section(test: Option<&LoadTest>) -> Markup {
     let Some(test) = test else { return Markup::default() };
     let values =
         |of: fn(&TimePoint) -> Option<f64>| test.curves.timeline.iter().filter_map(|at| Some((at.second * 1_000, of(at)?))).collect();

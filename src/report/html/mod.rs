@@ -12,14 +12,14 @@
 
 pub(super) mod about;
 pub(super) mod apps;
-pub mod assets;
-pub mod chart;
+pub(crate) mod assets;
+pub(crate) mod chart;
 pub(super) mod consumer_groups;
 mod data;
-pub mod frame;
-pub mod head;
+pub(crate) mod frame;
+pub(crate) mod head;
 pub(super) mod incidents;
-pub mod inline_code;
+pub(crate) mod inline_code;
 pub(super) mod layers;
 pub(super) mod load_test;
 pub(super) mod overview;
@@ -27,8 +27,8 @@ pub(super) mod plot;
 pub(super) mod problems;
 pub(super) mod sections;
 pub(super) mod steps;
-pub mod summary;
-pub mod table;
+pub(crate) mod summary;
+pub(crate) mod table;
 mod time_chart;
 
 #[cfg(test)]
@@ -49,19 +49,19 @@ pub const REPORT: &str = "report.html";
 
 /// The input of the page.
 #[derive(Clone, Copy, Debug)]
-pub struct Content<'a> {
+pub(crate) struct Content<'a> {
     /// The run's first event.
-    pub run: &'a RunStarted,
+    pub(crate) run: &'a RunStarted,
     /// The results of the analysis.
-    pub findings: &'a Findings,
+    pub(crate) findings: &'a Findings,
     /// Metrics over time.
-    pub series: &'a SeriesFinding,
+    pub(crate) series: &'a SeriesFinding,
     /// Record and batch errors.
-    pub errors: &'a ErrorLedger,
+    pub(crate) errors: &'a ErrorLedger,
 }
 
 /// The whole page.
-pub fn page(content: Content<'_>) -> Result<String, serde_json::Error> {
+pub(crate) fn page(content: Content<'_>) -> Result<String, serde_json::Error> {
     let Content { run, findings, .. } = content;
     let rows = Vec::from_iter(findings.incidents.iter().flat_map(Incident::rows));
     let input = Input { content, problems: &findings.problems, headline: &Headline::of(findings), incidents: &rows };

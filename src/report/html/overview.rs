@@ -12,7 +12,7 @@ use crate::report::headline::HeadlineRow;
 use crate::report::text::apps;
 use crate::report::text::table::Titled;
 
-pub fn section(input @ Input { content, headline, incidents, .. }: Input<'_>) -> Markup {
+pub(crate) fn section(input @ Input { content, headline, incidents, .. }: Input<'_>) -> Markup {
     let findings = content.findings;
     html! {
         (problems::first(input))
@@ -24,7 +24,7 @@ pub fn section(input @ Input { content, headline, incidents, .. }: Input<'_>) ->
     }
 }
 
-pub fn has_load(content: Content<'_>) -> bool {
+pub(crate) fn has_load(content: Content<'_>) -> bool {
     !content.series.timeline.time_ms.is_empty() && !content.series.timeline.groups.is_empty()
 }
 
@@ -40,7 +40,7 @@ pub(super) fn latency(content: Content<'_>) -> Markup {
 }
 
 /// A leading number is set in large type. Each clause is one box, so that lines break between clauses and a number stays with its unit.
-pub fn key_number(row: &HeadlineRow) -> Markup {
+pub(crate) fn key_number(row: &HeadlineRow) -> Markup {
     let text = truncated(&row.text);
     let leading = text.split_once(' ').filter(|(first, _)| first.starts_with(|character: char| character.is_ascii_digit()));
     let rest = leading.map_or(text.as_str(), |(_, rest)| rest);

@@ -11,7 +11,7 @@ const Y: [f64; 2] = [215.0, 25.0];
 const COLOURS: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scale {
+pub(crate) enum Scale {
     /// It includes 0.
     Linear,
     Logarithmic,
@@ -20,7 +20,7 @@ pub enum Scale {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stroke {
+pub(crate) enum Stroke {
     Solid,
     Dashed,
     /// Points without a line.
@@ -28,11 +28,11 @@ pub enum Stroke {
 }
 
 #[derive(Debug)]
-pub struct Line {
-    pub name: String,
-    pub colour: usize,
-    pub stroke: Stroke,
-    pub points: Vec<(f64, f64)>,
+pub(crate) struct Line {
+    pub(crate) name: String,
+    pub(crate) colour: usize,
+    pub(crate) stroke: Stroke,
+    pub(crate) points: Vec<(f64, f64)>,
 }
 
 impl Scale {
@@ -77,7 +77,7 @@ fn number(value: f64) -> String {
 }
 
 /// Empty without points. Each axis has a label and a scale.
-pub fn plot(title: &str, (x_label, x_scale): (&str, Scale), (y_label, y_scale): (&str, Scale), mut lines: Vec<Line>) -> Markup {
+pub(crate) fn plot(title: &str, (x_label, x_scale): (&str, Scale), (y_label, y_scale): (&str, Scale), mut lines: Vec<Line>) -> Markup {
     lines.retain(|line| !line.points.is_empty());
     if lines.is_empty() {
         return Markup::default();

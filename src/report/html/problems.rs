@@ -36,7 +36,7 @@ pub(super) fn first(input: Input<'_>) -> Markup {
     block(problem, !is_in_header, &chart)
 }
 
-pub fn others(input: Input<'_>) -> Markup {
+pub(crate) fn others(input: Input<'_>) -> Markup {
     let problems = &input.problems[..input.problems.len().min(SHOWN_MAX)];
     let numbered = |at: usize| {
         let is_first_of_client = problems[..at].iter().all(|earlier| earlier.clients.first() != problems[at].clients.first());

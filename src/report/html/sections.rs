@@ -20,7 +20,7 @@ use crate::report::text::layers::{fast_poll_timeouts, probe_costs};
 use crate::report::text::table::{Table, Titled};
 
 /// The ID and the heading of each chapter, in order.
-pub const CHAPTERS: [(&str, &str); 21] = [
+pub(crate) const CHAPTERS: [(&str, &str); 21] = [
     ("overview", "Overview"),
     ("problems", "Other problems"),
     ("load-test", "Load test"),
@@ -49,12 +49,12 @@ pub(super) const FIRST_COLLAPSED: usize = 7;
 
 /// The input of the sections.
 #[derive(Clone, Copy)]
-pub struct Input<'a> {
-    pub content: Content<'a>,
-    pub problems: &'a [Problem],
-    pub headline: &'a Headline,
+pub(crate) struct Input<'a> {
+    pub(crate) content: Content<'a>,
+    pub(crate) problems: &'a [Problem],
+    pub(crate) headline: &'a Headline,
     /// With a row for each affected group.
-    pub incidents: &'a [Incident],
+    pub(crate) incidents: &'a [Incident],
 }
 
 pub(super) fn chapters(chapters: &[(&'static str, &'static str)], input: Input<'_>) -> Vec<frame::HtmlSection> {
@@ -74,38 +74,38 @@ fn markup(section: &Section, input @ Input { content, .. }: Input<'_>) -> Markup
     }
 }
 
-pub fn latency(Input { content, incidents, .. }: Input<'_>) -> Markup {
+pub(crate) fn latency(Input { content, incidents, .. }: Input<'_>) -> Markup {
     html! { @if !overview::shows_latency(incidents) { (overview::latency(content)) } }
 }
 
-pub fn has_latency(content: Content<'_>) -> bool {
+pub(crate) fn has_latency(content: Content<'_>) -> bool {
     !content.series.percentiles.is_empty()
 }
 
-pub fn has_partitions(content: Content<'_>) -> bool {
+pub(crate) fn has_partitions(content: Content<'_>) -> bool {
     !content.series.partitions.topics.is_empty()
 }
 
-pub fn has_requests(Content { series, .. }: Content<'_>) -> bool {
+pub(crate) fn has_requests(Content { series, .. }: Content<'_>) -> bool {
     series.timeline.groups.iter().any(|group| group.requests.is_some()) || !series.timeline.requesters.is_empty()
 }
 
-pub fn has_caches(Content { series, .. }: Content<'_>) -> bool {
+pub(crate) fn has_caches(Content { series, .. }: Content<'_>) -> bool {
     !series.caches.counts.is_empty() || !series.caches.leaders.is_empty()
 }
 
-pub fn has_first_ack(content: Content<'_>) -> bool {
+pub(crate) fn has_first_ack(content: Content<'_>) -> bool {
     content.findings.groups.iter().any(|group| group.first_ack_stages_ms.acknowledged.is_some())
 }
 
-pub fn has_generator(content: Content<'_>) -> bool {
+pub(crate) fn has_generator(content: Content<'_>) -> bool {
     content.series.timeline.generator.rss_bytes.iter().any(Option::is_some)
 }
 
 /// Maximum number of error kinds shown. Those with the highest counts are chosen.
 const ERRORS_MAX: usize = 300;
 
-pub fn errors(content: Content<'_>) -> Markup {
+pub(crate) fn errors(content: Content<'_>) -> Markup {
     let mut rows = Table::new(&["<group", "<kind", "code", "count", "first", "last", "<first message"]);
     let mut sums: Vec<_> = content.errors.sums().collect();
     let omitted = sums.len().saturating_sub(ERRORS_MAX);
@@ -129,12 +129,12 @@ pub fn errors(content: Content<'_>) -> Markup {
     }
 }
 
-pub fn probes(findings: &Findings) -> Markup {
+pub(crate) fn probes(findings: &Findings) -> Markup {
     let of = |found| probe_costs(found).into_iter().chain(fast_poll_timeouts(found)).collect();
     lines("Probes", &findings.probes.as_ref().map_or_else(Vec::new, of))
 }
 
-pub fn lines(title: &str, lines: &[String]) -> Markup {
+pub(crate) fn lines(title: &str, lines: &[String]) -> Markup {
     html! {
         @if !lines.is_empty() {
             h3 { (title) }

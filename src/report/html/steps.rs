@@ -19,7 +19,7 @@ const STEPS: TableAttrs = TableAttrs {
     row_class: |row| row.last().filter(|outcome| !outcome.is_empty() && *outcome != "done").map(|_| "bad"),
 };
 
-pub fn section(content: Content<'_>) -> Markup {
+pub(crate) fn section(content: Content<'_>) -> Markup {
     let findings = content.findings;
     let shown = shown(findings);
     let all = findings.steps.iter().filter(|step| is_listed(step)).count();

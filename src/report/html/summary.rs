@@ -8,7 +8,7 @@ use crate::analyze::findings::{ExpectationFinding, Findings};
 
 const SHOWN_MAX: usize = 200;
 
-pub fn list(class: &str, items: &[String], what: &str) -> Markup {
+pub(crate) fn list(class: &str, items: &[String], what: &str) -> Markup {
     html! {
         @if !items.is_empty() {
             ul class=(class) { @for item in items.iter().take(SHOWN_MAX) { li { (with_code(&truncated(item))) } } }
@@ -17,7 +17,7 @@ pub fn list(class: &str, items: &[String], what: &str) -> Markup {
     }
 }
 
-pub fn verdict(findings: &Findings) -> Markup {
+pub(crate) fn verdict(findings: &Findings) -> Markup {
     html! {
         (list("reasons", &findings.reasons, "reasons"))
         @if !findings.expectations.is_empty() {

@@ -6,31 +6,31 @@ use super::inline_code::with_code;
 use crate::digits::grouped;
 use crate::report::text::table::{Align, Titled};
 
-pub const ROWS_MAX: usize = 1_000;
+pub(crate) const ROWS_MAX: usize = 1_000;
 
 const CELL_MAX: usize = 500;
 
 const INDENTS_MAX: usize = 3;
 
 #[derive(Clone, Copy)]
-pub struct TableAttrs {
-    pub id: Option<&'static str>,
-    pub row_id: fn(&[String]) -> Option<String>,
-    pub row_class: fn(&[String]) -> Option<&'static str>,
+pub(crate) struct TableAttrs {
+    pub(crate) id: Option<&'static str>,
+    pub(crate) row_id: fn(&[String]) -> Option<String>,
+    pub(crate) row_class: fn(&[String]) -> Option<&'static str>,
 }
 
 impl TableAttrs {
     /// No attributes, for a table that occurs more than once on a page.
-    pub const NONE: Self = Self { id: None, row_id: |_| None, row_class: |_| None };
+    pub(crate) const NONE: Self = Self { id: None, row_id: |_| None, row_class: |_| None };
 
     /// Only a table `id`.
-    pub const fn with_id(id: &'static str) -> Self {
+    pub(crate) const fn with_id(id: &'static str) -> Self {
         Self { id: Some(id), ..Self::NONE }
     }
 }
 
 /// Renders a table, or nothing if it has no rows.
-pub fn table(titled: &Titled, attrs: TableAttrs) -> Markup {
+pub(crate) fn table(titled: &Titled, attrs: TableAttrs) -> Markup {
     let Titled { title, table, notes } = titled;
     let columns = table.used_columns();
     let omitted = table.rows().len().saturating_sub(ROWS_MAX);
@@ -57,7 +57,7 @@ pub fn table(titled: &Titled, attrs: TableAttrs) -> Markup {
 }
 
 /// A note that `omitted` items are not shown; empty if that is 0.
-pub fn more(omitted: usize, what: &str) -> Markup {
+pub(crate) fn more(omitted: usize, what: &str) -> Markup {
     html! {
         @if omitted > 0 { p class="note" { (grouped(omitted as u64)) " more " (what) " are not shown; see the result files in this directory." } }
     }
@@ -84,7 +84,7 @@ fn depth(text: &str) -> Option<usize> {
 }
 
 /// Truncates text to `CELL_MAX` characters and marks the cut with dots.
-pub fn truncated(text: &str) -> String {
+pub(crate) fn truncated(text: &str) -> String {
     match text.char_indices().nth(CELL_MAX) {
         Some((end, _)) => format!("{} ...", &text[..end]),
         None => text.to_owned(),

@@ -31,7 +31,7 @@ fn markup(page: &str) -> String {
     assets::RUN_SCRIPTS.iter().chain(&assets::STYLES).fold(page.to_owned(), |page, asset| page.replace(asset, ""))
 }
 
-pub fn data(page: &str) -> Value {
+pub(crate) fn data(page: &str) -> Value {
     let (_, rest) = page.split_once("id=\"chaos-data\">").unwrap();
     serde_json::from_str(rest.split_once("</script>").unwrap().0).unwrap()
 }
@@ -96,7 +96,7 @@ fn every_anchor_resolves_and_every_id_is_unique() {
     assert_links_resolve(&markup(&page_of(&killed().end(40_000))));
 }
 
-pub fn assert_links_resolve(page: &str) {
+pub(crate) fn assert_links_resolve(page: &str) {
     let values = |before: &str| page.split(before).skip(1).map(|rest| rest.split('"').next().unwrap()).collect::<Vec<_>>();
     let ids = values(" id=\"");
     for link in values("href=\"#") {
@@ -105,9 +105,9 @@ pub fn assert_links_resolve(page: &str) {
     assert_eq!(BTreeSet::from_iter(&ids).len(), ids.len(), "an id is there twice");
 }
 
-pub const HOSTILE: &str = "</script></style></title><img src=x onerror=alert(1)>\"'><svg onload=alert(2)><!--\u{2028}";
+pub(crate) const HOSTILE: &str = "</script></style></title><img src=x onerror=alert(1)>\"'><svg onload=alert(2)><!--\u{2028}";
 
-pub fn assert_no_injected_tags(markup: &str) {
+pub(crate) fn assert_no_injected_tags(markup: &str) {
     for tag in ["<img", "<svg", "<!--"] {
         assert!(!markup.contains(tag), "{tag} in the page");
     }
@@ -143,7 +143,7 @@ fn the_security_policy_allows_only_embedded_assets() {
     assert_strict_policy(&page_of(&Sample::new(&[]).end(1_000)));
 }
 
-pub fn assert_strict_policy(page: &str) {
+pub(crate) fn assert_strict_policy(page: &str) {
     let (_, policy) = page.split_once("http-equiv=\"Content-Security-Policy\" content=\"").unwrap();
     let policy = policy.split_once('"').unwrap().0;
     assert!(policy.starts_with("default-src 'none'; script-src 'sha256-") && !policy.contains("unsafe"), "{policy}");

@@ -15,7 +15,7 @@ use crate::report::html::head::badge;
 use crate::report::html::inline_code::{list, with_code};
 use crate::report::html::problems::block;
 
-pub fn html(summary: &Summary, problems: &Problems, folder: &Path) -> String {
+pub(crate) fn html(summary: &Summary, problems: &Problems, folder: &Path) -> String {
     let all = |findings: &[Finding]| html! { @for (one, number) in findings.iter().zip(1..) { (finding(one, problems.of(one), number, folder)) } };
     let notes: Vec<String> = summary.remarks.iter().map(|note| format!("The application {note}.")).collect();
     let header = html! {

@@ -7,7 +7,7 @@ use crate::analyze::problems::Problem;
 use crate::hunt::{FaultCoverage, FaultResult, Finding, Summary};
 use crate::report::junit::cases::{Case, ERROR, FAILURE, SKIPPED, suites};
 
-pub fn junit(summary: &Summary, problems: &Problems) -> String {
+pub(crate) fn junit(summary: &Summary, problems: &Problems) -> String {
     let message = |one: &Finding| {
         let detail = problems.of(one).map_or_else(|| one.detail.clone(), Problem::one_line);
         format!("{}\n{detail}\n{} Plan: {}", one.description, super::repeats(one), one.plan)

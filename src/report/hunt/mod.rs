@@ -7,9 +7,9 @@ mod problems;
 
 use std::path::Path;
 
-pub use self::html::html;
-pub use self::junit::junit;
-pub use self::problems::Problems;
+pub(crate) use self::html::html;
+pub(crate) use self::junit::junit;
+pub(crate) use self::problems::Problems;
 use super::problem::{Detail, indented};
 use super::text::style::Style;
 use crate::digits::{capitalize, counted, listed, shell_quote};
@@ -18,12 +18,12 @@ use crate::hunt::{FaultResult, Finding, Summary};
 /// That of a problem's observations.
 const INDENT: usize = 10;
 
-pub fn trial_folder(number: u32) -> String {
+pub(crate) fn trial_folder(number: u32) -> String {
     format!("trials/{number}")
 }
 
 /// The prefix of a trial's topics and groups, on a cluster that chaos has started.
-pub fn trial_namespace(number: u32) -> String {
+pub(crate) fn trial_namespace(number: u32) -> String {
     format!("trial-{number}-")
 }
 
@@ -73,7 +73,7 @@ fn command(finding: &Finding, folder: &Path) -> String {
     format!("chaos run {} --allow-exec", shell_quote(&folder.join(&finding.plan).display().to_string()))
 }
 
-pub fn text(summary: &Summary, problems: &Problems, folder: &Path, colour: bool) -> String {
+pub(crate) fn text(summary: &Summary, problems: &Problems, folder: &Path, colour: bool) -> String {
     let style = Style { colour };
     let block = |finding: &Finding| {
         let problem = problems.of(finding).into_iter();

@@ -10,7 +10,7 @@ use crate::hunt::{Finding, SymptomKind};
 
 /// By trial. The trials of releases before 1.2 have none.
 #[derive(Debug, Default)]
-pub struct Problems(BTreeMap<u32, Vec<Problem>>);
+pub(crate) struct Problems(BTreeMap<u32, Vec<Problem>>);
 
 #[derive(Deserialize)]
 struct Run {
@@ -19,7 +19,7 @@ struct Run {
 }
 
 impl Problems {
-    pub fn add(&mut self, trial: u32, run_json: &str) -> serde_json::Result<()> {
+    pub(crate) fn add(&mut self, trial: u32, run_json: &str) -> serde_json::Result<()> {
         let Run { mut problems } = serde_json::from_str(&run_json.replace(&trial_namespace(trial), ""))?;
         // A trial's plan is not a file that `chaos compare` could read.
         for fix in problems.iter_mut().flat_map(|problem| &mut problem.fixes) {

@@ -2,15 +2,15 @@
 
 use super::xml::{Element, document};
 
-pub const FAILURE: &str = "failure";
-pub const ERROR: &str = "error";
-pub const SKIPPED: &str = "skipped";
+pub(crate) const FAILURE: &str = "failure";
+pub(crate) const ERROR: &str = "error";
+pub(crate) const SKIPPED: &str = "skipped";
 
 /// A test case's name, and its element and message unless it passed. Names identify cases in CI systems and must not change.
-pub type Case<'a> = (&'a str, Option<(&'static str, String)>);
+pub(crate) type Case<'a> = (&'a str, Option<(&'static str, String)>);
 
 /// The whole document, with a suite for each name.
-pub fn suites(suites: &[(&str, Vec<Case<'_>>)]) -> String {
+pub(crate) fn suites(suites: &[(&str, Vec<Case<'_>>)]) -> String {
     let root = Element::new("testsuites").attribute("name", "chaos");
     document(&counted_with_skipped(suites.iter().fold(root, |root, (name, cases)| root.child(suite(name, cases)))))
 }

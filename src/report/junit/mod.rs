@@ -20,11 +20,11 @@ use crate::record::event::RunStarted;
 #[derive(Clone, Copy, Debug)]
 pub struct Suite<'a> {
     /// The run's first event; `None` if it is missing.
-    pub run: Option<&'a RunStarted>,
+    pub(crate) run: Option<&'a RunStarted>,
     /// The results of the analysis.
-    pub findings: &'a Findings,
+    pub(crate) findings: &'a Findings,
     /// The run's directory.
-    pub folder: &'a Path,
+    pub(crate) folder: &'a Path,
 }
 
 impl Suite<'_> {
@@ -49,8 +49,7 @@ pub fn document(suites: impl IntoIterator<Item = RenderedSuite>) -> String {
 }
 
 /// The document for a run that did not finish or never started: one case, with an error that gives the reason.
-#[must_use]
-pub fn unfinished(plan: &str, reason: &str) -> String {
+pub(crate) fn unfinished(plan: &str, reason: &str) -> String {
     let error = Element::new("error").attribute("message", reason).attribute("type", Verdict::Interrupted.word()).text(reason);
     let case = Element::new("testcase").attribute("classname", plan).attribute("name", "the run came to its end").child(error);
     document([RenderedSuite { element: counted(Element::new("testsuite").attribute("name", plan).child(case)) }])

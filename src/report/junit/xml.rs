@@ -5,7 +5,7 @@ use quick_xml::Writer;
 use quick_xml::events::BytesText;
 
 #[derive(Clone, Debug)]
-pub struct Element {
+pub(crate) struct Element {
     name: &'static str,
     attributes: Vec<(&'static str, String)>,
     children: Vec<Self>,
@@ -13,27 +13,27 @@ pub struct Element {
 }
 
 impl Element {
-    pub fn new(name: &'static str) -> Self {
+    pub(crate) fn new(name: &'static str) -> Self {
         Self { name, attributes: Vec::new(), children: Vec::new(), text: String::new() }
     }
 
-    pub fn attribute(mut self, name: &'static str, value: &str) -> Self {
+    pub(crate) fn attribute(mut self, name: &'static str, value: &str) -> Self {
         self.attributes.push((name, value.matches(is_allowed).collect()));
         self
     }
 
-    pub fn child(mut self, child: Self) -> Self {
+    pub(crate) fn child(mut self, child: Self) -> Self {
         self.children.push(child);
         self
     }
 
-    pub fn text(mut self, text: &str) -> Self {
+    pub(crate) fn text(mut self, text: &str) -> Self {
         self.text = text.matches(is_allowed).collect();
         self
     }
 
     /// The number of elements with this name, at any depth.
-    pub fn count(&self, name: &str) -> usize {
+    pub(crate) fn count(&self, name: &str) -> usize {
         usize::from(self.name == name) + self.children.iter().map(|child| child.count(name)).sum::<usize>()
     }
 
@@ -48,7 +48,7 @@ impl Element {
     }
 }
 
-pub fn document(root: &Element) -> String {
+pub(crate) fn document(root: &Element) -> String {
     let mut writer = Writer::new_with_indent(Vec::new(), ' ', 2);
     root.write(&mut writer).expect("writing to memory cannot fail");
     format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{}\n", String::from_utf8_lossy(&writer.into_inner()))

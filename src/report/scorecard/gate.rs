@@ -8,10 +8,10 @@ use crate::analyze::problems::Kind;
 use crate::digits::grouped;
 
 /// The metrics that a suite measures for each application. The first one is per fault.
-pub const GATED_METRICS: [&str; 6] =
+pub(crate) const GATED_METRICS: [&str; 6] =
     ["outage.max", "records.lost", "records.duplicated", "records.failed", "metadata-requests.total", "flow.missing"];
 
-pub fn subjects(runs: &[Run]) -> Vec<GateSubject> {
+pub(crate) fn subjects(runs: &[Run]) -> Vec<GateSubject> {
     let scorecard = Scorecard::of(runs);
     let subject = |score: &super::AppScore| {
         let doubts = score.unknown.iter().cloned().chain(scorecard.incompleteness()).collect();

@@ -13,7 +13,7 @@ use crate::report::html::table::{TableAttrs, table};
 
 impl Scorecard {
     /// The whole page. It links to the runs' reports by relative paths.
-    pub fn html(&self) -> String {
+    pub(crate) fn html(&self) -> String {
         let runs = html! {
             @if !self.runs.is_empty() { ul class="lines" { @for run in &self.runs { li { a href={ (run) "/report.html" } { (run) } } } } }
         };

@@ -30,7 +30,7 @@ const UNLABELLED: [(&str, &str, Option<usize>); 8] = [
 const ACTIVITY_MS: i64 = 10_000;
 
 #[derive(Debug)]
-pub struct Run {
+pub(crate) struct Run {
     pub(super) number: u32,
     /// `None` if the run did not finish.
     pub(super) file: Option<RunFile>,
@@ -38,7 +38,7 @@ pub struct Run {
 
 impl Run {
     /// Reads the text of a `run.json`.
-    pub fn parse(number: u32, json: &str) -> Result<Self, serde_json::Error> {
+    pub(crate) fn parse(number: u32, json: &str) -> Result<Self, serde_json::Error> {
         let mut file: RunFile = serde_json::from_str(json)?;
         super::stored::add_counts(&mut file);
         // An application's own counts are only those of its audit. Its problems also have those of its flows.
@@ -55,11 +55,11 @@ impl Run {
         Ok(Self { number, file: (file.verdict != Verdict::Interrupted).then_some(file) })
     }
 
-    pub fn missing(number: u32) -> Self {
+    pub(crate) fn missing(number: u32) -> Self {
         Self { number, file: None }
     }
 
-    pub fn folder(number: u32) -> String {
+    pub(crate) fn folder(number: u32) -> String {
         format!("run-{number}")
     }
 }

@@ -9,7 +9,7 @@ use crate::report::problem::Detail;
 type Case = cases::Case<'static>;
 
 impl Scorecard {
-    pub fn junit(&self) -> String {
+    pub(crate) fn junit(&self) -> String {
         let blocks = self.blocks();
         let mut suites: Vec<(&str, Vec<Case>)> = self.apps.iter().map(|app| (app.name.as_str(), cases(app, &blocks))).collect();
         suites.extend(self.incompleteness().map(|why| ("suite", vec![("every run finished", Some((ERROR, why)))])));

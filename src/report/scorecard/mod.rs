@@ -7,7 +7,7 @@
 //!
 //! Everything here is pure. Scorecards get published, so text from a run loses its control characters and absolute paths. Called by `cli`.
 
-pub mod gate;
+pub(crate) mod gate;
 mod html;
 mod input;
 mod junit;
@@ -27,7 +27,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-pub use self::input::Run;
+pub(crate) use self::input::Run;
 use crate::analyze::findings::Verdict;
 use crate::analyze::problems::Kind;
 use crate::model::suite::{FAULTS, SuiteFault};
@@ -35,7 +35,7 @@ use crate::model::suite::{FAULTS, SuiteFault};
 /// The content of `scorecard.json`. Field names are an interface.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(serde::Deserialize))]
-pub struct Scorecard {
+pub(crate) struct Scorecard {
     format: u32,
     verdict: Verdict,
     chaos: Option<String>,
@@ -139,12 +139,12 @@ struct BugScore {
 }
 
 impl Scorecard {
-    pub fn verdict(&self) -> Verdict {
+    pub(crate) fn verdict(&self) -> Verdict {
         self.verdict
     }
 
     /// `scorecard.json`.
-    pub fn json(&self) -> Result<String, serde_json::Error> {
+    pub(crate) fn json(&self) -> Result<String, serde_json::Error> {
         Ok(serde_json::to_string_pretty(self)? + "\n")
     }
 }

@@ -23,7 +23,7 @@ struct AppRun<'a> {
 
 impl Scorecard {
     /// Scores the finished runs. Unfinished runs prevent a PASS.
-    pub fn of(runs: &[Run]) -> Self {
+    pub(crate) fn of(runs: &[Run]) -> Self {
         let finished: Vec<(u32, &RunFile)> = runs.iter().filter_map(|run| Some((run.number, run.file.as_ref()?))).collect();
         let unfinished_runs: Vec<String> = runs.iter().filter(|run| run.file.is_none()).map(|run| Run::folder(run.number)).collect();
         let mut by_name = Vec::<Vec<AppRun<'_>>>::new();

@@ -11,7 +11,7 @@ use crate::report::text::table::{WIDTH, push_section};
 
 impl Scorecard {
     /// Lines of at most 120 columns.
-    pub fn text(&self, colour: bool) -> String {
+    pub(crate) fn text(&self, colour: bool) -> String {
         let style = Style { colour };
         let word = self.verdict.word();
         let mut lines = wrapped_strictly(&format!("{word}{}", self.after_verdict()), WIDTH);
@@ -41,7 +41,7 @@ impl Scorecard {
     }
 
     /// `scorecard.md`.
-    pub fn markdown(&self) -> String {
+    pub(crate) fn markdown(&self) -> String {
         let mut text = format!("# Scorecard: {}{}\n\n{}\n", self.verdict.word(), escape(&self.after_verdict()), escape(&self.subtitle()));
         for block in self.blocks() {
             text += &format!("\n## {}\n", escape(&capitalize(&block.effect)));

@@ -16,7 +16,7 @@ use crate::record::apps::Resumed;
 const RESUMED_MAX: usize = 40;
 
 /// One application for the headline, and whether it has lost or duplicated records.
-pub fn sentence(app @ App { name, counts, audit, .. }: &App, problems: &[Problem]) -> (String, bool) {
+pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App, problems: &[Problem]) -> (String, bool) {
     let mut parts = Vec::new();
     let work = app.work.as_ref();
     if counts.requests.contains_key("Produce") {
@@ -95,7 +95,7 @@ fn lost(app: &App, measured: Option<u64>, problems: &[Problem]) -> Count {
 }
 
 /// One row for each application, and for each flow that is not that of one application. The worst come first.
-pub fn overview(findings: &Findings) -> Table {
+pub(crate) fn overview(findings: &Findings) -> Table {
     let mut table = Table::new(&["<Application", "<Result", "In", "Out", "Failed", "Lost", "Duplicated", "Unread", "Longest outage"]);
     let own_flow = |app: &App| {
         let mut flows = findings.flows.iter().filter(|flow| flow.apps.contains(&app.name));
@@ -145,7 +145,7 @@ pub fn overview(findings: &Findings) -> Table {
 }
 
 /// Where a new process resumed, if that was not the committed offset.
-pub fn resumed(App { name, resumed, .. }: &App) -> Option<String> {
+pub(crate) fn resumed(App { name, resumed, .. }: &App) -> Option<String> {
     let moved = resumed.iter().filter_map(|one| Some((one, one.what.offset - one.what.committed?))).filter(|(_, distance)| *distance != 0);
     let (Timed { at_ms, what: Resumed { instance, partition, offset, .. } }, distance) =
         moved.max_by_key(|(_, distance)| distance.abs())?;
@@ -156,7 +156,7 @@ pub fn resumed(App { name, resumed, .. }: &App) -> Option<String> {
 }
 
 /// The tables, each with its HTML ID.
-pub fn tables(findings: &Findings) -> [(&'static str, Titled); 6] {
+pub(crate) fn tables(findings: &Findings) -> [(&'static str, Titled); 6] {
     let mut records =
         Table::new(&["<application", "acknowledged", "failed", "lost", "duplicated", "written without ack", "fetched", "longest outage"]);
     let mut wire = Table::new(&[

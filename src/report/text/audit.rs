@@ -6,7 +6,7 @@ use crate::analyze::findings::Findings;
 use crate::digits::{grouped, moment_ms};
 use crate::record::files::cell;
 
-pub fn audit(findings: &Findings) -> Titled {
+pub(crate) fn audit(findings: &Findings) -> Titled {
     let mut table = Table::new(&COLUMNS);
     let Some(audit) = &findings.audit else { return Titled::new(TITLE, table) };
     for group in &audit.groups {
@@ -24,7 +24,7 @@ const SHOWN: usize = 9;
 const TITLE: &str = "Audit: topic contents compared with producer outcomes";
 
 /// The ranges of acknowledged records that are missing from the log.
-pub fn lost(findings: &Findings) -> Titled {
+pub(crate) fn lost(findings: &Findings) -> Titled {
     let mut table =
         Table::new(&["<partition", "lost", "producers", "<due", "step", "elected", "leader", "epoch", "truncated at", "<explanation"]);
     let lost = findings.audit.as_ref().map_or(&[][..], |audit| &audit.lost);

@@ -15,7 +15,7 @@ pub(super) fn known(count: Option<u64>) -> String {
     count.map_or("unknown".to_owned(), grouped)
 }
 
-pub fn overview(findings: &Findings) -> Table {
+pub(crate) fn overview(findings: &Findings) -> Table {
     let mut table = Table::new(&["<Group", "Processed", "Reprocessed", "Skipped", "Unread", "Rebalances", "Revoked", "Pause"]);
     for ConsumerGroup { name, totals, unread, .. } in findings.consumer_groups.iter().filter(|group| !group.is_app) {
         let counts = [Some(totals.processed), totals.reprocessed, totals.skipped, *unread, Some(totals.rebalances), Some(totals.revoked)];
@@ -26,7 +26,7 @@ pub fn overview(findings: &Findings) -> Table {
 }
 
 /// The tables, each with its HTML ID.
-pub fn tables(findings: &Findings) -> [(&'static str, Titled); 4] {
+pub(crate) fn tables(findings: &Findings) -> [(&'static str, Titled); 4] {
     let mut lag =
         Table::new(&["<group", "max lag", "final", "max committed lag", "final", "catch-up", "new partition", "blocked", "failed commits"]);
     let mut audit = Table::new(&["<group", "reprocessed", "skipped", "out of order", "truncated", "two owners", "aborted seen", "unread"]);

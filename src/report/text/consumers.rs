@@ -7,7 +7,7 @@ use crate::analyze::findings::{Findings, Quantiles};
 use crate::digits::{grouped, span_us};
 
 /// Each consumer, by window.
-pub fn consumers(findings: &Findings) -> Titled {
+pub(crate) fn consumers(findings: &Findings) -> Titled {
     let mut table = Table::new(&["<consumer", "<window", "records", "end to end p50", "p99", "max", "max lag", "final lag", "errors"]);
     for consumer in &findings.consumers {
         let mut row = vec![consumer.name.clone(), "run".to_owned(), grouped(consumer.records), String::new(), String::new(), String::new()];
@@ -24,7 +24,7 @@ pub fn consumers(findings: &Findings) -> Titled {
     Titled::new("Consumers: end to end = arrival - due", table)
 }
 
-pub fn errors(errors: &[ConsumerError]) -> Titled {
+pub(crate) fn errors(errors: &[ConsumerError]) -> Titled {
     let mut table = Table::new(&["<consumer", "<window", "<error", "count"]);
     for row in errors {
         table.row([row.consumer.clone(), row.window.to_owned(), row.error.clone(), grouped(row.count)]);

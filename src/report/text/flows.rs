@@ -11,7 +11,7 @@ use crate::record::effects::Example;
 use crate::record::error::Result;
 use crate::record::files::{cell, replace_table};
 
-pub fn sentence(flow: &Flow) -> String {
+pub(crate) fn sentence(flow: &Flow) -> String {
     let span = |ms: u64| span_ms(ms.cast_signed());
     let latency = flow.latency.map(|of| {
         let p99 = if flow.counts.delivered >= Some(P99_COUNT_MIN) { format!(", p99 {}", span(of.p99_ms)) } else { String::new() };
@@ -43,7 +43,7 @@ fn incident(finding: &AttributedFinding, findings: &Findings) -> String {
     incident.map_or_else(|| without.to_owned(), |incident| format!("{} {}", incident.incident, incident.name))
 }
 
-pub fn findings(findings: &Findings) -> Titled {
+pub(crate) fn findings(findings: &Findings) -> Titled {
     let mut table = Table::new(&["<flow", "<finding", "records", "<sent at", "<incident", "<examples"]);
     for (flow, finding @ AttributedFinding { records, .. }) in all(findings) {
         let example = |Example { id, place }: &Example| id.as_ref().map_or_else(|| place.clone(), |id| format!("{id} ({place})"));
@@ -59,7 +59,7 @@ fn as_text(cell: String) -> String {
     if cell.trim_start().starts_with(['=', '+', '-', '@']) { format!("'{cell}") } else { cell }
 }
 
-pub fn write_csv(folder: &Path, findings: &Findings) -> Result<()> {
+pub(crate) fn write_csv(folder: &Path, findings: &Findings) -> Result<()> {
     let cells = |(flow, AttributedFinding { records, incident, .. }): (&Flow, &AttributedFinding)| {
         let example = records.examples.first();
         [

@@ -24,23 +24,23 @@ fn wrap(text: &str, options: Options<'_>) -> Vec<String> {
     textwrap::wrap(&paragraph, options).into_iter().map(Cow::into_owned).collect()
 }
 
-pub fn wrapped(text: &str, width: usize) -> Vec<String> {
+pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
     wrap(text, options(width))
 }
 
 /// Also breaks the words that are longer than a line. Such a word shares no line with another.
-pub fn wrapped_strictly(text: &str, width: usize) -> Vec<String> {
+pub(crate) fn wrapped_strictly(text: &str, width: usize) -> Vec<String> {
     wrapped(text, width).iter().flat_map(|line| wrap(line, options(width).break_words(true))).collect()
 }
 
 /// The text after a label, with its further lines indented as far. `width` includes the label.
-pub fn wrapped_after(label: &str, text: &str, width: usize) -> Vec<String> {
+pub(crate) fn wrapped_after(label: &str, text: &str, width: usize) -> Vec<String> {
     let indent = " ".repeat(label.len());
     wrap(text, options(width).initial_indent(label).subsequent_indent(&indent))
 }
 
 /// An item of a list, with its text wrapped at `width`.
-pub fn bullet(indent: &str, text: &str, width: usize) -> Vec<String> {
+pub(crate) fn bullet(indent: &str, text: &str, width: usize) -> Vec<String> {
     let label = format!("{indent}- ");
     wrapped_after(&label, text, label.len() + width)
 }

@@ -13,7 +13,7 @@ use crate::record::apps::APP_ENGINE;
 use crate::record::event::Totals;
 
 /// Records of each group.
-pub fn records(findings: &Findings) -> Titled {
+pub(crate) fn records(findings: &Findings) -> Titled {
     let mut table = Table::new(&[
         "<group",
         "<engine",
@@ -52,7 +52,7 @@ pub fn records(findings: &Findings) -> Titled {
     Titled::new("Records", table)
 }
 
-pub fn latency(findings: &Findings) -> Titled {
+pub(crate) fn latency(findings: &Findings) -> Titled {
     let mut table = Table::new(&["<group", "<window", "ok", "response p50", "p99", "max", "service p50", "p99", "max", "not ok", "p99"]);
     for group in &findings.groups {
         let windows = [("baseline", &group.latency.baseline), ("after", &group.latency.after), ("warm-up", &group.latency.warmup)];
@@ -71,7 +71,7 @@ fn quantiles(quantiles: Option<Quantiles>) -> [String; 3] {
     quantiles.map_or_else(|| ["-"; 3].map(str::to_owned), |q| [q.p50_us, q.p99_us, q.max_us].map(span_us))
 }
 
-pub fn requests(findings: &Findings) -> Titled {
+pub(crate) fn requests(findings: &Findings) -> Titled {
     let mut table = Table::new(&["<group", "all", "per producer", "by age", "<reasons", "<failed", "sent", "received"]);
     for group in &findings.groups {
         let requests = &group.metadata_requests;
@@ -114,7 +114,7 @@ fn spread(stats: Option<Spread>, show: fn(i64) -> String) -> String {
 }
 
 /// How producers discovered the partitions that steps added.
-pub fn growth(findings: &Findings) -> Titled {
+pub(crate) fn growth(findings: &Findings) -> Titled {
     let mut table = Table::new(&["step", "<topic", "<group", "<discovered after", "<refresh reason", "<then used after", "never"]);
     for growth in &findings.growth {
         let from = growth.from.map_or_else(|| "?".to_owned(), |from| from.to_string());
@@ -132,7 +132,7 @@ pub fn growth(findings: &Findings) -> Titled {
 }
 
 /// Each group's startup stages up to the first acknowledgement.
-pub fn first_ack(findings: &Findings) -> Titled {
+pub(crate) fn first_ack(findings: &Findings) -> Titled {
     let mut table = Table::new(&["<group", "producers", "<connected", "<api versions", "<metadata", "<producer id", "<first ack"]);
     for group in &findings.groups {
         let stages = &group.first_ack_stages_ms;
@@ -145,7 +145,7 @@ pub fn first_ack(findings: &Findings) -> Titled {
     Titled::new("From producer creation to the first ack (median / max over producers)", table)
 }
 
-pub fn generator(findings: &Findings) -> Vec<String> {
+pub(crate) fn generator(findings: &Findings) -> Vec<String> {
     let generator = &findings.generator;
     let mut parts = Vec::new();
     if let Some(lateness) = generator.baseline_lateness {
@@ -165,7 +165,7 @@ pub fn generator(findings: &Findings) -> Vec<String> {
     parts
 }
 
-pub fn processes(findings: &Findings) -> Vec<String> {
+pub(crate) fn processes(findings: &Findings) -> Vec<String> {
     let process = |name: &str, &ProcessFinding { cpu_seconds, rss_bytes_max, threads_max, .. }| {
         format!("{name}: CPU {cpu_seconds:.1} s in total; memory {}; {threads_max} threads", bytes(rss_bytes_max))
     };

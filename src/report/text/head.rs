@@ -14,7 +14,7 @@ pub(super) fn identity(page: &mut TextPage, run: Option<&RunStarted>) {
     }
 }
 
-pub fn expectations(page: &mut TextPage, findings: &Findings) {
+pub(crate) fn expectations(page: &mut TextPage, findings: &Findings) {
     let mut table = Table::new(&["<", "<expected", "<measured"]);
     for expectation in &findings.expectations {
         let met = match expectation.met {
@@ -28,7 +28,7 @@ pub fn expectations(page: &mut TextPage, findings: &Findings) {
 }
 
 /// The run's warnings, then those of its groups.
-pub fn all_warnings(findings: &Findings) -> Vec<String> {
+pub(crate) fn all_warnings(findings: &Findings) -> Vec<String> {
     let of_groups = findings.groups.iter().flat_map(|group| group.warnings.iter().map(move |warning| format!("{}: {warning}", group.name)));
     findings.warnings.iter().cloned().chain(of_groups).collect()
 }

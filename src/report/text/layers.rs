@@ -21,7 +21,7 @@ const BAR_WIDTH: i64 = 34;
 /// Nodes that show the change within this time of the first share a row.
 const MERGE_WITHIN_MS: i64 = 100;
 
-pub fn layers(page: &mut TextPage, findings: &Findings) {
+pub(crate) fn layers(page: &mut TextPage, findings: &Findings) {
     let mut lines: Vec<String> = most_delayed(findings, SHOWN_MAX).into_iter().flat_map(|layers| step(page, findings, layers)).collect();
     if findings.layers.len() > SHOWN_MAX {
         let more = findings.layers.len() - SHOWN_MAX;
@@ -34,7 +34,7 @@ pub fn layers(page: &mut TextPage, findings: &Findings) {
 }
 
 /// At most `limit` steps, in step order: those that are stuck, then those with the longest delays.
-pub fn most_delayed(findings: &Findings, limit: usize) -> Vec<&LayerFinding> {
+pub(crate) fn most_delayed(findings: &Findings, limit: usize) -> Vec<&LayerFinding> {
     let mut order: Vec<&LayerFinding> = findings.layers.iter().collect();
     order.order_by_key(|layers| Reverse(layers.bottleneck.as_ref().map_or((false, -1), |delay| (delay.is_stuck, delay.for_ms))));
     let steps: BTreeSet<u32> = order.into_iter().take(limit).map(|layers| layers.step).collect_tree();
@@ -62,7 +62,7 @@ fn step(page: &TextPage, findings: &Findings, layers: &LayerFinding) -> Vec<Stri
     lines
 }
 
-pub fn delay_text(layers: &LayerFinding) -> String {
+pub(crate) fn delay_text(layers: &LayerFinding) -> String {
     match (&layers.bottleneck, layers.unexplained) {
         (Some(delay), _) => {
             format!("{} in {}: {}", if delay.is_stuck { "stuck" } else { "delayed" }, layer_label(delay.layer), delay.in_words)
@@ -75,7 +75,7 @@ pub fn delay_text(layers: &LayerFinding) -> String {
 }
 
 /// `step 2, kill 2 at 10.0 s: orders/0, leader 2 -> 3, epoch 4 -> 5 (the slowest of 6 partitions)`.
-pub fn title(layers: &LayerFinding, of_step: Option<&StepFinding>) -> String {
+pub(crate) fn title(layers: &LayerFinding, of_step: Option<&StepFinding>) -> String {
     let what = of_step.map_or_else(String::new, |step| format!(", {} {}", step.action, step.target));
     let at = moment_ms(layers.began_ms);
     let Some(waterfall) = &layers.waterfall else {
@@ -93,7 +93,7 @@ fn end_of(layers: &LayerFinding, waterfall: &Waterfall) -> i64 {
     seen.chain(wait_ends).max().unwrap_or(layers.began_ms).max(layers.began_ms + 1)
 }
 
-pub fn rows(layers: &LayerFinding, waterfall: &Waterfall) -> Table {
+pub(crate) fn rows(layers: &LayerFinding, waterfall: &Waterfall) -> Table {
     let end_ms = end_of(layers, waterfall);
     let mut table = Table::new(&["<layer", "<node or group", "<event", "after", "within", "<timeline"]);
     let mut reached_ms = layers.began_ms;
@@ -196,7 +196,7 @@ fn bar(began_ms: i64, end_ms: i64, reached_ms: i64, row: &WaterfallRow) -> Strin
 }
 
 /// `steady's caches: 120 ms / 900 ms / 1.20 s / 1.30 s (min / median / p99 / max); by age 3; from broker 1 (2), 3 (1)`.
-pub fn caches(stage: &StageFinding) -> String {
+pub(crate) fn caches(stage: &StageFinding) -> String {
     let group = stage.group.as_deref().unwrap_or("");
     let Some(stats) = stage.after_ms else { return format!("caches of {group}: {} never updated", grouped(stage.never)) };
     let spans = [stats.min, stats.median, stats.p99, stats.max].map(span_ms).join(" / ");
@@ -211,18 +211,18 @@ fn layer_label(layer: Layer) -> String {
     layer.name().replace('_', " ")
 }
 
-pub fn probes(page: &mut TextPage, findings: &Findings) {
+pub(crate) fn probes(page: &mut TextPage, findings: &Findings) {
     let Some(probes) = &findings.probes else { return };
     let mut lines: Vec<String> = probe_costs(probes).iter().map(|line| format!("  {line}")).collect();
     lines.extend(fast_poll_timeouts(probes).flat_map(|what| bullet("  ", &what, WIDTH - 6)));
     page.section("Probes", lines);
 }
 
-pub fn probe_costs(probes: &ProbeFinding) -> [String; 2] {
+pub(crate) fn probe_costs(probes: &ProbeFinding) -> [String; 2] {
     [cpu(probes), requests(probes)]
 }
 
-pub fn fast_poll_timeouts(probes: &ProbeFinding) -> impl Iterator<Item = String> + '_ {
+pub(crate) fn fast_poll_timeouts(probes: &ProbeFinding) -> impl Iterator<Item = String> + '_ {
     probes.gave_up.iter().map(|what| format!("stopped fast polling before the layers agreed {what}"))
 }
 

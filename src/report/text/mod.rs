@@ -3,21 +3,21 @@
 //! Plain text, at most 120 characters wide, with colour only if the caller enables it. Other commands also use `table`, `format` and
 //! `style`, and `report::html` renders the same tables.
 
-pub mod apps;
-pub mod audit;
-pub mod consumer_groups;
-pub mod consumers;
-pub mod flows;
-pub mod format;
-pub mod groups;
-pub mod head;
-pub mod layers;
-pub mod requesters;
-pub mod steps;
-pub mod storm;
-pub mod style;
-pub mod table;
-pub mod workers;
+pub(crate) mod apps;
+pub(crate) mod audit;
+pub(crate) mod consumer_groups;
+pub(crate) mod consumers;
+pub(crate) mod flows;
+pub(crate) mod format;
+pub(crate) mod groups;
+pub(crate) mod head;
+pub(crate) mod layers;
+pub(crate) mod requesters;
+pub(crate) mod steps;
+pub(crate) mod storm;
+pub(crate) mod style;
+pub(crate) mod table;
+pub(crate) mod workers;
 
 use std::path::Path;
 
@@ -29,15 +29,15 @@ use table::{Titled, push_section};
 
 /// Where a run's files are.
 #[derive(Clone, Copy, Debug)]
-pub struct Place<'a> {
+pub(crate) struct Place<'a> {
     /// The run's directory.
-    pub folder: &'a Path,
+    pub(crate) folder: &'a Path,
     /// Whether the directory contains the HTML report.
-    pub has_page: bool,
+    pub(crate) has_page: bool,
 }
 
 /// `run` is `None` if the run's first event is missing.
-pub fn details(run: Option<&RunStarted>, findings: &Findings, style: Style) -> Vec<String> {
+pub(crate) fn details(run: Option<&RunStarted>, findings: &Findings, style: Style) -> Vec<String> {
     let mut page = TextPage { style, lines: Vec::new() };
     head::identity(&mut page, run);
     for section in SECTIONS {
@@ -56,7 +56,7 @@ pub fn details(run: Option<&RunStarted>, findings: &Findings, style: Style) -> V
 }
 
 #[derive(Debug)]
-pub struct TextPage {
+pub(crate) struct TextPage {
     style: Style,
     lines: Vec<String>,
 }

@@ -6,7 +6,7 @@ use super::table::{Table, Titled};
 use crate::analyze::findings::Findings;
 use crate::digits::{bytes, grouped};
 
-pub fn requesters(findings: &Findings) -> Titled {
+pub(crate) fn requesters(findings: &Findings) -> Titled {
     let mut table = Table::new(&[
         "<group",
         "<requests",

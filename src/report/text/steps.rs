@@ -5,7 +5,7 @@ use crate::analyze::findings::{Findings, OutageMetrics, StepFinding};
 use crate::digits::{grouped, joined, moment_ms, span_ms};
 
 /// The steps that `shown` accepts, with a row for each group.
-pub fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -> Titled {
+pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -> Titled {
     let mut table = Table::new(&[
         "step",
         "at",
@@ -37,7 +37,7 @@ pub fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -> Title
 }
 
 /// A `wait` step is listed only if it did not succeed.
-pub fn is_listed(step: &StepFinding) -> bool {
+pub(crate) fn is_listed(step: &StepFinding) -> bool {
     !step.is_kind("wait") || step.outcome.as_deref() != Some("done")
 }
 
@@ -57,7 +57,7 @@ fn depth(findings: &Findings, step: &StepFinding) -> usize {
 }
 
 /// `kill node 2`, `stop leader-of(orders/0) = node 3`.
-pub fn step_label(step: &StepFinding) -> String {
+pub(crate) fn step_label(step: &StepFinding) -> String {
     let nodes = joined(&step.nodes, " ");
     let named = step.target.split_whitespace().next() == Some(nodes.as_str());
     let resolved = if nodes.is_empty() || named || step.has_parts { String::new() } else { format!(" = node {nodes}") };
@@ -96,7 +96,7 @@ fn notes(findings: &Findings) -> impl Iterator<Item = &'static str> {
 }
 
 /// Stalls that belong to no step.
-pub fn unattributed_stalls(findings: &Findings) -> Vec<(&'static str, Titled)> {
+pub(crate) fn unattributed_stalls(findings: &Findings) -> Vec<(&'static str, Titled)> {
     vec![
         ("table-stalls-outside", stalls("Stalls that no step explains", &findings.outside_steps)),
         ("table-stalls-warm-up", stalls("Stalls in the warm-up", &findings.warm_up_stalls)),

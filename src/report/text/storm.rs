@@ -11,7 +11,7 @@ const SHOWN_MAX: usize = 14;
 const NODES_MAX: usize = 8;
 
 /// The tables. A run without steps and requesters has no windows worth comparing, and gets none.
-pub fn storm(findings: &Findings) -> Vec<(&'static str, Titled)> {
+pub(crate) fn storm(findings: &Findings) -> Vec<(&'static str, Titled)> {
     let by_time = ("table-requests-by-time", requests(findings));
     match (findings.steps.is_empty(), findings.requesters.is_empty()) {
         (true, true) => Vec::new(),

@@ -8,14 +8,14 @@ use super::format::wrapped_strictly;
 use super::style::Style;
 
 /// The default maximum line width.
-pub const WIDTH: usize = 120;
+pub(crate) const WIDTH: usize = 120;
 
 const INDENT: &str = "  ";
 const GAP: usize = 2;
 const COLUMN_WIDTH_MIN: usize = 12;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Align {
+pub(crate) enum Align {
     /// For text.
     Left,
     /// For numbers.
@@ -23,20 +23,20 @@ pub enum Align {
 }
 
 #[derive(Debug)]
-pub struct Titled {
-    pub title: &'static str,
-    pub table: Table,
-    pub notes: Vec<String>,
+pub(crate) struct Titled {
+    pub(crate) title: &'static str,
+    pub(crate) table: Table,
+    pub(crate) notes: Vec<String>,
 }
 
 impl Titled {
-    pub fn new(title: &'static str, table: Table) -> Self {
+    pub(crate) fn new(title: &'static str, table: Table) -> Self {
         Self { title, table, notes: Vec::new() }
     }
 }
 
 #[derive(Debug)]
-pub struct Table {
+pub(crate) struct Table {
     columns: Vec<(Cow<'static, str>, Align)>,
     rows: Vec<Vec<String>>,
     width: usize,
@@ -44,7 +44,7 @@ pub struct Table {
 
 impl Table {
     /// A column whose title begins with `<` is left-aligned; the others are right-aligned.
-    pub fn new(titles: &[&'static str]) -> Self {
+    pub(crate) fn new(titles: &[&'static str]) -> Self {
         let column = |title: &&'static str| match title.strip_prefix('<') {
             Some(title) => (Cow::Borrowed(title), Align::Left),
             None => (Cow::Borrowed(*title), Align::Right),
@@ -52,43 +52,43 @@ impl Table {
         Self { columns: titles.iter().map(column).collect(), rows: Vec::new(), width: WIDTH }
     }
 
-    pub fn within(self, width: usize) -> Self {
+    pub(crate) fn within(self, width: usize) -> Self {
         Self { width, ..self }
     }
 
     /// Adds a right-aligned column with a computed title. Add all columns before the first row.
-    pub fn column(&mut self, title: String) {
+    pub(crate) fn column(&mut self, title: String) {
         self.columns.push((Cow::Owned(title), Align::Right));
     }
 
     /// Adds a row; missing cells are empty.
-    pub fn row(&mut self, cells: impl IntoIterator<Item = String>) {
+    pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = String>) {
         let mut row: Vec<String> = cells.into_iter().collect();
         row.resize(self.columns.len(), String::new());
         self.rows.push(row);
     }
 
     /// Removes the matching rows and returns their number, unless they are fewer than `min`, or all.
-    pub fn remove_rows(&mut self, is_match: impl Fn(&[String]) -> bool, min: usize) -> usize {
+    pub(crate) fn remove_rows(&mut self, is_match: impl Fn(&[String]) -> bool, min: usize) -> usize {
         let count = self.rows.iter().filter(|row| is_match(row)).count();
         if (min..self.rows.len()).contains(&count) { self.rows.extract_if(.., |row| is_match(row)).count() } else { 0 }
     }
 
-    pub fn columns(&self) -> &[(Cow<'static, str>, Align)] {
+    pub(crate) fn columns(&self) -> &[(Cow<'static, str>, Align)] {
         &self.columns
     }
 
     /// Rows in order, each with a cell per column.
-    pub fn rows(&self) -> &[Vec<String>] {
+    pub(crate) fn rows(&self) -> &[Vec<String>] {
         &self.rows
     }
 
-    pub fn used_columns(&self) -> Vec<usize> {
+    pub(crate) fn used_columns(&self) -> Vec<usize> {
         (0..self.columns.len()).filter(|at| self.rows.iter().any(|row| !row[*at].is_empty())).collect()
     }
 
     /// The table's lines, header first; empty if there are no rows.
-    pub fn lines(&self, style: Style) -> Vec<String> {
+    pub(crate) fn lines(&self, style: Style) -> Vec<String> {
         if self.rows.is_empty() {
             return Vec::new();
         }
@@ -146,7 +146,7 @@ impl Table {
 }
 
 /// Appends a section, unless `body` is empty.
-pub fn push_section(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
+pub(crate) fn push_section(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
     if !body.is_empty() {
         lines.extend([String::new(), style.heading(title)]);
         lines.extend(body);

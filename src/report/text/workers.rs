@@ -5,7 +5,7 @@ use crate::analyze::workers::{State, Worker};
 use crate::digits::{bytes, grouped, moment_ms, span_us};
 
 /// `None` for a run without workers.
-pub fn sentence(workers: &[Worker]) -> Option<String> {
+pub(crate) fn sentence(workers: &[Worker]) -> Option<String> {
     let error_us = workers.iter().map(|worker| worker.clock_error_us).max()?;
     let mut text = format!("{} of {} finished", workers.iter().filter(|worker| worker.state == State::Finished).count(), workers.len());
     let busiest = workers.iter().filter_map(|worker| worker.usage.baseline_cpu_percent).reduce(f64::max);
@@ -13,7 +13,7 @@ pub fn sentence(workers: &[Worker]) -> Option<String> {
     Some(format!("{text}; their times are accurate to {}", span_us(error_us)))
 }
 
-pub fn table(workers: &[Worker]) -> Titled {
+pub(crate) fn table(workers: &[Worker]) -> Titled {
     let mut table = Table::new(&[
         "worker",
         "<name",

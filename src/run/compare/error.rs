@@ -155,8 +155,7 @@ impl CompareError {
     }
 
     /// Whether an argument or the plan is at fault, as opposed to the environment (exit codes 2 and 3).
-    #[must_use]
-    pub fn is_request_fault(&self) -> bool {
+    pub(crate) fn is_request_fault(&self) -> bool {
         match self {
             Self::Run { source, .. } => source.is_request_fault(),
             Self::Cluster(error) => error.is_request_fault(),

@@ -13,13 +13,13 @@ use crate::run::conductor::LOGS;
 
 /// A comparison's directory, locked until this value is dropped.
 #[derive(Debug)]
-pub struct Opened {
+pub(crate) struct Opened {
     /// The directory's path.
-    pub path: PathBuf,
+    pub(crate) path: PathBuf,
     /// The comparison's manifest.
-    pub manifest: Manifest,
+    pub(crate) manifest: Manifest,
     /// Whether the comparison already existed.
-    pub is_resumed: bool,
+    pub(crate) is_resumed: bool,
     _lock: Lock,
 }
 
@@ -28,7 +28,7 @@ impl Opened {
     ///
     /// # Errors
     /// If `out` holds something else, is locked by another process, or cannot be created.
-    pub fn make(out: Option<&Path>, manifest: Manifest, now: SystemTime) -> Result<Self, CompareError> {
+    pub(crate) fn make(out: Option<&Path>, manifest: Manifest, now: SystemTime) -> Result<Self, CompareError> {
         if let Some(out) = out
             && let Some(stored) = Manifest::read(out)?
         {
@@ -49,7 +49,7 @@ impl Opened {
     ///
     /// # Errors
     /// If there is no comparison, or another process has locked it.
-    pub fn resume(folder: &Path) -> Result<Self, CompareError> {
+    pub(crate) fn resume(folder: &Path) -> Result<Self, CompareError> {
         let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison { folder: folder.to_owned() })?;
         Self::lock_folder(folder, manifest, true)
     }
@@ -62,8 +62,7 @@ impl Opened {
     }
 
     /// Removes a newly created directory in which no run has left anything. Returns whether it did.
-    #[must_use]
-    pub fn remove_if_empty(self) -> bool {
+    pub(crate) fn remove_if_empty(self) -> bool {
         // Set-aside runs and logs count as content. Their manifest must stay, or the comparison could not be resumed.
         let has_more = self.is_resumed || super::count_set_aside(&self.path) > 0 || self.path.join(LOGS).exists();
         let is_empty = !has_more && fs::remove_dir(self.path.join(RUNS)).is_ok();
@@ -82,7 +81,7 @@ impl Opened {
 ///
 /// # Errors
 /// If the directory holds a different comparison, or cannot be read.
-pub fn begun(out: &Path, manifest: &Manifest) -> Result<Vec<State>, CompareError> {
+pub(crate) fn begun(out: &Path, manifest: &Manifest) -> Result<Vec<State>, CompareError> {
     let Some(stored) = Manifest::read(out)? else { return Ok(Vec::new()) };
     match manifest.differs(&stored) {
         Some(what) => Err(CompareError::OtherComparison { folder: out.to_owned(), what }),
@@ -94,7 +93,7 @@ pub fn begun(out: &Path, manifest: &Manifest) -> Result<Vec<State>, CompareError
 ///
 /// # Errors
 /// If it is not empty, or cannot be created.
-pub fn empty_folder(path: &Path) -> Result<PathBuf, CompareError> {
+pub(crate) fn empty_folder(path: &Path) -> Result<PathBuf, CompareError> {
     Ok(RunFolder::exactly(path)?.path().to_owned())
 }
 

@@ -15,7 +15,7 @@ use crate::model::Window;
 use crate::report::replay::Replay;
 
 /// One subject for each variant. Control and unusable runs add their problems, but no values.
-pub fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<GateSubject>, CompareError> {
+pub(crate) fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<GateSubject>, CompareError> {
     let named = |name: &str| GateSubject { name: if name.is_empty() { "the plan" } else { name }.to_owned(), ..GateSubject::default() };
     let mut subjects: Vec<GateSubject> = manifest.variants.iter().map(|cell| named(&cell.name)).collect();
     let mut usable = vec![0; subjects.len()];

@@ -15,11 +15,11 @@ use crate::ordering::CollectTree;
 
 /// The run directories of one variant: `NAME=DIR,DIR`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct VariantFolders {
+pub(crate) struct VariantFolders {
     /// The variant's name.
-    pub name: String,
+    pub(crate) name: String,
     /// The runs' folders.
-    pub folders: Vec<PathBuf>,
+    pub(crate) folders: Vec<PathBuf>,
 }
 
 impl FromStr for VariantFolders {
@@ -46,7 +46,7 @@ struct LoadedRun {
 ///
 /// # Errors
 /// If a directory is not a run, is a comparison, or is the only one.
-pub fn of_folders(folders: &[PathBuf]) -> Result<Vec<VariantRuns>, CompareError> {
+pub(crate) fn of_folders(folders: &[PathBuf]) -> Result<Vec<VariantRuns>, CompareError> {
     let found = read(folders)?;
     let settings: Vec<&str> = found.iter().map(|run| run.setting.as_str()).collect();
     let groups = group(&settings);
@@ -61,7 +61,7 @@ pub fn of_folders(folders: &[PathBuf]) -> Result<Vec<VariantRuns>, CompareError>
 ///
 /// # Errors
 /// As [`of_folders`]; also if two variants have the same name, or a directory is in two of them.
-pub fn from_variants(variants: &[VariantFolders]) -> Result<Vec<VariantRuns>, CompareError> {
+pub(crate) fn from_variants(variants: &[VariantFolders]) -> Result<Vec<VariantRuns>, CompareError> {
     let mut names: Vec<&str> = variants.iter().map(|variant| variant.name.as_str()).collect();
     names.sort_unstable();
     if let Some(twice) = names.windows(2).find(|pair| pair[0] == pair[1]) {

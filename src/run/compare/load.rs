@@ -20,18 +20,18 @@ use crate::report::replay::{Replay, ReplayError};
 
 /// The finished runs of a comparison.
 #[derive(Debug)]
-pub struct Loaded {
+pub(crate) struct Loaded {
     /// The variants in order, followed by the controls.
-    pub variants: Vec<VariantRuns>,
+    pub(crate) variants: Vec<VariantRuns>,
     /// The number of finished runs.
-    pub finished: usize,
+    pub(crate) finished: usize,
 }
 
 /// Reads the finished runs of a comparison's folder.
 ///
 /// # Errors
 /// If a run cannot be read.
-pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> {
+pub(crate) fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> {
     let mut variants: Vec<VariantRuns> = manifest.variants.iter().map(|variant| empty(variant, false)).collect();
     let mut control = manifest.variants.first().map(|variant| empty(variant, true));
     let mut finished = 0;

@@ -22,7 +22,7 @@ struct Stored {
 }
 
 /// For each variant of load tests: its name, and the curves of its run with the median throughput.
-pub fn load_tests(variants: &[VariantRuns], folders: &[PathBuf]) -> Vec<(String, Curves)> {
+pub(crate) fn load_tests(variants: &[VariantRuns], folders: &[PathBuf]) -> Vec<(String, Curves)> {
     // The file of any other run lacks the field.
     let read = |folder: &PathBuf| serde_json::from_slice::<RunFile>(&std::fs::read(folder.join(RUN)).ok()?).ok();
     let files = Vec::from_iter(folders.iter().filter_map(read));

@@ -10,7 +10,7 @@
 
 mod error;
 mod folder;
-pub mod gate;
+pub(crate) mod gate;
 mod grouping;
 mod line;
 mod load;
@@ -25,14 +25,17 @@ mod schedules;
 mod seconds;
 mod state;
 
-pub use error::CompareError;
-pub use folder::{Opened, begun, empty_folder};
-pub use grouping::{VariantFolders, from_variants, of_folders};
-pub use load::{Loaded, load};
-pub use load_tests::load_tests;
-pub use manifest::{MANIFEST, Manifest, RUNS, RunEntry, VariantEntry};
+pub(crate) use error::CompareError;
+pub(crate) use folder::{Opened, begun, empty_folder};
+pub(crate) use grouping::{VariantFolders, from_variants, of_folders};
+pub(crate) use load::load;
+pub(crate) use load_tests::load_tests;
+#[cfg(test)]
+pub(crate) use manifest::MANIFEST;
+pub use manifest::{Manifest, RUNS, RunEntry};
 pub use order::Role;
-pub use pace::{Pace, describe_time};
-pub use runner::ComparisonRunner;
-pub use schedules::schedules;
-pub use state::{State, count_set_aside, states};
+pub(crate) use pace::{Pace, describe_time};
+pub(crate) use runner::ComparisonRunner;
+pub(crate) use schedules::schedules;
+pub use state::states;
+pub(crate) use state::{State, count_set_aside};

@@ -8,7 +8,7 @@ const RUN_OVERHEAD: Duration = Duration::from_secs(6);
 
 /// The overhead of runs beyond their planned load time.
 #[derive(Clone, Copy, Debug)]
-pub struct Pace {
+pub(crate) struct Pace {
     one_cluster: bool,
     /// The total overhead of the `runs` finished runs.
     overhead: Duration,
@@ -17,20 +17,18 @@ pub struct Pace {
 
 impl Pace {
     /// An estimator without any finished runs.
-    #[must_use]
-    pub fn new(one_cluster: bool) -> Self {
+    pub(crate) fn new(one_cluster: bool) -> Self {
         Self { one_cluster, overhead: Duration::ZERO, runs: 0 }
     }
 
     /// Records a finished run: its planned load time and its actual duration, excluding the start of a shared cluster.
-    pub fn took(&mut self, load: Duration, total: Duration) {
+    pub(crate) fn took(&mut self, load: Duration, total: Duration) {
         self.overhead += total.saturating_sub(load);
         self.runs += 1;
     }
 
     /// The expected duration of runs with these load times. Set `with_start` if the shared cluster has yet to start.
-    #[must_use]
-    pub fn expects(&self, loads: impl IntoIterator<Item = Duration>, with_start: bool) -> Duration {
+    pub(crate) fn expects(&self, loads: impl IntoIterator<Item = Duration>, with_start: bool) -> Duration {
         let estimate = if self.one_cluster { RUN_OVERHEAD } else { RUN_OVERHEAD + CLUSTER_OVERHEAD };
         let overhead = if self.runs == 0 { estimate } else { self.overhead / self.runs };
         let start = if self.one_cluster && with_start { CLUSTER_OVERHEAD } else { Duration::ZERO };
@@ -39,8 +37,7 @@ impl Pace {
 }
 
 /// Formats a duration: `50 s`, `14 min`, `2 h 5 min`.
-#[must_use]
-pub fn describe_time(time: Duration) -> String {
+pub(crate) fn describe_time(time: Duration) -> String {
     let minutes = (time.as_secs() + 30) / 60;
     match (time.as_secs(), minutes) {
         (seconds @ 0..90, _) => format!("{seconds} s"),

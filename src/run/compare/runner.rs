@@ -22,26 +22,26 @@ use crate::ui::colour::Tone;
 
 const ATTEMPTS: u32 = 2;
 
-pub struct ComparisonRunner<'a> {
-    pub folder: &'a Path,
-    pub manifest: &'a Manifest,
+pub(crate) struct ComparisonRunner<'a> {
+    pub(crate) folder: &'a Path,
+    pub(crate) manifest: &'a Manifest,
     /// In the manifest's order.
-    pub variants: &'a [Variant],
-    pub repeat_unusable: bool,
+    pub(crate) variants: &'a [Variant],
+    pub(crate) repeat_unusable: bool,
     /// Each run restores an existing cluster, and has its own workers.
-    pub site: Site<'a>,
-    pub permissions: Permissions,
-    pub series: &'a Series<'a>,
+    pub(crate) site: Site<'a>,
+    pub(crate) permissions: Permissions,
+    pub(crate) series: &'a Series<'a>,
 }
 
 impl ComparisonRunner<'_> {
     /// Executes all unfinished runs, unless stopped, and then removes the shared cluster.
-    pub async fn execute(&self) -> Result<(), CompareError> {
+    pub(crate) async fn execute(&self) -> Result<(), CompareError> {
         self.series.execute(self.runs()).await
     }
 
     /// On an existing cluster, no variant may put load on it if a later one would be refused.
-    pub async fn admit(&self) -> anyhow::Result<()> {
+    pub(crate) async fn admit(&self) -> anyhow::Result<()> {
         let states = states(self.folder, self.manifest)?;
         let has_runs = |index| {
             self.manifest.runs.iter().zip(&states).any(|(run, state)| run.variant == index && state.is_missing(self.repeat_unusable))

@@ -10,7 +10,7 @@ use crate::record::event::Event;
 use crate::record::event_reader::EventReader;
 
 /// Schedules by the SHA-256 of their plans. A missing run or an invalid plan has no entry; the analysis warns if it needs one.
-pub fn schedules(folders: &[PathBuf]) -> BTreeMap<String, Schedule> {
+pub(crate) fn schedules(folders: &[PathBuf]) -> BTreeMap<String, Schedule> {
     let of_run = |folder: &PathBuf| {
         let run = EventReader::open(folder).ok()?.map_while(Result::ok).find_map(|timed| match timed.event {
             Event::RunStarted(run) => Some(run),

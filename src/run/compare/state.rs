@@ -38,8 +38,7 @@ impl State {
     }
 
     /// Whether the run still has to be executed. With `again`, unusable runs do too.
-    #[must_use]
-    pub fn is_missing(self, again: bool) -> bool {
+    pub(crate) fn is_missing(self, again: bool) -> bool {
         !self.is_finished() || again && matches!(self, Self::Unusable(_))
     }
 }
@@ -114,8 +113,7 @@ pub(super) fn set_aside(folder: &Path, run: &str) -> Result<PathBuf, CompareErro
 }
 
 /// The number of runs that were set aside.
-#[must_use]
-pub fn count_set_aside(folder: &Path) -> usize {
+pub(crate) fn count_set_aside(folder: &Path) -> usize {
     fs::read_dir(folder.join(SET_ASIDE)).map_or(0, Iterator::count)
 }
 

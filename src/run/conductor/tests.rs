@@ -7,10 +7,10 @@ use crate::fault::fake::FakeCluster;
 use crate::model::ClusterConfig;
 use crate::ui::Style;
 
-pub const PLAN: &str = "name = 'p'\nabout = 'x'\n[cluster]\nnodes = 1\n[[topic]]\nname = 't'\npartitions = 1\nreplication = 1\n\
+pub(crate) const PLAN: &str = "name = 'p'\nabout = 'x'\n[cluster]\nnodes = 1\n[[topic]]\nname = 't'\npartitions = 1\nreplication = 1\n\
                                [[producers]]\nname = 'g'\ntopics = ['t']\nrate = '1/s'\n";
 
-pub struct FakeRuntime<'a>(pub Arc<FakeCluster>, pub &'a (dyn Fn() + Sync));
+pub(crate) struct FakeRuntime<'a>(pub(crate) Arc<FakeCluster>, pub(crate) &'a (dyn Fn() + Sync));
 
 fn record<T: Send + 'static>(cluster: &FakeCluster, call: &str, value: T) -> Operation<'static, T> {
     cluster.calls.lock().unwrap().push(call.to_owned());

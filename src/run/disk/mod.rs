@@ -14,7 +14,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use self::demand::{ClusterLayout, Demand, Estimate, LOG_PROPERTIES};
-pub use self::space::DiskBudget;
+pub(crate) use self::space::DiskBudget;
 use self::space::{STOP_TIME, Space};
 use super::{Existing, RunError, Site};
 use crate::clock::Clock;
@@ -40,7 +40,7 @@ const DELETION_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const POLL_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Default)]
-pub struct DiskUse {
+pub(crate) struct DiskUse {
     estimate: Estimate,
     /// Those that the run may write to. Empty before a new cluster has started.
     brokers: Vec<BrokerDisk>,
@@ -134,17 +134,17 @@ impl DiskUse {
     }
 
     /// The values of all replicas, without what may be deleted or compressed.
-    pub fn needed_bytes(&self) -> u64 {
+    pub(crate) fn needed_bytes(&self) -> u64 {
         self.estimate.value_bytes as u64
     }
 
     /// The sum over each broker's fullest volume.
-    pub fn free_bytes(&self) -> Option<u64> {
+    pub(crate) fn free_bytes(&self) -> Option<u64> {
         self.free_bytes.or(self.engine_space.map(|space| space.free))
     }
 
     /// By how much the load could be multiplied and still fit.
-    pub fn headroom(&self) -> Option<f64> {
+    pub(crate) fn headroom(&self) -> Option<f64> {
         let of_brokers = self.reported().map(|(broker, space)| space.available() as f64 / broker.demand.expected_bytes);
         of_brokers.chain(self.engine_space.map(|space| space.available() as f64 / self.estimate.value_bytes)).reduce(f64::min)
     }
@@ -209,7 +209,7 @@ impl DiskUse {
 }
 
 /// What a run of this plan would put on the brokers' disks.
-pub async fn disk_use(plan: &Scenario, site: Site<'_>) -> Result<DiskUse, RunError> {
+pub(crate) async fn disk_use(plan: &Scenario, site: Site<'_>) -> Result<DiskUse, RunError> {
     Ok(DiskUse::of(plan, &super::contents::load(plan)?, site).await)
 }
 

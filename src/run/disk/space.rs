@@ -22,7 +22,7 @@ const USUAL_RESERVE_BYTES: u64 = 1_000_000_000;
 
 /// The free space of each log directory when a command first saw it. All its runs share this, so they cannot lower the reserve.
 #[derive(Clone, Debug, Default)]
-pub struct DiskBudget(Arc<Mutex<BTreeMap<(BrokerId, String), u64>>>);
+pub(crate) struct DiskBudget(Arc<Mutex<BTreeMap<(BrokerId, String), u64>>>);
 
 /// Of a broker's fullest volume, because the broker may put any replica there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

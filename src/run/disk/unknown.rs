@@ -28,7 +28,7 @@ impl DiskUse {
         self.needs_bound && self.estimate.unbounded.is_some()
     }
 
-    pub fn refusal_of_unbounded_load(&self) -> Option<ClusterError> {
+    pub(crate) fn refusal_of_unbounded_load(&self) -> Option<ClusterError> {
         let (group, why) = self.estimate.unbounded.as_ref()?;
         let (how, bound) = match why {
             Unbounded::Rate => ("as fast as the brokers accept", "a rate that they can take, or a number of records"),
@@ -39,7 +39,7 @@ impl DiskUse {
     }
 
     /// For a command that raises this load by itself.
-    pub fn refusal_of_unbounded_search(&self) -> Option<ClusterError> {
+    pub(crate) fn refusal_of_unbounded_search(&self) -> Option<ClusterError> {
         self.refusal_without_bound("the search raises the load until a run fails", "--to")
     }
 

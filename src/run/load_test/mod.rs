@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 pub(super) use self::machine::watch_machine;
-pub use self::prometheus::MetricsEndpoints;
+pub(crate) use self::prometheus::MetricsEndpoints;
 use crate::clock::{Clock, micros};
 use crate::cluster::runtime::Deployment;
 use crate::cluster::{self, load_listeners};

@@ -20,11 +20,11 @@ const INTERVAL: Duration = Duration::from_secs(3);
 const RESPONSE_MIB_MAX: usize = 64;
 
 #[derive(Clone, Debug, Default)]
-pub struct MetricsEndpoints(BTreeMap<BrokerId, Uri>);
+pub(crate) struct MetricsEndpoints(BTreeMap<BrokerId, Uri>);
 
 impl MetricsEndpoints {
     /// Each argument is `ID=URL`, or a URL for all brokers. An error does not repeat it, because a URL can hold a secret.
-    pub fn of(arguments: &[String], brokers: &[(BrokerId, HostPort)]) -> Result<Self, String> {
+    pub(crate) fn of(arguments: &[String], brokers: &[(BrokerId, HostPort)]) -> Result<Self, String> {
         let mut urls = BTreeMap::new();
         for argument in arguments {
             let single = argument.split_once('=').and_then(|(id, url)| Some((BrokerId(id.parse().ok()?), url)));
@@ -50,12 +50,12 @@ impl MetricsEndpoints {
         Ok(Self(urls))
     }
 
-    pub fn brokers(&self) -> impl Iterator<Item = BrokerId> {
+    pub(crate) fn brokers(&self) -> impl Iterator<Item = BrokerId> {
         self.0.keys().copied()
     }
 
     /// Reads each endpoint once. Returns warnings of missing metrics.
-    pub async fn check(&self) -> Result<Vec<String>, String> {
+    pub(crate) async fn check(&self) -> Result<Vec<String>, String> {
         let check = async |(node, url): (&BrokerId, &Uri)| {
             let address = url.authority().map_or("", |authority| authority.as_str());
             scrape(url).await.map_err(|why| format!("the metrics endpoint of broker {node} at {address} {why}"))

@@ -91,13 +91,13 @@ const BLOCKING: &[&str] = &["log.cleaner.dedupe.buffer.size", "log.cleaner.io.bu
 
 /// Why a broker property must not be changed on a cluster that others use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Risk {
+pub(crate) enum Risk {
     Irreversible,
     /// The broker may not accept the request that restores it. That includes every unknown property, such as those of listeners.
     BlocksRepair,
 }
 
-pub fn risk_of(name: &str) -> Option<Risk> {
+pub(crate) fn risk_of(name: &str) -> Option<Risk> {
     let name = name.trim().to_ascii_lowercase();
     let is_in = |prefixes: &[&str]| prefixes.iter().any(|start| name.starts_with(start));
     if is_in(IRREVERSIBLE) {

@@ -5,7 +5,7 @@
 
 mod dynamic;
 
-pub use self::dynamic::{Risk, risk_of};
+pub(crate) use self::dynamic::{Risk, risk_of};
 use super::node::{self, BROKER};
 use super::prelude::*;
 use crate::clock::Clock;
@@ -99,13 +99,13 @@ fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
     is_valid.then_some(PropertyChange { set, unset })
 }
 
-pub fn of_topic(topic: &TopicName, change: &PropertyChange) -> Operation {
+pub(crate) fn of_topic(topic: &TopicName, change: &PropertyChange) -> Operation {
     let call = Call::new(configure_topic, (topic.clone(), change.clone()));
     let operation = Operation::admin(KIND.kind(), topic, format!(": {change}"), call).about(Subject::of_topic(topic, TopicChange::Config));
     operation.details(format!("({change})"))
 }
 
-pub fn of_broker(target: &Target, change: &PropertyChange) -> Operation {
+pub(crate) fn of_broker(target: &Target, change: &PropertyChange) -> Operation {
     let each = change.clone();
     let operation =
         node::each(KIND.kind(), target, &format!(": {change}"), move |broker| Call::new(configure_broker, (broker, each.clone())));

@@ -13,7 +13,7 @@ const DROP_TIMEOUT: Duration = Duration::from_millis(300);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
-pub struct ClientLinkState {
+pub(crate) struct ClientLinkState {
     links: ClientLinks,
     /// Whether a step that targets a role, or an invalid step, may have changed the links.
     is_uncertain: bool,
@@ -24,11 +24,11 @@ pub struct ClientLinkState {
 
 impl ClientLinkState {
     /// Marks the state as uncertain, because an invalid step may have changed anything.
-    pub fn forget_all(&mut self) {
+    pub(crate) fn forget_all(&mut self) {
         self.is_uncertain = true;
     }
 
-    pub fn affects(&self, group: &str) -> bool {
+    pub(crate) fn affects(&self, group: &str) -> bool {
         self.affects_all || self.groups.iter().any(|(name, _)| name == group)
     }
 
@@ -108,7 +108,7 @@ pub(super) fn client_fault(fault: Option<&str>, arguments: &Fields<'_>, scene: &
 }
 
 /// Checks that the groups named by steps exist. `names` is `None` if a group's name was invalid.
-pub fn check_groups(scene: &mut Scene<'_>, names: Option<&[String]>) {
+pub(crate) fn check_groups(scene: &mut Scene<'_>, names: Option<&[String]>) {
     let Some(names) = names else { return };
     for (group, span) in std::mem::take(&mut scene.client_links.groups) {
         if !names.contains(&group) {
@@ -118,7 +118,7 @@ pub fn check_groups(scene: &mut Scene<'_>, names: Option<&[String]>) {
     }
 }
 
-pub fn operation(to: &Target, group: Option<String>, fault: ClientFault, duration: Option<Duration>) -> Operation {
+pub(crate) fn operation(to: &Target, group: Option<String>, fault: ClientFault, duration: Option<Duration>) -> Operation {
     let clients = group.as_ref().map_or("clients".to_owned(), |group| format!("clients of {group}"));
     let role = to.clone();
     let name = group.clone();

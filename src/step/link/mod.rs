@@ -1,8 +1,8 @@
 //! `link`: network faults between nodes, or between clients and brokers. With `for`, the step has two parts: the fault and its repair.
 
-pub mod clients;
-pub mod nodes;
-pub mod replication;
+pub(crate) mod clients;
+pub(crate) mod nodes;
+pub(crate) mod replication;
 
 use super::prelude::*;
 use crate::fault::target::TargetError;

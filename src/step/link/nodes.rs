@@ -4,7 +4,7 @@ use crate::step::prelude::*;
 
 /// The links between nodes that are known to be cut, each with the line of the step that cut it.
 #[derive(Debug)]
-pub struct NodeLinkState {
+pub(crate) struct NodeLinkState {
     nodes: Vec<BrokerId>,
     cut: BTreeMap<(BrokerId, BrokerId), usize>,
     /// Whether `cut` is complete.
@@ -14,12 +14,12 @@ pub struct NodeLinkState {
 }
 
 impl NodeLinkState {
-    pub fn new(layout: Option<Layout>) -> Self {
+    pub(crate) fn new(layout: Option<Layout>) -> Self {
         Self { nodes: layout.map(Layout::nodes).unwrap_or_default(), cut: BTreeMap::new(), certain: true, has_been_slow: false }
     }
 
     /// Marks the state as unknown, because an invalid step may have changed anything.
-    pub fn forget_all(&mut self) {
+    pub(crate) fn forget_all(&mut self) {
         self.cut.clear();
         self.certain = false;
     }
@@ -128,7 +128,7 @@ pub(super) fn ends_are_valid(from: &Target, to: &Target, act: LinkAct, arguments
     true
 }
 
-pub fn operation(from: &Target, to: &Target, act: LinkAct, duration: Option<Duration>) -> Operation {
+pub(crate) fn operation(from: &Target, to: &Target, act: LinkAct, duration: Option<Duration>) -> Operation {
     let work = super::between(from, to, act == LinkAct::Cut && duration.is_none(), move |from, to| {
         let part = |act| operation(&Target::Node(from), &to.first().copied().map_or(Target::All, Target::Node), act, None);
         let call = Call::new(perform, (act, from, to.to_vec()));

@@ -22,7 +22,7 @@ pub(super) fn read(fault: Option<&str>, duration: Option<Duration>, arguments: &
 }
 
 /// Traffic through the proxy would pass a cut link, and would not follow a broker to its new address.
-pub fn check_steps(steps: &[Timed], span: Range<usize>, scene: &Scene<'_>) {
+pub(crate) fn check_steps(steps: &[Timed], span: Range<usize>, scene: &Scene<'_>) {
     let line_of = |needs: &[Capability]| {
         flatten(steps).into_iter().find(|step| step.operation.needs.is_some_and(|need| needs.contains(&need))).map(|step| step.line)
     };

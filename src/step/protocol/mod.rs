@@ -175,7 +175,7 @@ fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
     is_valid
 }
 
-pub fn api(arguments: &Fields<'_>, for_errors: bool, scene: &Scene<'_>) -> Option<i16> {
+pub(crate) fn api(arguments: &Fields<'_>, for_errors: bool, scene: &Scene<'_>) -> Option<i16> {
     let At { value, span } = arguments.text("api")?;
     let Some(key) = names::api_key(value) else {
         scene.report(
@@ -190,7 +190,7 @@ pub fn api(arguments: &Fields<'_>, for_errors: bool, scene: &Scene<'_>) -> Optio
     Some(key)
 }
 
-pub fn error(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ErrorCode> {
+pub(crate) fn error(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ErrorCode> {
     let At { value, span } = arguments.text("error")?;
     let code = names::error_named(value);
     if code.is_none() {

@@ -10,20 +10,20 @@ use crate::ordering::CollectTree;
 use crate::record::course::NodeEffect;
 
 #[derive(Debug, Default)]
-pub struct MemberStates {
-    pub groups: BTreeMap<String, Vec<NodeEffect>>,
+pub(crate) struct MemberStates {
+    pub(crate) groups: BTreeMap<String, Vec<NodeEffect>>,
     /// Groups in which a member is killed.
-    pub killed: BTreeSet<String>,
+    pub(crate) killed: BTreeSet<String>,
     /// Groups of consumers or producers with transactions, and their initial sizes.
     transactional: BTreeMap<String, usize>,
-    pub apps: BTreeSet<String>,
+    pub(crate) apps: BTreeSet<String>,
     /// Applications with `listen`, whose port serves one instance.
-    pub listening: BTreeSet<String>,
+    pub(crate) listening: BTreeSet<String>,
 }
 
 impl MemberStates {
     /// Steps are checked before the groups, whose topics they may create.
-    pub fn of(groups: &[Fields<'_>], producers: &[Fields<'_>], apps: &[Fields<'_>]) -> Self {
+    pub(crate) fn of(groups: &[Fields<'_>], producers: &[Fields<'_>], apps: &[Fields<'_>]) -> Self {
         let sized = |fields: &Fields<'_>| Some((fields.text("name")?.value.to_owned(), fields.integer("count").unwrap_or(1) as usize));
         let is_transactional =
             |fields: &&Fields<'_>| fields.choice("commit").map_or(fields.has("transaction"), |mode| mode == "transaction");
@@ -46,7 +46,7 @@ impl MemberStates {
 
 impl Scene<'_> {
     /// The states of a group's members, or a problem.
-    pub fn group(&self, name: &At<&str>) -> Option<Vec<NodeEffect>> {
+    pub(crate) fn group(&self, name: &At<&str>) -> Option<Vec<NodeEffect>> {
         let groups = &self.members.groups;
         if !groups.contains_key(name.value) {
             let problem = Problem::error(name.span.clone(), format!("unknown consumer group `{}`", name.value));
@@ -61,7 +61,7 @@ impl Scene<'_> {
     }
 
     /// Whether the client behind a role exists; reports a problem if not.
-    pub fn has_coordinator(&self, role: &Coordinator, text: &At<&str>) -> bool {
+    pub(crate) fn has_coordinator(&self, role: &Coordinator, text: &At<&str>) -> bool {
         let (group, index) = match role {
             Coordinator::Group(value) => return self.group(&At { value: value.as_str(), span: text.span.clone() }).is_some(),
             Coordinator::Transaction(group, index) => (group, *index as usize),

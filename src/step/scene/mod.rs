@@ -2,11 +2,11 @@
 //!
 //! `sequence` advances it step by step. Every reference to a node, topic or partition is checked against it.
 
-pub mod members;
-pub mod nodes;
-pub mod release;
-pub mod targets;
-pub mod topics;
+pub(crate) mod members;
+pub(crate) mod nodes;
+pub(crate) mod release;
+pub(crate) mod targets;
+pub(crate) mod topics;
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,41 +26,41 @@ use self::nodes::NodeStates;
 const EXPANDED_MAX: usize = 2_000_000;
 
 #[derive(Debug)]
-pub struct Scene<'p> {
-    pub problems: &'p Collector,
+pub(crate) struct Scene<'p> {
+    pub(crate) problems: &'p Collector,
     /// The offset of each line feed in the plan.
     line_ends: Vec<usize>,
     /// `None` if `[cluster]` is invalid, in which case nodes are not checked.
-    pub layout: Option<Layout>,
-    pub network: NetworkMode,
+    pub(crate) layout: Option<Layout>,
+    pub(crate) network: NetworkMode,
     /// The Kafka version. Empty if it is invalid.
-    pub kafka: String,
-    pub racks: Vec<String>,
-    pub heap_bytes: u64,
-    pub min_in_sync_replicas: Option<u64>,
-    pub security: Option<SecuritySpec>,
+    pub(crate) kafka: String,
+    pub(crate) racks: Vec<String>,
+    pub(crate) heap_bytes: u64,
+    pub(crate) min_in_sync_replicas: Option<u64>,
+    pub(crate) security: Option<SecuritySpec>,
     /// The brokers' `super.users`, if the plan sets them.
-    pub super_users: Option<String>,
+    pub(crate) super_users: Option<String>,
     /// The permissions that `acl` steps have revoked.
-    pub revoked: BTreeSet<String>,
-    pub releases: Releases,
-    pub topics: TopicStates,
-    pub nodes: NodeStates,
+    pub(crate) revoked: BTreeSet<String>,
+    pub(crate) releases: Releases,
+    pub(crate) topics: TopicStates,
+    pub(crate) nodes: NodeStates,
     /// Whether the nodes are pods, which Kubernetes restarts by itself.
-    pub has_pods: bool,
-    pub members: MemberStates,
-    pub links: NodeLinkState,
-    pub client_links: ClientLinkState,
-    pub depth: usize,
-    pub has_producers: bool,
+    pub(crate) has_pods: bool,
+    pub(crate) members: MemberStates,
+    pub(crate) links: NodeLinkState,
+    pub(crate) client_links: ClientLinkState,
+    pub(crate) depth: usize,
+    pub(crate) has_producers: bool,
     /// The applications and groups behind the protocol-aware proxy.
-    pub proxied: Vec<String>,
+    pub(crate) proxied: Vec<String>,
     /// Of each of those.
-    pub access: BTreeMap<String, ClientAccess>,
+    pub(crate) access: BTreeMap<String, ClientAccess>,
 }
 
 #[derive(Debug, Default)]
-pub struct TopicStates {
+pub(crate) struct TopicStates {
     /// Partition counts by topic; `None` if the count is invalid.
     existing: BTreeMap<String, Option<u32>>,
     /// Replication factors by topic, where known.
@@ -74,11 +74,11 @@ pub struct TopicStates {
     /// The topics that family names in the lists of clients have expanded to so far.
     expanded: Cell<usize>,
     /// Whether all topic names were valid. If not, no topic is reported as unknown.
-    pub complete: bool,
+    pub(crate) complete: bool,
 }
 
 impl<'p> Scene<'p> {
-    pub fn new(problems: &'p Collector, text: &str, layout: Option<Layout>, cluster: &ClusterConfig) -> Self {
+    pub(crate) fn new(problems: &'p Collector, text: &str, layout: Option<Layout>, cluster: &ClusterConfig) -> Self {
         Self {
             problems,
             line_ends: text.match_indices('\n').map(|(offset, _)| offset).collect(),
@@ -105,7 +105,7 @@ impl<'p> Scene<'p> {
         }
     }
 
-    pub fn report(&self, problem: Problem) {
+    pub(crate) fn report(&self, problem: Problem) {
         self.problems.push(problem);
     }
 
@@ -120,19 +120,19 @@ impl<'p> Scene<'p> {
     }
 
     /// Rejects something that needs KRaft, if the cluster runs in ZooKeeper mode. `what` is the subject of the message.
-    pub fn require_kraft(&self, span: Range<usize>, what: &str, hint: &str) {
+    pub(crate) fn require_kraft(&self, span: Range<usize>, what: &str, hint: &str) {
         if self.nodes.uses_zookeeper {
             self.error(span, format!("{what} requires KRaft, but the cluster uses ZooKeeper"), hint);
         }
     }
 
     /// The line on which a span starts, from 1.
-    pub fn line(&self, span: &Range<usize>) -> usize {
+    pub(crate) fn line(&self, span: &Range<usize>) -> usize {
         self.line_ends.partition_point(|end| *end < span.start) + 1
     }
 
     /// Checks that a node exists at this point. Any ID is accepted if the layout is unknown.
-    pub fn node(&self, id: &At<u64>) -> Option<BrokerId> {
+    pub(crate) fn node(&self, id: &At<u64>) -> Option<BrokerId> {
         let node = BrokerId(i32::try_from(id.value).unwrap_or(i32::MAX));
         if self.nodes.has(node) {
             return Some(node);
@@ -143,7 +143,7 @@ impl<'p> Scene<'p> {
     }
 
     /// Checks that a node exists at this point and is a broker.
-    pub fn broker(&self, id: &At<u64>) -> Option<BrokerId> {
+    pub(crate) fn broker(&self, id: &At<u64>) -> Option<BrokerId> {
         let node = self.node(id)?;
         if self.is_broker(node) {
             return Some(node);
@@ -152,12 +152,12 @@ impl<'p> Scene<'p> {
     }
 
     /// Whether an existing node is a broker. Always true if the layout is unknown.
-    pub fn is_broker(&self, node: BrokerId) -> bool {
+    pub(crate) fn is_broker(&self, node: BrokerId) -> bool {
         let is_unknown = self.layout.is_none() && self.nodes.count() == 0;
         is_unknown || self.nodes.brokers().contains(&node)
     }
 
-    pub fn describe_nodes(&self) -> String {
+    pub(crate) fn describe_nodes(&self) -> String {
         let Some(layout) = self.layout else { return format!("the cluster has brokers {}", describe::join(self.nodes.brokers())) };
         let first = layout.first_free();
         let added: Vec<String> = self.nodes.brokers().iter().filter(|broker| **broker >= first).map(ToString::to_string).collect();
@@ -166,7 +166,7 @@ impl<'p> Scene<'p> {
     }
 
     /// Checks that a topic exists at this point, and returns its partition count; `Some(None)` if the count is unknown.
-    pub fn topic(&self, name: &At<&str>) -> Option<Option<u32>> {
+    pub(crate) fn topic(&self, name: &At<&str>) -> Option<Option<u32>> {
         if let Some(partitions) = self.topics.existing.get(name.value) {
             return Some(*partitions);
         }
@@ -183,7 +183,7 @@ impl<'p> Scene<'p> {
     }
 
     /// Expands a name in a producer group's `topics` to that topic, or to its whole family. Topics that a later step creates are accepted.
-    pub fn topics_named(&self, name: &At<&str>) -> Vec<String> {
+    pub(crate) fn topics_named(&self, name: &At<&str>) -> Vec<String> {
         if self.topics.ever.contains(name.value) || !self.topics.complete || self.problems.is_full() {
             return vec![name.value.to_owned()];
         }
@@ -204,45 +204,45 @@ impl<'p> Scene<'p> {
 
 impl TopicStates {
     /// Whether a topic of this name exists now.
-    pub fn contains(&self, name: &str) -> bool {
+    pub(crate) fn contains(&self, name: &str) -> bool {
         self.existing.contains_key(name)
     }
 
     /// Whether the plan ever creates a topic or a topic family of this name.
-    pub fn is_ever_created(&self, name: &str) -> bool {
+    pub(crate) fn is_ever_created(&self, name: &str) -> bool {
         self.ever.contains(name) || self.families.contains_key(name)
     }
 
-    pub fn create(&mut self, name: &str, partitions: Option<u32>) {
+    pub(crate) fn create(&mut self, name: &str, partitions: Option<u32>) {
         self.existing.insert(name.to_owned(), partitions);
         self.ever.insert(name.to_owned());
         self.deleted.remove(name);
     }
 
-    pub fn replicas_of(&self, name: &str) -> Option<usize> {
+    pub(crate) fn replicas_of(&self, name: &str) -> Option<usize> {
         self.replicas.get(name).copied()
     }
 
-    pub fn set_replicas(&mut self, name: &str, replicas: Option<usize>) {
+    pub(crate) fn set_replicas(&mut self, name: &str, replicas: Option<usize>) {
         match replicas {
             Some(replicas) => self.replicas.insert(name.to_owned(), replicas),
             None => self.replicas.remove(name),
         };
     }
 
-    pub fn create_family(&mut self, name: &str, members: &[String], partitions: Option<u32>) {
+    pub(crate) fn create_family(&mut self, name: &str, members: &[String], partitions: Option<u32>) {
         for member in members {
             self.create(member, partitions);
         }
         self.families.insert(name.to_owned(), members.to_vec());
     }
 
-    pub fn delete(&mut self, name: &str, line: usize) {
+    pub(crate) fn delete(&mut self, name: &str, line: usize) {
         self.existing.remove(name);
         self.deleted.insert(name.to_owned(), line);
     }
 
-    pub fn grow(&mut self, name: &str, partitions: u32) {
+    pub(crate) fn grow(&mut self, name: &str, partitions: u32) {
         self.existing.insert(name.to_owned(), Some(partitions));
     }
 }

@@ -52,7 +52,7 @@ enum NetworkState {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NodeChange {
+pub(crate) enum NodeChange {
     TakeDown,
     Start,
     Restart,
@@ -65,59 +65,59 @@ pub enum NodeChange {
 
 impl NodeChange {
     /// Whether this is a repair. A repair cannot target a role, because roles select only healthy nodes.
-    pub fn is_repair(self) -> bool {
+    pub(crate) fn is_repair(self) -> bool {
         matches!(self, Self::Start | Self::Unpause | Self::Connect)
     }
 }
 
 #[derive(Debug)]
-pub struct NodeStates {
+pub(crate) struct NodeStates {
     states: BTreeMap<BrokerId, KnownState>,
     brokers: Vec<BrokerId>,
     controllers: Vec<BrokerId>,
     /// If set, `controllers` are ZooKeeper servers, and the active controller is a broker.
-    pub uses_zookeeper: bool,
+    pub(crate) uses_zookeeper: bool,
     /// Whether every step so far was valid. If not, any node may be in any state.
     certain: bool,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub struct NoEffect {
-    pub message: String,
-    pub hint: String,
+pub(crate) struct NoEffect {
+    pub(crate) message: String,
+    pub(crate) hint: String,
 }
 
 impl NodeStates {
-    pub fn new(layout: Option<Layout>) -> Self {
+    pub(crate) fn new(layout: Option<Layout>) -> Self {
         let ids = |of: fn(Layout) -> Vec<BrokerId>| layout.map(of).unwrap_or_default();
         Self::of(ids(Layout::brokers), ids(Layout::controllers))
     }
 
-    pub fn of(brokers: Vec<BrokerId>, controllers: Vec<BrokerId>) -> Self {
+    pub(crate) fn of(brokers: Vec<BrokerId>, controllers: Vec<BrokerId>) -> Self {
         let states = brokers.iter().chain(&controllers).map(|node| (*node, HEALTHY)).collect_tree();
         Self { states, brokers, controllers, uses_zookeeper: false, certain: true }
     }
 
-    pub fn with_zookeeper(self, uses_zookeeper: bool) -> Self {
+    pub(crate) fn with_zookeeper(self, uses_zookeeper: bool) -> Self {
         Self { uses_zookeeper, ..self }
     }
 
-    pub fn dedicated_role(&self) -> &'static str {
+    pub(crate) fn dedicated_role(&self) -> &'static str {
         if self.uses_zookeeper { "ZooKeeper server" } else { "dedicated controller" }
     }
 
     /// Whether the node exists at this point. Without a layout, any ID is accepted.
-    pub fn has(&self, node: BrokerId) -> bool {
+    pub(crate) fn has(&self, node: BrokerId) -> bool {
         self.states.is_empty() || self.states.contains_key(&node)
     }
 
     /// The brokers at this point; empty without a layout.
-    pub fn brokers(&self) -> &[BrokerId] {
+    pub(crate) fn brokers(&self) -> &[BrokerId] {
         &self.brokers
     }
 
     /// Adds a broker and returns its ID.
-    pub fn join(&mut self) -> BrokerId {
+    pub(crate) fn join(&mut self) -> BrokerId {
         let next = self.next();
         self.states.insert(next, HEALTHY);
         self.brokers.push(next);
@@ -125,17 +125,17 @@ impl NodeStates {
     }
 
     /// The id of the next broker that joins.
-    pub fn next(&self) -> BrokerId {
+    pub(crate) fn next(&self) -> BrokerId {
         BrokerId(self.states.keys().last().map_or(0, |last| last.0).saturating_add(1))
     }
 
     /// The number of nodes at this point.
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.states.len()
     }
 
     /// Applies a step, and returns the reason if it is certain to have no effect.
-    pub fn apply(&mut self, change: NodeChange, target: &Target, line: usize) -> Option<NoEffect> {
+    pub(crate) fn apply(&mut self, change: NodeChange, target: &Target, line: usize) -> Option<NoEffect> {
         match target {
             Target::All => self.apply_to_all(change, line),
             _ if target.is_fixed() => {
@@ -149,7 +149,7 @@ impl NodeStates {
     }
 
     /// The nodes of a target that is an ID or a rack; otherwise none.
-    pub fn named(&self, target: &Target) -> Vec<BrokerId> {
+    pub(crate) fn named(&self, target: &Target) -> Vec<BrokerId> {
         match target {
             Target::Node(node) => vec![*node],
             Target::Rack(rack) => rack.select(&self.brokers),
@@ -158,7 +158,7 @@ impl NodeStates {
     }
 
     /// The nodes of a target. For a role, one of those that can have it: if possible, one that is no controller.
-    pub fn example_of(&self, target: &Target) -> Vec<BrokerId> {
+    pub(crate) fn example_of(&self, target: &Target) -> Vec<BrokerId> {
         if target.is_fixed() {
             return self.named(target);
         }
@@ -192,7 +192,7 @@ impl NodeStates {
     }
 
     /// Marks all states as unknown, because an invalid step may have changed anything.
-    pub fn forget_all(&mut self) {
+    pub(crate) fn forget_all(&mut self) {
         self.certain = false;
         for known in self.states.values_mut() {
             *known = UNKNOWN;
@@ -214,7 +214,7 @@ impl NodeStates {
 
     /// The controllers known to be unavailable and the quorum's size, if the rest are not a majority. `also` lists nodes that a step takes
     /// down temporarily.
-    pub fn lost_quorum(&self, also: &[BrokerId]) -> Option<(Vec<BrokerId>, usize)> {
+    pub(crate) fn lost_quorum(&self, also: &[BrokerId]) -> Option<(Vec<BrokerId>, usize)> {
         let out = |node: &BrokerId| also.contains(node) || self.states.get(node).is_some_and(|known| known.is_unavailable());
         let lost: Vec<BrokerId> = self.controllers.iter().copied().filter(out).collect();
         let total = self.controllers.len();

@@ -6,7 +6,7 @@ use crate::properties::server_config::RELEASES;
 
 const KAFKA_OLDEST: (u32, u32) = (3, 9);
 
-pub fn image<'p>(fields: &Fields<'p>) -> Option<&'p str> {
+pub(crate) fn image<'p>(fields: &Fields<'p>) -> Option<&'p str> {
     let image = fields.text("image")?;
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._/:@-".contains(c);
     if image.value.starts_with(|c: char| c.is_ascii_alphanumeric()) && image.value.chars().all(is_allowed) {
@@ -17,7 +17,7 @@ pub fn image<'p>(fields: &Fields<'p>) -> Option<&'p str> {
     None
 }
 
-pub fn kafka(fields: &Fields<'_>) -> Option<String> {
+pub(crate) fn kafka(fields: &Fields<'_>) -> Option<String> {
     let text = fields.text("kafka")?;
     let version = release_of(text.value);
     let Err((wrong, hint)) = kafka_version(&version) else { return Some(version) };
@@ -26,7 +26,7 @@ pub fn kafka(fields: &Fields<'_>) -> Option<String> {
 }
 
 /// `MAJOR.MINOR` means the tested release of that series, or else its first. Any other text is unchanged.
-pub fn release_of(version: &str) -> String {
+pub(crate) fn release_of(version: &str) -> String {
     if !version.split_once('.').is_some_and(|parts| <[&str; 2]>::from(parts).iter().all(|part| part.parse::<u32>().is_ok())) {
         return version.to_owned();
     }
@@ -35,7 +35,7 @@ pub fn release_of(version: &str) -> String {
 }
 
 /// Checks that a Kafka version is supported. The error is a message and a hint.
-pub fn kafka_version(text: &str) -> Result<(), (String, &'static str)> {
+pub(crate) fn kafka_version(text: &str) -> Result<(), (String, &'static str)> {
     let parts: Option<Vec<u32>> = text.split('.').map(|part| part.parse().ok()).collect();
     match parts.as_deref() {
         Some([major, minor, _]) if (*major, *minor) >= KAFKA_OLDEST => Ok(()),

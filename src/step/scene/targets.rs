@@ -23,23 +23,23 @@ const ROLES: [&str; 8] = [
 ];
 
 /// The pattern of all roles, for the schema.
-pub const ROLE_PATTERN: &str =
+pub(crate) const ROLE_PATTERN: &str =
     r"^(controller|random|all|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|((transaction-)?coordinator-of|rack)\(.+\))$";
 /// The pattern of a link's `from`: a role that selects one node, or `clients`.
-pub const SENDER_PATTERN: &str =
+pub(crate) const SENDER_PATTERN: &str =
     r"^(clients|controller|random|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|(transaction-)?coordinator-of\(.+\))$";
 
 /// A node or a role under `key`. Dedicated controllers are accepted.
-pub fn node_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
+pub(crate) fn node_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
     id_or_role(key, fields, scene, |id| scene.node(id).map(Target::Node))
 }
 
-pub fn broker_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
+pub(crate) fn broker_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
     id_or_role(key, fields, scene, |id| scene.broker(id).map(Target::Node))
 }
 
 /// `broker = ...` or `node = ...`.
-pub fn read(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
+pub(crate) fn read(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
     if fields.has("node") {
         let id = At { value: fields.integer("node")?, span: fields.span_of("node") };
         return scene.node(&id).map(Target::Node);
@@ -105,14 +105,14 @@ fn rack(name: &str, source: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
     Some(Target::Rack(rack))
 }
 
-pub fn existing_partition(topic: &str, partition: u32, source: &At<&str>, scene: &Scene<'_>) -> Option<TopicPartition> {
+pub(crate) fn existing_partition(topic: &str, partition: u32, source: &At<&str>, scene: &Scene<'_>) -> Option<TopicPartition> {
     let name = At { value: topic, span: source.span.clone() };
     let partition = existing(&At { value: partition.into(), span: source.span.clone() }, &name, scene.topic(&name)?, scene)?;
     Some(TopicPartition { topic: topic.into(), partition })
 }
 
 /// `topic` and `partition`; `None` for the partition means all.
-pub fn partitions(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<(TopicName, Option<PartitionIndex>)> {
+pub(crate) fn partitions(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<(TopicName, Option<PartitionIndex>)> {
     let partition = arguments.partition_or_all("partition");
     let topic = arguments.text("topic")?;
     let count = scene.topic(&topic)?;
@@ -121,7 +121,7 @@ pub fn partitions(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<(TopicNam
 }
 
 /// Checks that the topic has this partition.
-pub fn existing(partition: &At<u64>, topic: &At<&str>, partitions: Option<u32>, scene: &Scene<'_>) -> Option<PartitionIndex> {
+pub(crate) fn existing(partition: &At<u64>, topic: &At<&str>, partitions: Option<u32>, scene: &Scene<'_>) -> Option<PartitionIndex> {
     if let Some(partitions) = partitions.filter(|partitions| partition.value >= u64::from(*partitions)) {
         let message = format!("topic `{}` has no partition {} at this step", topic.value, partition.value);
         return scene.reject(partition.span.clone(), message, format!("it has partitions 0 to {}", partitions.saturating_sub(1)));

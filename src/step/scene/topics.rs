@@ -24,7 +24,7 @@ const COPIES_BYTES_MAX: usize = 64 << 20;
 const ROWS: &str = "list the replicas of each partition, preferred leader first, as in [1, 2]";
 
 /// Reads all sections; families are expanded.
-pub fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicSpec> {
+pub(crate) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicSpec> {
     let mut specs = Vec::new();
     let mut copied_bytes = 0;
     for fields in sections {
@@ -89,7 +89,7 @@ fn members(name: &str, fields: &Fields<'_>) -> Vec<String> {
 }
 
 /// Reads a topic's settings other than its name; `None` if they are invalid. A value that Kafka rejects is reported with `severity`.
-pub fn shape(fields: &Fields<'_>, severity: Severity, scene: &Scene<'_>) -> Option<TopicSpec> {
+pub(crate) fn shape(fields: &Fields<'_>, severity: Severity, scene: &Scene<'_>) -> Option<TopicSpec> {
     let config = config(fields, "config", severity, scene);
     let placed = if fields.has("assignment") { assignment(fields, scene) } else { factor(fields, scene) };
     let partitions = partitions(fields, placed.as_ref(), scene);
@@ -100,12 +100,12 @@ pub fn shape(fields: &Fields<'_>, severity: Severity, scene: &Scene<'_>) -> Opti
 }
 
 /// The topic properties under a key. A step only warns of a value that Kafka rejects: the run then records the failed step.
-pub fn config(fields: &Fields<'_>, key: &str, severity: Severity, scene: &Scene<'_>) -> Vec<Property> {
+pub(crate) fn config(fields: &Fields<'_>, key: &str, severity: Severity, scene: &Scene<'_>) -> Vec<Property> {
     properties::validated(fields, properties::inline(fields, key, Scope::Topic), Scope::Topic, &scene.kafka, severity)
 }
 
 /// Reads the settings that `recreate-topic` changes; `None` if they are invalid.
-pub fn reshape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Reshape> {
+pub(crate) fn reshape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Reshape> {
     let config = config(fields, "config", Severity::Warning, scene);
     let replication = if fields.has("assignment") {
         Some(assignment(fields, scene)?)
@@ -160,7 +160,7 @@ fn assignment(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
 }
 
 /// Reads one partition's replicas: at least one, all distinct, and all existing brokers.
-pub fn replicas(row: &At<Vec<At<u64>>>, scene: &Scene<'_>) -> Option<Vec<BrokerId>> {
+pub(crate) fn replicas(row: &At<Vec<At<u64>>>, scene: &Scene<'_>) -> Option<Vec<BrokerId>> {
     let brokers: Vec<BrokerId> = row.value.iter().filter_map(|id| scene.broker(id)).collect();
     let distinct: BTreeSet<u64> = row.value.iter().map(|id| id.value).collect_tree();
     if row.value.is_empty() {

@@ -66,7 +66,7 @@ struct Search<'a> {
 }
 
 impl Bench {
-    pub fn results(&self) -> Results<'_> {
+    pub(crate) fn results(&self) -> Results<'_> {
         let mut search = Search { bench: self, replayed: 0, results: Results::default(), has_enough_consumers: false };
         match search.all_steps() {
             Err(Stop::NeedsRun(variation)) => search.results.next = Some(variation),

@@ -5,7 +5,7 @@
 
 mod flows;
 mod loss;
-pub mod model;
+pub(crate) mod model;
 pub(super) mod skips;
 
 use std::cmp::Reverse;

@@ -8,7 +8,7 @@ use crate::model::{Audited, GroupMetric, MetricId};
 /// What happened to the records, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Harm {
+pub(crate) enum Harm {
     Lost,
     Skipped,
     Duplicated,
@@ -16,7 +16,7 @@ pub enum Harm {
 }
 
 impl Harm {
-    pub fn metric(self) -> MetricId {
+    pub(crate) fn metric(self) -> MetricId {
         match self {
             Self::Lost => MetricId::Audited(Audited::Lost),
             Self::Skipped => MetricId::Group(GroupMetric::Skipped),
@@ -25,7 +25,7 @@ impl Harm {
         }
     }
 
-    pub fn word(self) -> &'static str {
+    pub(crate) fn word(self) -> &'static str {
         match self {
             Self::Lost => "lost",
             Self::Skipped => "skipped",
@@ -37,7 +37,7 @@ impl Harm {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum DamageCause {
+pub(crate) enum DamageCause {
     /// With `acks` of 0 or 1, the leader changed before its followers had the records.
     AcksBeforeReplication,
     /// With `acks=0`, the records never reached a log.
@@ -64,29 +64,29 @@ pub enum DamageCause {
 
 /// The records of one group or application that one cause has harmed in one way.
 #[derive(Clone, Debug, Serialize)]
-pub struct Damage {
-    pub kind: Harm,
-    pub cause: DamageCause,
-    pub records: u64,
+pub(crate) struct Damage {
+    pub(crate) kind: Harm,
+    pub(crate) cause: DamageCause,
+    pub(crate) records: u64,
     /// `None`: there were too many ranges of lost records to keep them all.
-    pub group: Option<String>,
+    pub(crate) group: Option<String>,
     /// The partition with most of these records, if known.
-    pub partition: Option<String>,
+    pub(crate) partition: Option<String>,
     /// The incidents that could have caused it, most likely first.
-    pub incidents: Vec<u32>,
+    pub(crate) incidents: Vec<u32>,
     /// Whether an expectation is about these records.
-    pub is_expected: bool,
+    pub(crate) is_expected: bool,
     /// Retention or a step deleted them, which is no loss.
     #[serde(skip)]
-    pub is_planned: bool,
-    pub explanation: String,
+    pub(crate) is_planned: bool,
+    pub(crate) explanation: String,
     /// This and `why` are the parts of the explanation. Without a cause, `why` is an observation or empty.
     #[serde(skip)]
-    pub effect: String,
+    pub(crate) effect: String,
     #[serde(skip)]
-    pub why: String,
+    pub(crate) why: String,
     /// The flow that has counted these records.
     #[serde(skip)]
-    pub flow: Option<String>,
-    pub advice: Vec<Advice>,
+    pub(crate) flow: Option<String>,
+    pub(crate) advice: Vec<Advice>,
 }

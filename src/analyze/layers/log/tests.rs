@@ -6,7 +6,7 @@ use crate::record::layer_events::ControllerChange;
 use crate::record::sample::Sample;
 use crate::record::sample::layers::{PartitionSpec as Partition, fenced, registered, stopping, unfenced};
 
-pub fn log(stream: &Sample) -> (MetadataLog, Index) {
+pub(crate) fn log(stream: &Sample) -> (MetadataLog, Index) {
     let mut log = MetadataLog::default();
     let mut index = Index::default();
     for timed in &stream.events {

@@ -13,43 +13,43 @@ use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::course::Subject;
 use crate::record::layer_events::Layer;
 
-pub const IDLE: Reason = reason(Cause::ApplicationStalled, Layer::Delivery, None, Why::Idle);
+pub(crate) const IDLE: Reason = reason(Cause::ApplicationStalled, Layer::Delivery, None, Why::Idle);
 
 /// Periods with their reasons, the most specific first.
-pub type Periods = Vec<(Range<i64>, Reason)>;
+pub(crate) type Periods = Vec<(Range<i64>, Reason)>;
 
 #[derive(Clone, Debug, Default)]
-pub struct AppBehaviour {
-    pub topics: BTreeSet<TopicName>,
+pub(crate) struct AppBehaviour {
+    pub(crate) topics: BTreeSet<TopicName>,
     /// Periods that explain both reads and writes.
-    pub common: Periods,
+    pub(crate) common: Periods,
     /// Periods that explain the writes of all instances.
-    pub writes: Periods,
+    pub(crate) writes: Periods,
     /// Periods in which its group could not commit.
-    pub commits: Periods,
+    pub(crate) commits: Periods,
     /// Periods that explain one instance's writes.
-    pub writes_by_instance: BTreeMap<u32, Periods>,
+    pub(crate) writes_by_instance: BTreeMap<u32, Periods>,
     /// By instance: since when it has had no process, if it never had one again.
-    pub ended_us: BTreeMap<u32, i64>,
+    pub(crate) ended_us: BTreeMap<u32, i64>,
     /// The same for all of its instances.
-    pub all_ended_us: Option<i64>,
+    pub(crate) all_ended_us: Option<i64>,
     /// Periods that explain reads, by topic and partition.
-    pub reads: BTreeMap<(String, i32), Periods>,
+    pub(crate) reads: BTreeMap<(String, i32), Periods>,
     /// Periods that explain only otherwise unexplained time.
-    pub while_idle: Periods,
+    pub(crate) while_idle: Periods,
     /// When it was losing connections, or had lost all contact.
-    pub lost_contact: Vec<Range<i64>>,
+    pub(crate) lost_contact: Vec<Range<i64>>,
     /// When it waited for a leader's response.
-    pub leader_waits: Periods,
+    pub(crate) leader_waits: Periods,
 }
 
 impl OutageExplainer<'_> {
-    pub fn is_application(&self, interval: &OutageInterval) -> bool {
+    pub(crate) fn is_application(&self, interval: &OutageInterval) -> bool {
         self.behaviours.contains_key(owner_of(self.intervals.groups.name(interval.pair.group)))
     }
 
     /// Whether the topic or client that a step names is that of the outage. Plans often apply the same step to several in turn.
-    pub fn targets(&self, subject: &Subject, interval: &OutageInterval) -> Option<bool> {
+    pub(crate) fn targets(&self, subject: &Subject, interval: &OutageInterval) -> Option<bool> {
         let client = owner_of(self.intervals.groups.name(interval.pair.group));
         let Some(behaviour) = self.behaviours.get(client) else {
             return Some(subject.guarded_topic()? == self.intervals.topics.name(interval.pair.topic));
@@ -112,7 +112,7 @@ impl OutageExplainer<'_> {
     }
 
     /// Whether the segment's reason is that of the outage's own partition.
-    pub fn is_blocked(&self, interval: &OutageInterval, segment: &OutageSegment) -> bool {
+    pub(crate) fn is_blocked(&self, interval: &OutageInterval, segment: &OutageSegment) -> bool {
         let needs_followers = self.needs_followers(self.intervals.groups.name(interval.pair.group));
         let is_same = |block: &OutageSegment| block.reason == segment.reason && block.clipped(segment.from_us, segment.until_us).is_some();
         self.wait(interval).is_some_and(|wait| self.blocks(wait.partition, needs_followers).iter().any(is_same))

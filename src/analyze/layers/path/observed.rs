@@ -18,7 +18,7 @@ use crate::record::layer_events::Layer;
 const CLOSED_MIN: usize = 5;
 
 impl OutageExplainer<'_> {
-    pub fn evidence(&self, group: &str) -> Rc<ClientEvidence> {
+    pub(crate) fn evidence(&self, group: &str) -> Rc<ClientEvidence> {
         let client = owner_of(group);
         let mut known = self.evidence.borrow_mut();
         if let Some(evidence) = known.get(client) {
@@ -28,7 +28,7 @@ impl OutageExplainer<'_> {
     }
 
     /// The segments of an application's stall that belongs to no partition.
-    pub fn explain_by_observations(&self, app: &str, stall: &Range<i64>) -> Vec<Proof> {
+    pub(crate) fn explain_by_observations(&self, app: &str, stall: &Range<i64>) -> Vec<Proof> {
         Proof::from_candidates(stall, self.client_candidates(app, stall, None))
     }
 

@@ -56,7 +56,7 @@ fn millis(us: f64) -> String {
 
 impl Limit {
     /// Without advice.
-    pub fn of(kind: LimitKind, evidence: String) -> Self {
+    pub(crate) fn of(kind: LimitKind, evidence: String) -> Self {
         let is_confirmed = kind != LimitKind::Unknown;
         Self { kind, is_confirmed, broker: None, evidence, advice: None, changes: Vec::new(), alternatives: Vec::new() }
     }

@@ -24,18 +24,18 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A run's lease, and a topic for it that the controller has agreed to create.
 #[derive(Clone, Debug)]
-pub struct Claim {
-    pub lease: Lease,
-    pub topic: NewTopic,
+pub(crate) struct Claim {
+    pub(crate) lease: Lease,
+    pub(crate) topic: NewTopic,
 }
 
 /// One run's access to the lease.
 #[derive(Clone, Copy, Debug)]
-pub struct Claimant<'a> {
-    pub endpoint: &'a ClusterEndpoint,
-    pub survey: &'a Survey,
-    pub journals: &'a Path,
-    pub run: &'a str,
+pub(crate) struct Claimant<'a> {
+    pub(crate) endpoint: &'a ClusterEndpoint,
+    pub(crate) survey: &'a Survey,
+    pub(crate) journals: &'a Path,
+    pub(crate) run: &'a str,
 }
 
 fn failed(doing: &str, error: &AdminError) -> ClusterError {
@@ -84,7 +84,7 @@ impl Claimant<'_> {
     }
 
     /// The first claim that the controller would create. `planned` is one of the plan's topics. It changes nothing.
-    pub async fn choose(self, planned: Option<&NewTopic>) -> Result<Claim, ClusterError> {
+    pub(crate) async fn choose(self, planned: Option<&NewTopic>) -> Result<Claim, ClusterError> {
         let admin = self.admin();
         let mut rejection = None;
         for lease in Lease::candidates(self.run, planned.map(|topic| &topic.name)) {
@@ -118,7 +118,7 @@ impl Claimant<'_> {
     }
 
     /// Fails if another run holds the lease. It changes nothing.
-    pub async fn check_free(self) -> Result<(), ClusterError> {
+    pub(crate) async fn check_free(self) -> Result<(), ClusterError> {
         let mut claims = self.survey.leases.clone();
         let deadline = self.endpoint.clock.now() + DELETION_TIME;
         while let Some(holder) = self.rivals(claims)?.first() {
@@ -132,7 +132,7 @@ impl Claimant<'_> {
     }
 
     /// Of simultaneous claims, the one with the lowest run ID stays, and the others are withdrawn.
-    pub async fn take(self, claim: &Claim) -> Result<(), ClusterError> {
+    pub(crate) async fn take(self, claim: &Claim) -> Result<(), ClusterError> {
         let admin = self.admin();
         admin.create_topics(std::slice::from_ref(&claim.topic)).await.map_err(|error| failed("create", &error))?;
         let outcome = self.until_decided(&admin, &claim.lease).await;

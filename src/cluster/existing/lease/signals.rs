@@ -14,11 +14,11 @@ use crate::kafka::admin::{Admin, AdminError, ClusterView, ErrorCode, NewTopic, P
 const ANSWER_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Leaves the holder time to wait out a frozen broker twice: while it looks for the ping, and while it answers.
-pub const PING_TIMEOUT: Duration = Duration::from_secs(15);
+pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Whether repeating a deletion is futile.
-pub fn refuses_deletion(code: ErrorCode) -> bool {
+pub(crate) fn refuses_deletion(code: ErrorCode) -> bool {
     code == ErrorCode::TOPIC_DELETION_DISABLED || code.is_authorization()
 }
 
@@ -29,11 +29,11 @@ fn lists(view: &ClusterView, name: &TopicName) -> bool {
 
 /// Creates the other topics of a lease as copies of its claim, which has passed the topic policy.
 #[derive(Clone, Copy, Debug)]
-pub struct Signals<'a> {
-    pub admin: &'a Admin,
-    pub lease: &'a Lease,
+pub(crate) struct Signals<'a> {
+    pub(crate) admin: &'a Admin,
+    pub(crate) lease: &'a Lease,
     /// The properties of the claim. `None`: they are read from the cluster.
-    pub config: Option<&'a BTreeMap<String, String>>,
+    pub(crate) config: Option<&'a BTreeMap<String, String>>,
 }
 
 impl<'a> Signals<'a> {
@@ -84,13 +84,13 @@ impl<'a> Signals<'a> {
     }
 
     /// For a claim that the cluster has refused to delete.
-    pub async fn release(self) -> Result<(), AdminError> {
+    pub(crate) async fn release(self) -> Result<(), AdminError> {
         self.create(Role::Release).await
     }
 
     /// Whether the holder may be running: only a ping that is still listed after [`PING_TIMEOUT`] shows that it is not. `view` has all
     /// topics.
-    pub async fn ping(self, view: &ClusterView, clock: &Clock) -> Result<bool, AdminError> {
+    pub(crate) async fn ping(self, view: &ClusterView, clock: &Clock) -> Result<bool, AdminError> {
         let mut number = 0;
         while lists(view, &self.lease.name(Role::Pong(number))) {
             number += 1;
@@ -115,7 +115,7 @@ impl<'a> Signals<'a> {
 }
 
 /// Never returns. The holder runs it from its claim to the end of its teardown.
-pub async fn answer_pings(admin: Admin, claim: Claim) {
+pub(crate) async fn answer_pings(admin: Admin, claim: Claim) {
     let mut number = 0;
     loop {
         tokio::time::sleep(ANSWER_INTERVAL).await;

@@ -239,10 +239,10 @@ fn with_every_node_in_backoff_the_client_goes_back_to_its_bootstrap_list() {
     }
     lab.run_silent(ms(300));
     assert!(lab.events.iter().any(|event| matches!(event, ClientEvent::Rebootstrapped { .. })));
-    assert!(lab.core.snapshot().is_bootstrap);
+    assert!(lab.core.snapshot().is_bootstrap());
     lab.dead.clear();
     lab.run(ms(2_500));
-    assert!(!lab.core.snapshot().is_bootstrap);
+    assert!(!lab.core.snapshot().is_bootstrap());
 }
 
 #[test]

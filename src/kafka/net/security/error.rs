@@ -92,19 +92,17 @@ pub enum HandshakeError {
 impl HandshakeError {
     /// Whether this is what Java calls an `AuthenticationException`, which a retry cannot fix. A closed connection is not one, and
     /// neither is a login that was rejected only for the rate of new connections.
-    #[must_use]
-    pub fn is_authentication(&self) -> bool {
+    pub(crate) fn is_authentication(&self) -> bool {
         !matches!(self, Self::TlsClosed(_) | Self::SaslClosed(_) | Self::Wire(_)) && !self.is_throttled()
     }
 
     /// Amazon MSK with IAM enforces its quota of new connections by rejecting logins. Only the message differs from a real rejection.
-    pub fn is_throttled(&self) -> bool {
+    pub(crate) fn is_throttled(&self) -> bool {
         matches!(self, Self::Denied(message) if is_connection_quota(message))
     }
 
     /// Converts this to the Java client's exception, for requests that wait for the connection.
-    #[must_use]
-    pub fn to_failure(&self) -> Failure {
+    pub(crate) fn to_failure(&self) -> Failure {
         let (kind, code, text) = match self {
             Self::MechanismRefused { .. } => {
                 ("UnsupportedSaslMechanismException", Some(ErrorCode::UNSUPPORTED_SASL_MECHANISM), format!("The broker {self}"))
@@ -117,8 +115,7 @@ impl HandshakeError {
     }
 
     /// Classifies an I/O error of a TLS stream.
-    #[must_use]
-    pub fn of_tls(error: io::Error) -> Self {
+    pub(crate) fn of_tls(error: io::Error) -> Self {
         match tls_error(&error) {
             Some(error) => Self::of_rustls(error),
             None => Self::TlsClosed(error),
@@ -148,8 +145,7 @@ impl HandshakeError {
     }
 
     /// Finds a TLS alert in an error of an established stream. In TLS 1.3, a broker rejects a client certificate only after the handshake.
-    #[must_use]
-    pub fn refusal_in(error: &io::Error) -> Option<Self> {
+    pub(crate) fn refusal_in(error: &io::Error) -> Option<Self> {
         if let Some(rustls::Error::AlertReceived(alert)) = tls_error(error) {
             return Some(Self::Alert(format!("{alert:?}")));
         }

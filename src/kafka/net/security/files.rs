@@ -11,7 +11,7 @@ use super::{PropertiesError, Security};
 /// It holds secrets, so `Debug` shows nothing of it.
 #[derive(Clone, Default, Serialize, Deserialize, derive_more::Debug)]
 #[debug("ClientFiles {{ .. }}")]
-pub struct ClientFiles {
+pub(crate) struct ClientFiles {
     properties: String,
     /// Base64 contents, keyed by the path in the properties.
     files: BTreeMap<String, String>,
@@ -19,7 +19,7 @@ pub struct ClientFiles {
 
 impl ClientFiles {
     /// Properties that name no file.
-    pub fn inline(properties: String) -> Self {
+    pub(crate) fn inline(properties: String) -> Self {
         Self { properties, files: BTreeMap::new() }
     }
 
@@ -27,7 +27,7 @@ impl ClientFiles {
         self.files.insert(path.to_owned(), BASE64_STANDARD.encode(content));
     }
 
-    pub fn security(&self) -> Result<Security, PropertiesError> {
+    pub(crate) fn security(&self) -> Result<Security, PropertiesError> {
         let read = |path: &str| BASE64_STANDARD.decode(self.files.get(path).ok_or(io::ErrorKind::NotFound)?).map_err(io::Error::other);
         Security::of_client_properties(&self.properties, &read)
     }

@@ -17,7 +17,7 @@ use super::error::HandshakeError;
 use super::tls::Tls;
 
 /// TLS with the system's CAs for an `https:` URL.
-pub fn system_tls(url: &Uri) -> Result<Option<Arc<ClientConfig>>, String> {
+pub(crate) fn system_tls(url: &Uri) -> Result<Option<Arc<ClientConfig>>, String> {
     let cipher_suites = rustls::crypto::ring::DEFAULT_CIPHER_SUITES.to_vec();
     let config = || Tls { truststore: None, keys: Vec::new(), verifies_host: true, cipher_suites }.into_config();
     (url.scheme_str() == Some("https")).then(config).transpose().map_err(|error| format!("cannot be verified: {error}"))
@@ -26,7 +26,7 @@ pub fn system_tls(url: &Uri) -> Result<Option<Arc<ClientConfig>>, String> {
 /// A client that follows no redirects and uses no proxy, so that credentials reach only the server that the user has named.
 ///
 /// `tls` is `None` for `http:`. A host's addresses share `connect_within`, so that a silent one leaves time for the others.
-pub fn client(tls: Option<Arc<ClientConfig>>, connect_within: Duration) -> Result<Client, String> {
+pub(crate) fn client(tls: Option<Arc<ClientConfig>>, connect_within: Duration) -> Result<Client, String> {
     let tls = match tls {
         Some(tls) => Arc::unwrap_or_clone(tls),
         // reqwest needs TLS settings even for `http:`, and its defaults need a process-wide provider and the system's CAs.
@@ -46,7 +46,7 @@ pub fn client(tls: Option<Arc<ClientConfig>>, connect_within: Duration) -> Resul
 }
 
 /// The caller must apply a timeout.
-pub async fn exchange(request: RequestBuilder, response_mib_max: usize) -> Result<(StatusCode, Bytes), String> {
+pub(crate) async fn exchange(request: RequestBuilder, response_mib_max: usize) -> Result<(StatusCode, Bytes), String> {
     let response = request.send().await.map_err(|error| describe(&error.without_url()))?;
     let status = response.status();
     let body = Limited::new(Body::from(response), response_mib_max << 20).collect().await;

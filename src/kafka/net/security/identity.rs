@@ -8,7 +8,7 @@ use super::Security;
 #[derive(Clone, Debug)]
 pub struct Identity {
     /// Its `client.id`.
-    pub client_id: Arc<str>,
+    pub(crate) client_id: Arc<str>,
     /// How its connections are secured.
     pub security: Security,
 }

@@ -6,7 +6,7 @@
 mod client_keys;
 mod error;
 mod files;
-pub mod http;
+pub(crate) mod http;
 mod identity;
 mod java;
 mod oauth;
@@ -32,16 +32,16 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::pki_types::ServerName;
 
-pub use error::{HandshakeError, SecurityError};
-pub use files::ClientFiles;
-pub use identity::Identity;
-pub use java::PropertiesError;
+pub(crate) use error::{HandshakeError, SecurityError};
+pub(crate) use files::ClientFiles;
+pub(crate) use identity::Identity;
+pub(crate) use java::PropertiesError;
 pub use sasl::{Credentials, Mechanism};
-pub use scram::{ScramError, ScramVerifier};
+pub(crate) use scram::{ScramError, ScramVerifier};
 pub use secret::Secret;
-pub use server::{ServerTls, TRUSTSTORE_PASSWORD, Truststores};
-pub use session::Session;
-pub use stream::Stream;
+pub(crate) use server::{ServerTls, TRUSTSTORE_PASSWORD, Truststores};
+pub(crate) use session::Session;
+pub(crate) use stream::Stream;
 pub use tls::{ClientCertificate, TlsSettings};
 
 use self::session::Sasl;
@@ -60,8 +60,7 @@ pub struct Security {
 }
 
 /// Kafka's name of a protocol (`security.protocol`).
-#[must_use]
-pub fn protocol(tls: bool, sasl: bool) -> &'static str {
+pub(crate) fn protocol(tls: bool, sasl: bool) -> &'static str {
     crate::ids::security_protocol(tls, sasl)
 }
 
@@ -91,52 +90,52 @@ impl Security {
     }
 
     /// The settings of the proxy, and those of its clients. The proxy handles TLS and tokens, and its clients handle passwords.
-    pub fn split(&self) -> (Self, Self) {
+    pub(crate) fn split(&self) -> (Self, Self) {
         if self.uses_oauth() {
             return (self.clone(), Self::default());
         }
         (self.without_sasl(), Self { sasl: self.sasl.clone(), ..Self::default() })
     }
 
-    pub fn without_sasl(&self) -> Self {
+    pub(crate) fn without_sasl(&self) -> Self {
         Self { sasl: None, ..self.clone() }
     }
 
-    pub fn has_sasl(&self) -> bool {
+    pub(crate) fn has_sasl(&self) -> bool {
         self.sasl.is_some()
     }
 
     /// Whether tokens come from a token endpoint, which other programs can ask too.
-    pub fn uses_token_endpoint(&self) -> bool {
+    pub(crate) fn uses_token_endpoint(&self) -> bool {
         matches!(self.sasl.as_deref(), Some(Sasl::OAuth(source)) if source.is_grant())
     }
 
     /// The TLS settings of a properties file, in a form that other Kafka clients accept.
-    pub fn stores(&self) -> Option<&TlsSettings> {
+    pub(crate) fn stores(&self) -> Option<&TlsSettings> {
         self.stores.as_deref()
     }
 
     /// False only if a properties file turns host name verification off.
-    pub fn verifies_host(&self) -> bool {
+    pub(crate) fn verifies_host(&self) -> bool {
         self.stores().is_none_or(|stores| stores.verifies_host)
     }
 
-    pub fn source(&self) -> Option<&ClientFiles> {
+    pub(crate) fn source(&self) -> Option<&ClientFiles> {
         self.source.as_deref()
     }
 
     /// The user and password, unless there is no SASL or it uses OAuth.
-    pub fn credentials(&self) -> Option<&Credentials> {
+    pub(crate) fn credentials(&self) -> Option<&Credentials> {
         if let Some(Sasl::Password(credentials, _)) = self.sasl.as_deref() { Some(credentials) } else { None }
     }
 
     /// The user that Kafka's default principal builder gives a connection. `None`: a token or a certificate decides that.
-    pub fn principal(&self) -> Option<&str> {
+    pub(crate) fn principal(&self) -> Option<&str> {
         let has_certificate = self.tls.as_ref().is_some_and(|tls| tls.client_auth_cert_resolver.has_certs());
         if self.has_sasl() { Some(&self.credentials()?.user) } else { (!has_certificate).then_some("ANONYMOUS") }
     }
 
-    pub fn uses_oauth(&self) -> bool {
+    pub(crate) fn uses_oauth(&self) -> bool {
         matches!(self.sasl.as_deref(), Some(Sasl::OAuth(_)))
     }
 
@@ -161,7 +160,7 @@ impl Security {
     }
 
     /// Like `secure`, but returns the SASL session if the broker limits its lifetime.
-    pub async fn open<S: AsyncRead + AsyncWrite + Unpin>(
+    pub(crate) async fn open<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         stream: S,
         host: &str,
@@ -177,7 +176,7 @@ impl Security {
 
     /// Fetches the OAuth token, if one is needed, so that a slow token endpoint is not mistaken for a slow broker. A failure is cached, and
     /// reported by the connections that follow. Returns false if they will fail for that reason.
-    pub async fn prefetch_token(&self) -> bool {
+    pub(crate) async fn prefetch_token(&self) -> bool {
         match self.sasl.as_deref() {
             Some(Sasl::OAuth(source)) => source.first_message().await.is_ok(),
             _ => true,
@@ -198,6 +197,6 @@ async fn connect_tls<S: AsyncRead + AsyncWrite + Unpin>(
 }
 
 /// Whether an invalid frame length is the start of a TLS alert, which means that plaintext was sent to a TLS listener.
-pub fn looks_like_tls(error: &WireError) -> bool {
+pub(crate) fn looks_like_tls(error: &WireError) -> bool {
     matches!(error, WireError::FrameLength(length) if length >> 16 == 0x1503)
 }

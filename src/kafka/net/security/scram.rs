@@ -93,15 +93,15 @@ struct ServerProof {
 /// The SCRAM credential that a broker stores. It can verify a password but does not reveal it.
 #[derive(derive_more::Debug)]
 #[debug("[hidden]")]
-pub struct ScramVerifier {
+pub(crate) struct ScramVerifier {
     /// Kafka's numeric ID of the mechanism.
-    pub mechanism: i8,
+    pub(crate) mechanism: i8,
     /// The PBKDF2 iteration count.
-    pub iterations: i32,
+    pub(crate) iterations: i32,
     /// The random salt.
-    pub salt: Vec<u8>,
+    pub(crate) salt: Vec<u8>,
     /// The PBKDF2 output.
-    pub salted_password: Vec<u8>,
+    pub(crate) salted_password: Vec<u8>,
 }
 
 impl ScramVerifier {
@@ -109,7 +109,7 @@ impl ScramVerifier {
     ///
     /// # Errors
     /// The mechanism is not SCRAM, or the random number generator failed.
-    pub fn of(credentials: &Credentials) -> Result<Self, ScramError> {
+    pub(crate) fn of(credentials: &Credentials) -> Result<Self, ScramError> {
         let (mechanism, hash) = match credentials.mechanism {
             Mechanism::ScramSha256 => (1, ScramHash::Sha256),
             Mechanism::ScramSha512 => (2, ScramHash::Sha512),

@@ -33,7 +33,7 @@ impl Secret {
     ///
     /// # Errors
     /// The system random number generator failed.
-    pub fn generated() -> Result<Self, ScramError> {
+    pub(crate) fn generated() -> Result<Self, ScramError> {
         scram::nonce().map(Self::new)
     }
 

@@ -44,7 +44,7 @@ impl Sasl {
 
 /// A SASL session whose lifetime the broker limits.
 #[derive(Debug)]
-pub struct Session {
+pub(crate) struct Session {
     pub(super) lifetime: Duration,
     sasl: Arc<Sasl>,
     client_id: StrBytes,
@@ -75,12 +75,12 @@ impl Session {
     }
 
     /// How long after the login the connection must be re-authenticated or replaced.
-    pub fn usable_for(&self) -> Duration {
+    pub(crate) fn usable_for(&self) -> Duration {
         self.lifetime.mul_f64(LIFETIME_SHARE)
     }
 
     /// Re-authenticates a connection in use. Responses to requests still in flight go to `earlier`.
-    pub async fn renew<S: AsyncRead + AsyncWrite + Unpin>(
+    pub(crate) async fn renew<S: AsyncRead + AsyncWrite + Unpin>(
         self,
         stream: &mut S,
         frames: &mut FrameReader,

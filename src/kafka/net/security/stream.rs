@@ -9,7 +9,7 @@ use tokio_rustls::client::TlsStream;
 
 /// A stream to a broker.
 #[derive(Debug)]
-pub enum Stream<S> {
+pub(crate) enum Stream<S> {
     /// Unencrypted.
     Plain(S),
     /// Encrypted. Written data may stay buffered until it is flushed.
@@ -17,7 +17,7 @@ pub enum Stream<S> {
 }
 
 impl<S> Stream<S> {
-    pub fn socket(&self) -> &S {
+    pub(crate) fn socket(&self) -> &S {
         match self {
             Self::Plain(stream) => stream,
             Self::Tls(stream) => stream.get_ref().0,

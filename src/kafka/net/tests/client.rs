@@ -12,17 +12,17 @@ use crate::kafka::net::producer::{Producer, Record};
 use crate::kafka::wire::headers::Headers;
 
 #[derive(Debug, Default)]
-pub struct Recorder {
+pub(crate) struct Recorder {
     events: Mutex<Vec<(Moment, ClientEvent)>>,
     outcomes: Mutex<Vec<RecordOutcome>>,
 }
 
 #[derive(Clone, Debug)]
-pub struct RecordOutcome {
+pub(crate) struct RecordOutcome {
     /// When it was reported.
-    pub at: Moment,
-    pub mark: u64,
-    pub outcome: Outcome,
+    pub(crate) at: Moment,
+    pub(crate) mark: u64,
+    pub(crate) outcome: Outcome,
 }
 
 impl ClientObserver for Recorder {
@@ -37,24 +37,24 @@ impl ClientObserver for Recorder {
 }
 
 #[derive(Debug)]
-pub struct Client {
-    pub producer: Producer,
-    pub recorder: Arc<Recorder>,
-    pub cluster: FakeCluster,
+pub(crate) struct Client {
+    pub(crate) producer: Producer,
+    pub(crate) recorder: Arc<Recorder>,
+    pub(crate) cluster: FakeCluster,
     started: Moment,
 }
 
-pub fn config(pairs: &[(&str, &str)]) -> ProducerConfig {
+pub(crate) fn config(pairs: &[(&str, &str)]) -> ProducerConfig {
     ProducerConfig::from_properties(&pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()).unwrap()
 }
 
 impl Client {
     /// Starts a client that bootstraps from broker 1.
-    pub fn start(cluster: &FakeCluster, properties: &[(&str, &str)]) -> Self {
+    pub(crate) fn start(cluster: &FakeCluster, properties: &[(&str, &str)]) -> Self {
         Self::start_at(cluster, vec![FakeCluster::address(1)], properties)
     }
 
-    pub fn start_at(cluster: &FakeCluster, bootstrap: Vec<HostPort>, properties: &[(&str, &str)]) -> Self {
+    pub(crate) fn start_at(cluster: &FakeCluster, bootstrap: Vec<HostPort>, properties: &[(&str, &str)]) -> Self {
         let recorder = Arc::new(Recorder::default());
         let observer = Arc::clone(&recorder) as Arc<dyn ClientObserver>;
         let started = cluster.clock.now();
@@ -63,12 +63,12 @@ impl Client {
     }
 
     /// Sends a record to a partition of `orders`; its value is its mark, in decimal.
-    pub async fn send(&self, partition: i32, mark: u64) -> Result<(), Failure> {
+    pub(crate) async fn send(&self, partition: i32, mark: u64) -> Result<(), Failure> {
         self.send_to("orders", Some(partition), mark).await
     }
 
     /// Sends a record; its value is its mark, in decimal.
-    pub async fn send_to(&self, topic: &str, partition: Option<i32>, mark: u64) -> Result<(), Failure> {
+    pub(crate) async fn send_to(&self, topic: &str, partition: Option<i32>, mark: u64) -> Result<(), Failure> {
         let value = mark.to_string();
         let topic = TopicName::from(topic);
         let partition = partition.map(PartitionIndex);
@@ -85,30 +85,30 @@ impl Client {
         self.producer.send(&record).await
     }
 
-    pub fn elapsed_ms(&self) -> u128 {
+    pub(crate) fn elapsed_ms(&self) -> u128 {
         self.ms_of(self.cluster.clock.now())
     }
 
     /// A moment in milliseconds since the client's start.
-    pub fn ms_of(&self, at: Moment) -> u128 {
+    pub(crate) fn ms_of(&self, at: Moment) -> u128 {
         at.since(self.started).as_millis()
     }
 
-    pub fn outcomes(&self) -> Vec<RecordOutcome> {
+    pub(crate) fn outcomes(&self) -> Vec<RecordOutcome> {
         self.recorder.outcomes.lock().unwrap().clone()
     }
 
-    pub fn events(&self) -> Vec<(Moment, ClientEvent)> {
+    pub(crate) fn events(&self) -> Vec<(Moment, ClientEvent)> {
         self.recorder.events.lock().unwrap().clone()
     }
 
     /// `select` gets each event with its time in milliseconds.
-    pub fn select_events<T>(&self, select: impl Fn(u128, ClientEvent) -> Option<T>) -> Vec<T> {
+    pub(crate) fn select_events<T>(&self, select: impl Fn(u128, ClientEvent) -> Option<T>) -> Vec<T> {
         self.events().into_iter().filter_map(|(at, event)| select(self.ms_of(at), event)).collect()
     }
 
     /// Advances time until `count` outcomes are known. Panics after `timeout`.
-    pub async fn wait_for_outcomes(&self, count: usize, timeout: Duration) -> Vec<RecordOutcome> {
+    pub(crate) async fn wait_for_outcomes(&self, count: usize, timeout: Duration) -> Vec<RecordOutcome> {
         let deadline = self.cluster.clock.now() + timeout;
         while self.outcomes().len() < count {
             assert!(self.cluster.clock.now() < deadline, "{} of {count} outcomes after {timeout:?}", self.outcomes().len());
@@ -118,7 +118,7 @@ impl Client {
     }
 
     /// An idle client that bootstrapped from broker `bootstrap` and is connected to all partition leaders of `orders`.
-    pub async fn warmed_up(cluster: &FakeCluster, bootstrap: i32, properties: &[(&str, &str)]) -> Self {
+    pub(crate) async fn warmed_up(cluster: &FakeCluster, bootstrap: i32, properties: &[(&str, &str)]) -> Self {
         let mut client = Self::start_at(cluster, vec![FakeCluster::address(bootstrap)], properties);
         let partitions = cluster.state().topics["orders"].partitions.len();
         for partition in 0..partitions {

@@ -1,7 +1,7 @@
 //! Tests of the producer with its driver against scripted brokers, in virtual time.
 
-pub mod client;
-pub mod fake;
+pub(crate) mod client;
+pub(crate) mod fake;
 
 mod authentication;
 mod faults;

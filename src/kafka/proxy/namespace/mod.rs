@@ -49,24 +49,24 @@ const DENIED_MESSAGE: &str = "chaos denies access outside the namespace of this 
 
 /// What a program can reach.
 #[derive(Clone, Debug, Default)]
-pub struct NamespaceSpec {
+pub(crate) struct NamespaceSpec {
     /// It has only letters, digits, `-` and `_`, so it matches itself in a regular expression.
-    pub prefix: String,
+    pub(crate) prefix: String,
     /// These get no prefix.
-    pub existing_topics: BTreeSet<TopicName>,
+    pub(crate) existing_topics: BTreeSet<TopicName>,
     /// Whether the program may add records to the existing topics.
-    pub allows_writes: bool,
+    pub(crate) allows_writes: bool,
     /// The clients are built in, and use the names on the brokers.
-    pub is_known_to_clients: bool,
+    pub(crate) is_known_to_clients: bool,
 }
 
 impl NamespaceSpec {
-    pub fn with_prefix(prefix: &str) -> Self {
+    pub(crate) fn with_prefix(prefix: &str) -> Self {
         Self { prefix: prefix.to_owned(), ..Self::default() }
     }
 
     /// A topic's name on the brokers.
-    pub fn qualified(&self, topic: &str) -> TopicName {
+    pub(crate) fn qualified(&self, topic: &str) -> TopicName {
         if self.existing_topics.contains(topic) || self.is_qualified(topic.as_bytes()) {
             return topic.into();
         }
@@ -91,7 +91,7 @@ impl NamespaceSpec {
 
 /// A request, or a part of one, that the namespace does not pass on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Denial {
+pub(crate) enum Denial {
     /// An API, with the resource if only that was denied.
     OutsideNamespace(String),
     /// Adding records to this existing topic, without `--allow-writes`.

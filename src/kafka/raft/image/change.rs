@@ -91,20 +91,20 @@ pub enum Change {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PartitionKey {
     /// Its topic.
-    pub topic: TopicName,
+    pub(crate) topic: TopicName,
     /// Its topic's id.
-    pub topic_id: TopicId,
+    pub(crate) topic_id: TopicId,
     /// Its index.
-    pub partition: PartitionIndex,
+    pub(crate) partition: PartitionIndex,
 }
 
 /// A partition before and after a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionStep {
     /// The partition.
-    pub key: PartitionKey,
+    pub(crate) key: PartitionKey,
     /// The previous state.
-    pub before: Partition,
+    pub(crate) before: Partition,
     /// The new state.
-    pub after: Partition,
+    pub(crate) after: Partition,
 }

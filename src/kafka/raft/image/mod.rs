@@ -11,9 +11,9 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-pub use change::{Change, PartitionKey, PartitionStep};
-pub use partition::Partition;
-pub use replay::ReplayError;
+pub use change::Change;
+pub(crate) use change::{PartitionKey, PartitionStep};
+pub(crate) use partition::Partition;
 
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName};
 
@@ -23,7 +23,7 @@ pub struct Image {
     topics: BTreeMap<TopicId, Topic>,
     /// Topic IDs by name. Invariant: it holds the same topics as `topics`.
     ids: BTreeMap<TopicName, TopicId>,
-    pub brokers: BTreeMap<BrokerId, Broker>,
+    pub(crate) brokers: BTreeMap<BrokerId, Broker>,
     features: BTreeMap<String, i16>,
     configs: BTreeMap<ConfigResource, BTreeMap<String, String>>,
     /// The image before the open transaction, if there is one.
@@ -43,32 +43,32 @@ pub struct Topic {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broker {
     /// The node ID.
-    pub id: BrokerId,
+    pub(crate) id: BrokerId,
     /// The broker epoch, which increases with each registration.
-    pub epoch: i64,
+    pub(crate) epoch: i64,
     /// Identifies one run of the broker process.
-    pub incarnation: uuid::Uuid,
+    pub(crate) incarnation: uuid::Uuid,
     /// A fenced broker leads nothing and is not shown to clients.
     pub is_fenced: bool,
     /// It has requested a controlled shutdown, and its leaderships are being moved away.
     pub in_controlled_shutdown: bool,
     /// Its rack.
-    pub rack: Option<String>,
+    pub(crate) rack: Option<String>,
 }
 
 /// A resource that has a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConfigResource {
     /// The resource type.
-    pub kind: ConfigKind,
+    pub(crate) kind: ConfigKind,
     /// The resource name. An empty broker name means the default for all brokers.
-    pub name: String,
+    pub(crate) name: String,
 }
 
 /// The type of a configuration resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 #[display(rename_all = "kebab-case")]
-pub enum ConfigKind {
+pub(crate) enum ConfigKind {
     /// A topic.
     Topic,
     /// A broker.
@@ -84,8 +84,7 @@ pub enum ConfigKind {
 
 impl ConfigKind {
     /// Converts Kafka's resource type ID.
-    #[must_use]
-    pub fn from_wire(number: i8) -> Self {
+    pub(crate) fn from_wire(number: i8) -> Self {
         match number {
             2 => Self::Topic,
             4 => Self::Broker,
@@ -117,14 +116,14 @@ impl Image {
     }
 
     /// Levels of features, such as `metadata.version`.
-    #[must_use]
-    pub fn features(&self) -> &BTreeMap<String, i16> {
+    #[cfg(test)]
+    pub(crate) fn features(&self) -> &BTreeMap<String, i16> {
         &self.features
     }
 
     /// The properties that are set, by resource.
-    #[must_use]
-    pub fn configs(&self) -> &BTreeMap<ConfigResource, BTreeMap<String, String>> {
+    #[cfg(test)]
+    pub(crate) fn configs(&self) -> &BTreeMap<ConfigResource, BTreeMap<String, String>> {
         &self.configs
     }
 }

@@ -12,21 +12,21 @@ pub struct Partition {
     /// Increases by one whenever a record sets the leader, even to the same broker or to none.
     pub leader_epoch: LeaderEpoch,
     /// Increases by one with each change.
-    pub partition_epoch: i32,
+    pub(crate) partition_epoch: i32,
     /// Its replicas, preferred leader first.
     pub replicas: Vec<BrokerId>,
     /// Replicas that a reassignment adds.
-    pub adding: Vec<BrokerId>,
+    pub(crate) adding: Vec<BrokerId>,
     /// Replicas that a reassignment removes.
-    pub removing: Vec<BrokerId>,
+    pub(crate) removing: Vec<BrokerId>,
     /// In-sync replicas.
     pub isr: Vec<BrokerId>,
     /// Eligible leader replicas (KIP-966): not in the ISR, but known to have all committed records.
-    pub elr: Vec<BrokerId>,
+    pub(crate) elr: Vec<BrokerId>,
     /// The last replicas that were eligible or in sync, if none are now.
-    pub last_known_elr: Vec<BrokerId>,
+    pub(crate) last_known_elr: Vec<BrokerId>,
     /// The leader was elected uncleanly and has not recovered yet.
-    pub is_recovering: bool,
+    pub(crate) is_recovering: bool,
 }
 
 impl Partition {

@@ -132,7 +132,7 @@ impl Image {
     }
 
     /// Replaces any topic of the same name. In Kafka's log, that topic's removal comes first.
-    pub fn insert_topic(&mut self, id: TopicId, topic: Topic) {
+    pub(crate) fn insert_topic(&mut self, id: TopicId, topic: Topic) {
         let name = topic.name.clone();
         if let Some(replaced) = self.ids.insert(name.clone(), id) {
             self.topics.remove(&replaced);

@@ -8,7 +8,7 @@ use crate::kafka::raft::image::{Change, Image};
 use crate::kafka::raft::{ImageReason, LogEntry, TailEvent, TailObserver, TailRecord};
 
 #[derive(Debug, Default)]
-pub struct EventRecorder(Mutex<Recorded>);
+pub(crate) struct EventRecorder(Mutex<Recorded>);
 
 #[derive(Debug, Default)]
 struct Recorded {
@@ -92,21 +92,21 @@ impl Recorded {
 
 impl EventRecorder {
     /// Takes the lines recorded since the last call.
-    pub fn lines(&self) -> Vec<String> {
+    pub(crate) fn lines(&self) -> Vec<String> {
         std::mem::take(&mut self.0.lock().unwrap().lines)
     }
 
     /// The reported records that were not truncated.
-    pub fn records(&self) -> Vec<TailRecord> {
+    pub(crate) fn records(&self) -> Vec<TailRecord> {
         self.0.lock().unwrap().records.values().cloned().collect()
     }
 
     /// The last reported image, with later records applied.
-    pub fn image(&self) -> Image {
+    pub(crate) fn image(&self) -> Image {
         self.0.lock().unwrap().image.clone()
     }
 
-    pub fn committed(&self) -> i64 {
+    pub(crate) fn committed(&self) -> i64 {
         self.0.lock().unwrap().committed
     }
 }

@@ -69,9 +69,9 @@ impl PartitionRecord {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionChangeRecord {
     /// Its index.
-    pub partition: PartitionIndex,
+    pub(crate) partition: PartitionIndex,
     /// Its topic.
-    pub topic: TopicId,
+    pub(crate) topic: TopicId,
     /// In-sync replicas.
     pub isr: Option<Vec<BrokerId>>,
     /// The new leader, or -1 for none. Setting it increases the leader epoch, even if the leader is the same.

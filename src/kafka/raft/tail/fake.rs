@@ -14,42 +14,42 @@ use crate::kafka::raft::sample::{batch, control_batch, topic};
 use crate::kafka::wire::fake_broker::{Call, Handler, Listener, Reply, messages};
 
 #[derive(Debug, Default)]
-pub struct FakeQuorum {
+pub(crate) struct FakeQuorum {
     /// The active controller's index and epoch. Its node ID is the index plus one.
-    pub active: Option<(usize, i32)>,
+    pub(crate) active: Option<(usize, i32)>,
     /// Batches, one record each.
-    pub log: Vec<Bytes>,
-    pub high_watermark: i64,
-    pub fetch_max: i16,
+    pub(crate) log: Vec<Bytes>,
+    pub(crate) high_watermark: i64,
+    pub(crate) fetch_max: i16,
     /// For each Fetch request, its maximum wait in milliseconds and its high watermark (version 18 and later).
-    pub fetches: Vec<(i32, Option<i64>)>,
+    pub(crate) fetches: Vec<(i32, Option<i64>)>,
 }
 
 impl FakeQuorum {
     /// The first controller leads in epoch 1, and its election is committed.
-    pub fn led() -> Self {
+    pub(crate) fn led() -> Self {
         let elected = control_batch(0, 1, &ControlRecord::LeaderChange { leader: BrokerId(1) });
         Self { active: Some((0, 1)), log: vec![elected], high_watermark: 1, fetch_max: 18, ..Self::default() }
     }
 
-    pub fn commit_topic(&mut self, name: &str) {
+    pub(crate) fn commit_topic(&mut self, name: &str) {
         let offset = self.log.len() as i64;
         self.log.push(batch(offset, 1, &[topic(name, offset as u128)]));
         self.high_watermark = offset + 1;
     }
 }
 
-pub type SharedQuorum = Arc<Mutex<FakeQuorum>>;
+pub(crate) type SharedQuorum = Arc<Mutex<FakeQuorum>>;
 
 /// A controller. Dropping it closes its listener and connections.
 #[derive(Debug)]
-pub struct FakeController {
-    pub address: HostPort,
+pub(crate) struct FakeController {
+    pub(crate) address: HostPort,
     _listener: Listener,
 }
 
 impl FakeController {
-    pub async fn start(index: usize, quorum: &SharedQuorum) -> Self {
+    pub(crate) async fn start(index: usize, quorum: &SharedQuorum) -> Self {
         crate::clock::loopback::pace_time();
         let voter = Voter { index, quorum: Arc::clone(quorum) };
         let listener = Listener::start(0, move || voter.clone()).await;

@@ -47,8 +47,7 @@ struct PartitionCounts {
 }
 
 /// Diagnoses an observation.
-#[must_use]
-pub fn diagnose(observation: &TraceRound) -> Diagnosis {
+pub(crate) fn diagnose(observation: &TraceRound) -> Diagnosis {
     let znodes = observation.znodes();
     let case = Case { observation, members: ClusterMembers::of(observation), quorum: observation.quorum(), znodes };
     let mut findings = reachability::findings(&case);

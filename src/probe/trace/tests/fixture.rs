@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use crate::ids::orders;
+pub(crate) use crate::ids::orders;
 use crate::ids::{BrokerId, HostPort, LeaderEpoch, TopicId};
 use crate::kafka::admin::{BrokerView, ClusterDescription, EligibleReplicas, ErrorCode, PartitionView, QuorumView, ReplicaView, TopicView};
 use crate::kafka::raft::image::Image;
@@ -16,24 +16,24 @@ use crate::kafka::raft::sample;
 use crate::probe::trace::observation::{
     AddressResponses, ControllerLog, FailureKind, HighWatermarks, ProbeFailure, ProbeResult, TraceRound, View,
 };
-pub use crate::record::sample::layers::nodes as ids;
+pub(crate) use crate::record::sample::layers::nodes as ids;
 
 /// "Now" on the active controller's clock.
-pub const NOW_MS: i64 = 1_000_000;
+pub(crate) const NOW_MS: i64 = 1_000_000;
 
-pub fn address(id: i32) -> HostPort {
+pub(crate) fn address(id: i32) -> HostPort {
     HostPort::new(&format!("b{id}"), 9092)
 }
 
-pub fn failure(why: FailureKind) -> ProbeFailure {
+pub(crate) fn failure(why: FailureKind) -> ProbeFailure {
     ProbeFailure { why, detail: format!("{why:?}") }
 }
 
-pub fn partition(index: i32) -> PartitionView {
+pub(crate) fn partition(index: i32) -> PartitionView {
     PartitionView { leader: Some(BrokerId(index + 1)), ..PartitionView::sample(index, Some(4), &[1, 2, 3], &[1, 2, 3]) }
 }
 
-pub fn topic(name: &str, partitions: Vec<PartitionView>) -> TopicView {
+pub(crate) fn topic(name: &str, partitions: Vec<PartitionView>) -> TopicView {
     TopicView { name: name.into(), id: Some(TopicId(uuid::Uuid::from_u128(7))), is_internal: false, error: None, partitions }
 }
 
@@ -41,7 +41,7 @@ fn broker(id: i32) -> BrokerView {
     BrokerView { id: BrokerId(id), listener: address(id), rack: None, is_fenced: false }
 }
 
-pub fn replica(id: i32) -> ReplicaView {
+pub(crate) fn replica(id: i32) -> ReplicaView {
     let ms = Some(if id == 1 { NOW_MS } else { NOW_MS - 300 });
     ReplicaView { id: BrokerId(id), log_end_offset: Some(500), last_fetch_ms: ms, last_caught_up_ms: ms }
 }
@@ -56,7 +56,7 @@ fn quorum() -> QuorumView {
     }
 }
 
-pub fn healthy() -> TraceRound {
+pub(crate) fn healthy() -> TraceRound {
     let orders_topic = Arc::new(topic("orders", [0, 1, 2].map(partition).to_vec()));
     let responses = |id| AddressResponses {
         address: address(id),
@@ -96,7 +96,7 @@ fn responses(observation: &mut TraceRound, id: i32) -> &mut AddressResponses {
     observation.responses.iter_mut().find(|responses| responses.address == address(id)).unwrap()
 }
 
-pub fn time_out(observation: &mut TraceRound, nodes: &[i32]) {
+pub(crate) fn time_out(observation: &mut TraceRound, nodes: &[i32]) {
     for id in nodes {
         let responses = responses(observation, *id);
         responses.view = Err(failure(FailureKind::Silent));
@@ -108,19 +108,19 @@ pub fn time_out(observation: &mut TraceRound, nodes: &[i32]) {
     }
 }
 
-pub fn view_of(observation: &mut TraceRound, id: i32) -> &mut View {
+pub(crate) fn view_of(observation: &mut TraceRound, id: i32) -> &mut View {
     responses(observation, id).view.as_mut().unwrap()
 }
 
 /// Changes a partition of `orders` in these brokers' Metadata.
-pub fn edit(observation: &mut TraceRound, reported_by: &[i32], index: usize, change: impl Fn(&mut PartitionView)) {
+pub(crate) fn edit(observation: &mut TraceRound, reported_by: &[i32], index: usize, change: impl Fn(&mut PartitionView)) {
     for id in reported_by {
         change(&mut Arc::make_mut(&mut view_of(observation, *id).topics[0]).partitions[index]);
     }
 }
 
 /// These brokers report an earlier topic `orders`, with another ID and higher epochs.
-pub fn report_old_topic(observation: &mut TraceRound, reported_by: &[i32]) {
+pub(crate) fn report_old_topic(observation: &mut TraceRound, reported_by: &[i32]) {
     for id in reported_by {
         let old = Arc::make_mut(&mut view_of(observation, *id).topics[0]);
         old.id = Some(sample::topic_id(6));
@@ -131,7 +131,7 @@ pub fn report_old_topic(observation: &mut TraceRound, reported_by: &[i32]) {
 }
 
 /// Fences a node: these brokers no longer list it, and report it as fenced.
-pub fn fence(observation: &mut TraceRound, by: &[i32], node: i32) {
+pub(crate) fn fence(observation: &mut TraceRound, by: &[i32], node: i32) {
     for id in by {
         let responses = responses(observation, *id);
         responses.view.as_mut().unwrap().brokers.retain(|broker| broker.id != BrokerId(node));
@@ -143,14 +143,14 @@ pub fn fence(observation: &mut TraceRound, by: &[i32], node: i32) {
 }
 
 /// Node 3 is silent, has been fenced, and last fetched this long ago.
-pub fn lose_third(observation: &mut TraceRound, fetched_ms_ago: i64) {
+pub(crate) fn lose_third(observation: &mut TraceRound, fetched_ms_ago: i64) {
     time_out(observation, &[3]);
     fence(observation, &[1, 2], 3);
     last_fetch(observation, 3, fetched_ms_ago);
 }
 
 /// Fences a node as before Kafka 4.0, where brokers do not report fenced ones.
-pub fn unlist(observation: &mut TraceRound, by: &[i32], node: i32) {
+pub(crate) fn unlist(observation: &mut TraceRound, by: &[i32], node: i32) {
     for id in by {
         let responses = responses(observation, *id);
         responses.view.as_mut().unwrap().brokers.retain(|broker| broker.id != BrokerId(node));
@@ -161,13 +161,13 @@ pub fn unlist(observation: &mut TraceRound, by: &[i32], node: i32) {
     }
 }
 
-pub fn edit_quorum(observation: &mut TraceRound, change: impl Fn(&mut QuorumView)) {
+pub(crate) fn edit_quorum(observation: &mut TraceRound, change: impl Fn(&mut QuorumView)) {
     for item in observation.responses.iter_mut().filter_map(|responses| responses.quorum.as_mut().ok()) {
         change(item);
     }
 }
 
-pub fn last_fetch(observation: &mut TraceRound, node: i32, ms_ago: i64) {
+pub(crate) fn last_fetch(observation: &mut TraceRound, node: i32, ms_ago: i64) {
     edit_quorum(observation, |quorum| {
         for voter in quorum.voters.iter_mut().filter(|voter| voter.id == BrokerId(node)) {
             voter.last_fetch_ms = Some(NOW_MS - ms_ago);
@@ -177,24 +177,24 @@ pub fn last_fetch(observation: &mut TraceRound, node: i32, ms_ago: i64) {
     });
 }
 
-pub fn no_quorum(observation: &mut TraceRound, nodes: &[i32], why: FailureKind) {
+pub(crate) fn no_quorum(observation: &mut TraceRound, nodes: &[i32], why: FailureKind) {
     for id in nodes {
         responses(observation, *id).quorum = Err(failure(why));
     }
 }
 
-pub fn reject(observation: &mut TraceRound, leader: i32, index: i32, code: i16) {
+pub(crate) fn reject(observation: &mut TraceRound, leader: i32, index: i32, code: i16) {
     let served: &mut ProbeResult<HighWatermarks> = observation.served.get_mut(&BrokerId(leader)).unwrap();
     served.as_mut().unwrap().insert(orders(index), Err(ErrorCode(code)));
 }
 
-pub fn eligible(observation: &mut TraceRound, index: i32, elr: &[i32]) {
+pub(crate) fn eligible(observation: &mut TraceRound, index: i32, elr: &[i32]) {
     let replicas = EligibleReplicas { elr: ids(elr), last_known: vec![] };
     observation.eligible = Ok(BTreeMap::from([(orders(index), replicas)]));
 }
 
 /// Limits the scope to one topic, for which brokers return `error` if it is given.
-pub fn scope_to(observation: &mut TraceRound, name: &str, error: Option<ErrorCode>) {
+pub(crate) fn scope_to(observation: &mut TraceRound, name: &str, error: Option<ErrorCode>) {
     observation.scope.topic = Some(name.into());
     let Some(code) = error else { return };
     for id in [1, 2, 3] {
@@ -202,7 +202,7 @@ pub fn scope_to(observation: &mut TraceRound, name: &str, error: Option<ErrorCod
     }
 }
 
-pub fn extra_bootstrap(observation: &mut TraceRound, view: ProbeResult<View>) {
+pub(crate) fn extra_bootstrap(observation: &mut TraceRound, view: ProbeResult<View>) {
     let address = HostPort::new("lb", 9092);
     let skipped = || failure(FailureKind::NotAsked);
     observation.bootstrap.push(address.clone());
@@ -211,14 +211,14 @@ pub fn extra_bootstrap(observation: &mut TraceRound, view: ProbeResult<View>) {
 
 /// Sets both readings of the metadata log to match the healthy cluster, with `change` applied to `orders/0`. Node 3 is fenced if no broker
 /// lists it.
-pub fn logged(observation: &mut TraceRound, change: impl Fn(&mut PartitionRecord)) {
+pub(crate) fn logged(observation: &mut TraceRound, change: impl Fn(&mut PartitionRecord)) {
     let image = image(observation, change);
     observation.log_before = Some(Arc::clone(&image));
     observation.log = Ok(ControllerLog { image, offset: 499, controller: BrokerId(1), pending: 0 });
 }
 
 /// Sets the metadata log as it was before the brokers were queried.
-pub fn logged_before(observation: &mut TraceRound, change: impl Fn(&mut PartitionRecord)) {
+pub(crate) fn logged_before(observation: &mut TraceRound, change: impl Fn(&mut PartitionRecord)) {
     observation.log_before = Some(image(observation, change));
 }
 
@@ -242,7 +242,7 @@ fn image(observation: &TraceRound, change: impl Fn(&mut PartitionRecord)) -> Arc
     Arc::new(image)
 }
 
-pub fn logged_broker(observation: &mut TraceRound, id: i32, is_fenced: bool) {
+pub(crate) fn logged_broker(observation: &mut TraceRound, id: i32, is_fenced: bool) {
     let log = observation.log.as_mut().unwrap();
     Arc::make_mut(&mut log.image).replay(&MetadataRecord::RegisterBroker(registration(id, is_fenced))).unwrap();
 }

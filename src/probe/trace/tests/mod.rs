@@ -4,13 +4,13 @@ mod addresses;
 mod causes;
 mod controllers;
 mod differences;
-pub mod fixture;
+pub(crate) mod fixture;
 mod foreign;
 mod live;
 mod log;
 mod partitions;
 mod remedies;
-pub mod zookeeper;
+pub(crate) mod zookeeper;
 
 use super::diagnosis::{Cause, Outcome};
 use super::observation::TraceRound;

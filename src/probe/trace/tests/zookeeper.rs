@@ -17,7 +17,7 @@ fn with_znodes(mut observation: TraceRound, reading: Result<Metadata, ReadError>
     observation
 }
 
-pub fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut TraceRound)) -> TraceRound {
+pub(crate) fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut TraceRound)) -> TraceRound {
     let mut observation = healthy();
     no_quorum(&mut observation, &[1, 2, 3], FailureKind::Unsupported);
     for cluster in observation.responses.iter_mut().flat_map(|responses| &mut responses.cluster) {

@@ -51,13 +51,13 @@ fn is_number(text: &str) -> bool {
 
 /// Joins the lines of one stream into entries. By default, .NET prints a message on the line after its level.
 #[derive(Debug, Default)]
-pub struct Entries {
+pub(crate) struct Entries {
     header: Option<Masked>,
 }
 
 impl Entries {
     /// `None` while the message is still to come.
-    pub fn add(&mut self, line: Masked) -> Option<Masked> {
+    pub(crate) fn add(&mut self, line: Masked) -> Option<Masked> {
         if let Some(header) = self.header.take()
             && let Some(message) = line.strip_prefix(DOTNET_INDENT)
         {

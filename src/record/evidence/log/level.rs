@@ -5,7 +5,7 @@ const PREFIX_WORDS: usize = 12;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
 #[display(rename_all = "UPPERCASE")]
-pub enum Level {
+pub(crate) enum Level {
     /// Or any lower one.
     Info,
     Warn,

@@ -9,7 +9,7 @@ mod level;
 mod tests;
 
 use self::fields::Fields;
-pub use self::headers::Entries;
+pub(crate) use self::headers::Entries;
 use self::level::Level;
 
 /// In plain text, the level and the message are at the start of a line.
@@ -25,7 +25,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The level and the message of a line that reports a problem. A line of plain text keeps its logger.
-pub fn warning(line: &str) -> Option<String> {
+pub(crate) fn warning(line: &str) -> Option<String> {
     if let Some((level, message)) = parse(line) {
         return (level != Level::Info).then(|| format!("{level} {message}"));
     }
@@ -39,28 +39,28 @@ pub fn warning(line: &str) -> Option<String> {
 }
 
 /// The level and the message alone, if the line has a format that separates them from the rest.
-pub fn without_fields(line: &str) -> Option<String> {
+pub(crate) fn without_fields(line: &str) -> Option<String> {
     parse(line).map(|(level, message)| format!("{level} {message}"))
 }
 
 /// The level of a warning or an error, if the line names one.
-pub fn level(line: &str) -> Option<Level> {
+pub(crate) fn level(line: &str) -> Option<Level> {
     let level = parse(line).map(|(level, _)| level).or_else(|| Some(level::find(line)?.level));
     level.filter(|level| *level != Level::Info)
 }
 
 /// Whether a line that reports a problem has no level, or a higher one than a warning. librdkafka's own lines report what it retries.
-pub fn is_error(line: &str) -> bool {
+pub(crate) fn is_error(line: &str) -> bool {
     level(line) != Some(Level::Warn) && !line.contains("[thrd:")
 }
 
 /// Whether a result of [`warning`] has the level of an error, and not just such a word.
-pub fn has_error_level(warning: &str) -> bool {
+pub(crate) fn has_error_level(warning: &str) -> bool {
     level::find(warning).is_some_and(|found| found.is_marked && found.level == Level::Error)
 }
 
 /// A line without its time, level, thread and logger. It can have been cut off at either end.
-pub fn message(line: &str) -> String {
+pub(crate) fn message(line: &str) -> String {
     if let Some((_, message)) = parse(line).filter(|(_, message)| !message.is_empty()) {
         return message;
     }

@@ -29,7 +29,7 @@ use crate::report::html::frame::{HtmlPage, HtmlSection, document};
 use crate::report::html::load_test;
 
 /// Name of the page in a comparison's folder.
-pub const COMPARE: &str = "compare.html";
+pub(crate) const COMPARE: &str = "compare.html";
 
 const VARIANTS_MAX: usize = 100;
 /// The number of colours.
@@ -37,28 +37,28 @@ const OVERLAID_MAX: usize = 8;
 
 /// The input of the page.
 #[derive(Clone, Copy, Debug)]
-pub struct Content<'a> {
+pub(crate) struct Content<'a> {
     /// The results of the comparison.
-    pub findings: &'a ComparisonFindings,
+    pub(crate) findings: &'a ComparisonFindings,
     /// The plan that was varied; `None` when existing runs are compared.
-    pub plan: Option<ComparedPlan<'a>>,
+    pub(crate) plan: Option<ComparedPlan<'a>>,
     /// The path from the page to the run directories; `None` if they are elsewhere, in which case runs are not linked.
-    pub runs: Option<&'a str>,
+    pub(crate) runs: Option<&'a str>,
 }
 
 /// The plan of a comparison.
 #[derive(Clone, Copy, Debug)]
-pub struct ComparedPlan<'a> {
+pub(crate) struct ComparedPlan<'a> {
     /// The plan's name.
-    pub name: &'a str,
+    pub(crate) name: &'a str,
     /// The plan's file.
-    pub path: &'a str,
+    pub(crate) path: &'a str,
     /// Seed of the runs' order.
-    pub seed: u64,
+    pub(crate) seed: u64,
 }
 
 /// `load_tests` has the curves of one run of each variant.
-pub fn page(content: Content<'_>, alerts: &[String], load_tests: &[(String, Curves)]) -> Result<String, serde_json::Error> {
+pub(crate) fn page(content: Content<'_>, alerts: &[String], load_tests: &[(String, Curves)]) -> Result<String, serde_json::Error> {
     let page = HtmlPage {
         title: format!("{}: comparison", heading(content)),
         version: env!("CARGO_PKG_VERSION"),

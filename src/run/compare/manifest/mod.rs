@@ -19,7 +19,7 @@ use crate::record::files::replace;
 use crate::record::format::{FORMAT, Versioned, unversioned};
 
 /// The file's name, in the comparison's folder.
-pub const MANIFEST: &str = "comparison.json";
+pub(crate) const MANIFEST: &str = "comparison.json";
 /// The folder of the runs, in the comparison's folder.
 pub const RUNS: &str = "runs";
 /// Maximum length of the variant's name within a directory name.
@@ -31,21 +31,21 @@ pub struct Manifest {
     #[serde(default = "unversioned")]
     format: u32,
     /// The version of `chaos` that started the comparison.
-    pub chaos: String,
+    pub(crate) chaos: String,
     /// The plan's name.
-    pub plan: String,
+    pub(crate) plan: String,
     /// The plan's file.
-    pub plan_path: String,
+    pub(crate) plan_path: String,
     /// SHA-256 of the plan's text.
-    pub plan_sha256: String,
+    pub(crate) plan_sha256: String,
     /// The variations, as given on the command line.
-    pub changes: Vec<Change>,
+    pub(crate) changes: Vec<Change>,
     /// The number of runs per variant, excluding controls.
-    pub repeats: u32,
+    pub(crate) repeats: u32,
     /// The seed of the run order.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// Whether all runs share one cluster, which is restored between them.
-    pub one_cluster: bool,
+    pub(crate) one_cluster: bool,
     /// The variants, baseline first.
     #[serde(rename = "cells")]
     pub variants: Vec<VariantEntry>,
@@ -59,9 +59,9 @@ pub struct Manifest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VariantEntry {
     /// The variant's name.
-    pub name: String,
+    pub(crate) name: String,
     /// The varied settings, with this variant's values.
-    pub settings: Vec<Setting>,
+    pub(crate) settings: Vec<Setting>,
     /// SHA-256 of its plan's text.
     pub plan_sha256: String,
 }
@@ -70,10 +70,10 @@ pub struct VariantEntry {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunEntry {
     /// The run's position in the order, from 1.
-    pub number: u32,
+    pub(crate) number: u32,
     /// The index of its variant.
     #[serde(rename = "cell")]
-    pub variant: usize,
+    pub(crate) variant: usize,
     /// Whether it is a control or belongs to a round.
     pub role: Role,
     /// Its folder, below `runs/`.
@@ -147,7 +147,7 @@ impl Manifest {
     }
 
     /// This manifest with the node commands of one of these texts in its plan, if that gives the plan that it was started with.
-    pub fn with_node_commands(&self, sources: impl IntoIterator<Item = String>) -> Self {
+    pub(crate) fn with_node_commands(&self, sources: impl IntoIterator<Item = String>) -> Self {
         let is_original = |text: &String| plan::read(&self.plan_path, text).is_ok_and(|read| read.plan.source.sha256 == self.plan_sha256);
         let restored = sources.into_iter().filter_map(|source| secret::restore_node_commands(&self.plan_text, &source)).find(is_original);
         Self { plan_text: restored.unwrap_or_else(|| self.plan_text.clone()), ..self.clone() }
@@ -172,7 +172,7 @@ impl Manifest {
     }
 
     /// The variants to resume with: as the first release built them if their hashes match the stored ones, otherwise `cells`.
-    pub fn variants_for_resume(&self, plan: &Scenario, changes: &[Change], variants: Vec<Variant>) -> Vec<Variant> {
+    pub(crate) fn variants_for_resume(&self, plan: &Scenario, changes: &[Change], variants: Vec<Variant>) -> Vec<Variant> {
         let hashes = || self.variants.iter().map(|variant| &variant.plan_sha256);
         let are_stored = |variants: &Vec<Variant>| hashes().eq(variants.iter().map(|variant| &variant.checked.plan.source.sha256));
         if are_stored(&variants) {
@@ -182,8 +182,7 @@ impl Manifest {
     }
 
     /// Describes how the started comparison `stored` differs from this one; `None` if it is the same and can be resumed.
-    #[must_use]
-    pub fn differs(&self, stored: &Self) -> Option<String> {
+    pub(crate) fn differs(&self, stored: &Self) -> Option<String> {
         let changes = |changes: &[Change]| changes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
         if self.plan_sha256 != stored.plan_sha256 {
             return Some(format!("the text of the plan ({})", stored.plan_path));

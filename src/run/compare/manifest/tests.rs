@@ -12,7 +12,7 @@ fn plan_text(steps: &str) -> String {
     )
 }
 
-pub fn manifest(changes: &[&str], repeats: u32, steps: &str) -> Manifest {
+pub(crate) fn manifest(changes: &[&str], repeats: u32, steps: &str) -> Manifest {
     let changes: Vec<Change> = changes.iter().map(|text| Change::Vary((*text).to_owned())).collect();
     let (plan, variants) = variants(&plan_text(steps), &changes);
     Manifest::of(&plan, &changes, repeats, None, &variants)

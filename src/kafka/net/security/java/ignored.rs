@@ -18,7 +18,7 @@ const OTHER_FILES: [(&str, &str); 2] = [
 
 impl Security {
     /// A warning for each reason why these settings, which were read from `text`, ignore some of it.
-    pub fn ignored_in(&self, text: &str) -> Vec<String> {
+    pub(crate) fn ignored_in(&self, text: &str) -> Vec<String> {
         let entries = parse(text);
         let protocol = self.protocol();
         let names = HashSet::<&str>::from_iter(entries.iter().map(|entry| entry.name.as_str()));

@@ -80,7 +80,7 @@ impl Security {
     }
 
     /// Like `of_java_properties`, but supports stores of any format.
-    pub fn of_client_properties(text: &str, read: ReadFile<'_>) -> Result<Self, PropertiesError> {
+    pub(crate) fn of_client_properties(text: &str, read: ReadFile<'_>) -> Result<Self, PropertiesError> {
         // Kafka trims every value, including passwords.
         let mut properties = Properties(
             parse(text).into_iter().map(|entry| (entry.name, (entry.line, Secret::new(entry.value.trim())))).collect_tree(),
